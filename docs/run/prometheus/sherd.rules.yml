@@ -49,6 +49,19 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} will soon be full
           description: Less than 1 GiB is free, or the disk will be full within a day. Below 128 MiB, writes that add data are rejected.
+      - alert: SherdDataFull
+        expr: max by (job) (max_over_time(sherd_data_full[5m])) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The data of {{ $labels.job }} has reached its ceiling
+          description: Writes that add data fail with OOM. Delete keys, or raise `max-data-size`.
+      - alert: SherdDataFillsUp
+        expr: max by (job) (sherd_data_size_bytes / ignoring (policy) (sherd_max_data_size_bytes{policy="noeviction"} > 0)) > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The data of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its ceiling
+          description: Above `max-data-size`, writes that add data will fail with OOM.
       - alert: SherdNodeDown
         expr: up{job="sherd"} == 0 or up{app="sherd"} == 0
         for: 2m

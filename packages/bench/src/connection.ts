@@ -68,6 +68,7 @@ class FakeNode {
     return {
       id,
       mapIsCurrent: true,
+      slowdown: { admits: () => true },
       exceptions: RETHROW,
       keyChanges: { coversAll: false, covers: () => false, renew: () => {}, newWriter: () => "", listen: () => {} },
       requestLimits: REQUEST_LIMITS,

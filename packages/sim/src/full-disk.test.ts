@@ -1,11 +1,9 @@
-import { encodeCommand } from "@sherd/client/protocol";
 import { firstLevelOf } from "sherd/core/base";
 import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { expect, test, vi } from "vitest";
-import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { NEARLY_FULL_BYTES } from "./faults/disk-faults.ts";
+import { ask } from "./testing/ask.ts";
 import { Scenario } from "./testing/scenario.ts";
-import { ClientConnection } from "./workload/connection.ts";
 
 const REFUSED = /^\(error\) MISCONF/;
 const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', unpack(KEYS)) end return 0";
@@ -16,23 +14,6 @@ const LIBRARY = `#!lua name=locks
 
 const start = (shards: number, levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
   new Scenario(8n, undefined, {}, 0, levels, {}, shards);
-
-/** Sends the commands to a node, and returns the last reply. */
-function ask(scenario: Scenario, node: number, ...commands: readonly (string | readonly string[])[]): string {
-  const { world, cluster } = scenario;
-  const replies: string[] = [];
-  const connection = ClientConnection.open(world, world.random.stream("clients"), cluster.hosts[node]!, false, {
-    onReply: (reply) => void replies.push(shown(reply)),
-    onBroken: () => undefined,
-  })!;
-  for (const command of commands) {
-    const [name = "", ...args] = typeof command === "string" ? command.split(" ") : command;
-    connection.send(encodeCommand([name, ...args]));
-  }
-  scenario.waitUntil("all replies", () => replies.length === commands.length);
-  connection.close();
-  return replies.at(-1)!;
-}
 
 function setFreeBytes(scenario: Scenario, bytes: number): void {
   for (const { disk } of scenario.cluster.hosts) disk.capacityBytes = disk.usedBytes() + bytes;

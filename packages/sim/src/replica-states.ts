@@ -1,6 +1,5 @@
-import { crc32 } from "sherd/core/base";
 import type { Keyspace, SnapshotReader } from "sherd/core/storage/store";
-import { compareStates, type ReplicaState } from "./checkers/index.ts";
+import { compareStates, type ReplicaState, SnapshotRows } from "./checkers/index.ts";
 import type { SimHost } from "./node/index.ts";
 
 /** Runs the world until `isRead` returns true. */
@@ -18,21 +17,29 @@ export function compareReplicas(hosts: readonly SimHost[], wait: Wait): void {
   compareStates(states);
 }
 
-/** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
+/** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts, and checks its size. */
 function stateOf(host: SimHost, keyspace: Keyspace, wait: Wait): ReplicaState {
   let state: ReplicaState | undefined;
-  let digest = 0;
+  let bytesInMemory: number | undefined;
+  const rows = new SnapshotRows();
   const read = (reader: SnapshotReader): void =>
     reader.next((chunk) => {
       if (chunk !== undefined) {
-        digest = crc32(chunk, digest);
+        rows.add(chunk);
         read(reader);
         return;
       }
       reader.close();
-      state = { node: host.name, group: keyspace.group, applied: reader.applied, digest };
+      state = { node: host.name, group: keyspace.group, applied: reader.applied, digest: rows.digest() };
     });
-  host.process?.run(() => host.store?.openSnapshot(keyspace, read));
+  const onOpen = (reader: SnapshotReader): void => {
+    const { size, appliedIndex } = keyspace;
+    if (size.measure().isCounted && size.pendingRows === 0 && appliedIndex === reader.applied)
+      bytesInMemory = size.bytes;
+    read(reader);
+  };
+  host.process?.run(() => host.store?.openSnapshot(keyspace, onOpen));
   wait(`the rows of group ${keyspace.group}`, () => state !== undefined);
+  rows.checkSizes(`group ${keyspace.group} on ${host.name}`, bytesInMemory);
   return state as unknown as ReplicaState;
 }

@@ -127,6 +127,7 @@ export function formatStatus(status: ClusterStatus): string {
     ),
     ...(status.ok || status.nodes.every(({ state }) => state !== "unreachable") ? [] : [RECOVERY_ADVICE]),
     ...(status.comparison === undefined ? [] : describeComparison(status.comparison)),
+    ...describeDataSize(status),
     ...describeArchive(status),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
@@ -151,6 +152,13 @@ function describeComparison({ lastCompleteAtMs, mismatches }: ComparisonSummary)
   const last = lastCompleteAtMs === undefined ? "none yet" : new Date(lastCompleteAtMs).toISOString();
   const warning = "WARNING: Replicas have differed. `sherd cluster verify --list` names the keys.";
   return [`Last complete check of the replicas: ${last}.`, ...(mismatches.length === 0 ? [] : [warning])];
+}
+
+function describeDataSize({ dataSize }: ClusterStatus): string[] {
+  if (dataSize === undefined) return [];
+  const { bytes, isComplete, maxBytes, policy } = dataSize;
+  const ceiling = maxBytes === 0 ? ", with no ceiling" : ` of ${describeSize(maxBytes)} (${policy})`;
+  return [`Logical size of the data: ${isComplete ? "" : "at least "}${describeSize(bytes)}${ceiling}.`];
 }
 
 function describeArchive({ restorableToMs }: ClusterStatus): string[] {

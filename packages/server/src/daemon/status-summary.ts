@@ -44,6 +44,8 @@ export interface ClusterStatus {
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs?: number | undefined;
+  /** Undefined until a node knows the size or a ceiling is set. */
+  readonly dataSize?: NodeStatus["dataSize"] | undefined;
   readonly advice: readonly Advice[];
 }
 
@@ -205,8 +207,16 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
+    dataSize: dataSizeOf([...replies.values()]),
     advice: adviceFor(map, replies),
   };
+}
+
+function dataSizeOf(reports: readonly NodeReport[]): NodeStatus["dataSize"] {
+  const sizes = reports
+    .toSorted((left, right) => Number(right.ready) - Number(left.ready))
+    .flatMap(({ dataSize }) => dataSize ?? []);
+  return sizes.find(({ isComplete }) => isComplete) ?? sizes.find(({ maxBytes }) => maxBytes > 0);
 }
 
 function newestRestorableTime(reports: readonly NodeReport[]): number | undefined {

@@ -53,6 +53,9 @@ const replySchema = z.looseObject({
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
+  dataSize: z
+    .looseObject({ bytes: integer, isComplete: z.boolean(), maxBytes: integer, policy: z.string() })
+    .optional(),
   commands: integer.optional(),
   minutes: z.array(z.looseObject({ endMs: z.number(), requests: z.number(), crossShard: z.number() })).optional(),
   usage: z.array(z.looseObject({ group: integer, bytes: z.number(), commandsPerSecond: z.number() })).optional(),

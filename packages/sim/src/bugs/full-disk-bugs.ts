@@ -1,4 +1,5 @@
 import { RowContext } from "sherd/core/execution/state-machine";
+import { ReplacedRows } from "sherd/core/storage/store";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -15,5 +16,13 @@ export const fullDiskBugs: readonly Bug[] = [
     profile: "full-disks",
     startsNew: true,
     foundBySeed: 3n,
+  },
+  {
+    name: "size-keeps-unread-pages",
+    what: "a page that is deleted without having been read since the start still counts toward the size of the data",
+    make: () => patched(ReplacedRows, () => ({ add() {} })),
+    profile: "tight",
+    startsNew: true,
+    foundBySeed: 100n,
   },
 ];

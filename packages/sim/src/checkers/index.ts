@@ -18,6 +18,7 @@ export { type DatabaseKey, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
 export { checkFaultFreeLiveness, FAULT_FREE_REPLY_MS_MAX } from "./quiescence.ts";
 export { checkSerializable, type ListStep, type ListTransaction } from "./serializability.ts";
+export { SnapshotRows } from "./snapshot-rows.ts";
 export { checkStaleReads, type StaleRead } from "./stale.ts";
 export { type Addition, checkStream, type SeenEntry, StreamHistory, type StreamRead } from "./streams.ts";
 export { checkSurveys, type Survey } from "./surveys.ts";

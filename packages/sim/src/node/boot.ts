@@ -38,6 +38,9 @@ import { observeRaft } from "./observed-raft.ts";
 import { PlantedException, type SimProcess } from "./process.ts";
 import { type Sabotaged } from "./sabotage.ts";
 
+/** Lower seeds, which the deliberate bugs name, run without the reads and messages for the size of the data. */
+const FIRST_COUNTING_SEED = 100n;
+
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
   /** Whether the membership has changed since the bootstrap. The host stores this outside the data directory. */
@@ -229,6 +232,7 @@ export class Boot {
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
         skipsFetchesEagerly: sizes.skipsFetchesEagerly,
+        countsOnlyWithCeiling: world.seed < FIRST_COUNTING_SEED,
         comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,
         emptyShardMs: sizes.emptyShardMs,

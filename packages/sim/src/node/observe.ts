@@ -243,6 +243,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     escalate: () => context.escalate?.() === true,
     speculativeWorkLeft: () => context.speculativeWorkLeft?.() ?? Number.POSITIVE_INFINITY,
     requireDiskSpace: () => context.requireDiskSpace?.() !== false,
+    isOverCeiling: context.isOverCeiling,
     scripts: context.scripts,
     slices: context.slices,
     history: context.history,

@@ -10,6 +10,7 @@ const EVENTS_MAX = 5_000_000;
 
 /** The virtual clock, the event queue and the root random stream of a run. */
 export class World {
+  readonly seed: bigint;
   readonly random: Random;
   readonly trace: Trace;
   readonly coverage: Coverage = new Coverage();
@@ -19,6 +20,7 @@ export class World {
   #moments = 0;
 
   constructor(seed: bigint, print?: (line: string) => void) {
+    this.seed = seed;
     this.random = new Random(seed);
     this.trace = new Trace(() => this.#nowMs, print);
   }

@@ -76,6 +76,13 @@ function backupTilesOf({ lastBackupAtMs, restorableToMs, nowMs }: ClusterView): 
   return lastBackupAtMs === undefined ? [archive] : [backup, archive];
 }
 
+function dataTileOf({ dataSize }: ClusterView): Tile | undefined {
+  if (dataSize === undefined) return undefined;
+  const { bytes, isComplete, maxBytes, policy } = dataSize;
+  const note = maxBytes === 0 ? "in one copy" : `of ${size(maxBytes)}, ${policy}`;
+  return ["Data", `${isComplete ? "" : "≥ "}${size(bytes)}`, note];
+}
+
 function Tiles({ cluster }: { readonly cluster: ClusterView }) {
   const { nodes, groups, databases, details } = cluster;
   const shards = groups.filter(({ slots }) => slots.length > 0);
@@ -89,7 +96,11 @@ function Tiles({ cluster }: { readonly cluster: ClusterView }) {
       count(sum(databases)),
       shards.every(({ leader }) => leader !== undefined) ? inDatabases : "may be incomplete",
     ],
-    ["Data", size(isMeasured ? sum(shards.map(({ bytes }) => bytes)) : undefined), "in one copy"],
+    dataTileOf(cluster) ?? [
+      "Data",
+      size(isMeasured ? sum(shards.map(({ bytes }) => bytes)) : undefined),
+      "in one copy",
+    ],
     ["Clients", count(sum(Object.values(details).map(({ clients }) => clients))), "connected"],
     ...backupTilesOf(cluster),
     ["Replica check", ...lastCheckOf(cluster)],

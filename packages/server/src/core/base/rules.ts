@@ -143,6 +143,8 @@ const FIRST_LEVELS = {
   runsScriptsOnFullDisk: 4,
   /** SSTables may have compressed blocks, and SHERD.COMPACT and the setting `table-compression` exist. */
   compressesTables: 4,
+  /** Replicas store and report their sizes, the map can have a ceiling, and logged commands say if it was exceeded. */
+  limitsDataSize: 4,
 
   // Level 4: cross-shard batches
   /** A batch may begin before the previous one has finished, and may leave all validation to its `prepare`. */

@@ -17,6 +17,7 @@ import type { LocalReadCompletion, ReadPart } from "../replication/routing/index
 import type { ArchiveSource } from "./archive/source.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
+import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
@@ -95,6 +96,8 @@ export interface NodeApi {
   coordinate(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
+  /** The caller must also be admitted here before it executes a client's write. */
+  readonly slowdown: Pick<WriteSlowdown, "admits">;
   /**
    * Estimates how many bytes each replica must read or copy to apply the write, not counting the arguments. Returns 0
    * for a cheap write, such as HSET or a plain SET, which needs no admission.

@@ -23,6 +23,7 @@ import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import type { DataSize } from "./data-size/data-size.ts";
 import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
@@ -45,6 +46,7 @@ interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
   readonly emptyShards: EmptyShardRemover;
   readonly comparison: ReplicaComparison;
+  readonly dataSize: DataSize;
   readonly env: Env;
   readonly raft: RaftCore;
   readonly raftEvents: RaftEvents;
@@ -129,6 +131,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
+    this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();
     store.runIteration();
     this.#writeOutput();
@@ -224,6 +227,7 @@ export class EventLoop {
     this.#deps.reconciler.tick();
     this.#deps.emptyShards.tick(nowMs);
     this.#deps.comparison.tick();
+    this.#deps.dataSize.tick(nowMs);
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     routing.tick(this.#deps.busyNodes.timeoutExtensionMs);
@@ -250,7 +254,7 @@ export class EventLoop {
    */
   #tickReplicas(nowMs: number): void {
     const { raft, replicas, routing, quiescence } = this.#deps;
-    let isQuiescent = routing.waiting === 0;
+    let isQuiescent = routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));

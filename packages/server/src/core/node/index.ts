@@ -40,6 +40,7 @@ export type { NodeApi } from "./api.ts";
 export { ArchiveSource } from "./archive/source.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
+export type { DataSizeStatus } from "./data-size/data-size.ts";
 export { SkipDecider, type SkipOrder, StoppedReplicas, skippedFileOf } from "./failed-commands/index.ts";
 export { HistoryGuard } from "./history-guard.ts";
 export {

@@ -39,11 +39,13 @@ import { ArchiveSource } from "./archive/source.ts";
 import {
   CANNOT_COMPARE,
   CANNOT_COMPRESS,
+  CANNOT_LIMIT,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
 } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
+import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
@@ -75,6 +77,7 @@ export class Node implements NodeApi {
   readonly raft: RaftCore;
   readonly log: Log;
   readonly admission: AdmissionControl;
+  readonly slowdown: WriteSlowdown;
   readonly components: NodeComponents;
   readonly largeRequests: LargeRequestLimits;
   readonly meter: WorkMeter;
@@ -89,6 +92,7 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
+    this.slowdown = this.components.dataSize.slowdown;
     this.recovery = this.components.recovery;
     this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;
@@ -222,7 +226,11 @@ export class Node implements NodeApi {
       return complete(CANNOT_COMPRESS);
     const isOfChecks = "replicaCheckInterval" in settings || "replicaCheckRate" in settings;
     if (isOfChecks && !clusterRules(this.components).comparesReplicas) return complete(CANNOT_COMPARE);
-    mapChanges.changeSettings(settings, (reply) => {
+    // Older releases do not know these two fields, but clients may set their defaults at any level.
+    const { maxDataSize = 0, maxmemoryPolicy = "noeviction", ...others } = settings;
+    const { limitsDataSize } = clusterRules(this.components);
+    if (!limitsDataSize && (maxDataSize !== 0 || maxmemoryPolicy !== "noeviction")) return complete(CANNOT_LIMIT);
+    mapChanges.changeSettings(limitsDataSize ? settings : others, (reply) => {
       // Send the new map to all nodes before the client gets its reply. A link keeps its messages in order, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);

@@ -13,6 +13,7 @@ import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
+import type { DataSize } from "./data-size/data-size.ts";
 import { type StoppedReplicas, type StopReports } from "./failed-commands/index.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
@@ -38,6 +39,7 @@ export interface PeerEventsDependencies {
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
   readonly comparison: ReplicaComparison;
+  readonly dataSize: DataSize;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
 }
@@ -69,6 +71,7 @@ export class PeerEvents implements PeerLinksHandler {
     const { env, bootstrapBarrier, hints, leadership, replicas, routing, map, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
+    this.#deps.dataSize.linkUp();
     hints.send();
     leadership.campaignWherePreferred();
     for (const group of replicas.keys()) routing.retry(group);
@@ -144,6 +147,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.queries.onReply(from, message.query);
       case MessageTag.comparison:
         return deps.comparison.receive(from, message.comparison);
+      case MessageTag.dataSizes:
+        return deps.dataSize.receive(message.sizes);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

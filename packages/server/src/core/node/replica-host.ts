@@ -46,6 +46,7 @@ import type { Log } from "../storage/wal/index.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import { mapEventsOf } from "./cluster-map/map-events.ts";
+import type { DataSize } from "./data-size/data-size.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
@@ -76,6 +77,7 @@ interface HostDependencies {
   readonly routing: Routing;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
+  readonly dataSize: DataSize;
   readonly catchUp: CatchUp;
   readonly busyNodes: BusyNodes;
   readonly broadcast: Broadcast;
@@ -165,6 +167,10 @@ export class ReplicaHost implements HostingNode {
 
   nextNumber(): number {
     return this.#deps.numbers.next();
+  }
+
+  get dataSize(): DataSize {
+    return this.#deps.dataSize;
   }
 
   isDiskNearlyFull(): boolean {

@@ -37,6 +37,7 @@ import { LocalMap } from "./cluster-map/local-map.ts";
 import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
+import { DataSize } from "./data-size/data-size.ts";
 import { EventLoop } from "./event-loop.ts";
 import { type StoppedReplicas, type StopReports, wireFailedCommands } from "./failed-commands/index.ts";
 import { HistoryGuard } from "./history-guard.ts";
@@ -88,6 +89,7 @@ export interface NodeComponents {
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
   readonly comparison: ReplicaComparison;
+  readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
   readonly numbers: UniqueNumbers;
   readonly host: ReplicaHost;
@@ -138,6 +140,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     numbers,
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
+    dataSize: new DataSize({ self: self.id, env, links, map, replicas }, options.countsOnlyWithCeiling),
     history: new HistoryGuard(options, map),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     clock,

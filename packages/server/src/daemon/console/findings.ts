@@ -40,6 +40,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
     "warning",
     "Finish the migration before clients write there. If it was abandoned, resume expiry.",
   ],
+  "data-full": ["critical", "Delete keys, or raise the ceiling with `CONFIG SET max-data-size`."],
   "disk-full": ["critical", "Free disk space, enlarge the disk, or delete keys."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],

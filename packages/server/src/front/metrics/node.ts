@@ -29,6 +29,31 @@ export const NODE: readonly MetricDefinition[] = [
   gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are rejected.", ({ node }) =>
     Number(node.disk.full),
   ),
+  {
+    name: "sherd_data_size_bytes",
+    type: "gauge",
+    heading: "Node",
+    help: "Logical size of the whole cluster's data. There is no sample until all shards have been counted.",
+    labels: [],
+    collect: ({ node }) => (node.dataSize.isComplete ? one(node.dataSize.bytes) : []),
+  },
+  {
+    name: "sherd_max_data_size_bytes",
+    type: "gauge",
+    heading: "Node",
+    help: "The setting `max-data-size`, or 0 for no ceiling. The label is `maxmemory-policy`.",
+    labels: ["policy"],
+    collect: ({ node }) => one(node.dataSize.maxBytes, { policy: node.dataSize.policy }),
+  },
+  gauge("sherd_data_full", "1 while writes that add data fail with OOM.", ({ node }) => Number(node.dataSize.isFull)),
+  {
+    name: "sherd_eviction_delayed_writes_total",
+    type: "counter",
+    heading: "Node",
+    help: "Writes that had to wait because eviction was behind.",
+    labels: [],
+    collect: ({ node }) => one(node.dataSize.delayedWrites),
+  },
   gauge(
     "sherd_expiry_suspended_databases",
     "Databases in which expiry is suspended for a migration, according to this node's replicas.",

@@ -25,6 +25,7 @@ export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-f
 export { Packer } from "./collections/packer.ts";
 export { NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
+export { isKnownToGrowData, mayGrowData, OOM } from "./data-size.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
 export { defineInternalCommand, type FixedLevel } from "./define.ts";
@@ -64,6 +65,7 @@ export { word } from "./keywords.ts";
 export { existsAt, fitsLevel, isWellFormedUpTo, levelOf } from "./level.ts";
 export * as level1 from "./level-1/index.ts";
 export {
+  ALLOW_OOM_FLAG,
   FUNCTION_FLAGS,
   Libraries,
   type Library,

@@ -4,6 +4,7 @@ import type { Slot } from "../../base/index.ts";
 export const FUNCTION_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
 /** The only flag with an effect. The others refer to states that a shard does not have. */
 export const NO_WRITES_FLAG = 1;
+export const ALLOW_OOM_FLAG = 2;
 
 /** The maximum total size of all libraries. Every replica holds them in memory. */
 export const LIBRARIES_BYTES_MAX: number = 32 * 1024 * 1024;

@@ -18,7 +18,7 @@ const UNKNOWN_OUTCOME: ReadonlySet<string> = new Set([INDETERMINATE.kind, "SESSI
 const REJECTED_BY_SESSION: ReadonlySet<string> = new Set(["SESSIONUNKNOWN", "SESSIONGAP", "SESSIONFULL"]);
 
 /** The further errors that can leave a client's sequence number unused, so that another attempt can take effect. */
-const NOT_STORED_FOR_CLIENTS: ReadonlySet<string> = new Set([...RETRYABLE, "MISCONF", NEEDS_COORDINATOR.kind]);
+const NOT_STORED_FOR_CLIENTS: ReadonlySet<string> = new Set([...RETRYABLE, "MISCONF", "OOM", NEEDS_COORDINATOR.kind]);
 
 const unloggedErrors = new WeakSet<ErrorReply>();
 

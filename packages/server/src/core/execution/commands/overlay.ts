@@ -102,6 +102,10 @@ export class Overlay implements TransactionRows {
     this.#base.abandonSpeculation?.();
   }
 
+  get isOverCeiling(): boolean {
+    return this.#base.isOverCeiling === true;
+  }
+
   requireDiskSpace(): boolean {
     return this.#base.requireDiskSpace?.() !== false;
   }

@@ -107,6 +107,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
    * the handler must abort.
    */
   requireDiskSpace?(): boolean;
+  /** The cluster's data exceeded `max-data-size` when the leader accepted the command. This restricts its scripts. */
+  readonly isOverCeiling?: boolean | undefined;
   /** Undefined if the command must run without a pause. */
   readonly slices?: TransactionSlices | undefined;
   /**

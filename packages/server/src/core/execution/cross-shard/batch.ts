@@ -78,6 +78,7 @@ export interface BatchDependencies {
   readonly cacheBytesMax: number;
   /** The format level of the coordinator's group. A batch follows the rules of the level at which it began. */
   currentLevel(): Level;
+  readonly dataSize?: { readonly isFull: boolean } | undefined;
   readonly limits: CommandLimits;
   readonly scripts: ScriptDependencies;
   readonly valueIds: { next: number };
@@ -320,6 +321,7 @@ export class CrossShardBatch {
     context.version = this.#running.version;
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
+    context.isOverCeiling = this.#deps.dataSize?.isFull === true;
     this.#scriptRunner.begin(false, SCRIPT_MISSES_MAX);
     context.events = recorderFor(this.#deps.scripts.events);
     this.#running.writer = writer;

@@ -27,10 +27,12 @@ import {
   hasOtherShards,
   isCrossSlotError,
   isWrite,
+  mayGrowData,
   NIL,
   NOT_AN_INTEGER,
   OK,
   ONE_SHARD,
+  OOM,
   type Overlay,
   parseInt64,
   parseTimeoutMs,
@@ -92,6 +94,8 @@ export interface ScriptRun {
   readonly shardOf: ShardOf;
   /** True if the script may not write, because of EVAL_RO or the flag `no-writes`. */
   readonly readOnly: boolean;
+  /** The data exceeds `max-data-size`, and the script has no flags that would have decided whether it may run. */
+  readonly refusesGrowth: boolean;
   /** True if the script runs on one replica, outside the log. A read-only script in a transaction can be in the log. */
   readonly isRead: boolean;
   /** The number of cache misses after which the run ends (see `Speculation`). */
@@ -126,6 +130,7 @@ export class RedisCalls implements CallHandler {
   /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
   #isBudgetSpeculative = false;
+  #refusesGrowth = false;
   /** Caches whether some slots belong to other shards. */
   #hasOtherShards: boolean | undefined;
 
@@ -150,6 +155,7 @@ export class RedisCalls implements CallHandler {
     this.#current = run;
     this.#databaseChanges = undefined;
     this.#slot = run.slot;
+    this.#refusesGrowth = run.refusesGrowth;
     this.#budget = budget;
     this.#isBudgetSpeculative = false;
     this.#hasOtherShards = undefined;
@@ -235,6 +241,7 @@ export class RedisCalls implements CallHandler {
     if (readOnly && isWrite(spec)) return NO_WRITES;
     const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || !this.#isOnlyShard;
     if (needsCoordinator) this.#escalate(undefined);
+    if (isWrite(spec)) this.#refusesGrowth = false;
     const database = selectedDatabase(context, this.#slot);
     const reply = runKeyspaceCommand(spec, context, this.#slot, args, isRead);
     if (reply === OK && rulesAt(context.level).hasEventLog) this.#noteDatabaseChange(database, spec, args);
@@ -265,11 +272,28 @@ export class RedisCalls implements CallHandler {
     if (shardOf(slot) !== shardOf(this.#slot)) return this.#escalate(NOT_LOCAL);
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     if (hasFlag(spec, "denyoom") && !context.requireDiskSpace()) abortCommand();
-    const reply = runCommand(spec, context, withDatabaseNumber(databaseOf(this.#slot), slot), args, context.missCount);
+    const keySlot = withDatabaseNumber(databaseOf(this.#slot), slot);
+    if (this.#refusesGrowth && !this.#mayRunOverCeiling(spec, keySlot, args)) return OOM;
+    const reply = runCommand(spec, context, keySlot, args, context.missCount);
     if (reply === ABORTED) return this.#onCacheMiss(args, this.#lastReplies[spec.opcode]);
     if (this.#lastReplies[spec.opcode] === undefined) this.#repliedOpcodes.push(spec.opcode);
     this.#lastReplies[spec.opcode] = reply;
     return reply;
+  }
+
+  /**
+   * As in Valkey, a script that has begun to write may finish. Before that, it may also replace a value by one that is
+   * no longer, which is how a worker renews the lock of its job.
+   */
+  #mayRunOverCeiling(spec: CommandSpec, slot: Slot, [key, value]: readonly Uint8Array[]): boolean {
+    if (!mayGrowData(spec)) {
+      this.#refusesGrowth = !isWrite(spec);
+      return true;
+    }
+    if (spec.name !== "set") return false;
+    const old = this.#run.context.metadata(slot, key as Uint8Array);
+    if (old === undefined) abortCommand();
+    return old !== null && old.payload.length >= (value as Uint8Array).length;
   }
 
   /**

@@ -11,6 +11,7 @@ import {
 import { parseUser, type User } from "../acl/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
 import {
+  ALLOW_OOM_FLAG,
   abortCommand,
   array,
   bulk,
@@ -24,6 +25,7 @@ import {
   type LibraryFunction,
   type LibraryStore,
   NO_WRITES_FLAG,
+  OOM,
   Overlay,
   type Reply,
   type ScriptCall,
@@ -193,8 +195,9 @@ export class ShardScripts implements Scripts {
     const isElsewhere = script === NOSCRIPT_ERROR && hasOtherShards(this.#requireDependencies().shardOf);
     if (isElsewhere && context.escalate?.() === true) abortCommand();
     if ("type" in script) return script;
-    const { declared, noWrites } = script.shebang;
+    const { declared, noWrites, allowsOom } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
+    if (context.isOverCeiling === true && declared && !noWrites && !allowsOom) return OOM;
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
     const text = bySha ? undefined : call.script;
     if (!this.#isRead) this.#uses.push({ sha: script.sha, text });
@@ -213,8 +216,10 @@ export class ShardScripts implements Scripts {
       call.script.length > LIBRARY_IMAGE_BYTES_MAX ? undefined : libraries.find(context.latin1(call.script));
     if (location === undefined) return NO_FUNCTION;
     const { library, index } = location;
-    const noWrites = ((library.functions[index] as LibraryFunction).flags & NO_WRITES_FLAG) !== 0;
+    const { flags } = library.functions[index] as LibraryFunction;
+    const noWrites = (flags & NO_WRITES_FLAG) !== 0;
     if (call.readOnly && !noWrites) return DECLARES_WRITES;
+    if (context.isOverCeiling === true && !noWrites && (flags & ALLOW_OOM_FLAG) === 0) return OOM;
     const { lua, meter } = this.#requireDependencies();
     const image = lua.at(context.level).imageOf(library, libraries, meter);
     if (!context.charge(Math.floor(image.length / IMAGE_BYTES_PER_WORK_BYTE))) abortCommand();
@@ -242,7 +247,7 @@ export class ShardScripts implements Scripts {
   }
 
   #execute(
-    program: Program,
+    program: Program | CompiledScript,
     overlay: Overlay,
     slot: Slot,
     call: ScriptCall,
@@ -260,6 +265,7 @@ export class ShardScripts implements Scripts {
         slot,
         shardOf: this.#requireDependencies().shardOf,
         readOnly,
+        refusesGrowth: overlay.isOverCeiling && "shebang" in program && !program.shebang.declared,
         isRead: this.#isRead,
         missesMax: this.#missesMax,
         user: this.#userOf(call.rules),

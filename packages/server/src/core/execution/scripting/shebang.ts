@@ -9,10 +9,11 @@ export interface Shebang {
    */
   readonly declared: boolean;
   readonly noWrites: boolean;
+  readonly allowsOom: boolean;
 }
 
-const NONE: Shebang = { length: 0, declared: false, noWrites: false };
-/** Only `no-writes` has an effect. The other flags refer to states that a shard does not have. */
+const NONE: Shebang = { length: 0, declared: false, noWrites: false, allowsOom: false };
+/** Only `no-writes` and `allow-oom` have an effect. The other flags refer to states that a shard does not have. */
 const FLAGS: ReadonlySet<string> = new Set(FUNCTION_FLAGS);
 const HASH = 0x23;
 const BANG = 0x21;
@@ -30,12 +31,14 @@ export function shebangOf(text: Uint8Array, latin1: (bytes: Uint8Array) => strin
     .filter((word) => word !== "");
   if (engine !== "#!lua") return err(`Unexpected engine in script shebang: ${engine}`);
   let noWrites = false;
+  let allowsOom = false;
   for (const option of options) {
     if (!option.startsWith("flags=")) return err(`Unknown lua shebang option: ${option}`);
     for (const flag of option.slice("flags=".length).split(",")) {
       if (!FLAGS.has(flag)) return err(`Unexpected flag in script shebang: ${flag}`);
       if (flag === "no-writes") noWrites = true;
+      if (flag === "allow-oom") allowsOom = true;
     }
   }
-  return { length, declared: true, noWrites };
+  return { length, declared: true, noWrites, allowsOom };
 }

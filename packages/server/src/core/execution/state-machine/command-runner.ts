@@ -70,6 +70,7 @@ export class CommandRunner {
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
     context.isDiskFull = command.isDiskFull;
+    context.isOverCeiling = command.isOverCeiling;
     // Reset the script state. `false` says that this command comes from the log, and is not a read outside the log.
     scripts.begin(false);
     context.notifier.beginWrite(context);

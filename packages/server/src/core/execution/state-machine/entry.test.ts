@@ -41,6 +41,7 @@ const command = fc.record({
   args: fc.array(bytes, { maxLength: 5 }),
   pipelineId: fc.oneof(fc.constant(NO_PIPELINE), fc.integer({ min: 1, max: PIPELINE_ID_MAX })),
   isDiskFull: fc.boolean(),
+  isOverCeiling: fc.boolean(),
 });
 
 test("commands are decoded in the order in which they were encoded", () => {
@@ -48,7 +49,15 @@ test("commands are decoded in the order in which they were encoded", () => {
     fc.property(fc.array(command, { maxLength: 20 }), fc.nat(2 ** 42), (commands, timeMs) => {
       const encoder = new EntryEncoder();
       for (const one of commands)
-        encoder.add(one.opcode, slot(one.slot), one.sessionHeader, one.args, one.pipelineId, one.isDiskFull);
+        encoder.add(
+          one.opcode,
+          slot(one.slot),
+          one.sessionHeader,
+          one.args,
+          one.pipelineId,
+          one.isDiskFull,
+          one.isOverCeiling,
+        );
       const back = decode(encoder.finish(timeMs));
       expect(encoder.count).toBe(0);
       expect(back.timeMs).toBe(timeMs);
@@ -62,6 +71,7 @@ test("commands are decoded in the order in which they were encoded", () => {
           isFromClient: one.sessionHeader?.isFromClient ?? false,
           pipelineId: one.pipelineId,
           isDiskFull: one.isDiskFull,
+          isOverCeiling: one.isOverCeiling,
           args: one.args.map((arg) => [...arg]),
         })),
       );

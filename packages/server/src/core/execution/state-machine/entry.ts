@@ -43,7 +43,9 @@ export const PIPELINE_ID_MAX: number = 2 ** 30 - 1;
 const HAS_PIPELINE_ID = 0x2000_0000;
 /** This bit in the same half is `DecodedCommand.isDiskFull`. It needs the rule `runsScriptsOnFullDisk`. */
 const IS_DISK_FULL = 0x1000_0000;
-const SESSION_FLAGS = HAS_PIPELINE_ID | IS_DISK_FULL;
+/** This bit is `DecodedCommand.isOverCeiling`. It needs the rule `limitsDataSize`. */
+const IS_OVER_CEILING = 0x0800_0000;
+const SESSION_FLAGS = HAS_PIPELINE_ID | IS_DISK_FULL | IS_OVER_CEILING;
 
 /** The low 14 bits of a `Slot` are the hash slot. The next bit says that the command has keys in several slots. */
 const SLOT_BITS = 0x7fff;
@@ -105,7 +107,7 @@ export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromCl
  */
 export function decodeSequence(
   input: ByteReader,
-  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "isDiskFull" | "args">,
+  sessionHeader: Omit<DecodedCommand, "opcode" | "slot" | "pipelineId" | "isDiskFull" | "isOverCeiling" | "args">,
 ): void {
   sessionHeader.sequence = input.u64();
   const low = input.u32();
@@ -166,12 +168,16 @@ export class EntryEncoder {
     args: readonly Uint8Array[],
     pipelineId: number = NO_PIPELINE,
     isDiskFull = false,
+    isOverCeiling = false,
   ): void {
     const out = this.#out;
     const session = sessionHeader === undefined ? NO_SESSION : sessionHeader.session;
     out.u16(opcode);
     out.u16(slotField(slot));
-    const flags = (pipelineId === NO_PIPELINE ? 0 : HAS_PIPELINE_ID) | (isDiskFull ? IS_DISK_FULL : 0);
+    const flags =
+      (pipelineId === NO_PIPELINE ? 0 : HAS_PIPELINE_ID) |
+      (isDiskFull ? IS_DISK_FULL : 0) |
+      (isOverCeiling ? IS_OVER_CEILING : 0);
     if (flags === 0) out.u64(session);
     else {
       out.u32(session >>> 0);
@@ -218,6 +224,8 @@ export interface DecodedCommand {
   pipelineId: number;
   /** The leader's disk was nearly full. The command fails without effect if one of its scripts tries to add data. */
   isDiskFull: boolean;
+  /** See `CommandContext.isOverCeiling`. */
+  isOverCeiling: boolean;
   args: Uint8Array[];
 }
 
@@ -244,6 +252,7 @@ export class EntryDecoder {
     isFromClient: false,
     pipelineId: NO_PIPELINE,
     isDiskFull: false,
+    isOverCeiling: false,
     args: [],
   };
 
@@ -325,6 +334,7 @@ export class EntryDecoder {
     const high = input.u32();
     const hasPipelineId = (high & HAS_PIPELINE_ID) !== 0;
     command.isDiskFull = (high & IS_DISK_FULL) !== 0;
+    command.isOverCeiling = (high & IS_OVER_CEILING) !== 0;
     const upper = high - (high & SESSION_FLAGS);
     command.session = upper === 0 ? low : upper * 2 ** 32 + low;
     if (!Number.isSafeInteger(command.session)) throw new ShortInput("The session id is too large.");

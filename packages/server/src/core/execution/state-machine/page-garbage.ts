@@ -1,4 +1,4 @@
-import { assert, type ByteReader, type ByteWriter, databaseOf, type Slot } from "../../base/index.ts";
+import { assert, type ByteReader, type ByteWriter, databaseOf, hashSlotOf, type Slot } from "../../base/index.ts";
 import { pagesBelow, type UnlinkedPage } from "../../storage/btree/index.ts";
 import { decodeGcItem, encodeGcItem, type GcItem, gcItemName, gcItemSlot } from "./gc-items.ts";
 
@@ -53,6 +53,8 @@ export class PageGarbage {
   readonly #rows: GarbageRows;
   /** Each physical database has its own queue, which FLUSHDB drops with the database. No queue here is empty. */
   readonly #queues: Map<number, Queue> = new Map();
+  /** The slots of the items that each queue has had since it was last empty. A loaded queue has no entry. */
+  readonly #slots: Map<number, Set<number>> = new Map();
 
   constructor(rows: GarbageRows) {
     this.#rows = rows;
@@ -66,8 +68,15 @@ export class PageGarbage {
     return [...this.#queues.values()].reduce((count, { first, next }) => count + next - first, 0);
   }
 
+  /** The hash slots that may have unlinked pages or the queue's own rows. The result differs between replicas. */
+  slotsIn(database: number): Iterable<number> | "all" {
+    return this.#queues.has(database) ? (this.#slots.get(database) ?? "all") : [];
+  }
+
   add(item: GcItem): void {
     const database = databaseOf(item.slot);
+    if (!this.#queues.has(database)) this.#slots.set(database, new Set([hashSlotOf(gcItemSlot(database))]));
+    this.#slots.get(database)?.add(hashSlotOf(item.slot));
     const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
     this.#rows.putItem(gcItemSlot(database), gcItemName(next), encodeGcItem(item));
     this.#setQueue(database, { first, next: next + 1 });

@@ -67,6 +67,8 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   #isApplyingRemoteChanges = false;
   /** See `DecodedCommand.isDiskFull`. The caller sets this field after `begin`. */
   isDiskFull = false;
+  /** The caller sets this field after `begin` too. */
+  isOverCeiling = false;
 
   constructor(
     env: Env,
@@ -99,6 +101,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
     this.resetBudget(limits, shardLevel);
     this.resetLookups();
     this.isDiskFull = false;
+    this.isOverCeiling = false;
     this.slices = undefined;
     this.events = undefined;
     this.pages.begin();

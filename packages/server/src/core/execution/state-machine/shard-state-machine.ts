@@ -1,7 +1,7 @@
 import { type Index, type Level, rulesAt, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { Keyspace, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
+import type { Keyspace, MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
@@ -144,6 +144,11 @@ export class ShardStateMachine implements StateMachine {
    */
   get hasRows(): boolean {
     return this.keyspace.keys > 0 || this.hasUnlinkedPages || this.#state.ownership.hasTakenPartInMove;
+  }
+
+  dataSize(): MeasuredSize {
+    const { keyspace, ownership, context } = this.#state;
+    return keyspace.size.measure(ownership.report.foreign, (database) => context.pages.garbage.slotsIn(database));
   }
 
   trackReadyKeys(tracker: ReadyKeyTracker | undefined): void {

@@ -1,6 +1,6 @@
 import { type DatabaseSet, type Level, type Paging, type Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { RowToFetch, ScannedKey } from "../../storage/store/index.ts";
+import type { MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
 import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
@@ -162,6 +162,8 @@ export interface StateMachine {
   readonly allowsLeases?: boolean;
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
+  /** The logical bytes in the slots that the shard owns. Only shards have this. */
+  dataSize?(): MeasuredSize;
   /**
    * Applies a normal entry, as opposed to a configuration change, or continues to apply it. `replies` is undefined
    * unless this replica has proposed the entry. `shouldYield` is called from time to time, and returns true if the

@@ -29,6 +29,7 @@ import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
+import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { EventLoop } from "../event-loop.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
@@ -63,6 +64,7 @@ function backupTimesOf({ map, archiveLeases: { restorableTimesMs }, env }: Colle
 interface CollectorDependencies {
   readonly exceptions: { readonly count: number };
   readonly archiveLeases: { readonly restorableTimesMs: readonly number[] };
+  readonly dataSize: { readonly status: DataSizeStatus };
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;
@@ -160,6 +162,7 @@ export class StatusCollector {
         upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
         upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
+      dataSize: this.#deps.dataSize.status,
       clock: clock.state,
       logTimesAhead: this.#logTimesAhead(),
       iterations: this.#deps.loop.iterations,

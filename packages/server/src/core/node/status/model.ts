@@ -18,6 +18,7 @@ import { type FailedCommand } from "../../replication/replica/index.ts";
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
+import type { DataSizeStatus } from "../data-size/data-size.ts";
 
 /**
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
@@ -59,6 +60,7 @@ export interface NodeObservations {
   readonly awaitsCoordinator: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
+  readonly dataSize: DataSizeStatus;
   readonly clock: ClockState;
   /** The groups that this node leads whose log time is far ahead of the cluster's time. */
   readonly logTimesAhead: readonly { readonly group: GroupId; readonly aheadMs: number }[];
@@ -238,6 +240,7 @@ export interface Problem {
     | "clock-off"
     | "time-unknown"
     | "log-time-ahead"
+    | "data-full"
     | "disk-full"
     | "disk-low"
     | "setting-ignored";

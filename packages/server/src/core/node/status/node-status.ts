@@ -5,6 +5,7 @@ import {
   type NodeLevels,
   toMismatchStatus,
 } from "../../replication/cluster/index.ts";
+import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**
@@ -23,6 +24,8 @@ export interface NodeStatus {
   readonly numbers: Readonly<Record<string, number>>;
   /** The reasons why the node is not ready, and any other abnormal conditions. */
   readonly problems: readonly Problem[];
+  /** Nodes of older releases do not have this. */
+  readonly dataSize?: DataSizeStatus;
   /** Only the node that coordinates a move of slots has this. */
   readonly move?: MoveState;
   /** The Unix time of the data in the cluster's latest backup, if one is recorded. */
@@ -55,6 +58,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     peers: model.peers.map(({ node, up }) => ({ node, up })),
     numbers: statusNumbers(model),
     problems: model.problems,
+    dataSize: model.dataSize,
     ...(model.move !== undefined && { move: model.move }),
     ...(model.restorableToMs !== undefined && { restorableToMs: model.restorableToMs }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),

@@ -67,6 +67,8 @@ export function findProblems(node: NodeObservations): Problem[] {
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   problems.push(...timeProblems(node));
+  if (node.dataSize.isFull)
+    add("data-full", false, "the cluster's data exceeds `max-data-size`, so writes that add data fail with OOM");
   return [...problems, ...diskProblems(node.disk)];
 }
 

@@ -19,6 +19,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     replicas: [],
     leaderlessGroups: [],
     awaitsCoordinator: false,
+    dataSize: { bytes: 0, isComplete: true, maxBytes: 0, policy: "noeviction", isFull: false, delayedWrites: 0 },
     disk: { full: false, freeBytes: undefined },
     logTimesAhead: [],
     clock: { offsetMs: 0, isSkewed: false, isKnown: true, disagreeing: [] },

@@ -90,6 +90,8 @@ export {
   type ClusterSettings,
   clusterSettingsOf,
   hasOrderedPipelines,
+  MAXMEMORY_POLICIES,
+  type MaxmemoryPolicy,
   NEW_CLUSTER_SETTINGS,
 } from "./settings.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";

@@ -87,6 +87,8 @@ test("an edit of settings keeps the other settings", () => {
     tableCompression: true,
     replicaCheckInterval: 86_400,
     replicaCheckRate: 4 * 1024 * 1024,
+    maxDataSize: 0,
+    maxmemoryPolicy: "noeviction",
   };
   expect(clusterSettingsOf(plan)).toEqual({ atomicMultiKeyCommands: false, orderedPipelines: false, ...others });
   const first = editMap(plan, { expected: 0, settings: { orderedPipelines: true } }, 3);

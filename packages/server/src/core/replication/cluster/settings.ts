@@ -1,3 +1,15 @@
+export const MAXMEMORY_POLICIES = [
+  "volatile-lru",
+  "volatile-lfu",
+  "volatile-random",
+  "volatile-ttl",
+  "allkeys-lru",
+  "allkeys-lfu",
+  "allkeys-random",
+  "noeviction",
+] as const;
+export type MaxmemoryPolicy = (typeof MAXMEMORY_POLICIES)[number];
+
 /** The settings that the cluster map replicates, so that all nodes use the same values. */
 export interface ClusterSettings {
   /** MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic over all shards, instead of within each shard. */
@@ -16,6 +28,10 @@ export interface ClusterSettings {
   readonly replicaCheckInterval: number;
   /** The bytes per second that a node reads for those checks. It needs format level 4. */
   readonly replicaCheckRate: number;
+  /** The ceiling for the logical bytes of the whole cluster, or 0 for none. It needs format level 4. */
+  readonly maxDataSize: number;
+  /** What happens above that ceiling. It needs format level 4. */
+  readonly maxmemoryPolicy: MaxmemoryPolicy;
 }
 
 /** At a lower `replicaCheckRate`, rows would stay pinned for too long. */
@@ -34,6 +50,8 @@ const DEFAULTS: ClusterSettings = {
   tableCompression: true,
   replicaCheckInterval: 86_400,
   replicaCheckRate: 4 * 1024 * 1024,
+  maxDataSize: 0,
+  maxmemoryPolicy: "noeviction",
 };
 
 /** The settings in which a new cluster differs from an upgraded one. */
@@ -66,6 +84,7 @@ export const hasOrderedPipelines = (map: { readonly settings?: Partial<ClusterSe
 /** True if every field is a known setting with a value of the right type. */
 export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
   if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;
+  if ("maxmemoryPolicy" in plain && !MAXMEMORY_POLICIES.some((name) => name === plain.maxmemoryPolicy)) return false;
   return Object.entries(plain).every(
     ([name, value]) => Object.hasOwn(DEFAULTS, name) && typeof value === typeof DEFAULTS[name as keyof ClusterSettings],
   );

@@ -102,6 +102,7 @@ export class BatchLoop {
       libraryCache: {},
       cacheBytesMax: REMOTE_ROW_CACHE_BYTES + deps.batchBytesMax,
       currentLevel: () => replica.stateMachine.level,
+      dataSize: deps.dataSize,
       limits: deps.commandLimits,
       scripts: deps.scripts(),
       valueIds: { next: decisions.nextValueId },

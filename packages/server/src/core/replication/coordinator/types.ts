@@ -27,6 +27,8 @@ export interface CoordinatorDependencies {
   /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
   readonly busyNodes?: { readonly timeoutExtensionMs: number };
   readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
+  /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
+  readonly dataSize?: { readonly isFull: boolean };
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;

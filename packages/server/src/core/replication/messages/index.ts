@@ -8,6 +8,7 @@ export {
   encodeComparison,
   type RangeDigest,
 } from "./comparison.ts";
+export { encodeDataSizes, type ShardSize } from "./data-sizes.ts";
 export * from "./forward.ts";
 export * from "./key-changes.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";

@@ -23,6 +23,7 @@ import {
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { type ComparisonMessage, decodeComparison } from "./comparison.ts";
+import { decodeDataSizes, type ShardSize } from "./data-sizes.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
@@ -110,6 +111,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
   | { readonly tag: typeof MessageTag.comparison; readonly comparison: ComparisonMessage }
+  | { readonly tag: typeof MessageTag.dataSizes; readonly sizes: readonly ShardSize[] }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -149,6 +151,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, query: decodeQuery(input) };
     case MessageTag.comparison:
       return { tag, comparison: decodeComparison(input) };
+    case MessageTag.dataSizes:
+      return { tag, sizes: decodeDataSizes(input.take(input.remaining)) };
     case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:

@@ -24,4 +24,5 @@ export const MessageTag = {
   changes: 62,
   keyEvents: 63,
   comparison: 78,
+  dataSizes: 79,
 } as const;

@@ -186,7 +186,14 @@ export class ProposalBuilder {
     return this.#cumulativeBytes + this.#encoder.bytes + this.#growth;
   }
 
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level, isDiskFull = false): void {
+  add(
+    request: Request,
+    args: readonly Uint8Array[],
+    clocks: Clocks,
+    level: Level,
+    isDiskFull = false,
+    isOverCeiling = false,
+  ): void {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());
     this.#cost += cost;
@@ -200,6 +207,7 @@ export class ProposalBuilder {
       args,
       pipelineId,
       isDiskFull && rulesAt(level).runsScriptsOnFullDisk,
+      isOverCeiling && rulesAt(level).limitsDataSize,
     );
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);

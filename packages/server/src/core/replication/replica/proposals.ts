@@ -82,10 +82,17 @@ export class Proposals {
   }
 
   /** `level` is the group's format level, which limits what the entry may contain. */
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level, isDiskFull = false): void {
+  add(
+    request: Request,
+    args: readonly Uint8Array[],
+    clocks: Clocks,
+    level: Level,
+    isDiskFull = false,
+    isOverCeiling = false,
+  ): void {
     if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });
-    } else this.#builder.add(request, args, clocks, level, isDiskFull);
+    } else this.#builder.add(request, args, clocks, level, isDiskFull, isOverCeiling);
   }
 
   // --- Writes that have not been proposed

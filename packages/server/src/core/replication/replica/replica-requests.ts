@@ -87,7 +87,8 @@ export class ReplicaRequests {
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
-    this.proposals.add(request, args, this.#clocks, this.#replica.stateMachine.level, this.#node.isDiskNearlyFull());
+    const { level } = this.#replica.stateMachine;
+    this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), this.#node.dataSize?.isFull);
     this.#replica.wake();
   }
 

@@ -114,6 +114,8 @@ export interface NodeServices {
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   isDiskNearlyFull(): boolean;
+  /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
+  readonly dataSize?: { readonly isFull: boolean };
   /** Whether the cluster's settings ask for read leases in this group. */
   wantsLeases(group: GroupId): boolean;
   /**

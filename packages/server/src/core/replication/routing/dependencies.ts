@@ -25,6 +25,8 @@ export interface RoutingDependencies {
   /** The replies for the shards that have stopped at a failed command. */
   readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
   readonly eligibility: Pick<LeaderEligibility, "diskFull">;
+  /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
+  readonly dataSize?: { readonly isFull: boolean };
   readonly log: { hasRoomFor(bytes: number): boolean };
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {

@@ -17,9 +17,12 @@ import {
   type ErrorReply,
   fitsLevel,
   isKnownToAddData,
+  isKnownToGrowData,
   levelOf,
+  mayGrowData,
   movedReply,
   noEffectError,
+  OOM,
   observing,
   type Reply,
 } from "../../execution/commands/index.ts";
@@ -391,9 +394,13 @@ function leaderErrorFor(
   { stateMachine }: Replica,
   request: Request,
   args: readonly Uint8Array[],
-  { eligibility, largeRequests, log, name, replicas }: RoutingDependencies,
+  { dataSize, eligibility, largeRequests, log, name, replicas }: RoutingDependencies,
 ): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
+  // The coordinator's messages belong to moves of slots, or to requests that have passed this check at the coordinator.
+  if (dataSize?.isFull === true && mayGrowData(request.spec) && !isFromCoordinator(request.spec.opcode)) {
+    if (isLargeRequest(args, largeRequests) || isKnownToGrowData(request.spec, args)) return OOM;
+  }
   if (!eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   // Only running a script shows whether it adds data. A large write always does, because its parts are stored as rows.
   const isCheckedWhenRun =

@@ -89,6 +89,7 @@ function clientFields({ clients, status, settings, tracking }: InfoSources): Fie
 function memoryFields({ serverInfo, clients, status }: InfoSources): Field[] {
   const { residentBytes, heapBytes } = serverInfo.memory();
   const { memoryBytes } = serverInfo;
+  const { dataSize } = status;
   // The peak is sampled only once per second, so the current value may exceed it.
   const peakBytes = Math.max(clients.memoryPeakBytes, heapBytes);
   // The dataset in memory is the memtable and the row cache. The complete dataset is on disk.
@@ -108,7 +109,12 @@ function memoryFields({ serverInfo, clients, status }: InfoSources): Field[] {
     ["used_memory_dataset_perc", `${((100 * datasetBytes) / Math.max(1, heapBytes)).toFixed(2)}%`],
     ["maxmemory", 0],
     ["maxmemory_human", "0B"],
-    ["maxmemory_policy", "noeviction"],
+    ["maxmemory_policy", dataSize.policy],
+    ["data_size", dataSize.bytes],
+    ["data_size_human", humanBytes(dataSize.bytes)],
+    ["data_size_complete", Number(dataSize.isComplete)],
+    ["max_data_size", dataSize.maxBytes],
+    ["max_data_size_human", humanBytes(dataSize.maxBytes)],
     ["mem_fragmentation_ratio", (residentBytes / Math.max(1, heapBytes)).toFixed(2)],
     ["mem_fragmentation_bytes", residentBytes - heapBytes],
     ["mem_allocator", "v8"],

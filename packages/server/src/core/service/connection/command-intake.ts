@@ -369,6 +369,7 @@ export class CommandIntake {
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
     if (!this.#replies.isEmpty || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
+    if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
     // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
     // opcode, such as BLPOP, does its work on shards, which apply admission control themselves.
     if (spec.opcode !== NO_OPCODE || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);

@@ -223,6 +223,8 @@ export class Dispatcher {
    * `waiter.runTimeSlice`, and the caller then asks again.
    */
   admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
+    // A request that has a cost has passed the slowdown in an earlier call.
+    if (request.cost === 0 && !this.#node.slowdown.admits(waiter, request.spec, request.args)) return false;
     if (request.cost === 0) request.cost = this.#node.costOf(request);
     return request.cost === 0 || this.#node.admission.beginWrite(waiter, request.cost);
   }

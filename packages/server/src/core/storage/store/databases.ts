@@ -9,15 +9,17 @@ export class Databases {
   readonly zero: MemoryDatabase;
   readonly #others: Map<number, MemoryDatabase> = new Map();
   readonly #dependencies: DatabaseDependencies;
+  #all: readonly MemoryDatabase[];
 
   constructor(dependencies: DatabaseDependencies, storedPrefix?: PrefixId) {
     this.#dependencies = dependencies;
     this.zero = new MemoryDatabase(dependencies, 0, storedPrefix);
+    this.#all = [this.zero];
   }
 
   /** Database 0, then the others in the order of their creation. */
   get all(): readonly MemoryDatabase[] {
-    return [this.zero, ...this.#others.values()];
+    return this.#all;
   }
 
   /** The databases that have a prefix record. The others have no rows in the engine yet. */
@@ -47,6 +49,7 @@ export class Databases {
   add(number: number, storedPrefix?: PrefixId): MemoryDatabase {
     const database = new MemoryDatabase(this.#dependencies, number, storedPrefix);
     this.#others.set(number, database);
+    this.#all = [this.zero, ...this.#others.values()];
     return database;
   }
 }

@@ -6,6 +6,8 @@ import type { Prefixes } from "./prefixes.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/memory-rows.ts";
 import { DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn, Word } from "./rows/row-layout.ts";
+import type { DatabaseSize } from "./size/database-size.ts";
+import type { ReplacedRows } from "./size/replaced-rows.ts";
 import { putAppliedRow, putSystemRow } from "./system-row-format.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
@@ -15,6 +17,7 @@ export interface FlushDependencies {
   readonly rows: MemoryRows;
   readonly keyspaces: Keyspaces;
   readonly prefixes: Prefixes;
+  readonly replacedRows: ReplacedRows;
 }
 
 /**
@@ -37,10 +40,12 @@ export class FlushJob implements WriteJob {
   readonly #rows: MemoryRows;
   readonly #keyspaces: Keyspaces;
   readonly #prefixes: Prefixes;
+  readonly #replacedRows: ReplacedRows;
   /** True after the freeze. Later changes belong to the next flush. */
   started = false;
   /** These callbacks run when everything that was applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
+  readonly freezeListeners: (() => void)[] = [];
   #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
   #databases: FrozenDatabase[] = [];
   rowsWritten = 0;
@@ -53,20 +58,24 @@ export class FlushJob implements WriteJob {
   /** Iterates over the current database's changes to the field expiry index, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
-  constructor({ codec, rows, keyspaces, prefixes }: FlushDependencies) {
+  constructor({ codec, rows, keyspaces, prefixes, replacedRows }: FlushDependencies) {
     this.#codec = codec;
     this.#rows = rows;
     this.#keyspaces = keyspaces;
     this.#prefixes = prefixes;
+    this.#replacedRows = replacedRows;
   }
 
   /** Returns false if there is nothing to write. */
   begin(): boolean {
     this.started = true;
+    for (const listener of this.freezeListeners) listener();
+    const sizes = new Map<DatabaseSize, Uint8Array>();
     for (const keyspace of this.#keyspaces.all) {
       if (!needsFlush(keyspace)) continue;
       // The owner is the keyspace's replica. It now saves its in-memory state, such as its sessions, to system rows.
       keyspace.lifecycle.owner?.onFreeze();
+      if (keyspace.corruption === undefined) keyspace.size.save(sizes);
       this.#databases.push(...freeze(keyspace, "changed"));
     }
     if (this.#databases.length === 0) {
@@ -74,7 +83,12 @@ export class FlushJob implements WriteJob {
       return false;
     }
     this.#frozenRows = this.#rows.freeze();
+    this.#replacedRows.onFreeze(sizes);
     return true;
+  }
+
+  get mustWait(): boolean {
+    return this.#replacedRows.delaysFlush;
   }
 
   /** Adds rows until `batch.full` says that this iteration has done its share. Returns true once all are added. */

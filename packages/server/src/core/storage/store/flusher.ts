@@ -32,9 +32,11 @@ export class Flusher {
     this.schedule = new FlushSchedule(dependencies.env, options.flushAgeMs ?? FLUSH_AGE_MS);
   }
 
-  /** Calls `done` when all changes so far are durable in the engine. */
-  flush(done: () => void): void {
-    this.#queueFlush().waiters.push(done);
+  /** Calls `done` when all changes so far are durable in the engine, and `onFreeze` when that flush begins. */
+  flush(done: () => void, onFreeze?: () => void): void {
+    const job = this.#queueFlush();
+    job.waiters.push(done);
+    if (onFreeze !== undefined) job.freezeListeners.push(onFreeze);
   }
 
   /** Like `flush`, but also makes LevelDB write its own memtable to an SSTable before `done` is called. */

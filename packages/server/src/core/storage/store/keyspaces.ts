@@ -3,10 +3,12 @@ import type { RowCodec } from "./engine-format.ts";
 import type { Fetches } from "./fetches.ts";
 import { freeze } from "./freeze.ts";
 import type { KeyIndexLoader } from "./key-index-loader.ts";
+import type { DatabaseDependencies } from "./memory-database.ts";
 import { MemoryKeyspace } from "./memory-keyspace.ts";
 import { PrefixStatus } from "./prefix-records.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
+import type { ReplacedRows } from "./size/replaced-rows.ts";
 import { putFrozenSystemRows } from "./system-row-format.ts";
 import type { Keyspace } from "./types.ts";
 import type { WriteQueue } from "./write-queue.ts";
@@ -18,6 +20,7 @@ export interface KeyspacesDependencies {
   readonly keyIndexLoader: KeyIndexLoader;
   readonly writes: WriteQueue;
   readonly prefixes: Prefixes;
+  readonly replacedRows: ReplacedRows;
 }
 
 /** The list of the node's keyspaces, one per replica. This class creates, drops and replaces them. */
@@ -48,8 +51,12 @@ export class Keyspaces {
    * engine already has its database 0. Without `storedPrefix`, the keyspace is empty and gets a new prefix.
    */
   construct(group: GroupId, replica: ReplicaId, storedPrefix?: PrefixId): MemoryKeyspace {
-    const { rows, fetches, prefixes } = this.#dependencies;
-    return new MemoryKeyspace({ group, replica, rows, newPrefix: () => prefixes.allocate() }, fetches, storedPrefix);
+    const { rows, fetches, prefixes, replacedRows } = this.#dependencies;
+    const onReplaced: DatabaseDependencies["onReplaced"] = (size, keyIndex, slot, name) =>
+      keyspace.size.isMaintained ? replacedRows.add(size, keyIndex, slot, name) : size.invalidate();
+    const dependencies = { group, replica, rows, newPrefix: () => prefixes.allocate(), onReplaced };
+    const keyspace = new MemoryKeyspace(dependencies, fetches, storedPrefix);
+    return keyspace;
   }
 
   /** Adds a keyspace that is durable in the engine. */
@@ -101,6 +108,7 @@ export class Keyspaces {
     // If the node restarted during the transfer, the key index lacks the keys of the earlier chunks, so load them.
     for (const database of received.databases.all) keyIndexLoader.add(database.keyIndex);
     this.add(received);
+    received.size.load();
     if (old.lifecycle.state === "dropped") return;
     this.#remove(old);
     prefixes.onGarbageDurable(old);

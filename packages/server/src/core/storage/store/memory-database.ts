@@ -2,6 +2,7 @@ import { type GroupId, latin1, type PrefixId, type ReplicaId, type Slot } from "
 import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
+import { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
 import { type Database, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 /** What all databases of one keyspace share. */
@@ -11,6 +12,8 @@ export interface DatabaseDependencies {
   readonly rows: MemoryRows;
   /** Allocates an unused key prefix. */
   readonly newPrefix: () => PrefixId;
+  /** Called when a row of unknown size has been overwritten or deleted. */
+  readonly onReplaced: (size: DatabaseSize, keyIndex: KeyIndex, slot: Slot, name: Uint8Array) => void;
 }
 
 /**
@@ -52,6 +55,7 @@ export class MemoryDatabase implements Database {
   readonly replica: ReplicaId;
   readonly #rows: MemoryRows;
   readonly #newPrefix: () => PrefixId;
+  readonly #onReplaced: DatabaseDependencies["onReplaced"];
   #keyIndex: KeyIndex;
   #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
@@ -65,12 +69,17 @@ export class MemoryDatabase implements Database {
   durablePrefix: PrefixId;
   /** True once the database's prefix record is in a write batch, which may still be in flight (`prefixes.ts`). */
   hasPrefixRecord: boolean;
+  size: DatabaseSize;
 
   /**
    * `storedPrefix` is the key prefix under which the engine already has the database. Without it, the database is empty
    * and gets a new prefix.
    */
-  constructor({ group, replica, rows, newPrefix }: DatabaseDependencies, number: number, storedPrefix?: PrefixId) {
+  constructor(
+    { group, replica, rows, newPrefix, onReplaced }: DatabaseDependencies,
+    number: number,
+    storedPrefix?: PrefixId,
+  ) {
     const isNew = storedPrefix === undefined;
     const prefix = storedPrefix ?? newPrefix();
     this.number = number;
@@ -78,6 +87,8 @@ export class MemoryDatabase implements Database {
     this.replica = replica;
     this.#rows = rows;
     this.#newPrefix = newPrefix;
+    this.#onReplaced = onReplaced;
+    this.size = new DatabaseSize(isNew ? "counted" : "unknown");
     this.#keyIndex = rows.addKeyIndex(prefix, isNew);
     this.#pageIndex = rows.addKeyIndex(prefix, isNew, true);
     this.#prefix = prefix;
@@ -165,15 +176,20 @@ export class MemoryDatabase implements Database {
 
   /** Writes the key's row, or deletes the key if `row` is null. */
   put(slot: Slot, key: Uint8Array, row: Row | null): void {
-    this.#changed = true;
-    this.#rows.currentKey.set(key);
-    this.#rows.put(this.#keyIndex, slot, row);
+    this.#put(this.#keyIndex, slot, key, row);
   }
 
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
+    this.#put(this.#pageIndex, slot, name, page === null ? null : newRow(RowKind.page, 0, 0, page));
+  }
+
+  #put(keyIndex: KeyIndex, slot: Slot, name: Uint8Array, row: Row | null): void {
     this.#changed = true;
     this.#rows.currentKey.set(name);
-    this.#rows.put(this.#pageIndex, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
+    const oldLength = this.#rows.put(keyIndex, slot, row);
+    const oldBytes = oldLength === undefined || oldLength < 0 ? 0 : logicalBytesOf(name.length, oldLength);
+    this.size.add(slot, (row === null ? 0 : logicalBytesOf(name.length, row.payload.length)) - oldBytes);
+    if (oldLength === undefined) this.#onReplaced(this.size, keyIndex, slot, name);
   }
 
   /** See `Keyspace.editRowInPlace`. */
@@ -184,20 +200,32 @@ export class MemoryDatabase implements Database {
     version: number,
     address: number,
   ): Uint8Array | undefined {
-    const rows = this.#rows;
-    this.#changed = true;
-    // If the caller knows the row's address, the key need not be looked up again.
-    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version);
-    rows.currentKey.set(key);
-    return rows.editInPlace(this.#keyIndex, slot, length, version);
+    return this.#edit(this.#keyIndex, slot, key, length, version, address);
   }
 
   editPageInPlace(slot: Slot, name: Uint8Array, length: number, address: number): Uint8Array | undefined {
+    return this.#edit(this.#pageIndex, slot, name, length, 0, address);
+  }
+
+  #edit(
+    keyIndex: KeyIndex,
+    slot: Slot,
+    name: Uint8Array,
+    length: number,
+    version: number,
+    address: number,
+  ): Uint8Array | undefined {
     const rows = this.#rows;
     this.#changed = true;
-    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, 0);
-    rows.currentKey.set(name);
-    return rows.editInPlace(this.#pageIndex, slot, length, 0);
+    // If the caller knows the row's address, the key need not be looked up again.
+    const isEditable = address > 0 && rows.canEditAt(address, length);
+    if (!isEditable) rows.currentKey.set(name);
+    const oldLength = rows.payloadLengthOf(keyIndex, isEditable ? address : rows.find(keyIndex, slot)) as number;
+    const payload = isEditable
+      ? rows.editAt(address, length, version)
+      : rows.editInPlace(keyIndex, slot, length, version);
+    if (payload !== undefined) this.size.add(slot, length - oldLength);
+    return payload;
   }
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
@@ -244,6 +272,7 @@ export class MemoryDatabase implements Database {
     if (this.#prefix === this.#frozenPrefix && this.hasPrefixRecord) this.#prefix = this.#newPrefix();
     this.release();
     this.#changed = true;
+    this.size = new DatabaseSize("counted");
     this.#keyIndex = this.#rows.addKeyIndex(this.#prefix, true);
     this.#pageIndex = this.#rows.addKeyIndex(this.#prefix, true, true);
   }

@@ -19,6 +19,7 @@ import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
+import { KeyspaceSize } from "./size/keyspace-size.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
   type BlockingReadPolicy,
@@ -53,6 +54,7 @@ export class MemoryKeyspace implements Keyspace {
   readonly systemRows: SystemRows = new SystemRows();
   readonly flushState: FlushState = new FlushState();
   readonly lifecycle: Lifecycle;
+  readonly size: KeyspaceSize;
   readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
   /**
@@ -70,6 +72,7 @@ export class MemoryKeyspace implements Keyspace {
     this.replica = dependencies.replica;
     this.databases = new Databases(dependencies, storedPrefix);
     this.lifecycle = new Lifecycle(this.databases, this.systemRows, this.flushState);
+    this.size = new KeyspaceSize(this.databases, this.systemRows);
     this.#rows = dependencies.rows;
     this.#fetches = fetches;
   }

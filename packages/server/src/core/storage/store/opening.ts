@@ -21,6 +21,7 @@ export function loadKeyspaces(parts: StoreParts, metadata: StoreMetadata, done: 
   const ofDatabaseZero = inUse.filter(({ database }) => database === 0);
   addKeyspaces(parts, ofDatabaseZero, () => {
     for (const record of inUse) if (record.database > 0) addOtherDatabase(parts, record);
+    for (const { size } of parts.keyspaces.all) size.load();
     parts.incomingSnapshots.load(incoming, (abandoned) => updateMetadata(parts, metadata.isNew, abandoned, done));
   });
 }

@@ -13,6 +13,8 @@ import { PausedCompactions } from "./paused-compactions.ts";
 import { PrefixGc } from "./prefix-gc.ts";
 import { Prefixes } from "./prefixes.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
+import { ReplacedRows } from "./size/replaced-rows.ts";
+import { SizeScanner } from "./size/size-scanner.ts";
 import { SlotSizes } from "./slot-sizes.ts";
 import type { StoreMetadata } from "./store-metadata.ts";
 import type { StoreOptions } from "./types.ts";
@@ -40,6 +42,10 @@ export interface StoreParts {
   readonly expiryIndexReader: ExpiryIndexReader;
   /** Estimates the bytes in ranges of slots. */
   readonly sizes: SlotSizes;
+  /** Reads the logical sizes of pages that were replaced without having been read. */
+  readonly replacedRows: ReplacedRows;
+  /** Counts the logical bytes of databases whose size is unknown. */
+  readonly sizeScanner: SizeScanner;
 
   // --- writing to the engine
   /** Runs the write batches of all other parts, one at a time. */
@@ -80,8 +86,9 @@ export function createParts(
   const writes = new WriteQueue(env, engine, codec, metadata.lastBatchNumber);
   const gc = new PrefixGc(env, engine, codec, writes);
   const prefixes = new Prefixes(codec, gc, metadata.nextPrefix);
-  const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes });
-  const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces }, options);
+  const replacedRows = new ReplacedRows(env, engine, codec);
+  const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes, replacedRows });
+  const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces, replacedRows }, options);
   const incomingSnapshots = new IncomingSnapshots({ env, engine, codec, writes, prefixes, keyspaces });
   const pausedCompactions = new PausedCompactions({ env, flusher, writes, incomingSnapshots });
   engine.watch({
@@ -99,6 +106,8 @@ export function createParts(
     keyScanner: new KeyScanner(env, engine, codec, rows),
     expiryIndexReader: new ExpiryIndexReader(env, engine, codec),
     sizes: new SlotSizes(engine, rows, () => keyspaces.all),
+    replacedRows,
+    sizeScanner: new SizeScanner(env, engine, codec, flusher),
     writes,
     flusher,
     gc,

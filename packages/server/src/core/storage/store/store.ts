@@ -74,6 +74,7 @@ class NodeStore implements Store {
     if (hasMoreToEvict) env.requestIteration();
     fetches.runIteration(hasMoreToEvict);
     keyIndexLoader.runIteration();
+    this.#parts.replacedRows.runIteration();
     flusher.flushIfLarge();
     writes.runIteration();
   }
@@ -85,6 +86,8 @@ class NodeStore implements Store {
     gc.tick();
     incomingSnapshots.tick();
     keyIndexLoader.tick();
+    this.#parts.replacedRows.tick();
+    this.#parts.sizeScanner.tick(keyspaces.all, isDiskNearlyFull);
     rows.frequencies.tick(env.monotonicMs());
     if (!pausedCompactions.isEmpty)
       writes.addCallback(() => pausedCompactions.resolve([...keyspaces.all, ...incomingSnapshots.keyspaces]));
@@ -95,6 +98,7 @@ class NodeStore implements Store {
   close(done: () => void): void {
     const { engine, gc, keyIndexLoader } = this.#parts;
     gc.stop();
+    this.#parts.sizeScanner.stop();
     keyIndexLoader.stop();
     this.flush(() => {
       this.#closed = true;

@@ -18,6 +18,7 @@ import type {
 } from "../../base/index.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
+import type { KeyspaceSize } from "./size/keyspace-size.ts";
 
 export type { StoreOptions } from "./options.ts";
 export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
@@ -174,6 +175,7 @@ export interface Keyspace {
   discardRows(error: SherdError): void;
   readonly group: GroupId;
   readonly replica: ReplicaId;
+  readonly size: Pick<KeyspaceSize, "bytes" | "measure" | "maintain" | "isMaintained" | "pendingRows">;
   /**
    * Returns the key's row, null if the key does not exist, or undefined if the row must be fetched first.
    *

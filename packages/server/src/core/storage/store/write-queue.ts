@@ -13,6 +13,8 @@ const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
 export interface WriteJob {
   /** Called when no other job is in flight. Returns false if there is nothing to write, which finishes the job. */
   begin(): boolean;
+  /** `fill` is not called while this is true. The job must request an iteration when it can continue. */
+  readonly mustWait?: boolean;
   /** Adds rows until `writer.full` is true. Returns true once all rows have been added. */
   fill(writer: BatchWriter): boolean;
   /** Called when the engine has synced the batch to its log file `engineLogNumber` (see `EngineWatcher`). */
@@ -140,7 +142,7 @@ export class WriteQueue {
       this.#running = { job, batch: this.#engine.batch(), sinceMs: this.#env.monotonicMs(), filled: false };
     }
     const running = this.#running;
-    if (running.filled) return;
+    if (running.filled || running.job.mustWait === true) return;
     const writer = new BatchWriter(running.batch);
     const complete = running.job.fill(writer);
     this.writtenBytes += writer.putBytes;

@@ -20,6 +20,7 @@ const CODES: ReadonlyMap<string, status> = new Map([
   ["INDETERMINATE", status.UNKNOWN],
   ["TIMEOUT", status.DEADLINE_EXCEEDED],
   ["MISCONF", status.RESOURCE_EXHAUSTED],
+  ["OOM", status.RESOURCE_EXHAUSTED],
   ["SESSIONLIMIT", status.RESOURCE_EXHAUSTED],
   [SESSION_ERROR.full, status.RESOURCE_EXHAUSTED],
   [SESSION_ERROR.unknown, status.FAILED_PRECONDITION],

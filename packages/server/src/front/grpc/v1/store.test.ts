@@ -89,6 +89,7 @@ test("a failure has a gRPC status, and the RESP error kind in its details", asyn
     ["CLUSTERDOWN", "UNAVAILABLE"],
     ["INDETERMINATE", "UNKNOWN"],
     ["MISCONF", "RESOURCE_EXHAUSTED"],
+    ["OOM", "RESOURCE_EXHAUSTED"],
     ["WRONGTYPE", "FAILED_PRECONDITION"],
   ] as const) {
     node.reply = () => errorReply(kind, "because");

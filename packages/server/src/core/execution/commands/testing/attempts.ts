@@ -23,7 +23,7 @@ export const SESSION_REFUSALS: readonly Ending[] = ["SESSIONUNKNOWN", "SESSIONGA
 );
 /** The errors that concern only one attempt. */
 export const REFUSALS: readonly Ending[] = [
-  ...["CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", NEEDS_COORDINATOR.kind].map((kind) => refused(kind)),
+  ...["CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "OOM", NEEDS_COORDINATOR.kind].map((kind) => refused(kind)),
   { name: "ERR", reply: noEffectError("ERR", "the level is too low"), mayTakeEffect: false },
 ];
 

@@ -1,4 +1,5 @@
 import { coverageProbe } from "../../../base/index.ts";
+import type { Keyspace } from "../../../storage/store/index.ts";
 import { abortCommand, OK } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
 import {
@@ -12,11 +13,14 @@ import {
 import { COLLECT_PAGES } from "../internal-commands.ts";
 import type { PageGarbage } from "../page-garbage.ts";
 
+/** No step is proposed while the store still has to read the sizes of this many deleted pages. */
+const PENDING_ROWS_MAX = 1_024;
+
 /**
  * Drives the garbage collection of pages (see `PageGarbage`). The leader proposes each step as a log operation, so
  * every replica deletes the same pages.
  */
-export const pageGcFeature = ({ context, participant }: ShardState): ShardFeature<"collectPages"> => ({
+export const pageGcFeature = ({ context, participant, keyspace }: ShardState): ShardFeature<"collectPages"> => ({
   operations: {
     collectPages() {
       // Slots are locked for their handover to another shard. The handover has read the queue, and needs the queue and
@@ -27,15 +31,21 @@ export const pageGcFeature = ({ context, participant }: ShardState): ShardFeatur
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),
-  leaderJobs: (node, replica) => [pageCollector(context.pages.garbage, node, replica)],
+  leaderJobs: (node, replica) => [pageCollector(context.pages.garbage, keyspace, node, replica)],
 });
 
 /** Proposes one step at a time and at most one per tick. A step deletes up to a few thousand pages. */
-function pageCollector(garbage: PageGarbage, { store }: JobServices, replica: JobReplica): LeaderJob {
+function pageCollector(
+  garbage: PageGarbage,
+  { size }: Keyspace,
+  { store }: JobServices,
+  replica: JobReplica,
+): LeaderJob {
   let inFlight: InternalRequest | undefined;
   return {
     tick() {
       if (inFlight !== undefined || !replica.canSubmit || garbage.isEmpty || store.full) return;
+      if (size.pendingRows > PENDING_ROWS_MAX) return;
       coverageProbe("replica: unlinked pages collected");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {

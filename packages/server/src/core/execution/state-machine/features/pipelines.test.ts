@@ -14,6 +14,7 @@ function apply(pipelines: PipelineOrderFeature, pipelineId: number, reply: Reply
     ...sessionHeader,
     pipelineId,
     isDiskFull: false,
+    isOverCeiling: false,
     args: [],
   };
   const refusal = pipelines.before(command);

@@ -1,5 +1,6 @@
 import { normalizeEventSetting } from "../../../execution/commands/index.ts";
-import { CHECK_RATE_MIN, type ClusterSettings } from "../../../replication/cluster/index.ts";
+import { CHECK_RATE_MIN, type ClusterSettings, MAXMEMORY_POLICIES } from "../../../replication/cluster/index.ts";
+import { memory } from "./inert-settings.ts";
 import type { Problem } from "./setting.ts";
 
 /** How CONFIG GET and CONFIG SET name and write a setting of the cluster. */
@@ -46,6 +47,28 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   tableCompression: yesOrNo("table-compression"),
   replicaCheckInterval: integerFrom("replica-check-interval", 0),
   replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),
+  maxDataSize: {
+    name: "max-data-size",
+    format: String,
+    parse(text) {
+      const parsed = memory(text);
+      if (typeof parsed === "string") return parsed;
+      const value = Number(parsed.normalized);
+      return Number.isSafeInteger(value)
+        ? { value }
+        : `argument must be between 0 and ${Number.MAX_SAFE_INTEGER} inclusive`;
+    },
+  },
+  maxmemoryPolicy: {
+    name: "maxmemory-policy",
+    format: (value) => value,
+    parse(text) {
+      const value = MAXMEMORY_POLICIES.find((name) => name === text.toLowerCase());
+      return value === undefined
+        ? `argument(s) must be one of the following: ${MAXMEMORY_POLICIES.join(", ")}`
+        : { value };
+    },
+  },
 };
 
 const FIELDS = Object.keys(SYNTAX) as (keyof ClusterSettings)[];

@@ -7,7 +7,7 @@ import {
 import type { Setting } from "./setting.ts";
 
 const ALWAYS_SYNCED = "every write is synced to disk on a majority of replicas before it is acknowledged";
-const NOT_EVICTED = "keys are on disk and never evicted; the size of the row cache is set when the node starts";
+const NOT_EVICTED = "keys are on disk and never evicted to save memory; `max-data-size` limits the data of the cluster";
 const AT_START = "it is set when the node starts; see `sherd config`";
 const START_UP_ONLY = "addresses, files and logging are configured when the node starts; see `sherd config`";
 const CONSTANT = "it is fixed in this release";
@@ -71,7 +71,6 @@ export const fixedSettings = (directory: string, debugCommand: string): Setting[
   fixed("io-threads", "1", CONSTANT),
   fixed("maxmemory", "0", NOT_EVICTED),
   fixed("maxmemory-clients", "0", "client buffers have their own limits; see INFO sherd"),
-  fixed("maxmemory-policy", "noeviction", NOT_EVICTED),
   fixed("min-replicas-to-write", "0", ALWAYS_SYNCED),
   fixed("min-slaves-to-write", "0", ALWAYS_SYNCED),
   fixed("proto-max-bulk-len", String(REQUEST_LIMITS.argumentBytesMax), CONSTANT),

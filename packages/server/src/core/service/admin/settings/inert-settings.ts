@@ -32,7 +32,7 @@ const UNITS: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 /** A size with an optional unit, normalized to bytes. */
-const memory: Validator = (text) => {
+export const memory: Validator = (text) => {
   const [, digits, unit = ""] = /^(\d{1,15})([a-z]{0,2})$/i.exec(text) ?? [];
   const factor = Object.hasOwn(UNITS, unit.toLowerCase()) ? UNITS[unit.toLowerCase()] : undefined;
   if (digits === undefined || factor === undefined) return "argument must be a memory value";

@@ -93,8 +93,9 @@ function overtakenAmong(requests: readonly InFlightRequest[]): Set<InFlightReque
   for (let at = requests.length - 1; at >= 0; at -= 1) {
     const request = requests[at] as InFlightRequest;
     const { group, reply, pipelineId, state, sessionHeader } = request;
-    // A full disk rejects a write before the shard can escalate it. A script may return that error after it has written.
-    const wasRejected = reply?.type === "error" && reply.kind === "MISCONF" && !request.mayCallCommands;
+    // A lack of space rejects a write before the shard can escalate it. A script may return that error after it has written.
+    const wasRejected =
+      reply?.type === "error" && (reply.kind === "MISCONF" || reply.kind === "OOM") && !request.mayCallCommands;
     if (reply !== undefined && !wasRejected && pipelineId !== NO_PIPELINE) shardsWithLaterWrite.add(group);
     if (state === RequestState.escalated && sessionHeader === undefined && shardsWithLaterWrite.has(group))
       overtaken.add(request);

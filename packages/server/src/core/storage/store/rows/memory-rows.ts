@@ -376,11 +376,13 @@ export class MemoryRows {
 
   /**
    * Writes the current key's row, or a tombstone if `row` is null. An old row with an expiry time must be in memory, at
-   * least as metadata. `capacityBytes` reserves room into which the payload can later grow in place.
+   * least as metadata. `capacityBytes` reserves room into which the payload can later grow in place. Returns the
+   * result of `payloadLengthOf` for the old row.
    */
-  put(keyIndex: KeyIndex, slot: number, row: Row | null, capacityBytes = 0): void {
+  put(keyIndex: KeyIndex, slot: number, row: Row | null, capacityBytes = 0): number | undefined {
     const oldAddress = this.find(keyIndex, slot);
-    if (row === null && oldAddress === ABSENT) return;
+    if (row === null && oldAddress === ABSENT) return NO_ROW;
+    const oldLength = this.payloadLengthOf(keyIndex, oldAddress);
     const { table } = keyIndex;
     // If the key expiry index lists the key under a time that no longer applies, the next flush must delete that row.
     const indexedExpiryMs = oldAddress > 0 ? this.arena.indexedExpiry(oldAddress) : 0;
@@ -398,6 +400,7 @@ export class MemoryRows {
     if (oldAddress === COLD) assert(!this.#coldHasExpiry(keyIndex), "the expiry of an overwritten row is known");
     const entry = this.#setEntry(keyIndex, slot, address);
     table.words[entry] = (table.words[entry] as number) | USED;
+    return oldLength;
   }
 
   /**

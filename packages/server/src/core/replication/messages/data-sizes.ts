@@ -1,0 +1,35 @@
+import { concatBytes, type GroupId, type SlotRange, utf8Bytes } from "../../base/index.ts";
+import { fromJson, isCount, listOf, objectWith } from "../cluster/index.ts";
+import { MessageTag } from "./tags.ts";
+
+/** What a shard's leader reports to all nodes about the size of the shard's data. */
+export interface ShardSize {
+  readonly group: GroupId;
+  readonly term: number;
+  /** These three fields are those of `MeasuredSize`. */
+  readonly bytes: number;
+  readonly certainBytes: number;
+  readonly isCounted: boolean;
+  /** The slots that the size covers. A slot's epoch increases with each move. */
+  readonly slots: readonly (SlotRange & { readonly epoch: number })[];
+}
+
+const areSizes = listOf(
+  objectWith({
+    group: isCount,
+    term: isCount,
+    bytes: isCount,
+    certainBytes: isCount,
+    isCounted: (value) => typeof value === "boolean",
+    slots: listOf(objectWith({ from: isCount, to: isCount, epoch: isCount })),
+  }),
+);
+
+export const encodeDataSizes = (sizes: readonly ShardSize[]): Uint8Array =>
+  concatBytes([Uint8Array.of(MessageTag.dataSizes), utf8Bytes(JSON.stringify(sizes))]);
+
+export function decodeDataSizes(bytes: Uint8Array): readonly ShardSize[] {
+  const plain = fromJson(bytes);
+  if (!areSizes(plain)) throw new RangeError("invalid sizes of shards");
+  return plain as ShardSize[];
+}
