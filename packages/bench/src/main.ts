@@ -10,7 +10,7 @@
  *   idle        CPU usage of idle nodes
  *   compare     this build compared with another build
  *   restart     memory and crash recovery time of one node with many keys
- *   large       cost of reads, writes and a restart on one node whose data is much larger than its memory
+ *   large       writes, cold reads and a restart of one node with far more data than memory, beside Kvrocks
  *   replace     time to re-replicate after one of three nodes loses its disk, and client latency meanwhile
  *   backup      time and memory of export and import, compared with Redis' RDB files
  *   archive     lag, cost and memory of continuous backup, and the time of a restore

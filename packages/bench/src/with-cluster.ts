@@ -42,7 +42,7 @@ export async function withCluster<Result>(
 }
 
 /** Returns the id of the cluster that an earlier run has left in the directory. */
-export function clusterIdIn(directory: string | undefined): string | undefined {
+function clusterIdIn(directory: string | undefined): string | undefined {
   if (directory === undefined) return undefined;
   const path = join(directory, "cluster.json");
   return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as ClusterSpec).cluster : undefined;

@@ -15,7 +15,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { afterSeconds, cpuSecondsOf, memoryMib, type ProcessCluster } from "@sherd/testkit";
 import { median } from "sherd/core/base";
-import { SortedDataSet } from "../large/data-set.ts";
 import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
@@ -24,6 +23,7 @@ import { withLoad } from "../redis/load.ts";
 import { STRING_FILLING, STRING_TESTS, type Test } from "../redis/tests.ts";
 import { withCluster } from "../with-cluster.ts";
 import { Archiver } from "./archiver.ts";
+import { sortedKeys } from "./sorted-keys.ts";
 
 const MIB = 2 ** 20;
 const KEYS = 100_000;
@@ -137,9 +137,10 @@ async function idle(cluster: ProcessCluster): Promise<void> {
 async function memory(cluster: ProcessCluster): Promise<void> {
   // Keys in the store's order save compactions. The values are hex digits, which compress by half.
   const store = (prefix: string, sizeMib: number): Promise<number> => {
-    const set = new SortedDataSet(Math.ceil((sizeMib * MIB) / LARGE_VALUE_BYTES));
-    const commandAt = (at: number) => ["SET", prefix + set.key(at), randomBytes(LARGE_VALUE_BYTES / 2).toString("hex")];
-    return pipeline(cluster.firstNode.respPort, set.keys, commandAt, (reply) => reply === "OK", LARGE_VALUES_IN_FLIGHT);
+    const keys = Math.ceil((sizeMib * MIB) / LARGE_VALUE_BYTES);
+    const keyAt = sortedKeys(keys);
+    const commandAt = (at: number) => ["SET", prefix + keyAt(at), randomBytes(LARGE_VALUE_BYTES / 2).toString("hex")];
+    return pipeline(cluster.firstNode.respPort, keys, commandAt, (reply) => reply === "OK", LARGE_VALUES_IN_FLIGHT);
   };
   await store("base:", mib);
   const startMs = performance.now();

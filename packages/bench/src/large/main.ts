@@ -1,136 +1,123 @@
 /**
- * Measures one node whose data is much larger than its memory budget: reads, writes, a restart and resident memory.
+ * Loads far more data than fits into memory into one sherd node, and then into Kvrocks. Prints a Markdown table of
+ * sustained writes, restarts, cold reads, disk space and memory. docs/run/sizing.md describes the method.
  *
- *   npm run bench -- large [--gb 20] [--memory-mib 4096] [--data DIR]
+ *   npm run bench -- large [--gb 10] [--memory-mib 1024] [--only sherd|kvrocks] [--batch 16]
  *
- * The keys have 25 bytes and the values 2,000. A directory given with --data is kept, and a later run with the same
- * --gb reuses it. The report has CPU time and bytes per operation instead of rates, because those change little when
- * other programs compete for the host. Bytes are counted at system calls, whether or not the page cache serves them.
- * It runs only on Linux.
+ * --batch is the number of keys in each MSET. The data is in the temporary directory (TMPDIR), which must be on a disk.
+ * An error reply or a wrong value fails the run. It runs only on Linux.
  */
 
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { cpuSecondsOf, memoryMib, type ProcessCluster } from "@sherd/testkit";
+import { cpuSecondsOf, type LatencySummary, memoryMib } from "@sherd/testkit";
+import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
-import { pipeline } from "../pipeline.ts";
 import { firstReplyMs } from "../restart/pipeline.ts";
-import { clusterIdIn, withCluster } from "../with-cluster.ts";
-import { bulkLoad } from "./bulk-load.ts";
-import { SortedDataSet, VALUE_BYTES } from "./data-set.ts";
+import { DataSet, scramble } from "./data-set.ts";
+import { diskBytesIn, dropFromPageCache, readBytesOf, writtenBytesOf } from "./files.ts";
+import { load, readKeys } from "./loads.ts";
+import { kvrocks, type Server, sherd } from "./servers.ts";
 
 const { values } = parseArgs({
   options: {
-    gb: { type: "string", default: "20" },
-    "memory-mib": { type: "string", default: "4096" },
-    data: { type: "string" },
+    gb: { type: "string", default: "10" },
+    "memory-mib": { type: "string", default: "1024" },
+    only: { type: "string" },
+    batch: { type: "string", default: "16" },
   },
 });
 
-const READS = 50_000;
-const WRITES = 150_000;
-/** A node begins to load its key index, and to compact, 10 seconds after its start. */
-const BACKGROUND_WORK_AFTER_MS = 12_000;
-/** Background work has ended when the node reads less than QUIET_BYTES in this time. */
-const QUIET_MS = 5_000;
+/** Cold reads take this share of the keys, so that few of them find a block that an earlier one has cached. */
+const READ_SHARE = 0.01;
+/** This many of the last keys are checked after the crash. */
+const LAST_KEYS = 10_000;
+/** A node begins its background work 10 seconds after its start. */
+const BACKGROUND_WORK_AFTER_MS = 10_000;
+/** Background work has ended when the server reads less than QUIET_BYTES in this time. */
+const QUIET_MS = 4_000;
 const QUIET_BYTES = 1_000_000;
 
-interface Usage {
-  readonly cpuSeconds: number;
-  readonly readBytes: number;
-  readonly writtenBytes: number;
-}
-const NO_USAGE: Usage = { cpuSeconds: 0, readBytes: 0, writtenBytes: 0 };
+const rounded = (number: number): string => number.toLocaleString("en-US", { maximumSignificantDigits: 3 });
+const waits = ({ p99Ms, maxMs }: LatencySummary): string => `${rounded(p99Ms)} / ${rounded(maxMs)} ms`;
 
-const set = new SortedDataSet(Math.round((wholeNumber("gb", values.gb, 1) * 1e9) / VALUE_BYTES));
-const directory = values.data ?? mkdtempSync(join(tmpdir(), "sherd-large-"));
-const options = { directory, nodes: 1, shards: 1, args: ["--memory-mib", values["memory-mib"]] };
-try {
-  if (clusterIdIn(directory) === undefined) {
-    // The first start creates an empty store, which is filled while the node is down.
-    const data = await withCluster(options, async (cluster) => cluster.dataOf("node-1"));
-    bulkLoad(join(data, "store"), set);
-  }
-  await withCluster(options, measure);
-} finally {
-  if (values.data === undefined) rmSync(directory, { recursive: true });
-}
+const bytes = wholeNumber("gb", values.gb, 1) * 1e9;
+const batchKeys = wholeNumber("batch", values.batch, 1);
+const systems = Object.entries({ sherd, kvrocks })
+  .filter(([name]) => name === (values.only ?? name))
+  .map(([, create]) => create(wholeNumber("memory-mib", values["memory-mib"], 1)));
+if (systems.length === 0) throw new RangeError("--only must be sherd or kvrocks");
+const data = new DataSet(bytes);
 
-async function measure(cluster: ProcessCluster): Promise<void> {
-  const port = cluster.firstNode.respPort;
-  let before = NO_USAGE;
-  const report = (phase: string, operations?: number): void => {
-    const now = usageOf(cluster);
-    const of = (field: keyof Usage): number => (now[field] - before[field]) / (operations ?? 1);
-    const cost =
-      operations === undefined
-        ? `${of("cpuSeconds").toFixed(1)} s of CPU, ${(of("readBytes") / 2 ** 20).toFixed(0)} MiB read`
-        : `${(of("cpuSeconds") * 1e6).toFixed(0)} us of CPU, ${(of("readBytes") / 1024).toFixed(1)} KiB read, ${(of("writtenBytes") / 1024).toFixed(1)} KiB written`;
-    const [resident, peak] = (["VmRSS", "VmHWM"] as const).map((field) =>
-      memoryMib(cluster.process("node-1").pid, field).toFixed(0),
-    );
-    process.stdout.write(`${phase.padEnd(28)} ${cost}; RSS ${resident} MiB, peak ${peak} MiB\n`);
-    before = now;
+const rows = new Map<string, string[]>();
+for (const system of systems) {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-large-"));
+  const report = (row: string, cell: string): void => {
+    process.stderr.write(`${system.title}, ${row}: ${cell}\n`);
+    rows.set(row, [...(rows.get(row) ?? []), cell]);
   };
-  await readRandomly(port, 1);
-  report("start, to the first read");
-  await sleep(BACKGROUND_WORK_AFTER_MS);
-  await backgroundWorkEnded(cluster);
-  report("loading the key index");
-  await readRandomly(port, READS);
-  report("first random reads, each", READS);
-  await readRandomly(port, READS);
-  report("further random reads, each", READS);
-  await writeRandomly(port, WRITES);
-  await backgroundWorkEnded(cluster);
-  report("random writes, each", WRITES);
-  // These writes are not flushed yet when the node is killed.
-  await writeRandomly(port, 5_000);
-  await cluster.restart("node-1");
-  await firstReplyMs(port, ["SET", set.key(0), set.value(0)], 0);
-  await readRandomly(port, 1);
-  before = NO_USAGE;
-  report("kill -9, to the first write");
-}
-
-function usageOf(cluster: ProcessCluster): Usage {
-  const io = readFileSync(`/proc/${cluster.process("node-1").pid}/io`, "utf8");
-  const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
-  return { cpuSeconds: cpuSecondsOf(cluster.pids), readBytes: field("rchar"), writtenBytes: field("wchar") };
-}
-
-async function backgroundWorkEnded(cluster: ProcessCluster): Promise<void> {
-  for (;;) {
-    const { readBytes } = usageOf(cluster);
-    await sleep(QUIET_MS);
-    if (usageOf(cluster).readBytes - readBytes < QUIET_BYTES) return;
+  try {
+    await system.run(directory, (server) => measure(server, report));
+  } finally {
+    rmSync(directory, { recursive: true });
   }
 }
+process.stdout.write(`| | ${systems.map(({ title }) => title).join(" | ")} |\n|---|${"---|".repeat(systems.length)}\n`);
+for (const [row, cells] of rows) process.stdout.write(`| ${row} | ${cells.join(" | ")} |\n`);
+process.stdout.write(`\n${rounded(data.keys)} keys, ${values.gb} GB of values. ${machineLine()}`);
 
-function randomKeys(count: number): (at: number) => number {
-  const chosen = Array.from({ length: count }, () => Math.floor(Math.random() * set.keys));
-  return (at) => chosen[at] as number;
+async function measure(server: Server, report: (row: string, cell: string) => void): Promise<void> {
+  const { port, directory } = server;
+  const rate = (keys: number): string => `${rounded(keys)} keys/s (${rounded((keys * bytes) / data.keys / 1e6)} MB/s)`;
+  let peakMib = 0;
+  const notePeak = (): number => (peakMib = Math.max(peakMib, memoryMib(server.pid(), "VmHWM")));
+
+  const loaded = await load(port, data, batchKeys);
+  report("writes, whole load", rate(loaded.keysPerSecond));
+  report("writes, last tenth", rate(loaded.lastTenthKeysPerSecond));
+  report("wait of a write, p99 / longest", waits(loaded.writes));
+  report("wait of a read during the load, p99 / longest", waits(loaded.reads));
+  report("CPU time of the load", `${rounded(cpuSecondsOf([server.pid()]))} s`);
+  report("written to disk during the load", `${rounded(writtenBytesOf(server.pid()) / 1e9)} GB`);
+
+  notePeak();
+  await server.kill();
+  report("restart after `kill -9` at the end of the load", `${rounded(await startCold(server))} s`);
+  await readKeys(port, data, LAST_KEYS, (n) => data.keys - n);
+  await backgroundWorkEnded(server);
+
+  // No compaction is due at the second start, so it reads only what every start reads.
+  notePeak();
+  await server.kill();
+  report("disk space once compactions have ended", `${rounded(diskBytesIn(directory) / 1e9)} GB`);
+  report("restart after `kill -9` when idle", `${rounded(await startCold(server))} s`);
+  await backgroundWorkEnded(server);
+  report("read after that start", `${rounded(readBytesOf(server.pid()) / 1e6)} MB`);
+
+  dropFromPageCache(directory);
+  const reads = await readKeys(port, data, data.keys * READ_SHARE, (n) => scramble(n) % data.keys);
+  report("cold reads", `${rounded(reads.perSecond)} keys/s`);
+  report("wait of a cold read, p99 / longest", waits(reads));
+  report("peak RSS", `${rounded(notePeak())} MiB`);
 }
 
-function readRandomly(port: number, count: number): Promise<number> {
-  const chosen = randomKeys(count);
-  return pipeline(
-    port,
-    count,
-    (at) => ["GET", set.key(chosen(at))],
-    (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, set.value(chosen(at))) === 0,
-  );
+/** Starts the server with none of its data in the page cache. Returns the seconds until it has written and read. */
+async function startCold(server: Server): Promise<number> {
+  dropFromPageCache(server.directory);
+  const sinceMs = performance.now();
+  server.respawn();
+  await firstReplyMs(server.port, ["SET", "restarted", "1"], sinceMs);
+  return (await firstReplyMs(server.port, ["GET", data.key(0)], sinceMs)) / 1_000;
 }
 
-function writeRandomly(port: number, count: number): Promise<number> {
-  const chosen = randomKeys(count);
-  return pipeline(
-    port,
-    count,
-    (at) => ["SET", set.key(chosen(at)), set.value(chosen(at))],
-    (reply) => reply === "OK",
-  );
+async function backgroundWorkEnded(server: Server): Promise<void> {
+  await sleep(BACKGROUND_WORK_AFTER_MS);
+  for (;;) {
+    const readBytes = readBytesOf(server.pid());
+    await sleep(QUIET_MS);
+    if (readBytesOf(server.pid()) - readBytes < QUIET_BYTES) return;
+  }
 }

@@ -28,7 +28,7 @@ const PROGRAMS: Readonly<Record<Flavor, readonly [string, Options]>> = {
 export class RedisServers {
   /** The port of the first primary. */
   readonly port: number;
-  readonly #servers: readonly ChildProcess[];
+  #servers: readonly ChildProcess[];
 
   private constructor(port: number, servers: readonly ChildProcess[]) {
     this.port = port;
@@ -47,8 +47,8 @@ export class RedisServers {
   }
 
   /** Starts one primary without a replica. */
-  static single(flavor: Flavor, data: string): Promise<RedisServers> {
-    return RedisServers.#start(flavor, data, [{}], () => Promise.resolve());
+  static single(flavor: Flavor, data: string, options: Options = {}): Promise<RedisServers> {
+    return RedisServers.#start(flavor, data, [options], () => Promise.resolve());
   }
 
   /** Starts one primary with one replica. */
@@ -86,10 +86,19 @@ export class RedisServers {
     return this.#servers.map((server) => server.pid as number);
   }
 
-  async stop(): Promise<void> {
-    const running = this.#servers.filter((server) => server.pid !== undefined && server.exitCode === null);
+  /** Starts the stopped servers again, without waiting for them to become ready. */
+  respawn(): void {
+    this.#servers = this.#servers.map(({ spawnfile, spawnargs }) =>
+      spawn(spawnfile, spawnargs.slice(1), { stdio: "ignore" }),
+    );
+  }
+
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    const running = this.#servers.filter(
+      ({ pid, exitCode, signalCode }) => pid !== undefined && exitCode === null && signalCode === null,
+    );
     const ended = running.map((server) => once(server, "exit"));
-    for (const server of running) server.kill("SIGTERM");
+    for (const server of running) server.kill(signal);
     await Promise.all(ended);
   }
 }

@@ -4,6 +4,7 @@ import { pipeline } from "../pipeline.ts";
 import type { DataSet } from "./data-set.ts";
 
 const RETRY_MS = 50;
+const RETRYING_MS_MAX = 300_000;
 const HOST = "127.0.0.1";
 
 export function load(port: number, data: DataSet): Promise<number> {
@@ -49,6 +50,7 @@ export async function firstReplyMs(
   for (;;) {
     const reply = await once(port, command);
     if (!(reply instanceof ClientError || reply instanceof RespError)) return Math.round(performance.now() - sinceMs);
+    if (performance.now() - sinceMs > RETRYING_MS_MAX) throw new Error(`port ${port} does not serve: ${reply.message}`);
     // The node is not listening yet or has no leader. There is no event to wait for, so poll.
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
