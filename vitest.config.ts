@@ -27,7 +27,7 @@ const SLOW_UNIT = [
   "packages/sim/src/mismatch/situations.test.ts",
   "packages/sim/src/**/{porcupine,power-loss,run,minimize,keyspace,stale-membership,snapshots,members,short-reads}.test.ts",
   "packages/sim/src/{blocked-clients,corruption}.test.ts",
-  "packages/server/src/platform/leveldb/{compaction-policy,engine,reclaim}.test.ts",
+  "packages/server/src/platform/leveldb/{compaction-policy,engine,reclaim,write-pacer}.test.ts",
   "packages/server/src/core/{raft/hostile,raft/properties,replication/cluster/controller}.test.ts",
   "packages/server/src/daemon/**/{host-agent,launcher,closing}.test.ts",
   "packages/server/src/core/**/{cold-collections,cold-work,extreme-numbers,large-sizes}.test.ts",

@@ -21,6 +21,7 @@ export const storeLimits = (budget: MemoryBudget): StoreOptions => ({
   keyIndexBytesMax: budget.keyIndexBytes,
   flushBytes: budget.flushBytes,
   memtableBytesMax: budget.memtableBytes,
+  throttlesWrites: true,
   fetchedBytesMax: budget.fetchedBytes,
 });
 

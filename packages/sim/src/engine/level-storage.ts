@@ -54,6 +54,7 @@ export class LevelStorage implements Storage {
       files: this.#files,
       mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
       database: this.#options,
+      pacesWrites: host.pacesWrites,
       spoil: host.spoilDatabase,
       random,
       freeBytes: () => this.#disk.freeBytes,

@@ -17,6 +17,8 @@ export interface EngineHost extends Pick<Env, "fatal"> {
   /** Announces an I/O request. It throws if the process crashes at this request. */
   readonly request: (what: string) => void;
   readonly count: (what: string) => void;
+  /** Delays write batches while compactions are behind, as a real node does. */
+  readonly pacesWrites?: boolean;
   /** For a deliberate bug in LevelDB. */
   readonly spoilDatabase?: ((database: Database) => void) | undefined;
 }

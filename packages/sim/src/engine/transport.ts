@@ -8,6 +8,7 @@ export interface SimTransportOptions {
   /** The process's view of `files`. */
   readonly mounted: Files;
   readonly database: DatabaseOptions;
+  readonly pacesWrites?: boolean | undefined;
   readonly spoil?: ((database: Database) => void) | undefined;
   readonly random: Random;
   /** Returns the free space of the disk. */
@@ -120,7 +121,8 @@ export class SimTransport implements Transport {
     const { random } = this.#options;
     this.#awake = false;
     this.#steps += 1;
-    this.#database.setCompactionPolicy(Math.floor(this.#steps / POLICY_STEPS) % 2 === 0 ? ROOMY : SCARCE);
+    const compactor = this.#options.pacesWrites === true ? this.#service : this.#database;
+    compactor.setCompactionPolicy(Math.floor(this.#steps / POLICY_STEPS) % 2 === 0 ? ROOMY : SCARCE);
     this.#service.setFreeBytes(this.#options.freeBytes());
     const round = this.#steps / FULL_COMPACTION_STEPS;
     this.#database.setCompression(Math.floor(round) % 3 !== 2);

@@ -40,6 +40,8 @@ import { type Sabotaged } from "./sabotage.ts";
 
 /** Lower seeds, which the deliberate bugs name, run without the reads and messages for the size of the data. */
 const FIRST_COUNTING_SEED = 100n;
+/** Lower seeds do not slow writes down, so they reach the hard limits of the memtable and of LSM level 0. */
+export const FIRST_BACKPRESSURE_SEED = 1_000n;
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
@@ -103,7 +105,12 @@ export class Boot {
       openStore(
         env,
         engine,
-        { ...sizes.store, overwritesFreedBlocks: true, fingerprintSeeds: [1, 2, 3, 4] },
+        {
+          ...sizes.store,
+          throttlesWrites: world.seed >= FIRST_BACKPRESSURE_SEED,
+          overwritesFreedBlocks: true,
+          fingerprintSeeds: [1, 2, 3, 4],
+        },
         (found) => {
           const store = sabotage?.store?.(found, this.#at) ?? found;
           env.pass = () => store.runIteration();

@@ -18,7 +18,7 @@ import { SimDisk } from "../disk/index.ts";
 import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, type JoinState } from "./boot.ts";
+import { BOOTSTRAPPED, Boot, FIRST_BACKPRESSURE_SEED, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -393,6 +393,7 @@ export class SimHost {
     const opened = this.#storage.open({
       random: this.#random.stream(`engine ${this.#starts}`),
       engineMs,
+      pacesWrites: this.#world.seed >= FIRST_BACKPRESSURE_SEED,
       spoilDatabase: sabotage?.database,
       request: (what) => process.request(what),
       count: (what) => this.#world.coverage.count(what),

@@ -1,8 +1,20 @@
 import { expect, test } from "vitest";
 import { LEVEL_2_VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { EAGER, LAZY } from "./compaction-policy.ts";
+import { compactionPolicyFor, EAGER, LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
+
+test("the limits shrink in small steps as the disk fills", () => {
+  let last = LAZY;
+  for (let freeMib = 5_120; freeMib >= 0; freeMib -= 32) {
+    const policy = compactionPolicyFor(freeMib * 2 ** 20);
+    expect(last.tablesMax - policy.tablesMax).toBeOneOf([0, 1]);
+    expect(policy.tablesMax).toBeGreaterThan(policy.tables);
+    expect(policy.lsmLevel1Bytes / last.lsmLevel1Bytes).toBeGreaterThan(0.95);
+    last = policy;
+  }
+  expect(last).toEqual(EAGER);
+});
 
 test("deferred tables are compacted once disk space is scarce, without a further write", () => {
   const files = new MemoryFiles();

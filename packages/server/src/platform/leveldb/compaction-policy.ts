@@ -29,7 +29,17 @@ export const EAGER: CompactionPolicy = { tables: 2, tablesMax: 3, lsmLevel1Bytes
  * The free disk space that LAZY needs. Its largest compaction writes less: 32 of the largest flushes, and LSM level 1.
  */
 const LAZY_FREE_BYTES_MIN = 4096 * MIB;
+const EAGER_FREE_BYTES_MAX = 1024 * MIB;
 
-/** Chooses by the free space on the disk. */
-export const compactionPolicyFor = (freeBytes: number): CompactionPolicy =>
-  freeBytes >= LAZY_FREE_BYTES_MIN ? LAZY : EAGER;
+/**
+ * Chooses by the free space on the disk. The limits shrink gradually from LAZY to EAGER as the disk fills. A sudden
+ * change would put every LSM level far above its limit, and writes would stall until most data had been compacted.
+ */
+export function compactionPolicyFor(freeBytes: number): CompactionPolicy {
+  if (freeBytes >= LAZY_FREE_BYTES_MIN) return LAZY;
+  if (freeBytes <= EAGER_FREE_BYTES_MAX) return EAGER;
+  const fraction = (freeBytes - EAGER_FREE_BYTES_MAX) / (LAZY_FREE_BYTES_MIN - EAGER_FREE_BYTES_MAX);
+  const between = (limit: keyof CompactionPolicy): number =>
+    Math.round(EAGER[limit] * (LAZY[limit] / EAGER[limit]) ** fraction);
+  return { tables: between("tables"), tablesMax: between("tablesMax"), lsmLevel1Bytes: between("lsmLevel1Bytes") };
+}

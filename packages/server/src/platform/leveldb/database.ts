@@ -37,6 +37,8 @@ interface Exports {
   write(asTable: number): number;
   setCompactionPolicy(tables: number, tablesMax: number, lsmLevel1Bytes: number): void;
   rotate(): number;
+  backgroundReadBytes(): number;
+  lsmState(): void;
   currentLog(): number;
   oldestLog(): number;
   getMany(count: number, bytesMax: number): number;
@@ -64,6 +66,15 @@ export interface DatabaseOptions {
   readonly filterBits: number;
   /** Keys that differ within this many leading bytes never share a block. */
   readonly prefixBytes: number;
+}
+
+export interface LsmState {
+  /** The compaction that has yielded to the caller. */
+  readonly compaction:
+    | { readonly lsmLevel: number; readonly inputBytes: number; readonly readBytes: number }
+    | undefined;
+  readonly lsmLevel0Tables: number;
+  readonly lsmLevelBytes: Float64Array;
 }
 
 /** A piece of a batch that has been copied into the module's memory. `write` frees it. */
@@ -118,6 +129,9 @@ export class Database {
   /** The last system error that is not a sign of corruption, such as EMFILE. */
   #failure: NodeJS.ErrnoException | undefined;
   #compresses = false;
+  #readBytesBeforeWork = 0;
+  /** True during `work`. */
+  isWorking = false;
 
   constructor(module: WebAssembly.Module, files: Files, onYield: () => void, serve: () => void) {
     const host = this.#imports(files, this.#keepingSystemError(onYield), this.#keepingSystemError(serve));
@@ -151,7 +165,25 @@ export class Database {
 
   /** Writes the memtable to an SSTable, or runs one compaction. After one failure, all writes fail. */
   work(): void {
-    this.#check(this.#exports.runBackgroundWork());
+    this.#readBytesBeforeWork = this.backgroundReadBytes;
+    this.isWorking = true;
+    const code = this.#exports.runBackgroundWork();
+    this.isWorking = false;
+    this.#check(code);
+  }
+
+  /** The total that background work has read. Like the sizes in `lsmState`, it counts uncompressed bytes. */
+  get backgroundReadBytes(): number {
+    return this.#exports.backgroundReadBytes();
+  }
+
+  lsmState(): LsmState {
+    this.#exports.lsmState();
+    const fields = new Float64Array(this.#output().buffer);
+    const [lsmLevel = -1, inputBytes = 0, lsmLevel0Tables = 0] = fields;
+    const readBytes = this.backgroundReadBytes - this.#readBytesBeforeWork;
+    const compaction = lsmLevel < 0 ? undefined : { lsmLevel, inputBytes, readBytes };
+    return { compaction, lsmLevel0Tables, lsmLevelBytes: fields.subarray(3) };
   }
 
   /**

@@ -141,7 +141,7 @@ describe("the leveldb engine", () => {
     const { tablesMax } = compactionPolicyFor(freeBytesIn(path));
     await writeOverlappingTables(engine, 2 + tablesMax + 1);
     await close(engine);
-    expect(await tablesIn(path)).toHaveLength(3);
+    expect((await tablesIn(path)).length).toBeLessThanOrEqual(tablesMax);
   });
 
   test.each(["at once", "after a restart"])("the space of deleted rows is reclaimed automatically %s", async (when) => {

@@ -6,7 +6,7 @@
  *
  * Invariants
  * - LevelDB has one thread and one stack. Background work yields to reads and writes, so that they do not wait for a
- *   compaction. Only a write that LevelDB stalls waits for one.
+ *   compaction. While compactions are behind, each write waits for a part of them (`write-pacer.ts`).
  * - Every write batch is synced: a small one in LevelDB's log, a large one as an SSTable. A second thread waits for the
  *   sync, so that reads continue.
  * - Checksums are verified on reading. Corrupt bytes are reported with the affected rows, never skipped silently.

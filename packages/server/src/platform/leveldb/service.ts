@@ -1,15 +1,21 @@
 import { SherdError } from "../../core/base/index.ts";
+import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import { FullCompaction } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
 import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt } from "./reclaim-policy.ts";
+import { WritePacer } from "./write-pacer.ts";
+
+/** See `Service.workMsMax`. */
+const WORK_MS_MAX = 1;
+const AWAITED_WORK_MS_MAX = 20;
 
 /** These requests are queued, and run in order. Reads never wait. */
 type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
 type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
- * Schedules the work on a database. Reads run immediately, and writes run in order when LevelDB would not stall them.
+ * Schedules the work on a database. Reads run immediately, and writes run in order once compactions allow it.
  * Background work runs in between.
  *
  * The service has no thread of its own. Its owner calls:
@@ -17,7 +23,7 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
  * - `work` when it has time
  * - `compact` if `isCompacting`, when there is no other work
  * - `reclaim` when writes have paused, or at once if `isReclaimUrgent`
- * - `setFreeBytes` periodically
+ * - `setFreeBytes` and `setCompactionPolicy` periodically
  */
 export class Service {
   readonly #database: Database;
@@ -33,6 +39,7 @@ export class Service {
   readonly #directTableBytesMin: number;
   /** The batch that is being written directly as a table, and the log that was current when it arrived. */
   #directWrite: { readonly id: number; readonly log: number } | undefined;
+  readonly #pacer: WritePacer;
   #writing = false;
   #lastLogInTables = 0;
   #isCorruptionReported = false;
@@ -41,11 +48,16 @@ export class Service {
   #reclaimEffortMax: ReclaimEffort = 0;
   #reclaimSteps = 0;
 
-  constructor(database: Database, { directTableBytesMin }: DatabaseOptions, reply: (reply: Reply) => void) {
+  constructor(
+    database: Database,
+    { directTableBytesMin, memtableBytes }: DatabaseOptions,
+    reply: (reply: Reply) => void,
+  ) {
     this.#database = database;
     this.#fullCompaction = new FullCompaction(database);
     this.#directTableBytesMin = directTableBytesMin;
     this.#reply = reply;
+    this.#pacer = new WritePacer(database, memtableBytes);
   }
 
   /** The bytes of a piece are copied during the call. */
@@ -76,14 +88,24 @@ export class Service {
     return this.#writes.length > 0 || this.#isTableAwaited();
   }
 
+  /**
+   * The longest time for which background work may make new requests wait after it has yielded. It is longer while a
+   * write waits for that work, because reads from a slow disk would otherwise take nearly all of the thread's time.
+   */
+  get workMsMax(): number {
+    return this.#writes.length > 0 ? AWAITED_WORK_MS_MAX : WORK_MS_MAX;
+  }
+
   #isTableAwaited(): boolean {
     return this.#memtableWrites.length > 0 || this.#directWrite !== undefined;
   }
 
   /**
    * True if an awaited SSTable has been written, perhaps in the middle of a compaction, and `serve` would report it.
+   * Also true if `serve` would start a delayed write.
    */
   get hasProgressToReport(): boolean {
+    if (this.#pacer.isDelayOver) return true;
     return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#lastLogInTables;
   }
 
@@ -92,10 +114,14 @@ export class Service {
     for (const request of this.#reads.splice(0)) this.#attempt(request.id, () => this.#read(request));
     while (!this.#writing && this.#directWrite === undefined) {
       const next = this.#writes[0];
-      if (next === undefined || next.kind === "close" || this.#database.mustWait(this.#makesTable(next))) break;
+      if (next === undefined || next.kind === "close") break;
+      const bytes = this.#bytesOf(next);
+      const makesTable = this.#makesTable(next);
+      if (this.#pacer.mustDelay(bytes, makesTable) || this.#database.mustWait(makesTable)) break;
       this.#writes.shift();
       this.#writing = true;
       this.#attempt(next.id, () => this.#write(next));
+      this.#pacer.onWritten(bytes);
       this.#writing = false;
     }
     this.#reportProgress();
@@ -122,6 +148,11 @@ export class Service {
     this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#fullCompaction.step(freeBytes));
     this.#reportProgress();
+  }
+
+  setCompactionPolicy(policy: CompactionPolicy): void {
+    this.#database.setCompactionPolicy(policy);
+    this.#pacer.policy = policy;
   }
 
   /** Reports the free space on the disk, which decides how little garbage is worth reclaiming. */
@@ -220,9 +251,12 @@ export class Service {
   }
 
   #makesTable(request: Write): boolean {
-    if (request.kind !== "write") return true;
-    const bytes = this.#piecesOf(request.batch).reduce((sum, { length }) => sum + length, request.last.length);
-    return bytes >= this.#directTableBytesMin;
+    return request.kind !== "write" || this.#bytesOf(request) >= this.#directTableBytesMin;
+  }
+
+  #bytesOf(request: Write): number {
+    if (request.kind !== "write") return 0;
+    return this.#piecesOf(request.batch).reduce((sum, { length }) => sum + length, request.last.length);
   }
 
   #write(request: Write): void {

@@ -28,8 +28,6 @@ const { module, options, port, blocking, shared, startPauseMs, reclaimAfterMs } 
 const sleeper = new Sleeper(shared);
 const diskWorker = new DiskWorker(sleeper);
 
-/** The longest time for which background work makes new requests wait after it has yielded. */
-const WORK_MS_MAX = 1;
 /** Background work does not yield before this time. */
 let busyUntilMs = 0;
 /** Reclamation waits until this time. Each write batch postpones it, unless it is urgent. */
@@ -61,15 +59,15 @@ function serve(): void {
 
 /**
  * Serves requests in the middle of background work. That work then runs undisturbed for as long as the requests took,
- * up to WORK_MS_MAX, so that it cannot starve.
+ * up to `Service.workMsMax`, so that it cannot starve.
  */
 function onYield(): void {
-  if (!sleeper.isNotified && service?.hasProgressToReport !== true) return;
+  if (service === undefined || !(sleeper.isNotified || service.hasProgressToReport)) return;
   const beganMs = performance.now();
   if (beganMs < busyUntilMs) return;
   serve();
   const endedMs = performance.now();
-  busyUntilMs = endedMs + Math.min(endedMs - beganMs, WORK_MS_MAX);
+  busyUntilMs = endedMs + Math.min(endedMs - beganMs, service.workMsMax);
 }
 
 function reply(message: Reply): void {
@@ -97,7 +95,7 @@ function run(running: Service): void {
   while (true) {
     if (performance.now() >= checkDiskAtMs) {
       const freeBytes = freeBytesIn(options.path);
-      database.setCompactionPolicy(compactionPolicyFor(freeBytes));
+      running.setCompactionPolicy(compactionPolicyFor(freeBytes));
       running.setFreeBytes(freeBytes);
       checkDiskAtMs = performance.now() + DISK_CHECK_MS;
     }

@@ -51,6 +51,7 @@ export class Proposals {
   #inLog: Proposal[] = [];
   /** The estimated cost of applying the proposals in `#inLog`. */
   #inLogCost = 0;
+  #inLogBytes = 0;
   /** The proposal that is being applied. Some of its commands may have their replies. */
   #applying: Proposal | undefined;
   /**
@@ -159,6 +160,7 @@ export class Proposals {
     proposal.index = index;
     this.#inLog.push(proposal);
     this.#inLogCost += proposal.cost;
+    this.#inLogBytes += proposal.data.length;
     if (proposal.largeWrite !== undefined) this.#largeWrites.accepted();
   }
 
@@ -210,6 +212,7 @@ export class Proposals {
       if (proposal.index > entry.index && proposal.term >= entry.term) break;
       this.#inLog.shift();
       this.#inLogCost -= proposal.cost;
+      this.#inLogBytes -= proposal.data.length;
       if (proposal.largeWrite !== undefined) this.#largeWrites.inFlight -= 1;
       if (proposal.index === entry.index && proposal.term === entry.term) {
         own = proposal;
@@ -265,7 +268,13 @@ export class Proposals {
     for (const proposal of this.#inLog) proposal.completeAll(INDETERMINATE);
     this.#inLog = [];
     this.#inLogCost = 0;
+    this.#inLogBytes = 0;
     this.#largeWrites.inFlight = 0;
+  }
+
+  /** The size of the proposed entries that have not been applied. */
+  get inLogBytes(): number {
+    return this.#inLogBytes;
   }
 
   get inLogCount(): number {

@@ -37,6 +37,8 @@ export class ReplicaRequests {
    * limit of uncommitted bytes, or because it is transferring leadership.
    */
   #isPausedUntilTick = false;
+  /** Writes were last held back by `Store.writeAllowanceBytes`, which grows with time and after a flush. */
+  isThrottled = false;
 
   constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
     this.#lease = lease;
@@ -146,7 +148,10 @@ export class ReplicaRequests {
   }
 
   #mayPropose(): boolean {
-    return !this.#isPausedUntilTick && !this.#node.store.full && this.proposals.canPropose(this.#replica.term);
+    const { store } = this.#node;
+    const isReady = !this.#isPausedUntilTick && !store.full && this.proposals.canPropose(this.#replica.term);
+    this.isThrottled = isReady && this.proposals.inLogBytes >= store.writeAllowanceBytes;
+    return isReady && !this.isThrottled;
   }
 
   #propose(): void {

@@ -128,7 +128,7 @@ export class ReplicaState implements KeyspaceOwner {
   onDurable(applied: Index): void {
     this.durable = applied;
     for (const job of this.#jobs) job.flushed?.(this.#frozenLogTimeMs);
-    if (this.applier.length > 0) this.#replica.wake();
+    if (this.applier.length > 0 || this.#requests.isThrottled) this.#replica.wake();
   }
 
   onFlushedToTables(applied: Index): void {

@@ -44,6 +44,7 @@ class World {
   owner!: KeyspaceOwner;
   nowMs = 0;
   full = false;
+  allowanceBytes = Number.POSITIVE_INFINITY;
   /** The state machine's applied position. */
   readonly applied = { index: index(0), term: term(1) };
   level: Level = LEVEL_1;
@@ -126,6 +127,7 @@ class World {
       createStateMachine: () => machine,
     };
     Object.defineProperty(dependencies.store, "full", { get: () => this.full });
+    Object.defineProperty(dependencies.store, "writeAllowanceBytes", { get: () => this.allowanceBytes });
     return dependencies as unknown as HostingNode;
   }
 
@@ -275,6 +277,18 @@ describe("a leader's knowledge of value lengths", () => {
     world.drain();
     expect(world.asked.map(({ keys }) => keys.length)).toEqual([LARGEST_IN_AN_ENTRY]);
   });
+});
+
+test("a leader proposes only while its unapplied entries are within the store's allowance", () => {
+  const world = new World();
+  world.allowanceBytes = 1_000;
+  world.write("a", { bytes: 1_000 });
+  world.takes();
+  world.write("b");
+  expect(world.asked).toEqual([]);
+  world.allowanceBytes = 2_000;
+  world.drain();
+  expect(world.asked.map(({ keys }) => keys)).toEqual([["b"]]);
 });
 
 describe("a full store", () => {

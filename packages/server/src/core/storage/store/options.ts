@@ -10,6 +10,8 @@ export interface StoreOptions {
   readonly memtableBytesMax?: number;
   readonly flushBytes?: number;
   readonly flushAgeMs?: number;
+  /** Enables `Store.writeAllowanceBytes`. `flushBytes` must then be at most half of `memtableBytesMax`. */
+  readonly throttlesWrites?: boolean;
   /** These three default to FETCHED_BYTES_MAX, ENGINE_READ_BYTES and SMALL_VALUE_BYTES_MAX. */
   readonly fetchedBytesMax?: number;
   readonly engineReadBytes?: number;

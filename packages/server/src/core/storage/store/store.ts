@@ -25,6 +25,7 @@ import type {
   StoreOptions,
   StoreStats,
 } from "./types.ts";
+import { writeAllowanceBytes } from "./write-throttle.ts";
 
 /** Limits the eviction work of one event-loop iteration, counted in small rows. See `Evictor.run`. */
 export const EVICT_ROWS_PER_ITERATION = 2_000;
@@ -52,6 +53,7 @@ class NodeStore implements Store {
   readonly #parts: StoreParts;
   readonly #arena: RowArena;
   readonly #memtableBytesMax: number;
+  readonly #throttlesWrites: boolean;
   readonly #snapshotChunkBytes: number;
   #cacheBytesMax: number;
   #closed = false;
@@ -61,6 +63,7 @@ class NodeStore implements Store {
     this.#parts = parts;
     this.#arena = parts.rows.arena;
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
+    this.#throttlesWrites = options.throttlesWrites === true;
     this.#snapshotChunkBytes = options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES;
     this.#cacheBytesMax = Math.min(options.cacheBytesMax, ROW_CACHE_BYTES_MAX);
   }
@@ -208,6 +211,11 @@ class NodeStore implements Store {
 
   get full(): boolean {
     return this.#arena.unflushedBytes >= this.#memtableBytesMax;
+  }
+
+  get writeAllowanceBytes(): number {
+    if (!this.#throttlesWrites) return Number.POSITIVE_INFINITY;
+    return writeAllowanceBytes(this.#arena, this.#parts.writes, this.#memtableBytesMax);
   }
 
   get isWriting(): boolean {

@@ -401,6 +401,8 @@ export interface Store {
   scanKeys(database: Database, range: KeyRange, done: (keys: ScannedKeys | undefined) => void): void;
   /** True while the memtable is full. Replicas must not propose new entries then. */
   readonly full: boolean;
+  /** A leader proposes only while its unapplied entries are smaller than this (see `write-throttle.ts`). */
+  readonly writeAllowanceBytes: number;
   /** True while a write batch is queued or in flight. A flush that is requested now begins only after those. */
   readonly isWriting: boolean;
   /** The same as in `stats`, but cheap enough to read for every write. */

@@ -90,6 +90,7 @@ export class WriteQueue {
   readonly durations: DurationHistogram = new DurationHistogram();
   /** The size of the keys and values in all batches. */
   writtenBytes = 0;
+  lastDurationMs = 0;
   #lastBatchNumber: number;
 
   constructor(env: Env, engine: Engine, codec: RowCodec, lastBatchNumber: number) {
@@ -101,6 +102,11 @@ export class WriteQueue {
 
   get isIdle(): boolean {
     return this.#running === undefined && this.#queue.length === 0;
+  }
+
+  /** The time since the current batch began, or undefined if there is none. */
+  get runningMs(): number | undefined {
+    return this.#running === undefined ? undefined : this.#env.monotonicMs() - this.#running.sinceMs;
   }
 
   add(job: WriteJob): void {
@@ -158,7 +164,8 @@ export class WriteQueue {
   #finish(running: ActiveWrite, engineLogNumber: number): void {
     assert(this.#running === running, "batches are written one at a time");
     this.#running = undefined;
-    this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
+    this.lastDurationMs = this.#env.monotonicMs() - running.sinceMs;
+    this.durations.recordMs(this.lastDurationMs);
     running.job.written(engineLogNumber);
     // Another iteration must start the next job, and evict rows if a flush has filled the cache beyond its limit.
     this.#env.requestIteration();
