@@ -1,10 +1,20 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RespConnection } from "@sherd/client";
+import { RespConnection, type RespPush } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { openSource, readStore, Store } from "../../packages/server/src/cli/data/index.ts";
+import {
+  ChunkedValue,
+  type DataRecord,
+  type Existing,
+  openSource,
+  readStore,
+  Store,
+  textOf,
+  Writer,
+} from "../../packages/server/src/cli/data/index.ts";
+import { smallValue } from "../../packages/server/src/core/execution/commands/index.ts";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
@@ -67,6 +77,85 @@ test("a snapshot has every type as commands have shown it, whatever is written a
   expect(await contentsOf((sink) => source.read(sink))).toEqual(scanned);
   await source.close();
   await expect(contentsOf((sink) => source.read(sink))).rejects.toThrow("SHERD_SNAPSHOT_LOST");
+});
+
+const record = (key: string, value: string | string[], expiresAtMs?: number): DataRecord => ({
+  database: 0,
+  key: Buffer.from(key),
+  value: Array.isArray(value)
+    ? new ChunkedValue(
+        "set",
+        value.map((one) => [Buffer.from(one)]),
+      )
+    : Buffer.from(value),
+  expiresAtMs,
+});
+
+/** Writes as a user who has all permissions but for these rules. */
+async function write(rules: string, existing: Existing, records: readonly DataRecord[]) {
+  const user = `reset on >secret ~* +@all ${rules}`.split(" ");
+  expect(await node.call(["ACL", "SETUSER", "loader", ...user])).toBe("OK");
+  const address = { host: "127.0.0.1", port, credentials: { username: "loader", password: "secret" } };
+  const store = await Store.open(address, { timeoutMs: 60_000, notify: () => undefined });
+  try {
+    const writer = await Writer.open(store, existing);
+    await writer.take(records);
+    await writer.end();
+    return writer.written;
+  } finally {
+    store.destroy();
+    await node.call(["ACL", "DELUSER", "loader"]);
+  }
+}
+
+test.each(["-set -restore -eval -getrange", "-sherd.mrestore -sherd.mdump", "-sherd.forward"])(
+  "small keys give the same results in batches and one by one: %s",
+  async (rules) => {
+    const records = Array.from({ length: 300 }, (_, at) => record(`k${at}`, at % 2 ? ["a", "b"] : "v", EXPIRY_MS));
+    expect(await write(rules, "compare", [...records, record("old", "v", 5)])).toMatchObject({
+      stored: 300,
+      expired: 1,
+    });
+    await node.call(["SADD", "k1", "c"]);
+    await node.call(["PERSIST", "k2"]);
+    await node.call(["DEL", "k3"]);
+    expect(await write(rules, "compare", records)).toMatchObject({ stored: 1, existing: 297, differing: { count: 2 } });
+    expect(await write(rules, "replace", records)).toMatchObject({ stored: 300 });
+    expect([await node.call(["SCARD", "k1"]), await node.call(["PEXPIRETIME", "k2"])]).toEqual([2, EXPIRY_MS]);
+  },
+);
+
+test("a key that a batch cannot store is stored or reported by itself, and a repeated key keeps its order", async () => {
+  const records = [record("twice", ["a", "a"]), record("k", "small"), record("k", "x".repeat(5_000))];
+  await write("+@all", "replace", records);
+  expect([await node.call(["SCARD", "twice"]), await node.call(["STRLEN", "k"])]).toEqual([1, 5_000]);
+  const denied = write("resetkeys ~{a}1", "skip", [record("{a}1", "v"), record("{a}2", "v")]);
+  await expect(denied).rejects.toThrow(/storing "\{a\}2".*NOPERM/);
+});
+
+test("a batch is right and sends each key's events, also if its keys are no longer in one shard", async () => {
+  const events: string[] = [];
+  const onPush = ({ items }: RespPush): void =>
+    void events.push(items.slice(2).map(textOf).join(" ").split(":")[1] ?? "");
+  const listener = await RespConnection.open({ host: "127.0.0.1", port, resp: 3, onPush });
+  onTestFinished(() => listener.destroy());
+  await node.call(["CONFIG", "SET", "notify-keyspace-events", "KA"]);
+  onTestFinished(async () => void (await node.call(["CONFIG", "SET", "notify-keyspace-events", ""])));
+  listener.send(["PSUBSCRIBE", "__keyspace@0__:*"], () => undefined);
+  await expect.poll(() => events).toHaveLength(1);
+  smallValue.begin("set", 0);
+  smallValue.add(Buffer.from("m"));
+  const [set, text] = [smallValue.end(), smallValue.ofString(Buffer.from("v"), EXPIRY_MS)];
+  for (const [one, other] of [
+    ["a", "b"],
+    ["{c}1", "{c}2"],
+  ] as const) {
+    events.length = 0;
+    expect(await node.call(["SHERD.MRESTORE", "NX", one, text, other, set, one, set])).toEqual([1, 1, 0]);
+    expect(await node.call(["SHERD.MDUMP", one, other])).toEqual([text, set]);
+    expect(await node.call(["SISMEMBER", other, "m"])).toBe(1);
+    await expect.poll(() => events.toSorted()).toEqual([`${one} expire`, `${one} set`, `${other} restore`]);
+  }
 });
 
 test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields with a TTL, and huge times", async () => {

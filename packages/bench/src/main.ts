@@ -13,6 +13,7 @@
  *   large       writes, cold reads and a restart of one node with far more data than memory, beside Kvrocks
  *   replace     time to re-replicate after one of three nodes loses its disk, and client latency meanwhile
  *   backup      time and memory of export and import, compared with Redis' RDB files
+ *   import      CPU time of importing, copying and verifying many small keys
  *   archive     lag, cost and memory of continuous backup, and the time of a restore
  *   expiry      client latency while many keys expire in the same second
  *   log         the write-ahead log compared with raw writes
@@ -35,6 +36,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   large: "./large/main.js",
   replace: "./replace/main.js",
   backup: "./backup/main.js",
+  import: "./import/main.js",
   archive: "./archive/main.js",
   expiry: "./expiry/main.js",
   log: "./log.js",

@@ -162,10 +162,14 @@ export class ClusterConnections {
     commands: readonly (readonly (string | Uint8Array)[])[],
   ): Promise<readonly RespValue[]> {
     return new Promise((resolve, reject) => {
-      this.#submit(key, commands.map(encodeCommand), (result) => {
-        if (result instanceof ClientError) reject(result);
-        else resolve(Array.isArray(result) ? result : [result]);
-      });
+      this.#submit(
+        key,
+        commands.map((command) => this.#writer.encode(command)),
+        (result) => {
+          if (result instanceof ClientError) reject(result);
+          else resolve(Array.isArray(result) ? result : [result]);
+        },
+      );
     });
   }
 

@@ -29,6 +29,11 @@ export const hashSeedPerProcess: Sabotage = family("hash", (_, wallMs) => ({
   seedsOf: () => [Math.floor(wallMs()), 1],
 }));
 
+/** SHERD.MRESTORE, which builds its rows itself, does the same. */
+export const batchSeedPerProcess: Sabotage = family("generic", (_, wallMs) => ({
+  seedsOf: () => [Math.floor(wallMs()), 1],
+}));
+
 /** Hash fields expire by the local clock of the host that applies the entry. */
 export const fieldsByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => (opcode) => {

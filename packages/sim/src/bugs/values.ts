@@ -3,6 +3,7 @@ import { FIELD_EXPIRY, HASHES, LISTS, RESTORES, SETS, SORTED_SETS, STREAMS, STRI
 import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
+  batchSeedPerProcess,
   byLocalClock,
   copyReusesId,
   deliveryForgotten,
@@ -76,6 +77,15 @@ export const valueBugs: readonly Bug[] = [
     make: () => byLocalClock("restore"),
     profile: "fault-free",
     commandNames: RESTORES,
+    startsNew: true,
+    foundBySeed: 1n,
+  },
+  {
+    name: "batch-seed-per-process",
+    what: "SHERD.MRESTORE hashes fields and members with each process's own seed",
+    make: () => batchSeedPerProcess,
+    profile: "fault-free",
+    commandNames: ["sherd.mrestore", "sherd.mdump", "hset", "zadd", "del"],
     startsNew: true,
     foundBySeed: 1n,
   },

@@ -1,5 +1,6 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
 import { bitmapBytesOf, DEFAULT_PARAMETERS, encodeTrailer, newFilter } from "sherd/core/bloom";
+import { smallValue } from "sherd/core/execution/commands";
 import { encodeValue, streamIdOf, type ValueSource } from "sherd/core/rdb";
 import type { CommandGenerator } from "./command-generator.ts";
 import { jsonDocument } from "./json-arguments.ts";
@@ -52,8 +53,22 @@ const restore: Arguments = (draw) => [
   ...(draw.below(4) === 0 ? [] : ["replace"]),
 ];
 
+/** Some collections have a member twice, or are too large. */
+function smallValueOf(draw: CommandGenerator): string {
+  const type = draw.one("string", "hash", "list", "set", "zset") as smallValue.Type;
+  const expiresAtMs = Number(draw.one(...FIELD_TIMES));
+  if (type === "string") return latin1(smallValue.ofString(latin1Bytes(draw.value()), expiresAtMs));
+  smallValue.begin(type, expiresAtMs);
+  for (let left = 1 + draw.below(draw.below(4) === 0 ? ELEMENTS_MAX : 8); left > 0; left -= 1) {
+    smallValue.add(latin1Bytes(`member-${draw.below(50) === 0 ? 1 : left}`));
+    if (smallValue.partsPerElement(type) === 2) smallValue.add(latin1Bytes(String(draw.below(50))));
+  }
+  return latin1(smallValue.end());
+}
+
 export const SERIALIZATION_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   restore,
   "restore-asking": restore,
+  "sherd.mrestore": (draw) => [draw.one("nx", "replace"), ...draw.keys().flatMap((key) => [key, smallValueOf(draw)])],
   "sherd.dump": (draw) => [draw.key(), draw.one("redis", "valkey")],
 };

@@ -110,6 +110,8 @@ export const COMMANDS_MAX = 65_536;
  * The client retries a refused command by itself for this long. After that the user is told what the command waits for.
  */
 export const QUIET_RETRY_MS = 1_000;
+/** The slot map by which keys are batched is fetched again after this time, because slots may have moved. */
+export const SLOT_MAP_AGE_MS_MAX = 1_000;
 /** The pause before a retry. */
 export const RETRY_DELAY_MS = 100;
 /** If a store replies to none of its pending requests for this long, it counts as unavailable since its last reply. */

@@ -18,6 +18,8 @@ import {
 import { readIncrementally } from "./read-incrementally.ts";
 import type { DataRecord, Sink } from "./record.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
+import { groupsOf, ShardBatches } from "./shard-batches.ts";
+import { recordOf } from "./small-values.ts";
 import { type Attempt, type KeyReplies, type Source, UnreadableKey } from "./source.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
 
@@ -35,8 +37,10 @@ const REASONS = {
 export class Reader {
   readonly source: Source;
   readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+  readonly #shards: ShardBatches;
 
   constructor(source: Source) {
+    this.#shards = new ShardBatches(source.store);
     this.source = source;
   }
 
@@ -45,25 +49,33 @@ export class Reader {
     for (const key of keys) {
       if (key.length > KEY_BYTES_MAX) await this.#leaveOut(key, `the key is longer than ${KEY_BYTES_MAX} bytes`, sink);
     }
-    const batches = this.#batches(keys.filter(({ length }) => length <= KEY_BYTES_MAX));
-    await Promise.all(batches.map((batch) => this.#readBatch(batch, sink)));
+    const readable = keys.filter(({ length }) => length <= KEY_BYTES_MAX);
+    if (!this.#shards.isAvailable) return this.#readBySlot(readable, sink);
+    const batches = await this.#shards.split(readable, (key) => key);
+    await Promise.all(batches.map((batch) => this.#readShard(batch, sink)));
+  }
+
+  /** Reads the small values with one command, and then the others. */
+  async #readShard(keys: readonly Uint8Array[], sink: Sink): Promise<void> {
+    const others: Uint8Array[] = [];
+    await this.#budget.run(keys.length * (SHORT_VALUE_BYTES_MAX + KEY_COST_BYTES), async () => {
+      const replies = await this.#shards.send(keys, ["SHERD.MDUMP", ...keys]);
+      const records: DataRecord[] = [];
+      keys.forEach((key, at) => {
+        const reply = replies[at];
+        const record = reply instanceof Uint8Array ? recordOf(this.source.store.database, key, reply) : undefined;
+        if (record !== undefined) records.push(record);
+        else if (reply !== null) others.push(key);
+      });
+      if (records.length > 0) await sink.take(records);
+    });
+    await this.#readBySlot(others, sink);
   }
 
   /** In a cluster, the keys of a transaction must be in one slot. */
-  #batches(keys: readonly Uint8Array[]): Uint8Array[][] {
-    const open = new Map<number, Uint8Array[]>();
-    const batches: Uint8Array[][] = [];
-    for (const key of keys) {
-      const slot = this.source.store.topology.kind === "single" ? 0 : keySlot(key);
-      let batch = open.get(slot);
-      if (batch === undefined || batch.length >= BATCH_KEYS_MAX) {
-        batch = [];
-        open.set(slot, batch);
-        batches.push(batch);
-      }
-      batch.push(key);
-    }
-    return batches;
+  async #readBySlot(keys: readonly Uint8Array[], sink: Sink): Promise<void> {
+    const batches = groupsOf(keys, BATCH_KEYS_MAX, this.source.store.topology.kind === "single" ? () => 0 : keySlot);
+    await Promise.all(batches.map((batch) => this.#readBatch(batch, sink)));
   }
 
   /** Reads the short strings together, and then every other key by itself. */

@@ -1,4 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
+import { latin1 } from "../../core/base/index.ts";
 
 /* Accessors for RESP2 replies. */
 
@@ -9,9 +10,13 @@ export const bytesOf = (word: Word): Uint8Array => (typeof word === "string" ? B
 
 export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
+/** V8 keeps arrays of up to this size in its heap, and asking for their `buffer` makes it allocate one. */
+const HEAP_BYTES_MAX = 64;
+
 /** Each byte becomes one character, so that different bytes give different texts. */
 export function textOf(value: RespValue | undefined): string {
-  if (value instanceof Uint8Array) return bufferOf(value).toString("latin1");
+  if (value instanceof Uint8Array)
+    return value.length <= HEAP_BYTES_MAX ? latin1(value) : bufferOf(value).toString("latin1");
   return typeof value === "string" || typeof value === "number" || typeof value === "bigint" ? `${value}` : "";
 }
 

@@ -28,9 +28,15 @@ export class WeightedSemaphore {
 
   /** The caller must call `release` with the same cost. */
   async acquire(cost: number): Promise<void> {
-    const taken = this.#bounded(cost);
-    if (this.#waiting.length === 0 && this.#used + taken <= this.#max) this.#used += taken;
-    else await new Promise<void>((resume) => this.#waiting.push({ cost: taken, resume }));
+    if (!this.tryAcquire(cost))
+      await new Promise<void>((resume) => this.#waiting.push({ cost: this.#bounded(cost), resume }));
+  }
+
+  /** Works like `acquire`, but returns false instead of waiting. */
+  tryAcquire(cost: number): boolean {
+    const fits = this.#waiting.length === 0 && this.#used + this.#bounded(cost) <= this.#max;
+    if (fits) this.#used += this.#bounded(cost);
+    return fits;
   }
 
   release(cost: number): void {

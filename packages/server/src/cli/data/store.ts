@@ -57,6 +57,8 @@ export class Store {
   readonly #connections: ClusterConnections;
   /** Dedicated connections and other databases, which are closed with this store. */
   readonly #dependents: Set<{ destroy(): void }> = new Set();
+  /** Has the connections of `callForwarding`. The others must keep getting redirections. */
+  #forwarding: Promise<Store> | undefined;
   #isDestroyed = false;
 
   private constructor(address: RespAddress, topology: Topology, retrier: Retrier, otherSeeds: readonly Address[] = []) {
@@ -129,6 +131,12 @@ export class Store {
       onSend?.();
       return this.#connections.callTogether(key, commands);
     });
+  }
+
+  /** Like `call`, for a command to sherd whose other keys may be in any slots. */
+  async callForwarding(key: Uint8Array, command: Command, onSend?: () => void): Promise<RespValue | undefined> {
+    this.#forwarding ??= this.openDatabase(this.database);
+    return (await (await this.#forwarding).pipeline(key, [["SHERD.FORWARD"], command], onSend)).at(-1);
   }
 
   /**

@@ -32,6 +32,13 @@ test("a digest ignores what differs between servers, and nothing else", () => {
   expect(digest("stream", claim(5, 1))).not.toBe(digest("stream", claim(5, 2)));
 });
 
+test.each([6_553, 6_554, 7_000])("a digest of %i members, around the most that are sorted, covers each", (count) => {
+  const members = Array.from({ length: count }, (_, at) => `${1_000_000 + at}`);
+  const whole = digest("set", ...members);
+  expect(digest("set", ...members.toReversed())).toBe(whole);
+  for (const at of [0, -1]) expect(digest("set", ...members.with(at, "another"))).not.toBe(whole);
+});
+
 test("a staging key is in the slot of its key and within the length limit", () => {
   const piece = fc.constantFrom("{", "}", "a", "\xff", "x".repeat(470));
   const keys = fc

@@ -2,16 +2,17 @@ import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError } from "../../core/base/index.ts";
 import { compare } from "./compare.ts";
 import { restoreCommand, setCommand } from "./create-command.ts";
-import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, UNSPOOLED_BYTES_MAX, WRITE_BATCH_BYTES } from "./limits.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-import type { Command } from "./replies.ts";
-import { WeightedSemaphore } from "./semaphore.ts";
+import type { Command, Word } from "./replies.ts";
+import { ShardBatches } from "./shard-batches.ts";
+import { smallValueOf } from "./small-values.ts";
 import { Source } from "./source.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
 import type { Call, Store } from "./store.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
-import { ChunkedValue, disposeValue } from "./value.ts";
+import { ChunkedValue } from "./value.ts";
+import { WriteQueue } from "./write-queue.ts";
 
 /**
  * What happens to a key that the target already has:
@@ -42,11 +43,10 @@ export class Writer implements Sink {
   readonly #store: Store;
   readonly #existing: Existing;
   /** Each database has its own connections, and a reader for comparing existing keys. */
-  readonly #databases: Map<number, Promise<Reader>> = new Map();
-  readonly #budget: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
+  readonly #databases: Map<number, Promise<Database>> = new Map();
+  readonly #queue: WriteQueue = new WriteQueue((batch) => this.#writeBatch(batch));
   /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
   #usesRestore: boolean;
-  #failure: unknown;
   /** Returns the time up to which keys and fields are skipped as expired. */
   readonly #cutoffMs: () => number;
 
@@ -69,27 +69,13 @@ export class Writer implements Sink {
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
     const writer = new Writer(store, existing, keepsExpired);
-    await writer.#readerOf(store.database);
+    await writer.#open(store.database);
     return writer;
   }
 
   /** Resolves when all records are in flight. Rejects if an earlier record could not be stored. */
-  async take(records: readonly DataRecord[]): Promise<void> {
-    for (const { batch, cost } of batchesOf(records)) {
-      await this.#budget.acquire(cost);
-      if (this.#failure !== undefined) {
-        this.#budget.release(cost);
-        throw this.#failure;
-      }
-      void this.#writeBatch(batch)
-        .finally(() => {
-          for (const { value } of batch) disposeValue(value);
-        })
-        .catch((error: unknown) => {
-          this.#failure ??= error;
-        })
-        .finally(() => this.#budget.release(cost));
-    }
+  take(records: readonly DataRecord[]): Promise<void> {
+    return this.#queue.take(records);
   }
 
   leaveOut(key: LeftOutKey): Promise<void> {
@@ -98,31 +84,67 @@ export class Writer implements Sink {
   }
 
   /** Resolves when all records are stored. */
-  async end(): Promise<void> {
-    await this.#budget.idle();
-    if (this.#failure !== undefined) throw this.#failure;
+  end(): Promise<void> {
+    return this.#queue.end();
   }
 
-  #readerOf(database: number): Promise<Reader> {
-    let reader = this.#databases.get(database);
-    if (reader === undefined) {
-      const store =
-        database === this.#store.database ? Promise.resolve(this.#store) : this.#store.openDatabase(database);
-      reader = store.then(async (opened) => new Reader(await Source.open(opened)));
-      this.#databases.set(database, reader);
+  #open(number: number): Promise<Database> {
+    let database = this.#databases.get(number);
+    if (database === undefined) {
+      const store = number === this.#store.database ? Promise.resolve(this.#store) : this.#store.openDatabase(number);
+      database = store.then(async (opened) => ({
+        reader: new Reader(await Source.open(opened)),
+        shards: new ShardBatches(opened),
+      }));
+      this.#databases.set(number, database);
     }
-    return reader;
+    return database;
   }
 
-  /** Most records need one command, and those are sent together. The others are written one by one at the same time. */
+  /** In sherd, the small values of a shard share a command. */
   async #writeBatch(batch: readonly DataRecord[]): Promise<void> {
-    const reader = await this.#readerOf((batch[0] as DataRecord).database);
+    const database = await this.#open((batch[0] as DataRecord).database);
+    const { reader, shards } = database;
+    if (!shards.isAvailable) return this.#writeEach(reader, batch);
+    const groups = await shards.split(batch, ({ key }) => key);
+    await awaitAll(groups.map((records) => this.#writeShard(database, records)));
+  }
+
+  async #writeShard({ reader, shards }: Database, records: readonly DataRecord[]): Promise<void> {
+    const nowMs = this.#cutoffMs();
+    const command: Word[] = ["SHERD.MRESTORE", this.#existing === "replace" ? "REPLACE" : "NX"];
+    const [small, others, refused, existing]: [DataRecord[], DataRecord[], DataRecord[], Sent[]] = [[], [], [], []];
+    for (const record of records) {
+      const value = hasExpired(record, nowMs) ? undefined : smallValueOf(record);
+      (value === undefined ? others : small).push(record);
+      if (value !== undefined) command.push(record.key, value);
+    }
+    const writeSmall = async (): Promise<void> => {
+      let sends = 0;
+      const keys = small.map(({ key }) => key);
+      const replies = await shards.send(keys, command, () => (sends += 1));
+      small.forEach((record, at) => {
+        if (replies[at] === 1) this.written.stored += 1;
+        else if (replies[at] === 0) existing.push({ record, sends });
+        else refused.push(record);
+      });
+      await awaitAll([this.#keep(reader, existing), this.#writeEach(reader, refused, Math.max(0, sends - 1))]);
+    };
+    await awaitAll([writeSmall(), this.#writeEach(reader, others)]);
+  }
+
+  /**
+   * Most records need one command, and those are sent together. The others are written one by one at the same time.
+   * `sends` counts the earlier attempts that may have stored them.
+   */
+  async #writeEach(reader: Reader, records: readonly DataRecord[], sends = 0): Promise<void> {
+    if (records.length === 0) return;
     const nowMs = this.#cutoffMs();
     const [calls, others]: [RecordCall[], DataRecord[]] = [[], []];
-    for (const record of batch) {
+    for (const record of records) {
       const command = hasExpired(record, nowMs) ? undefined : this.#commandOf(record);
       if (command === undefined) others.push(record);
-      else calls.push({ key: record.key, command, sends: 0, result: undefined, record });
+      else calls.push({ key: record.key, command, sends, result: undefined, record });
     }
     await awaitAll([this.#writeTogether(reader, calls), ...others.map((record) => this.#writeAlone(reader, record))]);
   }
@@ -195,6 +217,11 @@ export class Writer implements Sink {
   }
 }
 
+interface Database {
+  readonly reader: Reader;
+  readonly shards: ShardBatches;
+}
+
 /** A record, and how often the command that creates its key was sent. */
 interface Sent {
   readonly record: DataRecord;
@@ -211,28 +238,6 @@ const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
 /** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
 async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
-}
-
-const heldBytesOf = ({ type, cost }: ChunkedValue): number =>
-  Math.min(cost, TRANSFER_TYPES[type].module?.wholeBytesMax ?? UNSPOOLED_BYTES_MAX);
-
-/**
- * Splits the records into runs of one database that cost at most WRITE_BATCH_BYTES, unless they have a single record.
- */
-function* batchesOf(records: readonly DataRecord[]): Generator<{ batch: DataRecord[]; cost: number }> {
-  let [batch, cost]: [DataRecord[], number] = [[], 0];
-  for (const record of records) {
-    const { key, value, database } = record;
-    const bytes = value instanceof ChunkedValue ? heldBytesOf(value) : value.length;
-    const more = KEY_COST_BYTES + key.length + bytes;
-    if (batch.length > 0 && (cost + more > WRITE_BATCH_BYTES || batch[0]?.database !== database)) {
-      yield { batch, cost };
-      [batch, cost] = [[], 0];
-    }
-    batch.push(record);
-    cost += more;
-  }
-  if (batch.length > 0) yield { batch, cost };
 }
 
 async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | undefined> {

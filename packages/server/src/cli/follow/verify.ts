@@ -113,8 +113,8 @@ class DatabaseComparison {
     });
     const reported = new Set(this.#suspects.map(({ key }) => textOf(key)));
     await scan(this.#target, async (keys) => {
-      const replies = await Promise.all(keys.map(async (key) => this.#source?.source.store.call(key, ["EXISTS", key])));
-      await this.#compare(keys.filter((key, at) => replies[at] !== 1 && !reported.has(textOf(key))));
+      const missing = this.#source === undefined ? keys : await missingKeys(this.#source.source.store, keys);
+      await this.#compare(missing.filter((key) => !reported.has(textOf(key))));
     });
     for (let round = 0; round < RECHECKS && this.#suspects.length > 0; round += 1) {
       await sleep(RECHECK_DELAY_MS);
@@ -132,7 +132,8 @@ class DatabaseComparison {
       summariesOf(this.#target, keys, nowMs, this.#result.holdsTtls),
     ]);
     for (const key of keys) {
-      const reason = differenceOf(wanted.get(textOf(key)), found.get(textOf(key)));
+      const name = textOf(key);
+      const reason = differenceOf(wanted.get(name), found.get(name));
       if (reason === undefined) continue;
       const suspect = { database: this.#database, key, reason };
       if (this.#suspects.length < SUSPECTS_MAX) this.#suspects.push(suspect);
@@ -143,6 +144,18 @@ class DatabaseComparison {
 
 async function scan(side: Side, take: (keys: readonly Uint8Array[]) => Promise<void>): Promise<void> {
   if (side !== undefined) await scanAllKeys(side.source.store, take);
+}
+
+/** Returns the keys that the store does not confirm to have. */
+async function missingKeys(store: Store, keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]> {
+  const [first, { kind }] = [keys[0], store.topology];
+  if (first !== undefined && kind !== "cluster") {
+    const command = ["EXISTS", ...keys];
+    const count = await (kind === "sherd" ? store.callForwarding(first, command) : store.call(first, command));
+    if (count === keys.length) return [];
+  }
+  const replies = await Promise.all(keys.map((key) => store.call(key, ["EXISTS", key])));
+  return keys.filter((_, at) => replies[at] !== 1);
 }
 
 function differenceOf(wanted: Summary | undefined, found: Summary | undefined): string | undefined {

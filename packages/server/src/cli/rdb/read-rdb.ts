@@ -135,7 +135,9 @@ class RecordCollector implements FileVisitor {
     const database = databaseFor(given.database);
     const isKept = take !== undefined && database !== undefined && this.contents.keys >= skippedKeys;
     const header =
-      given.expiresAtMs === undefined ? given : { ...given, expiresAtMs: mapExpiry(given.expiresAtMs, "key") };
+      given.expiresAtMs === undefined
+        ? given
+        : { database: given.database, key: given.key, expiresAtMs: mapExpiry(given.expiresAtMs, "key") };
     const value = new ValueCollector(type, isKept, this.#mapFieldExpiry);
     if (given.key.length > KEY_BYTES_MAX) value.problem = `the key is longer than ${KEY_BYTES_MAX} bytes`;
     if ((database ?? 0) >= DATABASES) value.problem = `only databases 0 to ${DATABASES - 1} are supported`;
@@ -164,9 +166,10 @@ class RecordCollector implements FileVisitor {
     for (const { header, database, value } of this.#complete) {
       const result = value.finish();
       records.push({
-        ...header,
         database: database as number,
+        key: header.key,
         value: result instanceof Promise ? await result : result,
+        expiresAtMs: header.expiresAtMs,
       });
     }
     this.#complete = [];

@@ -1,4 +1,4 @@
-import { ELEMENT_BYTES_MAX, STRING_BYTES_MAX } from "../../core/base/index.ts";
+import { ELEMENT_BYTES_MAX, EMPTY_BYTES, latin1Bytes, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { StreamEntry, StreamGroup, StreamState, ValueType, ValueVisitor } from "../../core/rdb/index.ts";
 import {
   addStream,
@@ -29,6 +29,7 @@ export class ValueCollector implements ValueVisitor {
   readonly #items: ChunkedValue | undefined;
   readonly #mapFieldExpiry: (ms: number) => number;
   #stringBytes = 0;
+  #lastPiece: Uint8Array = EMPTY_BYTES;
   #stream: StreamState | undefined;
 
   /** Without `keeps`, `finish` must not be called. */
@@ -45,6 +46,7 @@ export class ValueCollector implements ValueVisitor {
   }
 
   piece(bytes: Uint8Array): void {
+    this.#lastPiece = bytes;
     this.#stringBytes += bytes.length;
     if (this.#stringBytes > STRING_BYTES_MAX) this.problem ??= `the string is longer than ${STRING_BYTES_MAX} bytes`;
     this.#add([bytes]);
@@ -55,7 +57,7 @@ export class ValueCollector implements ValueVisitor {
   }
 
   scored(member: Uint8Array, score: number): void {
-    this.#add(this.#items === undefined ? [member] : [member, Buffer.from(scoreText(score))]);
+    this.#add(this.#items === undefined ? [member] : [member, latin1Bytes(scoreText(score))]);
   }
 
   field(name: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
@@ -77,8 +79,7 @@ export class ValueCollector implements ValueVisitor {
     const items = this.#items as ChunkedValue;
     if (this.#stream !== undefined) return streamValue(items, this.#stream);
     if (this.#type !== "string" || items.chunkCount > 1) return items;
-    const pieces = [...items.items()].flat();
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
+    return items.count === 1 ? this.#lastPiece : Buffer.concat([...items.items()].flat());
   }
 
   dispose(): void {

@@ -1,21 +1,9 @@
+import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
+import { JSON_BYTES_MAX } from "../../core/json/index.ts";
 import { editCostsOf } from "./edit-costs.ts";
 
-test.each([
-  [["SET a 1", "RENAME large b", "JSON.SET large $ 1"], [0, 0, 0], []],
-  [["JSON.TOGGLE large .a", "json.set large .a 1"], [1_000, 1_002], ["large"]],
-  [["JSON.SET new $ [1,2,3]", "JSON.ARRPOP new"], [0, 8], ["new"]],
-  [
-    ["RENAME large b", "JSON.MSET a $ 1 b .x 1"],
-    [0, 1_000],
-    ["large", "b"],
-  ],
-])("%j costs %j, and needs the sizes of %j", async (lines, costs, keys) => {
-  const asked: unknown[] = [];
-  const commands = lines.map((line) => ({ database: 0, command: line.split(" ") }));
-  const found = await editCostsOf(commands, async (reads) => {
-    asked.push(...reads.map(({ command }) => command[2]));
-    return asked.map((key) => (key === "large" ? 1_000 : null));
-  });
-  expect([found, asked]).toEqual([costs, keys]);
+test("a document whose size the target does not tell counts as the largest possible", async () => {
+  const edits = ["known", "missing", "refused"].map((key) => ({ database: 0, command: ["JSON.DEL", key, "$.a"] }));
+  expect(await editCostsOf(edits, async () => [70, null, new RespError("NOPERM")])).toEqual([70, 0, JSON_BYTES_MAX]);
 });

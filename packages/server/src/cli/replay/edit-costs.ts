@@ -1,3 +1,4 @@
+import { JSON_BYTES_MAX } from "../../core/json/index.ts";
 import { type Command, textOf, type Word } from "../data/index.ts";
 import type { TargetCommand } from "./checkpoint.ts";
 
@@ -38,7 +39,8 @@ function changesOf(command: Command): readonly Change[] {
 
 /**
  * Estimates the size of the documents that each command edits. `query` runs reads at the target. Keys of the same name
- * in several databases all count as the largest of them.
+ * in several databases all count as the largest of them. If the target does not tell a size, for example because of
+ * an ACL, the document counts as the largest possible.
  */
 export async function editCostsOf(
   commands: readonly TargetCommand[],
@@ -57,7 +59,7 @@ export async function editCostsOf(
   const raise = (key: Word | undefined, bytes: number) => sizes.set(textOf(key), Math.max(sizeOf(key), bytes));
   const asked = [...reads.values()];
   for (const [at, reply] of (await query(asked)).entries())
-    if (typeof reply === "number") raise(asked[at]?.command[2], reply);
+    if (reply !== null) raise(asked[at]?.command[2], typeof reply === "number" ? reply : JSON_BYTES_MAX);
   return changes.map((ofCommand) => {
     let cost = 0;
     for (const { key, from, addedBytes, isEdit } of ofCommand) {

@@ -181,6 +181,8 @@ const FIRST_LEVELS = {
   hasReadGroupClaim: 4,
   /** Small hashes return their fields in insertion order, and small sets of integers are in numeric order. */
   keepsInsertionOrder: 4,
+  /** SHERD.MDUMP and SHERD.MRESTORE exist. */
+  hasBatchedTransfers: 4,
   /** SHERD.EVENTS exists, and the reply of a script says which databases the script has cleared or swapped. */
   hasEventLog: 4,
   /** A reply that is known to exceed its limits is refused before any of it is built or charged for. */

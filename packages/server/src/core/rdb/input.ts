@@ -1,4 +1,4 @@
-import { concatBytes, EMPTY_BYTES, STRING_BYTES_MAX } from "../base/index.ts";
+import { concatBytes, EMPTY_BYTES, STRING_BYTES_MAX, smallBytes } from "../base/index.ts";
 import { Crc64 } from "./crc64.ts";
 import { invalid, Prefix } from "./format.ts";
 import { digitsOf, signedAt, u32BigEndianAt } from "./integers.ts";
@@ -219,7 +219,7 @@ export class RdbInput {
   *#stringBody({ length, packedLength }: StringHeader): Decoding<Uint8Array> {
     if (packedLength === undefined) return yield* this.bytes(length);
     const packed = yield* this.bytes(packedLength);
-    const decoder = new LzfDecoder(new Uint8Array(length));
+    const decoder = new LzfDecoder(smallBytes(length));
     if (decoder.decode(packed, 0, packedLength, length) < packedLength || decoder.length < length)
       invalid(WRONG_LENGTH);
     return decoder.output;

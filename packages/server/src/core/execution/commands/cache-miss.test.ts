@@ -140,6 +140,8 @@ const OTHER_COMMANDS = [
   ...["encoding", "freq", "idletime", "refcount"].map((name) => `object ${name} k`),
   ...["restore", "restore-asking"].map((name) => `${name} k 0 x`),
   "sherd.dump k any",
+  "sherd.mdump k {k}a",
+  `sherd.mrestore replace {k}c ${"\0".repeat(10)} {k}d ${"\0".repeat(10)}`,
   "move k 1",
   "psetex {k}a 1000 v",
   "lcs {k}a {k}b",

@@ -123,6 +123,7 @@ export {
   tooManyArguments,
 } from "./request-size.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./serialization/migrate.ts";
+export * as smallValue from "./serialization/small-value.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
 export * as stored from "./stored-values.ts";

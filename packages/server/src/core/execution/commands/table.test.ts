@@ -79,7 +79,8 @@ test("exactly the commands with keys declare how they use them", () => {
  * The replies of these commands depend on the clock, on the Lua engine or on the storage layout. They have their own
  * tests.
  */
-const NOT_GENERATED = /^(restore|(sherd\.)?dump|eval|fcall|object\||memory\||move$|h?p?ttl$|hpexpire$|p?expiretime$)/;
+const NOT_GENERATED =
+  /^((sherd\.m?)?(restore|dump)|eval|fcall|object\||memory\||move$|h?p?ttl$|hpexpire$|p?expiretime$)/;
 
 test("the generators of the differential tests name every command that runs on a shard", () => {
   const sources = filesMatching(/^testing.random-/).map((file) => readFileSync(file, "utf8"));

@@ -28,6 +28,8 @@ const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
   ["sherd.compact", "compressesTables"],
   ["sherd.expiry", "suspendsExpiry"],
   ["sherd.events", "hasEventLog"],
+  ["sherd.mdump", "hasBatchedTransfers"],
+  ["sherd.mrestore", "hasBatchedTransfers"],
   ["sherd.verify", "comparesReplicas"],
   ...allCommands
     .filter(({ family }) => family === "json" || family === "bloom")

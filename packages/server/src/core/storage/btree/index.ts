@@ -58,6 +58,7 @@ export {
 } from "./head-row.ts";
 export { InPlaceCollection } from "./in-place-collection.ts";
 export { InPlaceTree } from "./in-place-tree.ts";
+export { fitsOneLeaf, InlineCollectionBuilder } from "./inline-collection.ts";
 export { type EntrySortKey, inspectPage, mayFollow, valuePrefixesOf } from "./inspection.ts";
 export { childrenOf, type Element, elementAt, overflowOf } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";

@@ -28,7 +28,7 @@ function shortScore(bytes: Uint8Array): number {
 }
 
 /** Parses a score. Returns NaN if the input is invalid. */
-function scoreIn(bytes: Uint8Array): number {
+export function scoreIn(bytes: Uint8Array): number {
   const short = shortScore(bytes);
   if (!Number.isNaN(short)) return short;
   if (bytes.length > TEXT_BYTES_MAX) return Number.NaN;

@@ -13,11 +13,14 @@ import { word } from "../keywords.ts";
 import { bulk } from "../replies.ts";
 import { alwaysInSteps } from "../steps.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
-import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
+import { ALL_KEYS, type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply } from "../types.ts";
 import { dumpValue } from "./dump.ts";
+import { dumpMany } from "./dump-many.ts";
 import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
 import { restoreValue } from "./restore.ts";
+import { checkRestoreMany, RESTORES_MANY, restoreMany, TOO_MANY_KEYS } from "./restore-many.ts";
+import { KEYS_MAX } from "./small-value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -103,7 +106,7 @@ const RESTORE = {
   ...alwaysInSteps(restoreInSteps),
 } as const satisfies Partial<ShardCommand>;
 
-/** The commands that exchange single values in Redis' serialization format. */
+/** The commands that exchange serialized values. */
 export const serializationCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     ...DUMP,
@@ -140,6 +143,45 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     summary: "Works like RESTORE. A Redis Cluster node sends it instead of RESTORE when it runs MIGRATE.",
     since: "3.0.0",
     shownFlags: ["write", "denyoom", "asking"],
+  },
+  {
+    name: "sherd.mrestore",
+    syntax: "SHERD.MRESTORE <NX | REPLACE> key value [key value ...]",
+    summary:
+      `Creates up to ${KEYS_MAX} keys from values in the form of SHERD.MDUMP. Returns for each 1 if it was stored, 0 if ` +
+      "it exists, or -1 if its value is invalid or needs RESTORE.",
+    since: "",
+    complexity: "O(N) for values of N bytes",
+    opcode: 691,
+    level: 4,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: { first: 2, last: -1, step: 2 },
+    keyUses: ["OW update"],
+    replies: ["array"],
+    events: RESTORES_MANY,
+    cost: READS_NO_VALUE,
+    check: checkRestoreMany,
+    run: restoreMany,
+  },
+  {
+    name: "sherd.mdump",
+    syntax: "SHERD.MDUMP key [key ...]",
+    summary:
+      `Serializes up to ${KEYS_MAX} small strings, hashes, lists, sets and sorted sets with their expiry times. Returns ` +
+      "null for a missing key, and -1 for a value that needs DUMP.",
+    since: "",
+    complexity: "O(N) for values of N bytes",
+    opcode: 692,
+    level: 4,
+    arity: -2,
+    flags: ["readonly"],
+    keys: ALL_KEYS,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [NONDETERMINISTIC_OUTPUT],
+    check: (keys) => (keys.length > KEYS_MAX ? TOO_MANY_KEYS : undefined),
+    run: dumpMany,
   },
   {
     name: "migrate",
