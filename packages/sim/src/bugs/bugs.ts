@@ -424,7 +424,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica repeats the commands of a partly applied entry",
     make: () => entryPositionLost,
     profile: "tight",
-    foundBySeed: 34n,
+    foundBySeed: 41n,
   },
   {
     name: "version-of-entry",
