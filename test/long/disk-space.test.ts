@@ -1,10 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
 import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/log.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { bytesIn } from "../harness/directory.ts";
 import { runClusterCommand } from "../harness/members.ts";
 import { eventually } from "../harness/wait.ts";
 
@@ -20,13 +19,6 @@ const TEST_MS_MAX = 900_000;
 const IN_FLIGHT_BYTES = 2 * MIB;
 
 type Command = readonly [name: string, ...args: (string | Uint8Array)[]];
-
-function bytesIn(path: string): number {
-  // Files come and go while the node runs.
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found?.isDirectory() !== true) return found?.size ?? 0;
-  return readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0);
-}
 
 /** Sends a command for each value of this size that fits into DATA_BYTES. */
 async function forEachValue(

@@ -71,6 +71,7 @@ export class Cluster {
   readonly recorder: Recorder;
   readonly elections: readonly number[];
   readonly handovers: Handovers;
+  readonly agreement: Agreement;
   readonly scripts: LuaRuntimes;
 
   constructor(world: World, options: ClusterOptions) {
@@ -85,6 +86,7 @@ export class Cluster {
     );
     this.recorder = new Recorder(world);
     const agreement = new Agreement(world, (slot) => shardOf(this.plan, slot), options.sizes);
+    this.agreement = agreement;
     this.elections = agreement.elections;
     this.handovers = agreement.handovers;
     // The nodes share one engine, because each engine reserves memory. Runs must not share it: compiling a script reads

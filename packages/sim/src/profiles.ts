@@ -310,6 +310,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.6,
     parts: 0.2,
   },
+  eviction: {
+    what: "a cache above its ceiling under all fault kinds, with moves of slots, changing settings and a continuous backup",
+    faults: FAULT_KINDS,
+    share: 0.4,
+    network: "any",
+    leveldb: 0.2,
+    everyMs: [500, 4_000],
+    targeted: { "at a batch's step": 0.4, "at a move's step": 0.3, "deposed unawares": 0.6, "restart to lead": 0.5 },
+    moves: 0.6,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

@@ -13,6 +13,7 @@ import {
 } from "./checkers/index.ts";
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
+import { EVICTION, playEviction } from "./eviction/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
@@ -115,6 +116,7 @@ export function runSeed(options: RunOptions): RunResult {
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === ARCHIVE) return runScripted(options, playArchive);
+    if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
     if (options.profile === FAILED_COMMANDS) return runScripted(options, playFailedCommands);

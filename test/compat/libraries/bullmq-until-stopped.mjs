@@ -5,7 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 
 const BACKLOG_MAX = 20;
-const [, , host, port] = process.argv;
+const [, , host, port, given = "{}"] = process.argv;
+const { workMs, ...workerOptions } = JSON.parse(given);
 const options = { connection: { host, port: Number(port) } };
 const runs = [];
 let completed = 0;
@@ -14,9 +15,11 @@ let isStopped = false;
 const queue = new Queue("moves", options);
 const work = async ({ data }) => {
   runs[data] += 1;
+  if (workMs !== undefined) await sleep(workMs);
 };
-const worker = new Worker("moves", work, { ...options, concurrency: 4 });
+const worker = new Worker("moves", work, { ...options, concurrency: 4, ...workerOptions });
 for (const emitter of [queue, worker]) emitter.on("error", assert.ifError);
+worker.on("stalled", (id) => assert.fail(`job ${id} has lost its lock`));
 worker.on("completed", () => {
   completed += 1;
   if (completed === 1) console.log("running");

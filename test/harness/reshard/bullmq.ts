@@ -24,12 +24,19 @@ async function install(): Promise<string> {
   return cwd;
 }
 
+/** The duration of a job, and options of BullMQ's worker. */
+interface JobOptions {
+  readonly workMs?: number;
+  readonly concurrency?: number;
+  readonly lockRenewTime?: number;
+}
+
 /** Runs a queue without hash tags in a process of its own, until the loops stop. Each job must run once. */
-export async function runJobs(cluster: TestCluster, loops: Loops): Promise<void> {
+export async function runJobs(cluster: TestCluster, loops: Loops, options: JobOptions = {}): Promise<void> {
   const cwd = await install();
   copyFileSync(pathOf(`test/compat/libraries/${PROGRAM}`), join(cwd, PROGRAM));
   const { host, respPort } = cluster.node("node-3");
-  const child = spawn(process.execPath, [PROGRAM, host, `${respPort}`], { cwd });
+  const child = spawn(process.execPath, [PROGRAM, host, `${respPort}`, JSON.stringify(options)], { cwd });
   onTestFinished(() => void child.kill());
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (output += chunk.toString()));

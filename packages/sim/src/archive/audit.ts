@@ -40,7 +40,7 @@ export class Audit {
     this.#checkListed(markers);
     for (const marker of markers) this.#check({ before: marker }, marker.timeMs, (last) => this.#around(marker, last));
     for (const [at, next] of bases.slice(1).entries()) {
-      const input = this.#inputOf(bases[at] as Base, next.lastSegment);
+      const input = inputOf(this.#timeline, bases[at] as Base, next.lastSegment);
       this.#deps.restore(`the rehearsal up to ${next.fromMs}`).rehearse(input, next.rows);
       this.#deps.world.coverage.count("archive: rehearsed");
     }
@@ -90,14 +90,14 @@ export class Audit {
     const base = this.#random.pick(this.#random.chance(OLDER_BASE_PROBABILITY) ? usable : usable.slice(-1));
     const last = Math.max(restorableIn, base.lastSegment);
     const name = `the restore to ${JSON.stringify(point)} from the base of ${base.fromMs}`;
-    const restored = this.#deps.restore(name).stateAt(this.#inputOf(base, last), point);
+    const restored = this.#deps.restore(name).stateAt(inputOf(this.#timeline, base, last), point);
     world.trace.event(`${name} has ${restored.get(0)?.size} keys`);
     world.coverage.count(`archive: restored ${"before" in point ? "before a marker" : "to a time"}`);
     checkRestored(ledger, restored, sideOf(segments[last] as Segment), name);
   }
+}
 
-  #inputOf({ rows, firstSegment }: Base, lastSegment: number): RestoreInput {
-    const segments = this.#timeline.segments.slice(firstSegment, lastSegment + 1);
-    return { base: rows, map: (segments.at(-1) as Segment).map, runs: segments.flatMap(({ runs }) => runs) };
-  }
+export function inputOf(timeline: Timeline, { rows, firstSegment }: Base, lastSegment: number): RestoreInput {
+  const segments = timeline.segments.slice(firstSegment, lastSegment + 1);
+  return { base: rows, map: (segments.at(-1) as Segment).map, runs: segments.flatMap(({ runs }) => runs) };
 }

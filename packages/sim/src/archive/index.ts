@@ -2,4 +2,8 @@
  * The profile `archive`. An archiver follows the cluster through its faults, and restores are compared with the clients'
  * writes. The decisions are those of `core/archive`. The object store and its layout (`cli/archive`) are not simulated.
  */
-export { ARCHIVE, playArchive } from "./run.ts";
+export { Archiver } from "./archiver.ts";
+export { inputOf } from "./audit.ts";
+export { ArchivedNodes } from "./nodes.ts";
+export { Restore } from "./restore.ts";
+export { ARCHIVE, drawFastProfile, playArchive } from "./run.ts";

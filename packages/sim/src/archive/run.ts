@@ -50,8 +50,8 @@ export function playArchive(world: World, options: Options, injected: FaultStep[
  * A short run needs many batches, so disks and links are fast except during their faults, and nodes return soon. The state
  * machines keep the production limits, which a replay assumes.
  */
-function drawFastProfile(random: Random): Profile {
-  const profile = drawProfile(random, ARCHIVE);
+export function drawFastProfile(random: Random, name: string = ARCHIVE): Profile {
+  const profile = drawProfile(random, name);
   const { sessions: _sessions, command: _command, paging: _paging, replies: _replies, ...sizes } = profile.sizes;
   return {
     ...profile,

@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
+import { evictionBugs } from "./eviction-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
@@ -457,6 +458,7 @@ export const bugs: readonly Bug[] = [
   ...retryBugs,
   ...archiveBugs,
   ...blobBugs,
+  ...evictionBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);

@@ -262,6 +262,7 @@ export class Boot {
       escalatedPipelinesMax: sizes.command === undefined ? undefined : 1,
       command: sizes.command,
       paging: sizes.paging,
+      evictionSampleKeys: sizes.evictionSampleKeys,
       replies: sizes.replies,
       clockCheckBytes: sizes.clockCheckBytes,
       cpuPrefetchShardKeysMin: 0,

@@ -166,6 +166,10 @@ const FIRST_LEVELS = {
   /** A shard's leader compares the rows of the replicas, and the cluster map lists the mismatches. */
   comparesReplicas: 4,
 
+  // Level 4: eviction
+  /** Leaders can evict keys, and the error of OBJECT IDLETIME no longer denies that. */
+  evictsKeys: 4,
+
   // Level 4: continuous backup
   /** SHERD.ARCHIVE exists, and the cluster map can have the newest restorable time. */
   hasArchive: 4,

@@ -19,6 +19,7 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { ClusterEviction } from "./cluster-eviction.ts";
 import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
@@ -45,6 +46,7 @@ const RAFT_CALLS_PER_ITERATION_MAX = 64;
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
   readonly emptyShards: EmptyShardRemover;
+  readonly eviction: ClusterEviction;
   readonly comparison: ReplicaComparison;
   readonly dataSize: DataSize;
   readonly env: Env;
@@ -216,6 +218,7 @@ export class EventLoop {
     // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
     if (clock.tick(nowMs)) hints.send();
     if (clock.isDisputed) leadership.transferAll();
+    this.#deps.eviction.tick(nowMs);
     this.#tickReplicas(nowMs);
     leadership.tick(ticksSinceStart, nowMs);
     log.setDiskNearlyFull(eligibility.diskFull);

@@ -16,6 +16,7 @@ import { type CommandSpec, type ExceptionHandler } from "../execution/commands/i
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
 import {
   type ComparedRange,
+  type EvictionServices,
   KeyspaceStatistics,
   ShardStateMachine,
   type StateMachine,
@@ -83,6 +84,7 @@ interface HostDependencies {
   readonly broadcast: Broadcast;
   readonly comparison: ReplicaComparison;
   readonly keyChanges: KeyChangeLinks;
+  readonly eviction: EvictionServices;
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   readonly onLeaderChange: (group: GroupId) => void;
 }
@@ -220,6 +222,10 @@ export class ReplicaHost implements HostingNode {
     this.snapshotSentBytes += bytes.length;
     this.#deps.links.send(node, encodeTransferMessage(group, from, to, bytes));
     this.env.requestIteration();
+  }
+
+  get eviction(): EvictionServices {
+    return this.#deps.eviction;
   }
 
   get exceptions(): ExceptionHandler {

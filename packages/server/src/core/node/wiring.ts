@@ -31,6 +31,7 @@ import { Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
+import { ClusterEviction } from "./cluster-eviction.ts";
 import { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import { LocalMap } from "./cluster-map/local-map.ts";
@@ -91,6 +92,7 @@ export interface NodeComponents {
   readonly comparison: ReplicaComparison;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
+  readonly eviction: ClusterEviction;
   readonly numbers: UniqueNumbers;
   readonly host: ReplicaHost;
   readonly loop: EventLoop;
@@ -213,6 +215,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     membership,
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     archiveLeases: new ArchiveLeases({ ...base, mapChanges }),
+    eviction: new ClusterEviction({ ...base, mapChanges }),
     queries: new PeerQueries({ ...base, upgrade }),
     comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };

@@ -152,5 +152,10 @@ export const SHARDS: readonly MetricDefinition[] = [
     "Expired keys that were deleted or overwritten. A key is counted only on the node that led its shard.",
     ({ node }) => node.keyspace.expired,
   ),
+  counter(
+    "sherd_evicted_keys_total",
+    "Keys that were evicted to stay below `max-data-size`. A key is counted only on the node that led its shard.",
+    ({ node }) => node.keyspace.evicted,
+  ),
   gauge("sherd_raft_memory_bytes", "Memory used by the Raft core for all shards.", ({ node }) => node.raftMemoryBytes),
 ];

@@ -54,7 +54,7 @@ export { restrictedScript, scripts, unwrapRestrictedScript } from "./eval.ts";
 export { eventClassesOf, normalizeEventSetting } from "./events/classes.ts";
 export { EXPIRED_FIELDS } from "./events/collection-rules.ts";
 export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./events/recorder.ts";
-export { NO_EVENTS } from "./events/rules.ts";
+export { EVICTS, NO_EVENTS } from "./events/rules.ts";
 export type { EventSink, KeyEvent, Presence } from "./events/types.ts";
 export * from "./exceptions.ts";
 export { suspensionSteps } from "./expiry-suspension.ts";
@@ -158,7 +158,7 @@ export {
   type ShardOf,
   validateCommand,
 } from "./validate.ts";
-export { valueTypeNamed, valueTypeOfKind } from "./value-types/table.ts";
+export { storedTypeOf, valueTypeNamed, valueTypeOfKind } from "./value-types/table.ts";
 export { versionOf } from "./watch.ts";
 export {
   checkFlushMode,

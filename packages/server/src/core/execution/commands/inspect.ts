@@ -1,4 +1,4 @@
-import { latin1, type Slot } from "../../base/index.ts";
+import { latin1, rulesAt, type Slot } from "../../base/index.ts";
 import { abortCommand } from "../../storage/btree/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
 import { orAbort } from "./abort.ts";
@@ -17,7 +17,8 @@ import { storedTypeOf } from "./value-types/table.ts";
 const nameOf = (args: readonly Uint8Array[]): string => latin1(args[0] as Uint8Array).toLowerCase();
 
 const NO_FREQUENCY = err("how often a key is used is not known within a transaction that writes; ask outside of it");
-const NO_IDLE_TIME = err("idle time is not tracked. Nothing is evicted here: every key is kept.");
+const NO_IDLE_TIME = err("idle time is not tracked for every key");
+const NO_IDLE_TIME_OR_EVICTION = err("idle time is not tracked. Nothing is evicted here: every key is kept.");
 
 /** Approximates Redis' logarithmic LFU counter, which saturates at 255 and also decays over time. */
 function frequencyOf(uses: number | undefined): Reply {
@@ -36,7 +37,7 @@ function describeObject(context: CommandContext, slot: Slot, args: readonly Uint
     case "freq":
       return frequencyOf(context.accessCountOf(args[1] as Uint8Array));
     default:
-      return NO_IDLE_TIME;
+      return rulesAt(context.level).evictsKeys ? NO_IDLE_TIME : NO_IDLE_TIME_OR_EVICTION;
   }
 }
 

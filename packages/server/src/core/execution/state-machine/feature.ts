@@ -6,6 +6,7 @@ import type { CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { CommandLimits } from "./command-limits.ts";
 import type { DecodedCommand } from "./entry.ts";
+import type { EvictionServices } from "./eviction/types.ts";
 import type { KeyCounts } from "./key-counts.ts";
 import { type SlotOwnership } from "./moves/ownership.ts";
 import type { ShardOperation } from "./opcodes.ts";
@@ -86,10 +87,13 @@ export interface JobServices {
   readonly admission: AdmissionControl;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
+  /** Without it, no keys are evicted. */
+  readonly eviction?: EvictionServices;
 }
 
 /** What leader jobs use of their replica. */
 export interface JobReplica {
+  readonly leads: boolean;
   /** The replica is the leader, and has capacity for another request. */
   readonly canSubmit: boolean;
   /** The replica is logging a large write in parts. */

@@ -71,6 +71,10 @@ export {
   sessionHeaderAt,
   slotField,
 } from "./entry.ts";
+export { AccessTable } from "./eviction/access-table.ts";
+export { type EvictionCondition, encodeEvictionCondition } from "./eviction/format.ts";
+export { BUCKETS, planEviction } from "./eviction/plan.ts";
+export type { EvictionPlan, EvictionPolicy, EvictionReport, EvictionServices } from "./eviction/types.ts";
 export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export {
   CHECK_PROGRESS_CODEC,
@@ -81,6 +85,7 @@ export {
   type RowPosition,
 } from "./features/comparison.ts";
 export { DecisionFeature, type Decisions, RECOVERIES_MAX } from "./features/decisions.ts";
+export { EvictionFeature } from "./features/eviction.ts";
 export { LogTimeFeature } from "./features/log-time.ts";
 export { LOWERING_CODEC } from "./features/log-time-format.ts";
 export { LogTimeRepair } from "./features/log-time-repair.ts";
@@ -102,6 +107,7 @@ export {
   DECIDE,
   DESCRIBE_SHARD,
   END_RECOVERY,
+  EVICT_KEY,
   FETCH,
   FINISH,
   IMPORT_ROWS,

@@ -42,6 +42,7 @@ export const TIME: CommandSpec = internal("time.entry", Opcode.time, 1);
 export const LOWER_TIME: CommandSpec = internal("time.lower", Opcode.lowerTime, 4);
 export const EXPIRE_KEY: CommandSpec = internal("key.expire", Opcode.expireKey, 1, ONE_KEY);
 export const EXPIRE_FIELDS: CommandSpec = internal("fields.expire", Opcode.expireFields, 2, ONE_KEY);
+export const EVICT_KEY: CommandSpec = internal("key.evict", Opcode.evictKey, 4, ONE_KEY);
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level, 1);
 export const COLLECT_PAGES: CommandSpec = internal("pages.collect", Opcode.collectPages, 1);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 2);
@@ -108,6 +109,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   clearKeys: forwardable((args) => (args.length === 0 ? CLEAR_KEYS : undefined)),
   swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
   expireKey: { ...LEADER_ONLY, hasKey: true },
+  evictKey: { ...LEADER_ONLY, hasKey: true },
   expireFields: { ...LEADER_ONLY, hasKey: true },
   lock: withArguments(1, LOCK),
   prepare: withArguments(1, PREPARE),

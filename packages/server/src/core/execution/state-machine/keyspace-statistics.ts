@@ -11,4 +11,6 @@ export class KeyspaceStatistics {
    * Expired keys that were deleted or replaced by entries that this node proposed. Each is counted once in the cluster.
    */
   expired = 0;
+  /** Keys that were evicted by entries that this node proposed. */
+  evicted = 0;
 }

@@ -20,6 +20,8 @@ export const ShardOpcode = {
   refuse: 0xff03,
   /** Deletes a key if it has expired by log time. */
   expireKey: 0xff04,
+  /** Deletes a key to free space, if it is unchanged since the leader chose it. */
+  evictKey: 0xff80,
   /** Raises the group's format level from the next entry on. */
   level: 0xff07,
   /** Closes a client's session. */

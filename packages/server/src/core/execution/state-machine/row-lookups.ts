@@ -14,6 +14,7 @@ import { NO_ROW, type Row, type RowMetadata, type RowToFetch, type ScannedKey } 
 import type { WorkMeter } from "../admission/index.ts";
 import { ABORTED, err, NEEDS_COORDINATOR, type Presence, type RunResult, slotFor } from "../commands/index.ts";
 import { CommandBudget } from "./command-budget.ts";
+import type { AccessTable } from "./eviction/access-table.ts";
 import type { KeyCounts } from "./key-counts.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
 import { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
@@ -96,6 +97,8 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
   keyHits = 0;
   keyMisses = 0;
+  /** Learns of the lookups that find their key. It is undefined while eviction is off. */
+  accesses: AccessTable | undefined = undefined;
 
   protected readonly keyspace: CommandKeyspace;
   protected readonly counts: Counts;
@@ -154,7 +157,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
       this.keyMisses += 1;
       return null;
     }
-    this.keyHits += 1;
+    this.#countHit(slot, key);
     if (!this.chargeValue(key, row.payload.length, databaseOf(slot))) return undefined;
     return withoutPlaceholderExpiry(row);
   }
@@ -191,7 +194,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     }
     if (row !== null && this.#missesRowToReplace(slot, key, row.expiresAtMs)) return undefined;
     if (row !== null && this.isUnexpired(row.expiresAtMs, slot)) {
-      this.keyHits += 1;
+      this.#countHit(slot, key);
       return withoutPlaceholderExpiry(row);
     }
     this.keyMisses += 1;
@@ -212,9 +215,14 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     }
     if (this.#missesRowToReplace(slot, key, expiresAtMs)) return undefined;
     const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs, slot);
-    if (exists) this.keyHits += 1;
+    if (exists) this.#countHit(slot, key);
     else this.keyMisses += 1;
     return exists;
+  }
+
+  #countHit(slot: Slot, key: Uint8Array): void {
+    this.keyHits += 1;
+    this.accesses?.record(slot, key, this.nowMs);
   }
 
   lengthOf(commandSlot: Slot, key: Uint8Array): number | undefined {
@@ -279,6 +287,13 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   }
 
   // --- What a later `put` or `delete` of the key needs
+
+  /** Returns the stored metadata, even of an expired key, or undefined if `delete` needs something that is not in memory. */
+  metadataToDelete(slot: Slot, key: Uint8Array): RowMetadata | null | undefined {
+    const row = this.keyspace.metadata(slot, key);
+    if (row === undefined) this.recordMissingMetadata(slot, key);
+    return row && this.#missesRowToReplace(slot, key, row.expiresAtMs) ? undefined : row;
+  }
 
   /** Returns true, and records a cache miss, if replacing the key needs its whole row and that is not in memory. */
   #missesRowToReplace(slot: Slot, key: Uint8Array, storedExpiryMs: number): boolean {

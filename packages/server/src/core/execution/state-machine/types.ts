@@ -23,6 +23,8 @@ import { type BatchId } from "./two-phase/wire.ts";
 
 /** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
+  /** Defaults to EVICTION_SAMPLE_KEYS. */
+  readonly evictionSampleKeys?: number | undefined;
   // These decide how entries are applied, so they must be the same on all replicas and can never change.
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;

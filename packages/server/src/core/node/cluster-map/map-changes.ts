@@ -70,6 +70,13 @@ export class MapChanges {
     });
   }
 
+  /** Tells whether the local map has all changes that were committed before the call. */
+  confirmMap(done: (isCurrent: boolean) => void): void {
+    this.#submit(MAP_VERSION, [], (reply) =>
+      done(reply.type === "integer" && reply.value <= this.#deps.map.current.version),
+    );
+  }
+
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void {
     this.#operatorChanges.change(make, complete);
   }

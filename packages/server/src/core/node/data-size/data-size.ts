@@ -1,5 +1,6 @@
 import { bytesEqual, type GroupId, type NodeId, rulesAt } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
+import type { EvictionReport } from "../../execution/state-machine/index.ts";
 import {
   allShardsOf,
   type ClusterMap,
@@ -52,8 +53,10 @@ export class DataSize {
   /** 0 if there is none. */
   ceiling = 0;
   policy: MaxmemoryPolicy = "noeviction";
-  /** No shard has a key that the policy may evict. */
-  hasNothingToEvict = false;
+  /** The eviction jobs of the shards that this node leads. */
+  readonly evictionReports: Map<GroupId, () => EvictionReport> = new Map();
+  /** Set after evictions. Deleting a value with pages lowers `certainBytes` at once, but `bytes` only later. */
+  isReportDue = false;
   readonly slowdown: WriteSlowdown = new WriteSlowdown();
   readonly #deps: Dependencies;
   readonly #reports: SizeReports = new SizeReports();
@@ -96,7 +99,12 @@ export class DataSize {
   /** Writes that add data must be refused. */
   get isFull(): boolean {
     if (this.ceiling === 0) return false;
-    return this.#evicts ? this.hasNothingToEvict && this.excessBytes > 0 : this.#reports.bytes > this.ceiling;
+    return this.#evicts ? this.excessBytes > 0 && !this.#mayHaveEvictableKeys : this.#reports.bytes > this.ceiling;
+  }
+
+  get #mayHaveEvictableKeys(): boolean {
+    for (const { eviction } of this.#reports.recent.values()) if (eviction?.hasEvictableKeys !== false) return true;
+    return false;
   }
 
   get status(): DataSizeStatus {
@@ -126,7 +134,8 @@ export class DataSize {
       const change = this.#ledBytes() - this.#measuredBytes;
       const { bytes } = this.#reports;
       const crossesCeiling = !this.#evicts && bytes > ceiling !== bytes + change > ceiling;
-      if (crossesCeiling || Math.abs(change) > ceiling * REPORT_FRACTION) this.#report(this.#deps.env.monotonicMs());
+      if (this.isReportDue || crossesCeiling || Math.abs(change) > ceiling * REPORT_FRACTION)
+        this.#report(this.#deps.env.monotonicMs());
     }
     slowdown.isActive = this.#evicts && !this.isFull && this.#reports.recentBytes > ceiling * SLOWDOWN_FACTOR;
     slowdown.runIteration();
@@ -145,6 +154,7 @@ export class DataSize {
   #report(nowMs: number): void {
     const { self, links, map } = this.#deps;
     const sizes = this.#ownReports();
+    this.isReportDue = false;
     this.#measuredMs = nowMs;
     this.#measuredBytes = this.#ledBytes();
     this.#reports.update(sizes, nowMs);
@@ -168,7 +178,7 @@ export class DataSize {
       // A new leader may not have applied the deletions of its predecessor yet.
       if (!leads || stateMachine.applied.term !== term) continue;
       const slots = stateMachine.slotSource.ownership.report.owned.map(({ from, to, epoch }) => ({ from, to, epoch }));
-      sizes.push({ group, term, ...stateMachine.dataSize(), slots });
+      sizes.push({ group, term, ...stateMachine.dataSize(), slots, eviction: this.evictionReports.get(group)?.() });
     }
     return sizes;
   }

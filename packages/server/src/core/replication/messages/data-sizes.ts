@@ -1,5 +1,6 @@
 import { concatBytes, type GroupId, type SlotRange, utf8Bytes } from "../../base/index.ts";
-import { fromJson, isCount, listOf, objectWith } from "../cluster/index.ts";
+import { BUCKETS, type EvictionReport } from "../../execution/state-machine/index.ts";
+import { fromJson, isCount, listOf, objectWith, optional } from "../cluster/index.ts";
 import { MessageTag } from "./tags.ts";
 
 /** What a shard's leader reports to all nodes about the size of the shard's data. */
@@ -12,7 +13,17 @@ export interface ShardSize {
   readonly isCounted: boolean;
   /** The slots that the size covers. A slot's epoch increases with each move. */
   readonly slots: readonly (SlotRange & { readonly epoch: number })[];
+  readonly eviction?: EvictionReport | undefined;
 }
+
+const isFlag = (value: unknown): boolean => typeof value === "boolean";
+const isBucket = (pair: unknown): boolean =>
+  Array.isArray(pair) && isCount(pair[0]) && pair[0] < BUCKETS && isCount(pair[1]);
+const isHistogram = objectWith({
+  policy: (value) => typeof value === "string",
+  isComplete: isFlag,
+  buckets: listOf(isBucket),
+});
 
 const areSizes = listOf(
   objectWith({
@@ -20,7 +31,8 @@ const areSizes = listOf(
     term: isCount,
     bytes: isCount,
     certainBytes: isCount,
-    isCounted: (value) => typeof value === "boolean",
+    isCounted: isFlag,
+    eviction: optional(objectWith({ hasEvictableKeys: isFlag, histogram: optional(isHistogram) })),
     slots: listOf(objectWith({ from: isCount, to: isCount, epoch: isCount })),
   }),
 );

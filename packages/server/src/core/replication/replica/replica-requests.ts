@@ -52,6 +52,10 @@ export class ReplicaRequests {
     this.proposals = new Proposals(appliedLengthsIn(replica), undefined, undefined, largeLimits);
   }
 
+  get leads(): boolean {
+    return this.#replica.leads;
+  }
+
   /** Whether a request may be submitted now. If not, it has to wait in the router. */
   get canSubmit(): boolean {
     return (

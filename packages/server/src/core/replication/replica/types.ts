@@ -11,7 +11,13 @@ import {
 import type { Clock, Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../../execution/commands/index.ts";
-import type { ComparedRange, SessionHeader, StateMachine, WriterId } from "../../execution/state-machine/index.ts";
+import type {
+  ComparedRange,
+  EvictionServices,
+  SessionHeader,
+  StateMachine,
+  WriterId,
+} from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -113,6 +119,7 @@ export interface NodeServices {
   readonly moveLimits?: MoveLimits | undefined;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
+  readonly eviction?: EvictionServices;
   isDiskNearlyFull(): boolean;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };

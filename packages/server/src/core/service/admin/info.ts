@@ -166,7 +166,7 @@ function statsFields({ clients, sinceReset, access, pubsub, tracking }: AdminSou
     ["closed_slow_connections", counts.closedSlow],
     ["client_query_buffer_limit_disconnections", counts.closedStalled],
     ["expired_keys", counts.expiredKeys],
-    ["evicted_keys", 0],
+    ["evicted_keys", counts.evictedKeys],
     ["evicted_clients", counts.closedUnread],
     ["unread_reply_bytes", clients.unreadReplyBytes],
     ["keyspace_hits", counts.keyspaceHits],

@@ -71,7 +71,7 @@ export class ClientStatisticsView implements ClientStatisticsSource {
   get counts(): Counts {
     const { accepted, rejected, commands, inputBytes, outputBytes, node } = this.#shared;
     const { closedIdle, closedSlow, closedUnread } = this.#reaper;
-    const { hits, misses, expired } = node.inspect().keyspace;
+    const { hits, misses, expired, evicted } = node.inspect().keyspace;
     return {
       accepted,
       rejected,
@@ -85,6 +85,7 @@ export class ClientStatisticsView implements ClientStatisticsSource {
       keyspaceHits: hits,
       keyspaceMisses: misses,
       expiredKeys: expired,
+      evictedKeys: evicted,
     };
   }
 

@@ -14,6 +14,7 @@ export interface Counts {
   readonly keyspaceHits: number;
   readonly keyspaceMisses: number;
   readonly expiredKeys: number;
+  readonly evictedKeys: number;
 }
 
 /**

@@ -6,12 +6,27 @@ import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
+import { newRow, RowKind, type RowMetadata } from "./row.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
-import { compareKeyAt, DELETED, expiryAt, keyAt, keyBytesAt, kindIn, slotIn, Word } from "./rows/row-layout.ts";
+import {
+  type BlockMemory,
+  compareKeyAt,
+  DELETED,
+  expiryAt,
+  keyAt,
+  keyBytesAt,
+  kindIn,
+  payloadOf,
+  slotIn,
+  versionAt,
+  Word,
+} from "./rows/row-layout.ts";
 import type { KeyCursor, KeyRange, ScannedKey, ScannedKeys } from "./types.ts";
 
 /** Comparing a byte of a key and converting it to text costs about as much as copying this many bytes. */
 const KEY_BYTE_WORK = 16;
+/** A head row holds at most one leaf of each tree. Only inline strings and blobs are longer than this. */
+const HEAD_ROW_BYTES_MAX = 16_384;
 
 /** The first unflushed rows of a range. */
 interface Unflushed {
@@ -25,6 +40,7 @@ interface UnflushedRow {
   readonly name: string;
   /** Undefined if the row is a tombstone. */
   readonly expiresAtMs: number | undefined;
+  readonly row: RowMetadata | undefined;
 }
 
 interface ScanRequest {
@@ -134,7 +150,8 @@ export class KeyScanner {
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
-      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs }) > keysMax * 2)
+      const row = range.withRows === true && expiresAtMs !== undefined ? copyRowAt(block, at) : undefined;
+      if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs, row }) > keysMax * 2)
         shorten();
     });
     shorten();
@@ -152,9 +169,9 @@ export class KeyScanner {
     let next = 0;
     const takeUpTo = (name: string | undefined): void => {
       for (; next < newer.length; next += 1) {
-        const { name: own, expiresAtMs } = newer[next] as UnflushedRow;
+        const { name: own, expiresAtMs, row } = newer[next] as UnflushedRow;
         if (name !== undefined && own > name) return;
-        if (expiresAtMs !== undefined) keys.push(scannedKeyOf(own, expiresAtMs));
+        if (expiresAtMs !== undefined) keys.push(scannedKeyOf(own, expiresAtMs, row));
       }
     };
     for (const [key, value] of rows) {
@@ -163,7 +180,7 @@ export class KeyScanner {
       if (newer[next - 1]?.name === name) continue;
       const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
-      keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0));
+      keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0, request.range.withRows === true ? row : undefined));
     }
     if (corruption !== undefined) return this.#reportCorruption(request, "A key range", corruption);
     if (complete) takeUpTo(undefined);
@@ -203,8 +220,16 @@ const slotOf = (name: string): ScannedKey["slot"] =>
 
 const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_HEADER_LENGTH) });
 
-const scannedKeyOf = (name: string, expiresAtMs: number): ScannedKey => ({
-  slot: slotOf(name),
-  key: name.slice(NAME_HEADER_LENGTH),
-  expiresAtMs,
-});
+function scannedKeyOf(name: string, expiresAtMs: number, row: RowMetadata | undefined): ScannedKey {
+  const [slot, key] = [slotOf(name), name.slice(NAME_HEADER_LENGTH)];
+  return row === undefined ? { slot, key, expiresAtMs } : { slot, key, expiresAtMs, row };
+}
+
+/** Copies the payload only if the value may have pages. Such a row always has an expiry, and is short. */
+function copyRowAt(block: BlockMemory, at: number): RowMetadata {
+  const { words } = block;
+  const kind = kindIn(words[at + Word.flags] as number) as RowKind;
+  const [expiresAtMs, length] = [expiryAt(words, at), words[at + Word.length] as number];
+  const mayHavePages = kind !== RowKind.string && expiresAtMs !== 0 && length <= HEAD_ROW_BYTES_MAX;
+  return newRow(kind, expiresAtMs, versionAt(words, at), mayHavePages ? payloadOf(block, at).slice() : { length });
+}

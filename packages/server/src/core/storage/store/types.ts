@@ -68,6 +68,8 @@ export interface KeyRange {
   readonly keysMax: number;
   /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
   readonly withExpiries: boolean;
+  /** Adds `ScannedKey.row`. It needs `withExpiries`. */
+  readonly withRows?: boolean;
   /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
   /**
@@ -84,6 +86,8 @@ export interface KeyRange {
 export interface ScannedKey extends RowKey {
   /** 0 if the key has no TTL, or if expiries were not requested. */
   readonly expiresAtMs: number;
+  /** Present if it was requested. For a value with pages, it is the whole head row. */
+  readonly row?: RowMetadata;
 }
 
 /** The result of one step of a key scan: a consistent view of the range's first keys, ordered by slot and key. */

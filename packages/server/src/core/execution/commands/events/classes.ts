@@ -1,5 +1,5 @@
 /** The classes of keyspace notifications, as the letters of `notify-keyspace-events`. */
-export type EventClass = "g" | "$" | "l" | "s" | "h" | "z" | "x" | "t" | "d" | "m" | "n";
+export type EventClass = "g" | "$" | "l" | "s" | "h" | "z" | "x" | "e" | "t" | "d" | "m" | "n";
 
 const NAMES = {
   g: ["copy_to", "del", "expire", "move_from", "move_to", "persist", "rename_from", "rename_to", "restore"],
@@ -24,6 +24,7 @@ const NAMES = {
     "zunionstore",
   ],
   x: ["expired"],
+  e: ["evicted"],
   t: [
     "xadd",
     "xdel",
@@ -64,7 +65,7 @@ export const CLASS_OF_EVENT = Object.fromEntries(
   Object.entries(NAMES).flatMap(([letter, names]) => names.map((name) => [name, letter])),
 ) as Readonly<Record<EventName, EventClass>>;
 
-/** The classes that `A` stands for. Eviction (`e`) is accepted, but has no events. */
+/** The classes that `A` stands for. */
 const ALL = "g$lshzxetd";
 
 /** Returns a value of `notify-keyspace-events` as CONFIG GET shows it, or undefined if it is invalid. */
@@ -79,4 +80,4 @@ export function normalizeEventSetting(text: string): string | undefined {
 
 /** Returns the letters of the classes that a setting turns on. It is empty unless the setting also has K or E. */
 export const eventClassesOf = (setting: string): string =>
-  /[KE]/.test(setting) ? setting.replace("A", ALL).replace(/[KEe]/g, "") : "";
+  /[KE]/.test(setting) ? setting.replace("A", ALL).replace(/[KE]/g, "") : "";

@@ -26,6 +26,11 @@ export const NO_EVENTS: EventRule = () => {};
 /** For a command that only reads, which is the default. */
 export const MISSES: EventRule = (command) => command.emitMisses();
 
+/** For the eviction of a key, which emits no `del`. */
+export const EVICTS: EventRule = (command) => {
+  for (const change of command.changes) command.emit("evicted", change);
+};
+
 /** For a command that only deletes keys. */
 export const DELETES: EventRule = (command) => {
   for (const change of command.changes) emitChange(command, change);

@@ -8,6 +8,7 @@ import { ClusterSnapshotFeature } from "./cluster-snapshots.ts";
 import { ComparisonFeature } from "./comparison.ts";
 import { databaseFeature } from "./databases.ts";
 import { DecisionFeature } from "./decisions.ts";
+import { EvictionFeature } from "./eviction.ts";
 import { expiryFeature } from "./expiry.ts";
 import { formatLevelFeature } from "./format-level.ts";
 import { LogTimeFeature } from "./log-time.ts";
@@ -61,6 +62,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     formatLevelFeature(state, state.level),
     databaseFeature(state),
     expiryFeature(state),
+    new EvictionFeature(state, limits.evictionSampleKeys),
     pageGcFeature(state),
     staging,
     leases,

@@ -205,6 +205,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     for (const { slot: logicalSlot, key, version } of reads) {
       const slot = databases.physicalSlotOf(logicalSlot);
       const metadata = keyspace.metadata(slot, key);
+      if (metadata) context.accesses?.record(slot, key, context.nowMs);
       const isFromPrevious = version === UNREPORTED_VERSION && previousVersion !== undefined;
       const expected = isFromPrevious ? previousVersion + context.versionOffsetOf(slot) : version;
       if (metadata === undefined) context.missingRows.push({ slot, key: context.latin1(key), metadataOnly: true });

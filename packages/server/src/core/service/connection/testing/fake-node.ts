@@ -121,7 +121,12 @@ export class FakeNode implements NodeApi {
   mapIsCurrent: boolean;
   leaderless = false;
   activeExpiry = true;
-  readonly keyspace: { hits: number; misses: number; expired: number } = { hits: 0, misses: 0, expired: 0 };
+  readonly keyspace: { hits: number; misses: number; expired: number; evicted: number } = {
+    hits: 0,
+    misses: 0,
+    expired: 0,
+    evicted: 0,
+  };
   slow: readonly LatencySource[] = [];
   /** The replication progress of a shard. */
   holding: (group: GroupId) => ReplicationProgress | undefined = () => ({ applied: 1, own: 1, matched: [1, 1] });

@@ -1,0 +1,60 @@
+import { EvictionFeature } from "sherd/core/execution/state-machine";
+import { EVICTION } from "../eviction/index.ts";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+export const evictionBugs: readonly Bug[] = [
+  {
+    name: "eviction-ignores-version",
+    what: "a key is evicted although it was written after the leader had chosen it",
+    make: () =>
+      patched(EvictionFeature, ({ meets }) => ({
+        meets: (row, condition) => meets(row, { ...condition, version: row.version }),
+      })),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+  {
+    name: "eviction-ignores-ttl",
+    what: "a volatile policy evicts a key without a TTL if the leader asks for that",
+    make: () => patched(EvictionFeature, () => ({ meets: (row, { version }) => row.version === version })),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+  {
+    name: "eviction-takes-placeholder-for-ttl",
+    what: "a volatile policy takes the placeholder expiry of a value with pages for a TTL",
+    make: () =>
+      patched(EvictionFeature, () => ({
+        meets: (row, { version, needsTtl }) => row.version === version && (!needsTtl || row.expiresAtMs !== 0),
+      })),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+  {
+    name: "eviction-ignores-ownership",
+    what: "a shard evicts a key of a slot that it does not own",
+    make: () => patched(EvictionFeature, () => ({ owns: () => true })),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+  {
+    name: "eviction-ignores-locks",
+    what: "a shard evicts a key that a cross-shard batch or a handover has locked",
+    make: () => patched(EvictionFeature, () => ({ isLocked: () => false })),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+  {
+    name: "eviction-trusts-stale-map",
+    what: "a leader evicts by its own copy of the settings, which the operator has changed",
+    make: () => ({
+      node(node) {
+        node.components.mapChanges.confirmMap = (done) => done(true);
+        return node;
+      },
+    }),
+    profile: EVICTION,
+    foundBySeed: 1n,
+  },
+];

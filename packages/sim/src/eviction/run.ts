@@ -1,0 +1,258 @@
+import { assert, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
+import { EVICT_KEY, encodeEvictionCondition, InternalRequest } from "sherd/core/execution/state-machine";
+import { type ClusterSettings, clusterSettingsOf, type MaxmemoryPolicy } from "sherd/core/replication/cluster";
+import { ArchivedNodes, Archiver, drawFastProfile, inputOf, Restore } from "../archive/index.ts";
+import { Cluster } from "../cluster.ts";
+import type { EngineKind } from "../engine/index.ts";
+import { type FaultStep, Faults } from "../faults/index.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import type { Profile } from "../profile.ts";
+import { Recovery } from "../recovery.ts";
+import { Resharding } from "../resharding.ts";
+import type { Program } from "../transactions/index.ts";
+import { slotOf } from "../workload/index.ts";
+import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { Cache, TAGS } from "./cache.ts";
+import { EvictionChecker, HIGH_CEILING } from "./checker.ts";
+
+export const EVICTION = "eviction";
+
+/** Faults are injected for this long per step, up to the maximum. */
+const MS_PER_STEP = 10;
+const FAULTS_MS_MAX = 15_000;
+const LIVENESS_MS = 60_000;
+const CEILINGS = [6_000, 12_000, 24_000] as const;
+const VOLATILE = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] as const;
+const ALL_KEYS = ["allkeys-lru", "allkeys-lfu", "allkeys-random"] as const;
+const WAYS_TO_STOP: readonly Partial<ClusterSettings>[] = [
+  { maxDataSize: 0 },
+  { maxDataSize: HIGH_CEILING },
+  { maxmemoryPolicy: "noeviction" },
+];
+
+interface Options {
+  readonly steps: number;
+  readonly nodes: number;
+  readonly shards: number;
+  readonly engine?: EngineKind | undefined;
+  readonly sabotage?: Sabotage;
+  readonly onlyFaults?: ReadonlySet<number> | undefined;
+}
+
+/** Returns the number of requests, and adds the faults to `injected`. Throws a `Violation` if an invariant is broken. */
+export function playEviction(world: World, options: Options, injected: FaultStep[]): number {
+  const run = new Run(world, options);
+  const stopObserving = run.checker.observeApplying();
+  try {
+    return run.play();
+  } finally {
+    stopObserving();
+    injected.push(...run.faults.injected);
+  }
+}
+
+class Run {
+  readonly faults: Faults;
+  readonly checker: EvictionChecker;
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #profile: Profile;
+  readonly #cluster: Cluster;
+  readonly #archiver: Archiver;
+  readonly #caches: readonly Cache[];
+  readonly #policies: readonly MaxmemoryPolicy[];
+  readonly #faultsMs: number;
+
+  constructor(world: World, { steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
+    const profile = drawFastProfile(world.random.stream("profile"), EVICTION);
+    this.#world = world;
+    this.#random = world.random.stream(EVICTION);
+    this.#profile = profile;
+    this.#policies = this.#random.chance(0.6) ? VOLATILE : ALL_KEYS;
+    this.#faultsMs = Math.min(steps * MS_PER_STEP, FAULTS_MS_MAX);
+    this.#cluster = new Cluster(world, {
+      ...profile,
+      sizes: { ...profile.sizes, evictionSampleKeys: this.#random.pick([4, 12, 100]) },
+      nodes,
+      shards,
+      engine: engine ?? profile.engine,
+      sabotage: {
+        ...sabotage,
+        node: (node, at) => {
+          this.checker.observeProposing(node);
+          return sabotage?.node?.(node, at) ?? node;
+        },
+      },
+    });
+    this.checker = new EvictionChecker(world, this.#cluster, this.#policies === VOLATILE);
+    const ttlShare = this.#random.pick([0.1, 0.5, 0.85, 0.85]);
+    this.#caches = [0, 5, 14].map((database) => new Cache(world, this.checker, database, ttlShare));
+    const { hosts, network, plan: map } = this.#cluster;
+    this.#archiver = new Archiver(world, new ArchivedNodes(world, hosts));
+    this.faults = new Faults({
+      world,
+      hosts,
+      network,
+      map,
+      plan: profile.faults,
+      untilMs: this.#faultsMs,
+      only: onlyFaults,
+    });
+  }
+
+  get #intactHosts(): readonly SimHost[] {
+    return this.#cluster.hosts.filter(({ mayHaveLostData }) => !mayHaveLostData);
+  }
+
+  play(): number {
+    const world = this.#world;
+    const recovery = new Recovery(world, this.#cluster, () => this.#intactHosts);
+    const moves = this.#runFaults();
+    recovery.awaitRebuilt();
+    recovery.awaitTime();
+    moves?.finish(this.#intactHosts);
+    recovery.awaitUnlocked();
+    this.#checkCeiling();
+    const readers = this.#caches.map((cache) => this.#runnerOf("reader", cache, () => cache.readAll()));
+    for (const reader of readers) reader.run(() => reader.disconnect());
+    awaitRunners(world, readers);
+    recovery.awaitEqualReplicas();
+    recovery.compareReplicas();
+    this.#checkArchive();
+    // Engine images are checked at a crash.
+    for (const { process } of this.#cluster.hosts) process?.crash("power");
+    return this.#caches.reduce((sum, { requests }) => sum + requests, 0);
+  }
+
+  #runFaults(): Resharding | undefined {
+    const [world, random, { hosts, handovers }] = [this.#world, this.#random, this.#cluster];
+    for (const host of hosts) host.setClockRate(1);
+    this.#cluster.start();
+    this.#archiver.start();
+    this.faults.start();
+    const moves = this.#profile.moves ? new Resharding(world, handovers, () => hosts, slotOf(TAGS[0])) : undefined;
+    moves?.start([300, 2_000]);
+    const clients = this.#caches.map((cache) => this.#runnerOf("client", cache, () => cache.next()));
+    for (const client of clients) this.#repeat(60, (again) => client.run(again));
+    this.#repeat(500, (again) => {
+      this.#change(random.chance(0.4) ? random.pick(WAYS_TO_STOP) : this.#drawSettings());
+      again();
+    });
+    this.#repeat(100, (again) => {
+      this.#proposeAnyKey();
+      again();
+    });
+    world.run(this.#faultsMs);
+    this.faults.stop();
+    this.#archiver.mayCrash = false;
+    moves?.end();
+    awaitRunners(world, clients);
+    return moves;
+  }
+
+  #repeat(pauseMsMax: number, step: (again: () => void) => void): void {
+    const world = this.#world;
+    const again = (): void =>
+      world.after(this.#random.between(0, pauseMsMax), () => world.nowMs < this.#faultsMs && step(again));
+    again();
+  }
+
+  #runnerOf(role: string, { database }: Cache, next: () => Program): ProgramRunner {
+    const client = {
+      name: `${role} ${database}`,
+      setup: [
+        ["sherd.option", "atomic-multi-key-commands", "yes"],
+        ["select", String(database)],
+      ],
+      next,
+    };
+    return new ProgramRunner(this.#world, client, () => this.#cluster.hosts);
+  }
+
+  #drawSettings(): Pick<ClusterSettings, "maxDataSize" | "maxmemoryPolicy"> {
+    return { maxDataSize: this.#random.pick(CEILINGS), maxmemoryPolicy: this.#random.pick(this.#policies) };
+  }
+
+  /** The checks look at the maps, so the reply does not matter. */
+  #change(settings: Partial<ClusterSettings>): void {
+    const { node, process } = this.#random.pick(this.#intactHosts);
+    if (node?.map.coordinator !== undefined) process?.run(() => node.changeSettings(settings, () => {}));
+  }
+
+  /** Applying must be safe whatever a leader has chosen, and however long ago. */
+  #proposeAnyKey(): void {
+    const { database, keys } = this.#random.pick(this.#caches);
+    const { name } = this.#random.pick(keys);
+    const [slot, key] = [withDatabaseNumber(database, slotOf(name)), latin1Bytes(name)];
+    for (const { node, process } of this.#cluster.hosts) {
+      for (const replica of node?.replicas() ?? []) {
+        const row = replica.leads ? replica.keyspace.metadata(slot, key) : undefined;
+        if (!row) continue;
+        const args = [key, encodeEvictionCondition({ version: row.version, needsTtl: this.#policies === VOLATILE })];
+        const request = new InternalRequest(EVICT_KEY, args, () => {}, slot);
+        const propose = (): unknown => replica.leads && replica.requests.submitWrite(request, args);
+        this.#world.after(this.#random.pick([0, 300]), () => process?.run(propose));
+      }
+    }
+  }
+
+  /** Afterwards, eviction is off. */
+  #checkCeiling(): void {
+    const settings = this.#drawSettings();
+    const statuses = () => this.#intactHosts.map(({ node }) => node?.components.dataSize.status);
+    const hasTtls = (): boolean =>
+      this.#intactHosts.some(({ node }) =>
+        [...(node?.replicas() ?? [])].some(({ stateMachine }) => stateMachine.keyspace.expiringKeys > 0),
+      );
+    const isFull = (): boolean =>
+      this.#policies === VOLATILE && !hasTtls() && statuses().every((one) => one?.isFull === true);
+    const fits = (): boolean =>
+      statuses().every((one) => one?.isComplete === true && one.bytes <= settings.maxDataSize);
+    this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
+    this.#await(
+      "the cluster recovers after the faults",
+      () => this.#hasSettings({ ...settings, maxDataSize: 0 }),
+      statuses,
+    );
+    this.#world.run(this.#world.nowMs + 1_000);
+  }
+
+  /** Asks for the settings unless all nodes have them. */
+  #hasSettings(wanted: Pick<ClusterSettings, "maxDataSize" | "maxmemoryPolicy">): boolean {
+    const hasAll = this.#intactHosts
+      .map(({ node }) => node && clusterSettingsOf(node.map))
+      .every((one) => one?.maxDataSize === wanted.maxDataSize && one.maxmemoryPolicy === wanted.maxmemoryPolicy);
+    if (!hasAll) this.#change(wanted);
+    return hasAll;
+  }
+
+  #await(invariant: string, isReached: () => boolean, situation: () => unknown): void {
+    const world = this.#world;
+    for (const endMs = world.nowMs + LIVENESS_MS; !isReached(); world.run(world.nowMs + 250))
+      if (world.nowMs > endMs) throw new Violation(invariant, JSON.stringify(situation()));
+  }
+
+  /** Replays each timeline from its first base. The last one must end with the keys that the clients have read. */
+  #checkArchive(): void {
+    const [world, archiver] = [this.#world, this.#archiver];
+    const restore = (): Restore => new Restore(this.#cluster.scripts, this.#profile.sizes, "the restore");
+    const sinceMs = Math.max(...this.#intactHosts.map(({ node }) => node?.timeMs ?? 0));
+    const toMs = (): number => archiver.restorableToMs ?? 0;
+    this.#await("the archive catches up after the faults", () => toMs() > sinceMs && toMs() <= world.nowMs, toMs);
+    for (const timeline of archiver.timelines) {
+      const [first, last] = [timeline.bases[0], timeline.bases.at(-1)];
+      if (first !== undefined && last !== undefined && first !== last)
+        restore().rehearse(inputOf(timeline, first, last.lastSegment), last.rows);
+    }
+    const timeline = archiver.timelines.at(-1);
+    const base = timeline?.bases.find(({ fromMs }) => fromMs <= toMs());
+    assert(timeline !== undefined && base !== undefined, "a restorable time has a base");
+    const restored = restore().stateAt(inputOf(timeline, base, timeline.segments.length - 1), { atMs: toMs() });
+    for (const { database, keys } of this.#caches) {
+      const wrong = keys.find(({ name, value }) => restored.get(database)?.has(name) !== (value !== null));
+      if (wrong !== undefined)
+        throw new Violation("a restore lacks exactly the evicted keys", `${wrong.name} in database ${database}`);
+    }
+  }
+}
