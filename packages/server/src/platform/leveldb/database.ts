@@ -182,7 +182,7 @@ export class Database {
     const fields = new Float64Array(this.#output().buffer);
     const [lsmLevel = -1, inputBytes = 0, lsmLevel0Tables = 0] = fields;
     const readBytes = this.backgroundReadBytes - this.#readBytesBeforeWork;
-    const compaction = lsmLevel < 0 ? undefined : { lsmLevel, inputBytes, readBytes };
+    const compaction = lsmLevel === -1 ? undefined : { lsmLevel, inputBytes, readBytes };
     return { compaction, lsmLevel0Tables, lsmLevelBytes: fields.subarray(3) };
   }
 

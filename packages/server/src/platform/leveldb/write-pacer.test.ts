@@ -5,6 +5,7 @@ import { DATABASE_DEFAULTS } from "./open.ts";
 import { Service } from "./service.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { PATH, Rows } from "./testing/rows.ts";
+import { WritePacer } from "./write-pacer.ts";
 
 const KIB = 1024;
 const MEMTABLE_BYTES = 64 * KIB;
@@ -64,4 +65,25 @@ test.each([
   expect(paced.readBytes).toBeLessThan(unpaced.readBytes * 1.5);
   // Slow reads must leave time to a compaction for which a write waits.
   expect(paced.workMsMax).toBeGreaterThan(1);
+});
+
+test("the first tables after a start do not wait for a compaction that is due", () => {
+  const rows = new Rows(new MemoryFiles());
+  const writeTable = (): void => {
+    rows.database.setCompactionPolicy(LAZY);
+    rows.write({ a: new Uint8Array(MEMTABLE_BYTES) });
+    rows.writeTablesAndCompact();
+  };
+  for (let n = 0; n < 5; n += 1) writeTable();
+  const pacer = new WritePacer(rows.database, MEMTABLE_BYTES);
+  const policy = { ...LAZY, tables: 2 };
+  pacer.policy = policy;
+  const delays = Array.from({ length: 4 }, () => {
+    rows.database.setCompactionPolicy(policy);
+    const isDelayed = pacer.mustDelay(MEMTABLE_BYTES, true);
+    writeTable();
+    pacer.onWritten(MEMTABLE_BYTES);
+    return isDelayed;
+  });
+  expect(delays).toEqual([false, false, false, true]);
 });

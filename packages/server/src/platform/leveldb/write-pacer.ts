@@ -8,6 +8,8 @@ const LSM_LEVEL_RATIO = 10;
  * and spreads a large debt, such as after a change of the policy, over many writes.
  */
 const COMPACTED_PER_WRITTEN_MAX = 32;
+/** The replay after a crash writes up to this many tables. They are not delayed unless LSM level 0 is nearly full. */
+const REPLAY_TABLES = 3;
 
 /**
  * Delays write batches in proportion to the *compaction debt*: the bytes that compactions must read until LSM level 0
@@ -26,6 +28,7 @@ export class WritePacer {
   #log: number;
   #logBytes = 0;
   #readBytesBeforeLog: number;
+  #tablesWritten = 0;
   /** The value of `backgroundReadBytes` for which the delayed write waits. */
   #resumeAtBytes: number | undefined;
 
@@ -48,6 +51,8 @@ export class WritePacer {
     if (this.policy === undefined || !(this.#database.hasWork || this.#database.isWorking)) return false;
     const state = this.#database.lsmState();
     if (!isCompactionDue(state, this.policy)) return false;
+    const hasRoomForReplay = state.lsmLevel0Tables + REPLAY_TABLES < this.policy.tablesMax;
+    if (this.#tablesWritten < REPLAY_TABLES && hasRoomForReplay) return false;
     const doneBytes = this.#database.backgroundReadBytes - this.#readBytesBeforeLog;
     const partBytes = debtPerTable(state, this.policy, doneBytes);
     const tableBytes = Math.max(this.#logBytes + bytes, makesTable ? this.#memtableBytes : 0);
@@ -62,6 +67,7 @@ export class WritePacer {
     this.#logBytes += bytes;
     if (this.#database.currentLog === this.#log) return;
     this.#log = this.#database.currentLog;
+    this.#tablesWritten += 1;
     this.#logBytes = 0;
     this.#readBytesBeforeLog = this.#database.backgroundReadBytes;
   }
@@ -91,11 +97,11 @@ function compactionDebt(lsmLevelBytes: Float64Array, lsmLevel1Bytes: number): nu
   const bytesOf = (lsmLevel: number): number => lsmLevelBytes[lsmLevel] as number;
   let debt = bytesOf(0) + Math.min(bytesOf(1), lsmLevel1Bytes);
   let excessBytes = 0;
-  for (let lsmLevel = 1; lsmLevel < lsmLevelBytes.length - 1; lsmLevel += 1) {
-    const bytes = bytesOf(lsmLevel) + excessBytes;
-    excessBytes = Math.max(0, bytes - limitOf(lsmLevel, lsmLevel1Bytes));
+  for (let at = 1; at < lsmLevelBytes.length - 1; at += 1) {
+    const bytes = bytesOf(at) + excessBytes;
+    excessBytes = Math.max(0, bytes - limitOf(at, lsmLevel1Bytes));
     // The excess is merged with the same fraction of the next LSM level.
-    if (excessBytes > 0) debt += excessBytes * (1 + bytesOf(lsmLevel + 1) / bytes);
+    if (excessBytes > 0) debt += excessBytes * (1 + bytesOf(at + 1) / bytes);
   }
   return debt;
 }
