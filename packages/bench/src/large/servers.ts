@@ -43,6 +43,7 @@ export function kvrocks(memoryMib: number): System {
     "rocksdb.block_cache_size": Math.floor(memoryMib / 2),
     "rocksdb.write_buffer_size": Math.floor(memoryMib / 16),
     "rocksdb.compression": "lz4",
+    "rocksdb.compression_start_level": 0,
     // By default, Kvrocks keeps up to 16 GiB of old logs for replicas, which would count as disk space.
     "rocksdb.wal_ttl_seconds": 0,
     "rocksdb.wal_size_limit_mb": 0,

@@ -8,6 +8,8 @@ const MIB = 1024 * 1024;
 export const FLUSH_ROWS_PER_ITERATION = 500;
 /** The same limit in bytes, because the main thread also copies large values. */
 const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
+/** Each batch lowers `recentDurationMs` by at most this factor. */
+const DURATION_DECAY = 3 / 4;
 
 /** Produces one durable write batch, possibly over several event-loop iterations. */
 export interface WriteJob {
@@ -90,7 +92,8 @@ export class WriteQueue {
   readonly durations: DurationHistogram = new DurationHistogram();
   /** The size of the keys and values in all batches. */
   writtenBytes = 0;
-  lastDurationMs = 0;
+  /** The duration of recent batches. It falls slowly, because quick small batches come between slow flushes. */
+  recentDurationMs = 0;
   #lastBatchNumber: number;
 
   constructor(env: Env, engine: Engine, codec: RowCodec, lastBatchNumber: number) {
@@ -164,8 +167,9 @@ export class WriteQueue {
   #finish(running: ActiveWrite, engineLogNumber: number): void {
     assert(this.#running === running, "batches are written one at a time");
     this.#running = undefined;
-    this.lastDurationMs = this.#env.monotonicMs() - running.sinceMs;
-    this.durations.recordMs(this.lastDurationMs);
+    const durationMs = this.#env.monotonicMs() - running.sinceMs;
+    this.durations.recordMs(durationMs);
+    this.recentDurationMs = Math.max(durationMs, DURATION_DECAY * this.recentDurationMs);
     running.job.written(engineLogNumber);
     // Another iteration must start the next job, and evict rows if a flush has filled the cache beyond its limit.
     this.#env.requestIteration();

@@ -37,3 +37,11 @@ test("writes continue at almost every tick while each flush takes seconds", () =
 test("a flush that takes far longer than the last one does not fill the memtable", () => {
   expect(writeDuringFlushes([500, 500, 10_000]).longestPauseMs).toBeLessThan(1_000);
 });
+
+test("a quick flush between slow ones does not cause a pause", () => {
+  expect(writeDuringFlushes([1_000, 3_000, 8_000, 100, 8_000]).longestPauseMs).toBeLessThanOrEqual(2 * TICK_MS);
+});
+
+test("the memtable keeps room for committed entries while a flush hangs", () => {
+  expect(writeDuringFlushes([500, 600_000]).flushes).toBe(2);
+});
