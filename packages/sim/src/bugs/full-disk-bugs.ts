@@ -1,5 +1,5 @@
 import { RowContext } from "sherd/core/execution/state-machine";
-import { ReplacedRows } from "sherd/core/storage/store";
+import { DatabaseSize } from "sherd/core/storage/store";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -18,11 +18,18 @@ export const fullDiskBugs: readonly Bug[] = [
     foundBySeed: 3n,
   },
   {
-    name: "size-keeps-unread-pages",
-    what: "a page that is deleted without having been read since the start still counts toward the size of the data",
-    make: () => patched(ReplacedRows, () => ({ add() {} })),
+    name: "size-not-flushed",
+    what: "a write changes the size of the data only in memory, so a restart or a snapshot finds an old size",
+    make: () =>
+      patched(DatabaseSize, ({ add }) => ({
+        add(slot, bytes) {
+          const { isDirty } = this;
+          add.call(this, slot, bytes);
+          this.isDirty = isDirty;
+        },
+      })),
     profile: "tight",
     startsNew: true,
-    foundBySeed: 100n,
+    foundBySeed: 101n,
   },
 ];

@@ -43,9 +43,8 @@ export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from 
 export { checksumOfRaw, classOfRaw, contentOfRaw, decodeRawRow, nameOfRaw, rawSlotStart } from "./raw-row.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
-export { logicalBytesOf } from "./size/database-size.ts";
+export { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
 export type { MeasuredSize } from "./size/keyspace-size.ts";
-export { ReplacedRows } from "./size/replaced-rows.ts";
 export { openStore } from "./store.ts";
 export { type StoredDatabase, type StoredPart, StoredRows } from "./stored-rows.ts";
 export * from "./types.ts";
