@@ -1,8 +1,9 @@
 import { coverageProbe, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env, KeyBounds, RangeResult } from "../../env/index.ts";
+import type { Databases } from "./databases.ts";
 import { KEY_HEADER_BYTES, keySlot, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
-import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { RangeReader, READ_LIMITS } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
@@ -10,6 +11,12 @@ import type { StoreOptions } from "./types.ts";
 
 /** One lookup in the engine is taken to cost as much as a scan of this many uncompressed bytes. */
 const SCAN_BYTES_PER_LOOKUP = 8 * 1024;
+
+/** The parts of a keyspace that the loader needs. */
+interface KeyspaceParts {
+  readonly databases: Databases;
+  readonly lifecycle: Lifecycle;
+}
 
 /** The engine lookups in one slot that a complete index would have avoided. */
 interface Demand {
@@ -45,7 +52,7 @@ export class KeyIndexLoader {
   readonly #env: Env;
   readonly #codec: RowCodec;
   readonly #rows: MemoryRows;
-  readonly #keyspaces: () => readonly MemoryKeyspace[];
+  readonly #keyspaces: () => readonly KeyspaceParts[];
   readonly #beginsMs: number;
   readonly #lookupsMin: number;
   readonly #demands: WeakMap<KeyIndex, Map<number, Demand>> = new WeakMap();
@@ -61,7 +68,7 @@ export class KeyIndexLoader {
     engine: Engine,
     codec: RowCodec,
     rows: MemoryRows,
-    keyspaces: () => readonly MemoryKeyspace[],
+    keyspaces: () => readonly KeyspaceParts[],
     options: StoreOptions,
   ) {
     this.#env = env;
