@@ -159,7 +159,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.5,
     moves: 0.3,
-    store: { keyIndexStartBytesMax: 0, keyIndexLookupsMin: 1, cacheBytesMax: 1_024, flushAgeMs: 200 },
+    store: {
+      keyIndexStartBytesMax: 0,
+      keyIndexRangeSlots: 1,
+      keyIndexLookupsMin: 1,
+      cacheBytesMax: 1_024,
+      flushAgeMs: 200,
+    },
   },
   repeats: {
     what: "clients that retry in their own sessions, with crashes and unreliable links",

@@ -152,7 +152,7 @@ export const COVERAGE_PROBES = [
   "store: incoming snapshot dropped",
   "store: incoming snapshot resumed",
   "store: key index scan finished",
-  "store: key index scan of one slot",
+  "store: key index scan on demand",
   "store: key scan queued",
   "store: keyspace replaced by a snapshot",
   "store: memtable full",

@@ -22,7 +22,7 @@ function restartWith(keys: Record<string, string>, options: Partial<StoreOptions
   put(makeKeyspace(before), 1, keys);
   flush(before);
   const world = before.crash();
-  const store = world.open(1, world.engine, { keyIndexStartBytesMax: 0, ...options });
+  const store = world.open(1, world.engine, { keyIndexStartBytesMax: 0, keyIndexRangeSlots: 1, ...options });
   world.elapse(100);
   return { world, store, keyspace: store.keyspaces[0] as Keyspace };
 }
@@ -163,4 +163,11 @@ test("a slot that does not fit is not scanned again, and the loaded slots stay c
   const snapshot = vi.spyOn(world.engine, "snapshot");
   miss(world, keyspace, "dd", 500);
   expect([peek(keyspace, "a"), peek(keyspace, "d"), snapshot.mock.calls.length]).toEqual([null, undefined, 0]);
+});
+
+test("the slots of a range share their count of lookups, and are loaded together", () => {
+  const { world, keyspace } = restartWith({ a0: "v", b0: "v", c0: "v", d0: "v" }, { keyIndexRangeSlots: 2 });
+  for (const prefix of ["b", "c"]) miss(world, keyspace, prefix, KEY_INDEX_LOOKUPS_MIN / 2);
+  expect(["a", "b", "c", "d"].filter((key) => peek(keyspace, key) === null)).toEqual(["b", "c"]);
+  expect(read(world, keyspace, "a0", "b0", "c0", "d0")).toEqual(["v", "v", "v", "v"]);
 });

@@ -3,7 +3,7 @@ import type { Engine, EngineSnapshot, Env, KeyBounds, RangeResult } from "../../
 import type { Databases } from "./databases.ts";
 import { KEY_HEADER_BYTES, keySlot, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
+import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_RANGE_SLOTS, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
 import { RangeReader, READ_LIMITS } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
@@ -18,14 +18,14 @@ interface KeyspaceParts {
   readonly lifecycle: Lifecycle;
 }
 
-/** The engine lookups in one slot that a complete index would have avoided. */
+/** The engine lookups in one range of slots that a complete index would have avoided. */
 interface Demand {
   lookups: number;
-  /** The slot is queued when `lookups` reaches this number. */
+  /** The range is queued when `lookups` reaches this number. */
   queueAt: number;
 }
 
-/** A request to load the slots `[from, end)`: either one slot with its `demand`, or a whole database. */
+/** A request to load the slots `[from, end)`: either one range with its `demand`, or a whole database. */
 interface Load {
   readonly keyIndex: KeyIndex;
   readonly from: number;
@@ -42,7 +42,7 @@ interface Scan extends Load {
  * Loads the key indexes from the engine in the background. The engine stores keys next to their values, so a scan reads
  * both, and must be worth that cost:
  * - After a start, whole databases are loaded as long as they fit into KEY_INDEX_START_BYTES_MAX together.
- * - Any other slot is loaded once its avoidable lookups have cost about as much as its scan will.
+ * - Any other range of slots is loaded once its avoidable lookups have cost about as much as its scan will.
  *
  * The loader scans an engine snapshot while writes continue. A key that was written meanwhile already has a newer
  * entry, which the loader leaves alone. A key that was deleted meanwhile keeps a tombstone (`KeyIndex.isLoading`).
@@ -55,8 +55,9 @@ export class KeyIndexLoader {
   readonly #keyspaces: () => readonly KeyspaceParts[];
   readonly #beginsMs: number;
   readonly #lookupsMin: number;
+  readonly #rangeSlots: number;
   readonly #demands: WeakMap<KeyIndex, Map<number, Demand>> = new WeakMap();
-  /** Holds each database and each of its slots at most once. */
+  /** Holds each database and each of its ranges at most once. */
   readonly #waiting: Load[] = [];
   #startBytesLeft: number;
   #scan: Scan | undefined;
@@ -78,6 +79,7 @@ export class KeyIndexLoader {
     this.#keyspaces = keyspaces;
     this.#beginsMs = env.monotonicMs() + (options.keyIndexLoadAfterMs ?? 0);
     this.#lookupsMin = options.keyIndexLookupsMin ?? KEY_INDEX_LOOKUPS_MIN;
+    this.#rangeSlots = options.keyIndexRangeSlots ?? KEY_INDEX_RANGE_SLOTS;
     this.#startBytesLeft = options.keyIndexStartBytesMax ?? KEY_INDEX_START_BYTES_MAX;
   }
 
@@ -94,13 +96,14 @@ export class KeyIndexLoader {
       demands = new Map();
       this.#demands.set(keyIndex, demands);
     }
-    let demand = demands.get(slot);
+    const from = slot - (slot % this.#rangeSlots);
+    let demand = demands.get(from);
     if (demand === undefined) {
       demand = { lookups: 0, queueAt: this.#lookupsMin };
-      demands.set(slot, demand);
+      demands.set(from, demand);
     }
     demand.lookups += 1;
-    if (demand.lookups === demand.queueAt) this.#waiting.push({ keyIndex, from: slot, end: slot + 1, demand });
+    if (demand.lookups === demand.queueAt) this.#waiting.push({ keyIndex, from, end: from + this.#rangeSlots, demand });
   }
 
   tick(): void {
@@ -162,7 +165,7 @@ export class KeyIndexLoader {
     if (demand !== undefined) {
       const lookupsNeeded = Math.ceil(bytes / SCAN_BYTES_PER_LOOKUP);
       if (demand.lookups >= lookupsNeeded) return true;
-      // The margin keeps a growing slot from being measured after every few lookups.
+      // The margin keeps a growing range from being measured after every few lookups.
       demand.queueAt = lookupsNeeded + this.#lookupsMin;
       return false;
     }
@@ -187,12 +190,12 @@ export class KeyIndexLoader {
   }
 
   #finish(scan: Scan): void {
-    coverageProbe(scan.demand === undefined ? "store: key index scan finished" : "store: key index scan of one slot");
+    coverageProbe(scan.demand === undefined ? "store: key index scan finished" : "store: key index scan on demand");
     this.#forgetDemand(scan);
     this.#close(scan);
   }
 
-  /** If the slot stays incomplete or becomes so again, new lookups must pay for its next scan. */
+  /** If the range stays incomplete or becomes so again, new lookups must pay for its next scan. */
   #forgetDemand({ keyIndex, from, demand }: Load): void {
     if (demand !== undefined) this.#demands.get(keyIndex)?.delete(from);
   }

@@ -21,7 +21,9 @@ export const BATCH_MARKERS_KEPT = 4_096;
 export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
 /** A start scans at most this many uncompressed bytes to load key indexes. Other slots are loaded on demand. */
 export const KEY_INDEX_START_BYTES_MAX: number = 128 * MIB;
-/** However small a slot is, it is loaded on demand only after this many lookups, because each scan has a fixed cost. */
+/** This many slots are loaded together on demand, because each scan has a fixed cost. It must divide SLOT_COUNT. */
+export const KEY_INDEX_RANGE_SLOTS = 64;
+/** However few rows such a range has, it is loaded only after this many lookups. */
 export const KEY_INDEX_LOOKUPS_MIN = 16;
 export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
 /**

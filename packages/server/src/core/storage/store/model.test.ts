@@ -344,6 +344,7 @@ test("in any order of requests, completions and crashes, reads return the newest
     // The key index has no capacity (so absences are read from the engine), too little at times, or plenty.
     keyIndexBytesMax: fc.constantFrom(0, 300_000, PLENTY),
     keyIndexStartBytesMax: fc.constantFrom(0, PLENTY),
+    keyIndexRangeSlots: fc.constantFrom(1, 2, 64),
     keyIndexLookupsMin: fc.constantFrom(1, 3),
   });
   fc.assert(

@@ -23,8 +23,9 @@ export interface StoreOptions {
    * for the engine with the replay of the write-ahead log. Defaults to 0.
    */
   readonly keyIndexLoadAfterMs?: number;
-  /** These two default to KEY_INDEX_START_BYTES_MAX and KEY_INDEX_LOOKUPS_MIN. */
+  /** These three default to KEY_INDEX_START_BYTES_MAX, KEY_INDEX_RANGE_SLOTS and KEY_INDEX_LOOKUPS_MIN. */
   readonly keyIndexStartBytesMax?: number;
+  readonly keyIndexRangeSlots?: number;
   readonly keyIndexLookupsMin?: number;
   /** The seeds of the key index's fingerprints. They are random, except in the simulator. */
   readonly fingerprintSeeds?: SipHashSeeds;
