@@ -82,6 +82,7 @@ const mayImport = {
   dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
   "admin/settings": ["rdb", "cluster", "commands", "pubsub", "statistics"],
   admin: [
+    "env",
     "event-log",
     "rdb",
     "recovery",

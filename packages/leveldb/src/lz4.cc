@@ -1,5 +1,2 @@
-// Compiles LZ4, unmodified, with the settings for WebAssembly.
-
-// LZ4 enables its faster decoder only on the processors that it knows.
-#define LZ4_FAST_DEC_LOOP 1
+// Compiles LZ4, unmodified, with the same flags as the other files.
 #include "lz4/lz4.c"

@@ -154,7 +154,9 @@ export class WorkingStore {
           state.delete(key);
           keyspace.delete(slotOf(key), latin1Bytes(key));
         } else {
-          const value = `${version}:${"v".repeat(random.below(3_000))}${random.u32()}`;
+          // The random part fills the disk, and the rest makes the blocks compressible.
+          const noise = Uint32Array.from({ length: random.below(750) }, () => random.u32());
+          const value = `${version}:${"v".repeat(noise.length)}${latin1(new Uint8Array(noise.buffer))}`;
           state.set(key, value);
           keyspace.put(slotOf(key), latin1Bytes(key), {
             kind: RowKind.string,
