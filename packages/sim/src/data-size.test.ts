@@ -42,13 +42,13 @@ test.each([1, 3])("above the ceiling, %i shards refuse growth, but serve reads, 
       expect(ask(scenario, node, command)).toMatch(OOM);
     expect(ask(scenario, node, "multi", "del {a}k", "set {b}k new", "exec")).toMatch(OOM);
     expect(ask(scenario, node, "multi", ["eval", ADD, ...keys], "exec")).toContain("OOM");
-    expect(ask(scenario, node, ["eval", `redis.call('set', KEYS[1], 'old') ${ADD}`, ...keys])).toMatch(OOM);
     expect(ask(scenario, node, ["eval", "return redis.call('set', KEYS[1], 'old', 'ex', 999)", ...keys])).toBe("OK");
     const take = `redis.call('rpoplpush', '{a}jobs', '{a}active') ${ADD}`;
     for (const command of [
       ["fcall", "force"],
       ["eval", `#!lua flags=allow-oom\n${ADD}`],
       ["eval", take],
+      ["eval", `redis.call('set', KEYS[1], 'old') ${ADD}`],
     ]) {
       expect(ask(scenario, node, [...command, ...others])).toBe("OK");
       expect(ask(scenario, node, `del {a}none {b}${node}`)).toBe("1");

@@ -282,7 +282,7 @@ export class RedisCalls implements CallHandler {
   }
 
   /**
-   * As in Valkey, a script that has begun to write may finish. Before that, it may also replace a value by one that is
+   * As in Valkey, a script that has begun to write may finish. Its first write may also replace a value by one that is
    * no longer, which is how a worker renews the lock of its job.
    */
   #mayRunOverCeiling(spec: CommandSpec, slot: Slot, [key, value]: readonly Uint8Array[]): boolean {
@@ -293,7 +293,8 @@ export class RedisCalls implements CallHandler {
     if (spec.name !== "set") return false;
     const old = this.#run.context.metadata(slot, key as Uint8Array);
     if (old === undefined) abortCommand();
-    return old !== null && old.payload.length >= (value as Uint8Array).length;
+    this.#refusesGrowth = old === null || old.payload.length < (value as Uint8Array).length;
+    return !this.#refusesGrowth;
   }
 
   /**
