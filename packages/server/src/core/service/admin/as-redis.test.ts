@@ -230,7 +230,14 @@ describe.skipIf(version === undefined)("as Redis", () => {
   });
 });
 
-const OWN_FIELDS: ReadonlySet<string> = new Set(["shards_led"]);
+const OWN_FIELDS: ReadonlySet<string> = new Set([
+  "data_size",
+  "data_size_human",
+  "data_size_complete",
+  "max_data_size",
+  "max_data_size_human",
+  "shards_led",
+]);
 
 /** The INFO fields of Redis that sherd does not measure, and therefore omits. */
 const NOT_KNOWN: ReadonlySet<string> = new Set(
