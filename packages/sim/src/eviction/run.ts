@@ -1,11 +1,12 @@
 import { assert, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
 import { EVICT_KEY, encodeEvictionCondition, InternalRequest } from "sherd/core/execution/state-machine";
+import type { Node } from "sherd/core/node";
 import { type ClusterSettings, clusterSettingsOf, type MaxmemoryPolicy } from "sherd/core/replication/cluster";
 import { ArchivedNodes, Archiver, drawFastProfile, inputOf, Restore } from "../archive/index.ts";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import { type FaultStep, Faults } from "../faults/index.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
+import type { Sabotage, Sabotaged, SimHost } from "../node/index.ts";
 import type { Profile } from "../profile.ts";
 import { Recovery } from "../recovery.ts";
 import { Resharding } from "../resharding.ts";
@@ -21,6 +22,7 @@ export const EVICTION = "eviction";
 /** Faults are injected for this long per step, up to the maximum. */
 const MS_PER_STEP = 10;
 const FAULTS_MS_MAX = 15_000;
+const MAP_DELAY_MS = 200;
 const LIVENESS_MS = 60_000;
 const CEILINGS = [6_000, 12_000, 24_000] as const;
 const VOLATILE = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] as const;
@@ -32,6 +34,7 @@ const WAYS_TO_STOP: readonly Partial<ClusterSettings>[] = [
 ];
 
 interface Options {
+  readonly seed: bigint;
   readonly steps: number;
   readonly nodes: number;
   readonly shards: number;
@@ -52,6 +55,17 @@ export function playEviction(world: World, options: Options, injected: FaultStep
   }
 }
 
+/** Makes a node learn of some maps late, as if its replica of the meta group were behind. */
+function delayMaps({ id, components: { map } }: Node, { world, process }: Sabotaged): void {
+  const update = map.update.bind(map);
+  map.update = (newer) => {
+    const isLate =
+      (newer.version + [...newer.nodes.keys()].indexOf(id)) % 3 !== 0 && clusterSettingsOf(map.current).maxDataSize > 0;
+    if (isLate) world.after(MAP_DELAY_MS, () => process.run(() => update(newer)));
+    else update(newer);
+  };
+}
+
 class Run {
   readonly faults: Faults;
   readonly checker: EvictionChecker;
@@ -64,7 +78,7 @@ class Run {
   readonly #policies: readonly MaxmemoryPolicy[];
   readonly #faultsMs: number;
 
-  constructor(world: World, { steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
+  constructor(world: World, { seed, steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
     const profile = drawFastProfile(world.random.stream("profile"), EVICTION);
     this.#world = world;
     this.#random = world.random.stream(EVICTION);
@@ -81,6 +95,7 @@ class Run {
         ...sabotage,
         node: (node, at) => {
           this.checker.observeProposing(node);
+          if (seed % 3n === 1n) delayMaps(node, at);
           return sabotage?.node?.(node, at) ?? node;
         },
       },

@@ -194,6 +194,7 @@ test("a write that is given up is rerouted whole or fails without effect, and th
   const jobs = replica.machine.leaderJobs(
     { env: replica.world.env, clock: { isFarAhead: () => false }, activeExpiry: false } as unknown as JobServices,
     {
+      leads: true,
       canSubmit: true,
       get isStaging() {
         return leader.proposals.isStaging;
