@@ -18,8 +18,13 @@ const work = async ({ data }) => {
   if (workMs !== undefined) await sleep(workMs);
 };
 const worker = new Worker("moves", work, { ...options, concurrency: 4, ...workerOptions });
-for (const emitter of [queue, worker]) emitter.on("error", assert.ifError);
-worker.on("stalled", (id) => assert.fail(`job ${id} has lost its lock`));
+// BullMQ catches what a listener throws.
+const fail = (reason) => {
+  console.error(reason);
+  process.exit(1);
+};
+for (const emitter of [queue, worker]) emitter.on("error", fail);
+worker.on("stalled", (id) => fail(`job ${id} has lost its lock`));
 worker.on("completed", () => {
   completed += 1;
   if (completed === 1) console.log("running");
