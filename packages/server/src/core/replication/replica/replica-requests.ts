@@ -16,6 +16,11 @@ const REPLICA_PENDING_COMMANDS_MAX = 16_384;
 export const REPLICA_PENDING_BYTES_MAX: number = 16 * MIB;
 /** The reads that may be in flight in one replica. Further requests wait in the router. */
 export const REPLICA_PENDING_READS_MAX = 65_536;
+/**
+ * After its writes have waited for this many ticks, a leader may propose one entry beyond `Store.writeAllowanceBytes`.
+ * All replicas of the node share that allowance, and the followers of busy shards could keep it used up.
+ */
+export const THROTTLED_TICKS_MAX = 5;
 
 const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be confirmed in time");
 
@@ -39,6 +44,8 @@ export class ReplicaRequests {
   #isPausedUntilTick = false;
   /** Writes were last held back by `Store.writeAllowanceBytes`, which grows with time and after a flush. */
   isThrottled = false;
+  /** For how many ticks writes have been waiting without any proposal. */
+  #waitedTicks = 0;
 
   constructor(node: NodeServices, replica: ReplicaView, lease: ReadLease) {
     this.#lease = lease;
@@ -154,11 +161,13 @@ export class ReplicaRequests {
   #mayPropose(): boolean {
     const { store } = this.#node;
     const isReady = !this.#isPausedUntilTick && !store.full && this.proposals.canPropose(this.#replica.term);
-    this.isThrottled = isReady && this.proposals.inLogBytes >= store.writeAllowanceBytes;
+    const isOverdue = this.#waitedTicks >= THROTTLED_TICKS_MAX && this.proposals.inLogCount === 0;
+    this.isThrottled = isReady && !isOverdue && this.proposals.inLogBytes >= store.writeAllowanceBytes;
     return isReady && !this.isThrottled;
   }
 
   #propose(): void {
+    this.#waitedTicks = 0;
     const { raft } = this.#node;
     const proposalId = this.#node.nextNumber();
     raft.propose(this.#replica.group, proposalId, this.proposals.next(proposalId, this.#replica.term, this.#clocks));
@@ -245,6 +254,7 @@ export class ReplicaRequests {
     this.#readServer.tick(nowMs, timeoutExtensionMs);
     const arrivedBeforeMs = nowMs - timeoutExtensionMs - REQUEST_MS_MAX;
     this.proposals.expire(arrivedBeforeMs);
+    this.#waitedTicks = this.proposals.empty ? 0 : this.#waitedTicks + 1;
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);
   }
 

@@ -28,7 +28,7 @@ import { type Keyspace, type KeyspaceOwner } from "../../storage/store/index.ts"
 import { FailureTracker } from "./failure-tracker.ts";
 import { ENTRY_BYTES_TARGET } from "./proposal-builder.ts";
 import { type HostingNode, Replica } from "./replica.ts";
-import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
+import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX, THROTTLED_TICKS_MAX } from "./replica-requests.ts";
 import { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
@@ -289,6 +289,21 @@ test("a leader proposes only while its unapplied entries are within the store's 
   world.allowanceBytes = 2_000;
   world.drain();
   expect(world.asked.map(({ keys }) => keys)).toEqual([["b"]]);
+});
+
+test("a leader gets a turn although other replicas keep the store's allowance used up", () => {
+  const world = new World();
+  world.allowanceBytes = -1;
+  world.write("a");
+  for (let tick = 0; tick < THROTTLED_TICKS_MAX; tick += 1) {
+    expect(world.asked).toEqual([]);
+    world.tick();
+    world.drain();
+  }
+  expect(world.asked.map(({ keys }) => keys)).toEqual([["a"]]);
+  world.takes();
+  world.write("b");
+  expect(world.asked).toEqual([]);
 });
 
 describe("a full store", () => {
