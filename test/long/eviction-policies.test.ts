@@ -145,6 +145,23 @@ test.each([
   expectNearCeiling(client.shrinkTo(0.9), 0.9);
 });
 
+test("a slot whose large values are replaced all the time still causes evictions", () => {
+  const client = new Client().configure("volatile-lru");
+  const replace = ["multi", "del {a}busy", `hset {a}busy field ${"v".repeat(5_000)}`, "exec"];
+  const cache = names("{a}cache", 1_000);
+  client.set(cache);
+  const ceiling = Math.round(client.bytes * 0.8);
+  const writers = [new Client(client.scenario), new Client(client.scenario)];
+  for (let round = 0; round < 400; round += 1) {
+    if (round === 50) client.send(`config set max-data-size ${ceiling}`);
+    writers[round % 2]!.send(...replace);
+    client.scenario.runFor(10);
+  }
+  const kept = new Client(client.scenario).existing(cache);
+  expect(kept).toBeLessThan(800);
+  expect(kept).toBeGreaterThan(700);
+});
+
 test("one setting alone evicts nothing, and neither do both while expiry is suspended", () => {
   const client = new Client();
   client.set(names("k", 20));

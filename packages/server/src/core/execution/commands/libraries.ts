@@ -2,7 +2,7 @@ import type { Slot } from "../../base/index.ts";
 
 /** Bit N of a function's flags is the flag at index N. `packages/lua/src/library.c` has the same list. */
 export const FUNCTION_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
-/** The only flag with an effect. The others refer to states that a shard does not have. */
+/** The only flags with an effect. The others refer to states that a shard does not have. */
 export const NO_WRITES_FLAG = 1;
 export const ALLOW_OOM_FLAG = 2;
 

@@ -6,6 +6,7 @@ import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import type { LevelState } from "./level-state.ts";
 import type { Prefetcher } from "./prefetcher.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
+import type { SizeMeter } from "./size-meter.ts";
 
 /** All of a shard's in-memory state that running a command needs. Simple features need only `ShardState`. */
 export interface CommandState extends ShardState {
@@ -18,6 +19,7 @@ export interface CommandState extends ShardState {
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
   readonly exceptions: ExceptionHandler;
   readonly statistics: KeyspaceStatistics;
+  readonly size: SizeMeter;
   readonly prefetcher: Prefetcher;
   /** The largest reply that this node builds for a read. */
   readonly readBytesMax: number;

@@ -17,6 +17,7 @@ import { Prefetcher } from "./prefetcher.ts";
 import { RestartTracker } from "./restart-tracker.ts";
 import { RowContext } from "./row-context.ts";
 import { ShardLibraries } from "./shard-libraries.ts";
+import { SizeMeter } from "./size-meter.ts";
 import { LockingBatch } from "./two-phase/locking-batch.ts";
 import { ParticipantState } from "./two-phase/participant-state.ts";
 import type { ShardLimits } from "./types.ts";
@@ -69,6 +70,7 @@ export function loadState(
     onScriptEffect: dependencies?.onEffect,
     exceptions: dependencies?.exceptions ?? RETHROW,
     statistics,
+    size: new SizeMeter(() => state),
     newRestartTracker: () => new RestartTracker(env, limits.blockingReadsFromWorkBytes),
     prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= cpuPrefetchShardKeysMin),
   };

@@ -147,8 +147,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   dataSize(): MeasuredSize {
-    const { keyspace, ownership, context } = this.#state;
-    return keyspace.size.measure(ownership.report.foreign, (database) => context.pages.garbage.slotsIn(database));
+    return this.#state.size.measure();
   }
 
   trackReadyKeys(tracker: ReadyKeyTracker | undefined): void {

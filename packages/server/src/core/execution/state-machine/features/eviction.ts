@@ -38,7 +38,7 @@ export class EvictionFeature implements ShardFeature<"evictKey"> {
   }
 
   evict(slot: Slot, key: Uint8Array, condition: EvictionCondition): Reply {
-    const { context, statistics } = this.state;
+    const { context, statistics, size } = this.state;
     // A database whose expiry is suspended is the target of a migration, and must stay equal to its source.
     if (!this.owns(slot) || this.isLocked(slot, key) || context.isExpirySuspended(slot)) {
       coverageProbe("eviction: key is unavailable");
@@ -53,6 +53,7 @@ export class EvictionFeature implements ShardFeature<"evictKey"> {
     const run = (): Reply => {
       // A key that has expired is reported and counted as expired.
       if (context.delete(slot, key) && context.notifier.isProposer) statistics.evicted += 1;
+      size.onEvicted();
       return DELETED;
     };
     return context.notifier.runOperation(context, { run, events: EVICTS }, slot);

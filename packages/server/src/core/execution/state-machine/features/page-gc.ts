@@ -2,14 +2,8 @@ import { coverageProbe } from "../../../base/index.ts";
 import type { Keyspace } from "../../../storage/store/index.ts";
 import { abortCommand, OK } from "../../commands/index.ts";
 import { NO_LIMITS } from "../command-limits.ts";
-import {
-  InternalRequest,
-  type JobReplica,
-  type JobServices,
-  type LeaderJob,
-  type ShardFeature,
-  type ShardState,
-} from "../feature.ts";
+import type { CommandState } from "../command-state.ts";
+import { InternalRequest, type JobReplica, type JobServices, type LeaderJob, type ShardFeature } from "../feature.ts";
 import { COLLECT_PAGES } from "../internal-commands.ts";
 import type { PageGarbage } from "../page-garbage.ts";
 
@@ -20,14 +14,21 @@ const PENDING_ROWS_MAX = 1_024;
  * Drives the garbage collection of pages (see `PageGarbage`). The leader proposes each step as a log operation, so
  * every replica deletes the same pages.
  */
-export const pageGcFeature = ({ context, participant, keyspace }: ShardState): ShardFeature<"collectPages"> => ({
+export const pageGcFeature = ({
+  context,
+  participant,
+  keyspace,
+  size,
+}: CommandState): ShardFeature<"collectPages"> => ({
   operations: {
     collectPages() {
       // Slots are locked for their handover to another shard. The handover has read the queue, and needs the queue and
       // its pages to stay unchanged.
       if (participant.lockingBatch?.range !== undefined) return OK;
       context.begin(NO_LIMITS);
-      return context.pages.garbage.runStep() ? OK : abortCommand();
+      if (!context.pages.garbage.runStep()) abortCommand();
+      size.onGarbageCollected();
+      return OK;
     },
   },
   save: ({ put }) => context.pages.writeChanges(put),
