@@ -9,7 +9,9 @@ import type { Sample, Sampler } from "./sampler.ts";
 import type { SweepSource } from "./sweeps.ts";
 import type { Candidate, EvictionPlan, EvictionPolicy, EvictionServices } from "./types.ts";
 
-/** The pool of chosen keys, and so a batch, has at most this many keys, whose names have at most this size. */
+/** The clients' writes wait behind a batch in the log, and every follower has to read its rows. */
+const BATCH_KEYS_MAX = 512;
+/** The pool of chosen keys has at most this many keys, whose names have at most this size. */
 const POOL_KEYS_MAX = 4_096;
 const POOL_NAME_BYTES_MAX: number = 1024 * 1024;
 /** A batch has at most this many collections whose leaves must be sampled. That takes a fetch for each page. */
@@ -98,7 +100,7 @@ export class KeyEvictor {
     if (this.#mayEvict && this.#batch.length === 0) this.#beginBatch(plan);
     const pool = this.#pool;
     const needsKeys =
-      pool.length < POOL_KEYS_MAX &&
+      pool.length < BATCH_KEYS_MAX &&
       pool.reduce((sum, { key }) => sum + key.length, 0) < POOL_NAME_BYTES_MAX / 2 &&
       pool.reduce((sum, { bytes }) => sum + bytes, 0) < plan.bytes;
     const isAwaited = plan.awaitsSweeps && this.#sample?.histogram.isComplete !== true;
@@ -129,7 +131,7 @@ export class KeyEvictor {
 
   #beginBatch(plan: EvictionPlan): void {
     if (this.#pool.length === 0 || plan.share === 0) return;
-    const keys = firstKeys(this.#pool, plan.bytes, ({ bytes }) => bytes);
+    const keys = firstKeys(this.#pool.slice(0, BATCH_KEYS_MAX), plan.bytes, ({ bytes }) => bytes);
     this.#batch = firstKeys(keys, MEASURED_KEYS_MAX, ({ isSizeGuessed }) => (isSizeGuessed ? 1 : 0));
     this.#pool = this.#pool.slice(this.#batch.length);
     this.#fetch(this.#batch.map(({ slot, key }) => ({ slot, key, metadataOnly: true })));
@@ -137,14 +139,15 @@ export class KeyEvictor {
 
   #fetch(rows: readonly RowToFetch[]): void {
     const { keyspace, candidates } = this.#source;
-    keyspace.fetch(rows, (pins) => {
+    const onFetched = (pins: Pins): void => {
       this.#pins.push(pins);
       if (this.#isStopped) return this.#endBatch(false);
       const missing: RowToFetch[] = [];
       this.#batch = candidates.measure(this.#batch, missing);
       if (missing.length > 0 && this.#pins.length < FETCHES_MAX) return this.#fetch(missing);
       this.#services.confirmSettings((areCurrent) => this.#propose(areCurrent ? this.#recheckBatch() : []));
-    });
+    };
+    keyspace.fetch(rows, onFetched, "background");
   }
 
   #endBatch(hasEvicted: boolean): void {
