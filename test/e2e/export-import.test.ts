@@ -193,3 +193,14 @@ test("a backup after FLUSHALL keeps the good one and says so, unless that is ove
   expect([code, output]).toEqual([0, expect.stringMatching(/keys has fallen from 2 in sherd-\S+ to 0/)]);
   expect((await sherd(...command, "--allow-shrink")).output.match(/^removed /gm)).toHaveLength(2);
 });
+
+test("an import warns if the target may evict its keys", async () => {
+  const args = [join(newDirectory(), "one.jsonl"), "--port", `${port}`];
+  await node.call(["SET", "a", "1"]);
+  expect(await sherd("export", ...args)).toMatchObject({ code: 0 });
+  for (const ceiling of ["1gb", "0"]) {
+    expect(await node.call(["CONFIG", "SET", "max-data-size", ceiling, "maxmemory-policy", "allkeys-lru"])).toBe("OK");
+    const { code, output } = await sherd("import", ...args, "--replace");
+    expect([code, output.includes("evicts keys")], output).toEqual([0, ceiling !== "0"]);
+  }
+});

@@ -4,8 +4,9 @@ import { compare } from "./compare.ts";
 import { restoreCommand, setCommand } from "./create-command.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-import type { Command, Word } from "./replies.ts";
+import { type Command, textOf, type Word } from "./replies.ts";
 import { ShardBatches } from "./shard-batches.ts";
+import { keyInSlot } from "./slot-keys.ts";
 import { smallValueOf } from "./small-values.ts";
 import { Source } from "./source.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
@@ -68,6 +69,7 @@ export class Writer implements Sink {
       const detail = `${store.name} runs Redis ${version}, which has no SET with PXAT. Writing needs Redis 6.2 or newer.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
+    await warnIfEvicting(store);
     const writer = new Writer(store, existing, keepsExpired);
     await writer.#open(store.database);
     return writer;
@@ -238,6 +240,14 @@ const hasExpired = ({ expiresAtMs }: DataRecord, nowMs: number): boolean =>
 /** Rejects only when all work has ended, so that no write outlives its values or its share of the budget. */
 async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
+}
+
+/** A user who may not run INFO gets no warning. */
+async function warnIfEvicting(store: Store): Promise<void> {
+  if (store.topology.kind !== "sherd") return;
+  const info = textOf(await store.call(keyInSlot(0), ["INFO", "memory"]));
+  if (!/^max_data_size:[1-9]/m.test(info) || /^maxmemory_policy:noeviction/m.test(info)) return;
+  store.notify(`warning: ${store.name} evicts keys above max-data-size. Set that to 0 if all keys must be kept.\n`);
 }
 
 async function whyKeyTooLong(key: Uint8Array, store: Store): Promise<string | undefined> {
