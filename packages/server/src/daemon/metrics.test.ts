@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { RespConnection } from "@sherd/client";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { parse as parseYaml } from "yaml";
 import { metricsPage } from "../../../../scripts/generate-docs.mjs";
 import { metricDefinitions } from "../front/metrics/index.ts";
@@ -52,6 +52,8 @@ beforeAll(async () => {
   await ask(client, "INCR", "key:0");
   await ask(client, "GET");
   await ask(client, "PING");
+  // This series appears only when the shards have been counted.
+  await vi.waitFor(async () => expect(parse(await scrape()).has("sherd_data_size_bytes")).toBe(true), 10_000);
   text = await scrape();
   page = parse(text);
   client.close();
