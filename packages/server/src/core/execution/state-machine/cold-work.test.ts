@@ -89,6 +89,8 @@ const FAMILIES: Record<string, { readonly fill: readonly string[]; readonly comm
         `${name} ${keys}`,
       ]),
       `msetnx ${pairs}`,
+      `sherd.mdump ${each(few, (at) => `{ccg}s${at}`)}`,
+      `sherd.mrestore replace ${each(few, (at) => `{ccg}s${at} ${"\0".repeat(9)}${at}`)}`,
       `msetex ${some.length} ${pairs} keepttl`,
       `bitfield {ccg}bits ${each(some, (at) => `incrby u8 #${at * 5} 1`)}`,
       `bitfield_ro {ccg}bits ${each(some, (at) => `get u8 #${at * 5}`)}`,
