@@ -207,7 +207,7 @@ class Leader {
   gather(...writes: readonly Write[]): void {
     for (const { spec, args, slot: at } of writes) {
       const request: Request = { spec, args, slot: at, redirect: false, allowStale: false, complete: () => undefined };
-      this.proposals.add(request, args, this.#clocks, 1);
+      this.proposals.add(request, args, this.#clocks, 1, false, false);
     }
   }
 

@@ -30,7 +30,7 @@ class Leader {
   submit(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader?: SessionHeader): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
     const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, allowStale: false, complete };
-    this.proposals.add(request, args, this.#clocks, LEVEL_3);
+    this.proposals.add(request, args, this.#clocks, LEVEL_3, false, false);
   }
 
   write(line: string, sessionHeader?: SessionHeader): void {

@@ -16,6 +16,8 @@ function add(builder: ProposalBuilder, line: string): void {
     },
     // From level 3 on, a write at a large offset creates no large value.
     2,
+    false,
+    false,
   );
 }
 

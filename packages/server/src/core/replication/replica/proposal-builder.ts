@@ -191,8 +191,8 @@ export class ProposalBuilder {
     args: readonly Uint8Array[],
     clocks: Clocks,
     level: Level,
-    isDiskFull = false,
-    isOverCeiling = false,
+    isDiskFull: boolean,
+    isOverCeiling: boolean,
   ): void {
     const cost = this.#estimateCost(request, args, level);
     if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#finishProposal(clocks.timeMs());

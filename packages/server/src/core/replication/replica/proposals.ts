@@ -88,8 +88,8 @@ export class Proposals {
     args: readonly Uint8Array[],
     clocks: Clocks,
     level: Level,
-    isDiskFull = false,
-    isOverCeiling = false,
+    isDiskFull: boolean,
+    isOverCeiling: boolean,
   ): void {
     if (rulesAt(level).hasLargeRequests && isLargeRequest(args, this.#largeLimits)) {
       this.#largeWrites.add({ request, args, arrivedMs: clocks.monotonicMs() });

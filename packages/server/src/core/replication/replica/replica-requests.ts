@@ -101,7 +101,8 @@ export class ReplicaRequests {
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
     const { level } = this.#replica.stateMachine;
-    this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), this.#node.dataSize?.isFull);
+    const isOverCeiling = this.#node.dataSize?.isFull === true;
+    this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), isOverCeiling);
     this.#replica.wake();
   }
 
