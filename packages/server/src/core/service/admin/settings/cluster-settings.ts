@@ -52,7 +52,7 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
     format: String,
     parse(text) {
       const parsed = memory(text);
-      if (typeof parsed === "string") return parsed;
+      if (typeof parsed === "string") return `${parsed}: an integer, optionally with the unit k, kb, m, mb, g or gb`;
       const value = Number(parsed.normalized);
       return Number.isSafeInteger(value)
         ? { value }
