@@ -3,6 +3,7 @@
  * sustained writes, restarts, cold reads, disk space and memory. docs/run/sizing.md describes the method.
  *
  *   npm run bench -- large [--gb 10] [--memory-mib 1024] [--only sherd|kvrocks] [--batch 16]
+ *                          [--uncompressed] [--random-values]
  *
  * --batch is the number of keys in each MSET. The data is in the temporary directory (TMPDIR), which must be on a disk.
  * An error reply or a wrong value fails the run. It runs only on Linux.
@@ -28,6 +29,8 @@ const { values } = parseArgs({
     "memory-mib": { type: "string", default: "1024" },
     only: { type: "string" },
     batch: { type: "string", default: "16" },
+    uncompressed: { type: "boolean", default: false },
+    "random-values": { type: "boolean", default: false },
   },
 });
 
@@ -46,11 +49,12 @@ const waits = ({ p99Ms, maxMs }: LatencySummary): string => `${rounded(p99Ms)} /
 
 const bytes = wholeNumber("gb", values.gb, 1) * 1e9;
 const batchKeys = wholeNumber("batch", values.batch, 1);
+const budgetMib = wholeNumber("memory-mib", values["memory-mib"], 1);
 const systems = Object.entries({ sherd, kvrocks })
   .filter(([name]) => name === (values.only ?? name))
-  .map(([, create]) => create(wholeNumber("memory-mib", values["memory-mib"], 1)));
+  .map(([, create]) => create({ memoryMib: budgetMib, compresses: !values.uncompressed }));
 if (systems.length === 0) throw new RangeError("--only must be sherd or kvrocks");
-const data = new DataSet(bytes);
+const data = new DataSet(bytes, values["random-values"] ? "random" : "json");
 
 const rows = new Map<string, string[]>();
 for (const system of systems) {
