@@ -105,3 +105,33 @@ test("a cache writes ten times the ceiling beside BullMQ, also while a leader is
   expect(peak.data).toBeLessThan(1.25 * CEILING);
   expect(peak.store).toBeLessThan(STORE_BYTES_MAX);
 });
+
+test("requests succeed while half of the data is evicted right after a restart", async () => {
+  const [batches, batchKeys] = [200, 1_000];
+  const cluster = await TestCluster.start({ nodes: 3, shards: 3 });
+  const fill = connect(cluster);
+  for (let batch = 0; batch < batches; batch += 1) {
+    const keys = Array.from({ length: batchKeys }, (_, at) => `cache:${batch}:${at}`);
+    await Promise.all(keys.map((key) => fill("SET", key, randomBytes(400), "EX", "86400")));
+  }
+  const ceiling = Math.round((await infoOf(fill, "data_size")) / 2);
+  await Promise.all(cluster.names.map((name) => cluster.terminate(name)));
+  await Promise.all(cluster.names.map((name) => cluster.start(name)));
+
+  const call = connect(cluster);
+  expect(await call("DBSIZE")).toBe(batches * batchKeys);
+  await expect.poll(() => infoOf(call, "data_size")).toBeGreaterThan(1.9 * ceiling);
+  await call("CONFIG", "SET", "max-data-size", `${ceiling}`, "maxmemory-policy", "volatile-lru");
+  const counters = Array.from({ length: 10 }, (_, at) => `counter:${at}`);
+  const startedMs = performance.now();
+  let longestMs = 0;
+  for (let round = 1; (await infoOf(call, "data_size")) > ceiling; round += 1) {
+    const sinceMs = performance.now();
+    expect(await Promise.all(counters.map((key) => call("INCR", key)))).toEqual(counters.map(() => round));
+    longestMs = Math.max(longestMs, performance.now() - sinceMs);
+    await sleep(100);
+  }
+  const [left, elapsedMs] = [(await call("DBSIZE")) as number, Math.round(performance.now() - startedMs)];
+  console.log(`${left} keys are left after ${elapsedMs} ms; the longest write took ${Math.round(longestMs)} ms`);
+  expect(left / (batches * batchKeys)).toBeCloseTo(0.48, 1);
+});
