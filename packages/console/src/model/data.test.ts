@@ -23,6 +23,10 @@ test.each([
   ["a\\", "a\\\\*"],
   ["a\\\\*b", "a\\\\*b"],
   ["ö\\xff", "\xc3\xb6\xff*"],
+  ["[\\x28-\\x2a]", "[\\(\\)\\*]"],
+  ["[^\\x2d-/a-c]", "[^\\-\\.\\/a-c]"],
+  ["[a\\-c]-\\*", "[a\\-c]-\\*"],
+  ["\\[a-\\*", "\\[a-\\**"],
   [searchForPrefix(latin1Bytes("[\\*?]\n")), "\\[\\\\\\*\\?\\]\n*"],
 ])("the search %j has the pattern %j", (text, pattern) => expect(latin1(patternOf(text))).toBe(pattern));
 
@@ -37,9 +41,24 @@ test("a search goes on to rare matches, shows them as it finds them, and continu
   expect(await page.next!(caller, () => true)).toEqual({ rows: [{ key: latin1Bytes("90"), type: "string" }] });
 });
 
+test.each([
+  ["a[1]", "", ["a[1]"]],
+  ["a[1]", "hash", []],
+  ["a\\*", "", ["a*"]],
+  ["a\\\\*", "string", ["a\\*"]],
+])("the list and the preview of %j with the type %j have the exact name %j", async (search, type, names) => {
+  const caller = callerOf(([name]) => (name === "TYPE" ? "string" : scanned(0, [])));
+  const { rows } = await keyPages(search, type)(caller);
+  expect(rows.map(({ key }) => latin1(key))).toEqual(names);
+  expect(await previewDeletion(caller, { search, type }, () => {})).toMatchObject({ names });
+});
+
 test("a deletion sends only the previewed names, and stops on request", async () => {
   const [names, sent] = [numbered(450), [] as string[]];
-  const caller = callerOf(([name, key = ""]) => (name === "SCAN" ? scanned(0, [...names, "k0"]) : sent.push(key)));
+  const caller = callerOf(([name, key = ""]) => {
+    if (name === "TYPE") return "none";
+    return name === "SCAN" ? scanned(0, [...names, "k0"]) : sent.push(key);
+  });
   const found = await previewDeletion(caller, ALL, () => {});
   names.push("later");
   const stop = new AbortController();

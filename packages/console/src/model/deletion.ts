@@ -1,7 +1,8 @@
 /** Deleting by pattern. Only the preview uses the pattern: the deletion gets the names that the preview has found. */
-import { latin1Bytes } from "./bytes.ts";
+import { latin1, latin1Bytes } from "./bytes.ts";
 import { type Caller, isDenial, SEARCH_COUNT, scanOnce } from "./commands.ts";
-import { patternOf } from "./patterns.ts";
+import { hasKey } from "./keys.ts";
+import { nameOf, patternOf } from "./patterns.ts";
 
 const LIMITS = { keys: 1_000_000, bytes: 64 * 1024 * 1024 };
 /** This many commands are in flight, so at most this many keys are deleted after a request to stop. */
@@ -28,10 +29,12 @@ export async function previewDeletion(
   onProgress: (found: number, cursor: string) => void,
   limits: typeof LIMITS = LIMITS,
 ): Promise<DeletionPreview> {
-  if (search === "") throw new Error("Enter a prefix or a pattern. `*` matches all keys.");
+  if (search === "") throw new Error("Enter a prefix or a pattern. The pattern * matches all keys.");
   const options = ["MATCH", patternOf(search), ...(type === "" ? [] : ["TYPE", type]), "COUNT", `${SEARCH_COUNT}`];
-  const names = new Set<string>();
-  let [cursor, bytes] = ["0", 0];
+  // The key with exactly this name comes first, so that the user sees it in the preview.
+  const exact = nameOf(search);
+  const names = new Set((await hasKey(database, exact, type)) ? [latin1(exact)] : []);
+  let [cursor, bytes] = ["0", names.size * exact.length];
   do {
     const [next, found] = await scanOnce(database, cursor, options);
     for (const name of found) {

@@ -1,13 +1,13 @@
 /** The commands that list keys, describe one, and change a key as a whole or as a string. */
 import { BLOOM_TYPE, newFilterForm } from "./bloom.ts";
-import { latin1, leading, unescaped } from "./bytes.ts";
+import { latin1, leading } from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
 import { type Caller, type Command, isDenial, type ReadPage, scanPages } from "./commands.ts";
 import { counted, size } from "./format.ts";
 import { EDITED_BYTES_MAX, type Form, fieldsOf, seconds } from "./forms.ts";
 import { indentedIfJson } from "./json-text.ts";
 import { JSON_TYPE, newDocumentForm } from "./json-tree.ts";
-import { patternOf } from "./patterns.ts";
+import { nameOf, patternOf } from "./patterns.ts";
 
 const EMPTY = new Uint8Array(0);
 
@@ -55,13 +55,19 @@ async function typeOf(caller: Caller, key: Uint8Array): Promise<string> {
   }
 }
 
+/** An empty `type` accepts all types. */
+export async function hasKey(caller: Caller, key: Uint8Array, type: string): Promise<boolean> {
+  const found = await typeOf(caller, key);
+  return type === "" ? found !== "none" && found !== NO_ACCESS : found === type;
+}
+
 const byName = new Intl.Collator("en", { numeric: true });
 
 /** An empty `type` selects all types. */
 export const keyPages = (search: string, type: string): ReadPage<KeyRow> =>
   scanPages({
     command: ["SCAN"],
-    prefix: unescaped(search),
+    prefix: nameOf(search),
     pattern: patternOf(search),
     ...(type !== "" && { options: ["TYPE", type], isFiltered: true }),
     async rowsOf(keys, caller) {
@@ -69,10 +75,7 @@ export const keyPages = (search: string, type: string): ReadPage<KeyRow> =>
       const rows = await Promise.all(sorted.map(async ([, key]) => ({ key, type: await typeOf(caller, key) })));
       return rows.filter((row) => row.type !== "none");
     },
-    async has(key, caller) {
-      const found = await typeOf(caller, key);
-      return type === "" ? found !== "none" && found !== NO_ACCESS : found === type;
-    },
+    has: (key, caller) => hasKey(caller, key, type),
   });
 
 export interface KeyFacts {

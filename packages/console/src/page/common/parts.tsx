@@ -28,10 +28,11 @@ export const Badge = ({ tone, children }: { readonly tone: Tone; readonly childr
 
 export const Empty = ({ children }: { readonly children: ComponentChildren }) => <p class="empty">{children}</p>;
 
+/** An error can quote the user's text, so its backticks are not markup. */
 export const Failure = ({ error }: { readonly error: Error | undefined }) =>
   error === undefined ? null : (
     <p class="failure" role="alert">
-      <Prose text={error.message} />
+      {error.message}
     </p>
   );
 

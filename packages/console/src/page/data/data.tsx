@@ -192,11 +192,13 @@ function KeyList({ database, rows, selected, isLoading }: KeyListProps) {
 }
 
 function NewKeyDialog({
-  database,
+  database: current,
   refresh,
   types,
   onClose,
 }: Pick<KeysProps, "database" | "refresh"> & { readonly types: readonly string[]; onClose(): void }) {
+  // The address, and with it the database, can change behind an open dialog.
+  const [database] = useState(current);
   const [type, setType] = useState(types[0] as string);
   const form = useMemo(() => newKeyForm(type), [type]);
   const save = async (values: readonly Uint8Array[]): Promise<void> => {
@@ -206,7 +208,7 @@ function NewKeyDialog({
     refresh();
   };
   return (
-    <FormDialog title="New key" fields={form.fields} onSave={save} onClose={onClose}>
+    <FormDialog title={`New key in DB ${database.number}`} fields={form.fields} onSave={save} onClose={onClose}>
       <label>
         Type
         <select aria-label="Type" value={type} onChange={({ currentTarget }) => setType(currentTarget.value)}>

@@ -35,7 +35,8 @@ export function DeleteDialog(props: Props) {
   return (
     <Dialog title={`Delete keys in DB ${number}`} onClose={props.onClose}>
       <p>
-        Keys {type !== "" && `of type ${typeLabel(type)} `}that {isPattern(search) ? "match" : "begin with"}:
+        Keys {type !== "" && `of type ${typeLabel(type)} `}that{" "}
+        {isPattern(search) ? "match or are named" : "begin with"}:
       </p>
       <pre>{search}</pre>
       <Failure error={error} />
