@@ -81,7 +81,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|no-evict",
       syntax: "CLIENT NO-EVICT <ON | OFF>",
-      summary: "Has no effect, because connections are never evicted to save memory.",
+      summary: "Has no effect, because the memory limits apply to every connection.",
       since: "7.0.0",
       arity: 3,
       flags: ["admin", "noscript", "loading", "stale"],
@@ -89,7 +89,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
     {
       name: "client|no-touch",
       syntax: "CLIENT NO-TOUCH <ON | OFF>",
-      summary: "Has no effect, because access times are not recorded.",
+      summary: "Has no effect, because every lookup counts as an access for eviction.",
       since: "7.2.0",
       arity: 3,
       flags: ["noscript", "loading", "stale"],

@@ -193,7 +193,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
   {
     name: "touch",
     syntax: "TOUCH key [key ...]",
-    summary: "Works like EXISTS, because access times are not recorded.",
+    summary: "Works like EXISTS, because every lookup counts as an access for eviction.",
     since: "3.2.1",
     complexity: "O(N) for N keys",
     opcode: 74,

@@ -121,7 +121,7 @@ export const inspectCommands: readonly CommandSpec[] = [
         {
           name: "object|idletime",
           syntax: "OBJECT IDLETIME key",
-          summary: "Returns an error for an existing key, because access times are not recorded.",
+          summary: "Returns an error for an existing key, because keys do not store their access times.",
           since: "2.2.3",
           complexity: "O(1)",
           opcode: 79,
