@@ -4,7 +4,7 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { type ImportJob, importKeys } from "./importing.ts";
 import { warnIfOtherUrl } from "./objects/index.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
-import { formatNumber } from "./output.ts";
+import { countOf, formatNumber } from "./output.ts";
 import { startProgress } from "./progress.ts";
 import type { RedisInput } from "./rdb/index.ts";
 import { addTransferOptions, retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./transfer.ts";
@@ -79,7 +79,7 @@ async function importRedis(job: Job, input: RedisInput): Promise<ExitCode> {
       .finally(() => progress.stop());
     const seconds = ((performance.now() - job.startedMs) / 1000).toFixed(1);
     notify(
-      `imported a snapshot of ${data.countOfKeys(keys)} and ${formatNumber(found.commands)} commands (${seconds} s)\n`,
+      `imported a snapshot of ${data.countOfKeys(keys)} and ${countOf(found.commands, "command")} (${seconds} s)\n`,
     );
     if (omissions > 0) notify(`left out: ${formatNumber(omissions)} keys or commands\n`);
     return omissions === 0 ? EXIT.ok : EXIT.no;

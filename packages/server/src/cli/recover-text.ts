@@ -46,7 +46,7 @@ export function describePlan({ before, lost, groups, diverged }: RecoveryPlan): 
     ...(groups.some(mayLoseKeys)
       ? ["A write over several shards may survive in part if one of them has lost its quorum."]
       : []),
-    "All surviving nodes restart, and refuse clients until the recovery is complete.",
+    "All surviving nodes reopen their data, and refuse clients until the recovery is complete.",
     `The data directories of ${names} can never be used in this cluster again.`,
     ...diverged.map(
       ({ group, node }) =>

@@ -54,6 +54,11 @@ test("values are checked as Redis checks them", () => {
     ["activedefrag", "maybe", "argument must be 'yes' or 'no'"],
     ["hz", "x", "argument couldn't be parsed into an integer"],
     ["hll-sparse-max-bytes", "x", "argument must be a memory value"],
+    [
+      "max-data-size",
+      "1tb",
+      "argument must be a memory value: an integer, optionally with the unit k, kb, m, mb, g or gb",
+    ],
     ["save", "900 1 x", "Invalid save parameters"],
     ["notify-keyspace-events", "foo", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."],
   ];
