@@ -63,6 +63,10 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
     await press(page, "Refresh");
     await offered().toEqual(buttons);
   }
+  await go(page, "Cluster");
+  await expectText(card(page, "Nodes"), "node-4");
+  expect(await page.getByRole("button", { name: /^(Drain|Remove|Rebalance|Reshard)/ }).count()).toBe(0);
+  await checkLayout(page, "cluster-read-only");
   await go(page, "Activity");
   await expectText(card(page, "Hot keys"), "This needs permission to run MONITOR.");
   await go(page, "Events");

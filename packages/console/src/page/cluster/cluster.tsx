@@ -35,7 +35,9 @@ const COLUMNS = [
 ];
 
 function Nodes({ cluster }: Props) {
-  const mayAct = useSignedIn().session.refusals.commands === undefined;
+  const { actions } = useSignedIn().session;
+  const offeredFor = (member: NodeSummary) => actionsOn(member).filter((action) => actions.includes(`${action}-node`));
+  const mayAct = cluster.nodes.some((member) => offeredFor(member).length > 0);
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
     <Card title="Nodes">
@@ -66,7 +68,7 @@ function Nodes({ cluster }: Props) {
               <td class="number">{duration(details?.uptimeMs)}</td>
               {mayAct && (
                 <td class="actions">
-                  {actionsOn(member).map((action) => (
+                  {offeredFor(member).map((action) => (
                     <button
                       type="button"
                       class="quiet"
@@ -94,19 +96,20 @@ const SHADES = 4;
 const RANGES_DRAWN_MAX = 2_048;
 
 function Slots({ cluster }: Props) {
-  const mayAct = useSignedIn().session.refusals.commands === undefined;
-  const [asked, setAsked] = useState<"reshard" | "rebalance" | "cancel">();
+  const { actions } = useSignedIn().session;
+  const [asked, setAsked] = useState<"reshard" | "rebalance" | "cancel-reshard">();
   const close = (): void => setAsked(undefined);
   const { reshard } = cluster;
   const ranges = cluster.groups.flatMap(({ group, slots, leader }) => slots.map((one) => ({ ...one, group, leader })));
   const drawn = ranges.length <= RANGES_DRAWN_MAX ? ranges : [];
-  const button = (action: NonNullable<typeof asked>, label: string) => (
-    <button type="button" onClick={() => setAsked(action)}>
-      {label}
-    </button>
-  );
-  const tools = mayAct && [
-    reshard ? button("cancel", "Stop moving") : button("rebalance", "Rebalance"),
+  const button = (action: NonNullable<typeof asked>, label: string) =>
+    actions.includes(action) && (
+      <button type="button" onClick={() => setAsked(action)}>
+        {label}
+      </button>
+    );
+  const tools = [
+    reshard ? button("cancel-reshard", "Stop moving") : button("rebalance", "Rebalance"),
     button("reshard", "Reshard"),
   ];
   return (
@@ -133,8 +136,10 @@ function Slots({ cluster }: Props) {
         )}
       </div>
       {reshard && <Progress reshard={reshard} />}
-      {asked === "cancel" && <CancelDialog onClose={close} />}
-      {asked !== undefined && asked !== "cancel" && <MoveDialog kind={asked} cluster={cluster} onClose={close} />}
+      {asked === "cancel-reshard" && <CancelDialog onClose={close} />}
+      {asked !== undefined && asked !== "cancel-reshard" && (
+        <MoveDialog kind={asked} cluster={cluster} onClose={close} />
+      )}
     </Card>
   );
 }

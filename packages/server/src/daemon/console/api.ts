@@ -1,10 +1,13 @@
 /** The JSON that the console's routes return. The page imports these types. They are not a public interface. */
-import type { Reports, Topic } from "../../core/service/console/index.ts";
+import type { MemberAction, Reports, Topic } from "../../core/service/console/index.ts";
 import type { ClusterEvents } from "../../core/service/event-log/index.ts";
 import type { ClusterStatus } from "../status-summary.ts";
 
 export type { LoadSample, MemberAction, Reports, Sample, Topic } from "../../core/service/console/index.ts";
 export type { GroupSummary, NodeSummary } from "../status-summary.ts";
+
+/** A subcommand of CLUSTER for which the page has a button. */
+export type ClusterAction = `${MemberAction}-node` | "reshard" | "rebalance" | "cancel-reshard";
 
 /** The route `session`. */
 export interface Session {
@@ -15,6 +18,8 @@ export interface Session {
   readonly version: string;
   /** The reason for each topic that the user may not see, and for `commands` if the user may send none. */
   readonly refusals: Partial<Record<Topic | "commands" | "events", string>>;
+  /** The actions that the user may take. */
+  readonly actions: readonly ClusterAction[];
   readonly eventKinds: readonly string[];
 }
 

@@ -184,6 +184,18 @@ test("the current ACL rules apply to each route and each command", async () => {
   expect(await statuses(["session"], alice)).toEqual([401]);
 });
 
+test("the session lists only the cluster actions that the user may take", async () => {
+  const { admin, json } = await start(["alice on >pw ~* +info +@read"]);
+  const actions = async () => (await json<Session>("session", as("alice:pw"))).actions;
+  expect(await actions()).toEqual([]);
+  admin.ask("ACL", "SETUSER", "alice", "+cluster|drain-node", "+cluster|rebalance");
+  expect(await actions()).toEqual(["drain-node", "rebalance"]);
+  admin.ask("ACL", "SETUSER", "alice", "+cluster");
+  expect(await actions()).toHaveLength(7);
+  // The default user has no password, so it may send no commands through a proxy.
+  expect((await json<Session>("session", { "x-forwarded-for": "192.0.2.1" })).actions).toEqual([]);
+});
+
 test("a node that has not loaded the current users shows its status, but no data", async () => {
   const { statuses, tunnel } = await start([], "protected", { mapIsCurrent: false });
   expect(await statuses(["session", "status"])).toEqual([200, 200]);

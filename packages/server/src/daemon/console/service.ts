@@ -16,7 +16,15 @@ import { EVENT_KINDS, isEventKind } from "../../core/service/event-log/index.ts"
 import { userFor } from "../../front/credentials.ts";
 import { type Admitted, type ConsoleRequest, type ConsoleService, Refused } from "../../front/index.ts";
 import { type EventCollector } from "../event-log/index.ts";
-import type { ClusterView, CollectedReports, EventsView, Permissions, PlanCheck, Session } from "./api.ts";
+import type {
+  ClusterAction,
+  ClusterView,
+  CollectedReports,
+  EventsView,
+  Permissions,
+  PlanCheck,
+  Session,
+} from "./api.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 import type { ReportCollector } from "./report-collector.ts";
 
@@ -28,6 +36,15 @@ const CHANGING = `watch multi exec unlink expire set setrange hset hsetex hdel r
   xadd xdel json.set json.del json.arrappend bf.reserve bf.add`
   .split(/\s+/)
   .flatMap((name) => commandsOf(name) ?? []);
+const ACTIONS: readonly ClusterAction[] = [
+  "drain-node",
+  "fill-node",
+  "remove-node",
+  "replace-node",
+  "reshard",
+  "rebalance",
+  "cancel-reshard",
+];
 /** The number of events that the page gets each time it asks. */
 const EVENTS_SHOWN_MAX = 500;
 
@@ -42,6 +59,8 @@ type Scope = "status" | "data";
 const scopeOf = (topic: Topic): Scope => (commandOfTopic(topic).name === "info" ? "status" : "data");
 const needs = ({ name }: CommandSpec): string =>
   `This needs permission to run ${name.replace("|", " ").toUpperCase()}.`;
+const mayTake = (user: User, action: ClusterAction): boolean =>
+  denialOf(user, commandsOf(`cluster|${action}`)?.[0] as CommandSpec, []) === undefined;
 
 /** Checks and answers the requests of the console. */
 export class NodeConsole implements ConsoleService {
@@ -132,7 +151,9 @@ export class NodeConsole implements ConsoleService {
     const noEvents = denialOf(user, EVENTS, []) === undefined ? noData : needs(EVENTS);
     if (noEvents !== undefined) refusals.events = noEvents;
     const node = this.#nameOf(this.#node.id);
-    return { user: user.name, node, version: this.#connections.serverInfo.version, refusals, eventKinds: EVENT_KINDS };
+    const actions = noData === undefined ? ACTIONS.filter((action) => mayTake(user, action)) : [];
+    const { version } = this.#connections.serverInfo;
+    return { user: user.name, node, version, refusals, actions, eventKinds: EVENT_KINDS };
   }
 
   /** ACL DRYRUN would tell the same, but only administrators may run it. */
