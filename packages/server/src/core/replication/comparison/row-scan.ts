@@ -1,6 +1,14 @@
 import { concatBytes, DATABASES, latin1Bytes } from "../../base/index.ts";
 import type { ComparedRange } from "../../execution/state-machine/index.ts";
-import type { RawRow, RawRows } from "../../storage/store/index.ts";
+import { fieldExpiryOf } from "../../storage/btree/index.ts";
+import {
+  classOfRaw,
+  decodeRawRow,
+  listedHashOf,
+  type RawRow,
+  type RawRows,
+  RowClass,
+} from "../../storage/store/index.ts";
 import type { RangeDigest } from "../messages/index.ts";
 import { costOf, END_POSITION, extendHash, hashOf, positionOf } from "./row-hash.ts";
 import type { Task } from "./types.ts";
@@ -27,6 +35,7 @@ export function* scanRange(
     const found = yield* read(database, start, database === to.charCodeAt(0) ? latin1Bytes(to.slice(1)) : undefined);
     if (found.corruption !== undefined) return { hash, rows, end: to, corruption: "unreadable" };
     for (const row of found.rows) {
+      if (classOfRaw(row) === RowClass.fieldExpiry && (yield* isStale(read, database, row))) continue;
       const rowHash = hashOf(database, row);
       if (rowHash !== undefined && lastPosition !== undefined && positionOf(database, row) !== lastPosition)
         return { hash, rows, end: positionOf(database, row), corruption };
@@ -39,7 +48,19 @@ export function* scanRange(
       if (bytes >= bytesMax) lastPosition = positionOf(database, row);
     }
     if (found.complete) database += 1;
-    start = found.complete ? new Uint8Array(0) : concatBytes([(found.rows.at(-1) as RawRow).key, Uint8Array.of(0)]);
+    start = found.complete ? new Uint8Array(0) : keyAfter((found.rows.at(-1) as RawRow).key);
   }
   return { hash, rows, end: to, corruption };
+}
+
+const keyAfter = (key: Uint8Array): Uint8Array => concatBytes([key, Uint8Array.of(0)]);
+
+/** Whether a row of the field expiry index is known to be stale. Equal replicas may have different stale rows. */
+function* isStale(read: ReadRows, database: number, indexRow: RawRow): Task<boolean> {
+  const listed = listedHashOf(indexRow);
+  if (listed === undefined || !indexRow.isValid) return false;
+  const { rows, corruption } = yield* read(database, listed.key, keyAfter(listed.key));
+  const [hash] = rows;
+  if (corruption !== undefined || hash?.isValid === false) return false;
+  return hash === undefined || fieldExpiryOf(decodeRawRow(hash).row ?? null) !== listed.expiresAtMs;
 }

@@ -46,6 +46,7 @@ export { ElementList } from "./element-list.ts";
 export {
   CLAIM_PAGE,
   type EncodedChanges,
+  fieldExpiryOf,
   hasClaimPage,
   idOf,
   nextExpiryOf,

@@ -80,6 +80,39 @@ test("hashes are found by their earliest field expiry, also before the flush", (
   expect(shown(ended(world, keyspace, 500))).toEqual([]);
 });
 
+test("a flush in flight does not write a field expiry that was set after it began", () => {
+  const world = new World();
+  const keyspace = makeKeyspace(world);
+  const change = (at: number, beforeMs: number, afterMs: number): void => {
+    keyspace.setFieldExpiry(slotOf("a"), latin1Bytes("a"), beforeMs, afterMs);
+    put(keyspace, at, { a: 0 });
+  };
+  // The flush of this many keys takes several iterations.
+  put(keyspace, 1, Object.fromEntries(Array.from({ length: 20_000 }, (_, n) => [`k${n}`, 0])));
+  world.store?.flush(() => {});
+  world.store?.runIteration();
+  change(2, 0, 100);
+  world.runUntilIdle();
+  change(3, 100, 200);
+  flush(world);
+  expect(shown(world.get((done) => world.store?.findExpired(keyspace, "fields", 0, 500, 9, done)))).toEqual(["a@200"]);
+});
+
+test("a row of the field expiry index is not deleted as stale if its hash returns to that time", () => {
+  const world = new World();
+  const keyspace = makeKeyspace(world);
+  const [slot, key] = [slotOf("a"), latin1Bytes("a")];
+  keyspace.setFieldExpiry(slot, key, 0, 100);
+  put(keyspace, 1, { a: 0 });
+  flush(world);
+  keyspace.setFieldExpiry(slot, key, 100, 0);
+  keyspace.deleteStaleFieldExpiry({ slot, key: "a", expiresAtMs: 100 });
+  keyspace.setFieldExpiry(slot, key, 0, 100);
+  put(keyspace, 2, { a: 0 });
+  flush(world);
+  expect(shown(world.get((done) => world.store?.findExpired(keyspace, "fields", 0, 500, 9, done)))).toEqual(["a@100"]);
+});
+
 test("each of many hashes with unflushed expired fields is found once, page by page, in time order", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);

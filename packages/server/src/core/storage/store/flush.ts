@@ -160,7 +160,11 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  #fillFieldExpiries(batch: BatchWriter, { prefix, fieldExpiries }: FrozenDatabase): boolean {
+  #fillFieldExpiries(batch: BatchWriter, { prefix, fieldExpiries, staleFieldExpiries }: FrozenDatabase): boolean {
+    for (const { slot, key, expiresAtMs } of staleFieldExpiries.splice(0)) {
+      this.#codec.buildExpiryKey(prefix, slot, key, expiresAtMs, RowClass.fieldExpiry);
+      batch.delete(this.#codec.key);
+    }
     this.#fieldExpiries ??= fieldExpiries.entries();
     while (!batch.full) {
       const next = this.#fieldExpiries.next();

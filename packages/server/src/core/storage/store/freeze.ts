@@ -16,7 +16,7 @@ export interface FrozenDatabase extends FrozenPrefix {
 
 /** Returns true if the keyspace has changes that no flush has frozen yet. */
 export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace): boolean =>
-  flushState.changed || flushState.insideCommand || systemRows.changed || databases.zero.changed;
+  flushState.changed || flushState.insideCommand || systemRows.changed || databases.all.some(({ changed }) => changed);
 
 /**
  * Freezes the metadata of a keyspace between two commands, so that one write batch can store it while later commands

@@ -40,7 +40,15 @@
 
 export { RowClass } from "./engine-format.ts";
 export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from "./pinned-rows.ts";
-export { checksumOfRaw, classOfRaw, contentOfRaw, decodeRawRow, nameOfRaw, rawSlotStart } from "./raw-row.ts";
+export {
+  checksumOfRaw,
+  classOfRaw,
+  contentOfRaw,
+  decodeRawRow,
+  listedHashOf,
+  nameOfRaw,
+  rawSlotStart,
+} from "./raw-row.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";

@@ -3,7 +3,7 @@ import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
 import { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
-import { type Database, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
+import { type Database, type Expiry, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
 /** What all databases of one keyspace share. */
 export interface DatabaseDependencies {
@@ -36,6 +36,8 @@ export interface FrozenPrefix {
    * fields of one hash.
    */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
+  /** Rows of the field expiry index that must be deleted before those changes are written. */
+  readonly staleFieldExpiries: Expiry[];
 }
 
 /**
@@ -60,6 +62,7 @@ export class MemoryDatabase implements Database {
   #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
   #fieldExpiries: Map<string, FieldExpiry> = new Map();
+  #staleFieldExpiries: Expiry[] = [];
   #changed = false;
   /** The current prefix, under which the next flush will write. */
   #prefix: PrefixId;
@@ -235,6 +238,13 @@ export class MemoryDatabase implements Database {
     else change.expiresAtMs = afterMs;
   }
 
+  deleteStaleFieldExpiry(expiry: Expiry): void {
+    // The flush assumes that the index still has the row that an unflushed change replaces.
+    if (this.#fieldExpiries.has(expiry.key)) return;
+    this.#staleFieldExpiries.push(expiry);
+    this.#changed = true;
+  }
+
   // --- rows of an incoming snapshot, which go straight to the engine
 
   /** Adds a key to the key index without caching its row. */
@@ -257,13 +267,15 @@ export class MemoryDatabase implements Database {
   /** Returns this database's state for a new flush. The caller must call `MemoryRows.freeze` in the same event. */
   freeze(): FrozenPrefix {
     const fieldExpiries = this.#fieldExpiries;
-    if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();
+    // An empty map is replaced too, because the flush reads it in a later iteration.
+    this.#fieldExpiries = new Map();
+    const staleFieldExpiries = this.#staleFieldExpiries.splice(0);
     const isNew = !this.hasPrefixRecord;
     const oldPrefix = this.#frozenPrefix === this.#prefix || isNew ? undefined : this.#frozenPrefix;
     this.#changed = false;
     this.#frozenPrefix = this.#prefix;
     this.hasPrefixRecord = true;
-    return { database: this, prefix: this.#prefix, oldPrefix, isNew, fieldExpiries };
+    return { database: this, prefix: this.#prefix, oldPrefix, isNew, fieldExpiries, staleFieldExpiries };
   }
 
   /** Removes all keys and pages. */
@@ -282,5 +294,6 @@ export class MemoryDatabase implements Database {
     this.#rows.dropKeyIndex(this.#keyIndex);
     this.#rows.dropKeyIndex(this.#pageIndex);
     this.#fieldExpiries = new Map();
+    this.#staleFieldExpiries = [];
   }
 }

@@ -23,6 +23,7 @@ import { KeyspaceSize } from "./size/keyspace-size.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
   type BlockingReadPolicy,
+  type Expiry,
   type FetchBudget,
   type FetchPriority,
   type Keyspace,
@@ -229,6 +230,10 @@ export class MemoryKeyspace implements Keyspace {
 
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     this.databases.forWrite(slot).setFieldExpiry(hashSlotOf(slot), key, beforeMs, afterMs);
+  }
+
+  deleteStaleFieldExpiry(expiry: Expiry): void {
+    this.databases.forRead(expiry.slot)?.deleteStaleFieldExpiry({ ...expiry, slot: hashSlotOf(expiry.slot) });
   }
 
   clear(number?: number): void {

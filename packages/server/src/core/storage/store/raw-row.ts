@@ -1,6 +1,6 @@
 /** Reads the fields of a `RawRow`. The row may be corrupt. */
 
-import { concatBytes, latin1, type Slot, u32At } from "../../base/index.ts";
+import { concatBytes, latin1, latin1Bytes, type Slot, u32At } from "../../base/index.ts";
 import {
   CRC_BYTES,
   decodeRow,
@@ -24,6 +24,15 @@ export const checksumOfRaw = ({ value }: RawRow): number =>
 
 /** Returns the lower bound of the `RawRow.key`s of a slot's keys, as latin1. */
 export const rawSlotStart = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff);
+
+/** For a row of the field expiry index, returns its time and the `RawRow.key` of the hash that it lists. */
+export function listedHashOf(raw: RawRow): { readonly expiresAtMs: number; readonly key: Uint8Array } | undefined {
+  if (classOfRaw(raw) !== RowClass.fieldExpiry) return undefined;
+  const listed = readExpiry(concatBytes([prefixStart(0), raw.key]));
+  if (listed === undefined) return undefined;
+  const key = latin1Bytes(rawSlotStart(listed.slot) + String.fromCharCode(RowClass.primary) + listed.key);
+  return { expiresAtMs: listed.expiresAtMs, key };
+}
 
 /** `key` is the Redis key of a primary row or of a row of an expiry index. Only keys and pages have `row`. */
 export function decodeRawRow(raw: RawRow): {

@@ -250,6 +250,11 @@ export interface Keyspace {
    */
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
   /**
+   * Lets the next flush delete a stale row of the field expiry index (docs/formats/store.md). The caller must have seen
+   * in the same event that the key has no such field expiry. Does nothing if the key's field expiry is unflushed.
+   */
+  deleteStaleFieldExpiry(expiry: Expiry): void;
+  /**
    * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards no lookup needs a fetch.
    *
    * The database continues under a new key prefix. The next flush switches to that prefix atomically, so a restart

@@ -1,6 +1,5 @@
 import { ByteReader } from "../../../base/index.ts";
-import { abortCommand, nextExpiryOf } from "../../../storage/btree/index.ts";
-import { RowKind } from "../../../storage/store/index.ts";
+import { abortCommand, fieldExpiryOf } from "../../../storage/btree/index.ts";
 import {
   deleteExpiredFields,
   EXPIRED_FIELDS,
@@ -60,7 +59,7 @@ export function expiryJobs(state: CommandState, node: JobServices, replica: JobR
       if (state.ownership.excludes(slot) || context.isExpirySuspended(slot)) return 0;
       if (kind === "keys") return keyspace.expiryOf(slot, key);
       const row = keyspace.get(slot, key, false);
-      return row === undefined ? undefined : row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0;
+      return row === undefined ? undefined : fieldExpiryOf(row);
     },
     missingForFields(slot, key, fieldsMax, clockMs) {
       context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));

@@ -1,4 +1,5 @@
-import { rulesAt } from "../../../base/index.ts";
+import { latin1Bytes, rulesAt } from "../../../base/index.ts";
+import { fieldExpiryOf } from "../../../storage/btree/index.ts";
 import type { Expiry, ExpiryKind } from "../../../storage/store/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
@@ -99,13 +100,30 @@ export class LogTimeRepair implements LeaderJob {
       // Once the attempt has ended, a snapshot may have replaced the keyspace.
       if (this.#attempt !== attempt) return;
       this.#node.store.findExpired(keyspace, kind, from, timeMs, EXPIRY_BATCH_KEYS, (listed) => {
-        if (listed.some(({ slot }) => !ownership.excludes(slot) && !context.isExpirySuspended(slot))) done(true);
+        if (this.#attempt !== attempt) return;
+        const expired = listed.filter(({ slot }) => !ownership.excludes(slot) && !context.isExpirySuspended(slot));
+        if (expired.length > 0 && kind === "fields") this.#deleteStale(expired, () => done(true));
+        else if (expired.length > 0) done(true);
         else if (listed.length === EXPIRY_BATCH_KEYS) search(kind, listed.at(-1) as Expiry);
         else if (kind === "keys") search("fields", 0);
         else done(false);
       });
     };
     this.completeIndexes(() => search("keys", 0));
+  }
+
+  /** No sweep removes a stale row of the field expiry index, so it would prevent the lowering forever. */
+  #deleteStale(listed: readonly Expiry[], done: () => void): void {
+    const attempt = this.#attempt;
+    const { keyspace } = this.#state;
+    keyspace.fetch(listed, (pins) => {
+      for (const expiry of this.#attempt === attempt ? listed : []) {
+        const row = keyspace.get(expiry.slot, latin1Bytes(expiry.key), false);
+        if (row !== undefined && fieldExpiryOf(row) !== expiry.expiresAtMs) keyspace.deleteStaleFieldExpiry(expiry);
+      }
+      pins.release();
+      done();
+    });
   }
 
   /** Only a flush adds keys to the key expiry index. */
