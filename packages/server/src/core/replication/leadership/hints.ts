@@ -106,7 +106,12 @@ export class LeaderHints {
   leaderOf(group: GroupId): LeaderHint | undefined {
     const replica = this.#deps.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
-    const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#deps.map.current, group, replica.leader);
+    if (replica.leader === NO_REPLICA) {
+      // A new replica has not heard from the leader yet. Requests that were sent to that leader must stay in flight.
+      const hint = this.#leaders.get(group);
+      return hint !== undefined && hint.term > replica.term && this.#hasRecentHint(group) ? hint : undefined;
+    }
+    const node = nodeOf(this.#deps.map.current, group, replica.leader);
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
   }
 
@@ -125,9 +130,13 @@ export class LeaderHints {
    * Whether the group has a reachable leader that still sends hints. A leader that has stepped down stops sending them.
    */
   hasActiveLeader(group: GroupId): boolean {
-    const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
-    const isRecent = this.#deps.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
+    const isRecent = this.#hasRecentHint(group);
     return (this.#deps.replicas.get(group)?.serves === true || isRecent) && this.reachableLeader(group) !== undefined;
+  }
+
+  #hasRecentHint(group: GroupId): boolean {
+    const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
+    return this.#deps.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
   }
 
   /**
