@@ -231,7 +231,10 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 function drawTinyLimits(
   random: Random,
   isFaultFree: boolean,
-): Pick<Sizes, "sessions" | "command" | "paging" | "clockCheckBytes" | "snapshotReadRowsMax" | "admission"> {
+): Pick<
+  Sizes,
+  "sessions" | "escalatedPipelinesMax" | "command" | "paging" | "clockCheckBytes" | "snapshotReadRowsMax" | "admission"
+> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
@@ -240,6 +243,8 @@ function drawTinyLimits(
       idleMs: random.between(isFaultFree ? 2 * FAULT_FREE_REPLY_MS_MAX : 300, 5_000),
       repliesMax: 2 + random.below(20),
     },
+    // A shard then forgets a pipeline whose writes are still in flight, and these fail with TRYAGAIN.
+    escalatedPipelinesMax: isFaultFree ? undefined : 1,
     // The reads run one after another on a possibly slow engine while the shard's writes wait.
     snapshotReadRowsMax: (isFaultFree ? 10 : 1) * (3 + random.below(20)),
     // Admission control queues every read of two or more rows, and every write that inspects a value.

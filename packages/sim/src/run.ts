@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST, observeCoverage } from "sherd/core/base";
+import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { ARCHIVE, playArchive } from "./archive/index.ts";
 import {
@@ -168,6 +168,7 @@ class Run {
   /** Undefined if no slots move in this run. */
   readonly #resharding: Resharding | undefined;
   readonly #movingKeys: MovingKeyClients | undefined;
+  readonly #startsWithCoordinator: boolean;
   #undecided = 0;
   #history: readonly Operation[] = [];
 
@@ -188,6 +189,7 @@ class Run {
       upgradesFrom === undefined
         ? drawnLevels
         : { ...NEW_DIRECTORY, directoryLevel: upgradesFrom, createdLevel: upgradesFrom };
+    this.#startsWithCoordinator = rulesAt(newDirectoryLevels.directoryLevel).hasCoordinator;
     const spares = members ? SPARES : 0;
     this.#cluster = new Cluster(this.#world, {
       ...this.#profile,
@@ -389,6 +391,13 @@ class Run {
     return history.slice(Math.max(0, first - HISTORY_BEFORE), first + HISTORY_AFTER);
   }
 
+  /** The time by which all groups of the new cluster had elected a leader. An upgrade may add the coordinator later. */
+  get #startedMs(): number {
+    const coordinator = this.#startsWithCoordinator ? this.#hosts[0]?.node?.map.coordinator : undefined;
+    const groups = [META_GROUP, coordinator ?? META_GROUP, ...this.#plan.shards.map(({ group }) => group)];
+    return Math.max(...groups.map((group) => this.#cluster.agreement.firstElectionMs.get(group) ?? 0));
+  }
+
   #checkHistories(): void {
     const { keys, surveys } = this.#recorder;
     // Each key without a history widens the range that DBSIZE may return.
@@ -402,7 +411,7 @@ class Run {
     checkStream(this.#recorder.stream);
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
-      if (this.#profile.isFaultFree) checkFaultFreeLiveness(this.#recorder.of(key));
+      if (this.#profile.isFaultFree) checkFaultFreeLiveness(this.#recorder.of(key), this.#startedMs);
       checkAborts(
         this.#recorder.of(key),
         (watched, ...span) => this.#cluster.handovers.hasMoved(slotOf(watched), ...span),

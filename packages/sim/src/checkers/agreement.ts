@@ -42,6 +42,8 @@ export class Agreement {
   readonly handovers: Handovers;
   /** The moments at which leaders were elected. Leaderships are transferred even without faults. */
   readonly elections: number[] = [];
+  /** The virtual time at which each group got its first leader. */
+  readonly firstElectionMs: Map<GroupId, number> = new Map();
   readonly #leaders: Map<string, NodeReport> = new Map();
   readonly #entries: Map<string, NodeReport> = new Map();
   readonly #effects: Map<string, NodeReport> = new Map();
@@ -69,6 +71,7 @@ export class Agreement {
 
   leads(group: GroupId, term: Term, by: string): void {
     this.elections.push(this.#world.lastMoment);
+    if (!this.firstElectionMs.has(group)) this.firstElectionMs.set(group, this.#world.nowMs);
     this.#agree(this.#leaders, "at most one leader per term", `group ${group}, term ${term}`, { by, what: by });
   }
 

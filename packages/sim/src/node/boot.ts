@@ -258,8 +258,7 @@ export class Boot {
     return {
       sessions: sizes.sessions,
       clientSessions: sizes.clientSessions,
-      // A shard then forgets a pipeline whose writes are still in flight.
-      escalatedPipelinesMax: sizes.command === undefined ? undefined : 1,
+      escalatedPipelinesMax: sizes.escalatedPipelinesMax,
       command: sizes.command,
       paging: sizes.paging,
       evictionSampleKeys: sizes.evictionSampleKeys,

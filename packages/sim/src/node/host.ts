@@ -37,6 +37,7 @@ export interface Sizes {
   readonly raft?: Partial<RaftCoreOptions>;
   readonly sessions?: SessionLimits;
   readonly clientSessions?: ClientSessionLimits;
+  readonly escalatedPipelinesMax?: number | undefined;
   readonly evictionSampleKeys?: number;
   readonly admission?: AdmissionLimits;
   readonly largeRequests?: LargeRequestLimits;

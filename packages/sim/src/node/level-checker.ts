@@ -1,5 +1,10 @@
 import { type GroupId, LEVEL_1, type Level } from "sherd/core/base";
-import { isFromCoordinator } from "sherd/core/execution/state-machine";
+import {
+  CLUSTER_SNAPSHOT_STEP,
+  isFromCoordinator,
+  SNAPSHOT_STEP_CODEC,
+  SnapshotAction,
+} from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { shardInfoOf } from "sherd/core/replication/cluster";
 import { Violation, type World } from "../world/index.ts";
@@ -37,7 +42,11 @@ export class LevelChecker {
     const route = routing.route.bind(routing);
     const hook: typeof route = (group, request, args) => {
       const isOwn = request.returnToSender === undefined && isFromCoordinator(request.spec.opcode);
-      if (isOwn && !this.#checked.has(request)) {
+      // Any node renews or closes a client's snapshot, which involves no rows.
+      const isAboutLease =
+        request.spec === CLUSTER_SNAPSHOT_STEP &&
+        SNAPSHOT_STEP_CODEC.decode(args[0] as Uint8Array)?.action !== SnapshotAction.take;
+      if (isOwn && !isAboutLease && !this.#checked.has(request)) {
         this.#checked.add(request);
         this.#checkMessageTo(group);
       }

@@ -30,6 +30,8 @@ export interface WorkloadOptions {
   count(what: string): void;
   /** How often replicas have lowered their log time. */
   lowerings?(): number;
+  /** A number that grows whenever a replica learns of a change of its leader. */
+  leaderChanges?(): number;
   /** The nodes have lowered limits. Matches the errors with which they reject a request for its size. */
   readonly overLimits?: RegExp;
   /** No faults are injected, so every request must be served. */
@@ -62,12 +64,14 @@ export function* send(
   requests: readonly Request[],
   how: Omit<Exchange, "commands"> = {},
 ): Program<Result[]> {
+  const leaderChanges = options.leaderChanges?.();
   const received = yield { ...how, commands: requests.flat() };
+  const hasLeaderChanged = leaderChanges !== options.leaderChanges?.();
   let end = 0;
   return requests.map((request) => {
     if (received === undefined) return { outcome: "refused" };
     end += request.length;
-    const result = resultOf(options, request, received.slice(end - request.length, end));
+    const result = resultOf(options, request, received.slice(end - request.length, end), hasLeaderChanged);
     options.count(`multi-key workloads: ${result.outcome}`);
     return result;
   });
@@ -83,7 +87,12 @@ export function* sendOne(
 }
 
 /** Throws a `Violation` for an error that is not documented. */
-export function resultOf(options: WorkloadOptions, request: Request, received: readonly Received[]): Result {
+export function resultOf(
+  options: WorkloadOptions,
+  request: Request,
+  received: readonly Received[],
+  hasLeaderChanged = false,
+): Result {
   const last = received[request.length - 1];
   if (last === undefined) return { outcome: "unknown" };
   const replies = received.map(({ reply }) => reply);
@@ -92,7 +101,9 @@ export function resultOf(options: WorkloadOptions, request: Request, received: r
   if (failure !== undefined && last.reply instanceof Failure) {
     const { kind, message } = failure;
     const isUnavailable = UNAVAILABLE.has(kind) && options.isFaultFree !== true;
-    if (isUnavailable && kind === "INDETERMINATE") return { outcome: "unknown", error: kind };
+    // Leaderships are transferred even without faults. A write in a client's session is then left to its client to retry.
+    const mustRetry = hasLeaderChanged && request.at(-1)?.[0] === "sherd.once";
+    if ((isUnavailable || mustRetry) && kind === "INDETERMINATE") return { outcome: "unknown", error: kind };
     const isEarly = options.needsNewestLevel === true && message.includes("SHERD_LEVEL_NOT_YET");
     if (isUnavailable || isEarly || REJECTED.test(kind) || options.overLimits?.test(message))
       return { outcome: "refused", error: kind };

@@ -11,6 +11,8 @@ import { awaitRunners, ProgramRunner } from "./program-runner.ts";
 import type { Recorder } from "./recorder.ts";
 import { OVER_LIMITS } from "./requester.ts";
 
+const FIRST_LEADER_TERM = 2;
+
 export interface TransactionOptions {
   readonly hosts: readonly SimHost[];
   readonly recorder: Recorder;
@@ -53,6 +55,10 @@ export class TransactionClients {
       moment: () => world.moment(),
       count: (what) => world.coverage.count(what),
       lowerings: () => world.coverage.of("probe: replica: log time lowered"),
+      leaderChanges: () =>
+        options.hosts
+          .flatMap(({ node }) => [...(node?.replicas() ?? [])])
+          .reduce((sum, { term }) => sum + Math.max(0, term - FIRST_LEADER_TERM), 0),
       isFaultFree: options.isFaultFree,
       ...(options.isLimited && { overLimits: OVER_LIMITS }),
     };
