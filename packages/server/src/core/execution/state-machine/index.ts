@@ -86,6 +86,7 @@ export {
 } from "./features/comparison.ts";
 export { DecisionFeature, type Decisions, RECOVERIES_MAX } from "./features/decisions.ts";
 export { EvictionFeature } from "./features/eviction.ts";
+export { fieldExpiryOf } from "./features/expiry.ts";
 export { LogTimeFeature } from "./features/log-time.ts";
 export { LOWERING_CODEC } from "./features/log-time-format.ts";
 export { LogTimeRepair } from "./features/log-time-repair.ts";

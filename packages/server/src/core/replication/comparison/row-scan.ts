@@ -1,6 +1,5 @@
 import { concatBytes, DATABASES, latin1Bytes } from "../../base/index.ts";
-import type { ComparedRange } from "../../execution/state-machine/index.ts";
-import { fieldExpiryOf } from "../../storage/btree/index.ts";
+import { type ComparedRange, fieldExpiryOf } from "../../execution/state-machine/index.ts";
 import {
   classOfRaw,
   decodeRawRow,

@@ -18,7 +18,6 @@
  */
 
 import { ByteReader, ByteWriter, u32At, u64At } from "../../base/index.ts";
-import { type Row, RowKind } from "../store/index.ts";
 import { entryCountOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import { pagesBelow, type UnlinkedPage } from "./unlinked-pages.ts";
@@ -70,9 +69,6 @@ export function nextExpiryOf(payload: Uint8Array): number {
   if ((flags & HAS_EXPIRIES) === 0) return 0;
   return u64At(payload, (flags & HAS_VALUE_ID) === 0 ? 1 : 1 + ID_AND_NEXT_PAGE_BYTES);
 }
-
-/** Returns the time under which the field expiry index must list a key with this row, or 0 if it must not. */
-export const fieldExpiryOf = (row: Row | null): number => (row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0);
 
 /** Returns a copy of the head row with another value id. */
 export function withId(payload: Uint8Array, id: number): Uint8Array {

@@ -46,7 +46,6 @@ export { ElementList } from "./element-list.ts";
 export {
   CLAIM_PAGE,
   type EncodedChanges,
-  fieldExpiryOf,
   hasClaimPage,
   idOf,
   nextExpiryOf,

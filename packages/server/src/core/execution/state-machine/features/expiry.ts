@@ -1,5 +1,6 @@
 import { ByteReader } from "../../../base/index.ts";
-import { abortCommand, fieldExpiryOf } from "../../../storage/btree/index.ts";
+import { abortCommand, nextExpiryOf } from "../../../storage/btree/index.ts";
+import { type Row, RowKind } from "../../../storage/store/index.ts";
 import {
   deleteExpiredFields,
   EXPIRED_FIELDS,
@@ -44,6 +45,9 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
     leaderJobs: (node, replica) => expiryJobs(state, node, replica),
   };
 }
+
+/** Returns the time under which the field expiry index must list a key with this row, or 0 if it must not. */
+export const fieldExpiryOf = (row: Row | null): number => (row?.kind === RowKind.hash ? nextExpiryOf(row.payload) : 0);
 
 /** Creates the jobs that delete the keys and the hash fields that have expired by `node.clock`. */
 export function expiryJobs(state: CommandState, node: JobServices, replica: JobReplica): readonly LeaderJob[] {

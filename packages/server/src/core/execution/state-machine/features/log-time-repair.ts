@@ -1,11 +1,10 @@
 import { latin1Bytes, rulesAt } from "../../../base/index.ts";
-import { fieldExpiryOf } from "../../../storage/btree/index.ts";
 import type { Expiry, ExpiryKind } from "../../../storage/store/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { LOWER_TIME } from "../internal-commands.ts";
 import { EXPIRY_BATCH_KEYS } from "./active-expiry.ts";
-import { expiryJobs } from "./expiry.ts";
+import { expiryJobs, fieldExpiryOf } from "./expiry.ts";
 import { LOWERING_CODEC } from "./log-time-format.ts";
 
 /**
