@@ -52,7 +52,14 @@ export function playArchive(world: World, options: Options, injected: FaultStep[
  */
 export function drawFastProfile(random: Random, name: string = ARCHIVE): Profile {
   const profile = drawProfile(random, name);
-  const { sessions: _sessions, command: _command, paging: _paging, replies: _replies, ...sizes } = profile.sizes;
+  const {
+    sessions: _sessions,
+    escalatedPipelinesMax: _pipelines,
+    command: _command,
+    paging: _paging,
+    replies: _replies,
+    ...sizes
+  } = profile.sizes;
   return {
     ...profile,
     sizes,
