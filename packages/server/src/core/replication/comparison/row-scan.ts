@@ -1,4 +1,4 @@
-import { concatBytes, DATABASES, latin1Bytes } from "../../base/index.ts";
+import { DATABASES, latin1Bytes } from "../../base/index.ts";
 import { type ComparedRange, fieldExpiryOf } from "../../execution/state-machine/index.ts";
 import {
   classOfRaw,
@@ -7,6 +7,7 @@ import {
   type RawRow,
   type RawRows,
   RowClass,
+  successor,
 } from "../../storage/store/index.ts";
 import type { RangeDigest } from "../messages/index.ts";
 import { costOf, END_POSITION, extendHash, hashOf, positionOf } from "./row-hash.ts";
@@ -47,18 +48,16 @@ export function* scanRange(
       if (bytes >= bytesMax) lastPosition = positionOf(database, row);
     }
     if (found.complete) database += 1;
-    start = found.complete ? new Uint8Array(0) : keyAfter((found.rows.at(-1) as RawRow).key);
+    start = found.complete ? new Uint8Array(0) : successor((found.rows.at(-1) as RawRow).key);
   }
   return { hash, rows, end: to, corruption };
 }
-
-const keyAfter = (key: Uint8Array): Uint8Array => concatBytes([key, Uint8Array.of(0)]);
 
 /** Whether a row of the field expiry index is known to be stale. Equal replicas may have different stale rows. */
 function* isStale(read: ReadRows, database: number, indexRow: RawRow): Task<boolean> {
   const listed = listedHashOf(indexRow);
   if (listed === undefined || !indexRow.isValid) return false;
-  const { rows, corruption } = yield* read(database, listed.key, keyAfter(listed.key));
+  const { rows, corruption } = yield* read(database, listed.key, successor(listed.key));
   const [hash] = rows;
   if (corruption !== undefined || hash?.isValid === false) return false;
   return hash === undefined || fieldExpiryOf(decodeRawRow(hash).row ?? null) !== listed.expiresAtMs;

@@ -33,7 +33,7 @@ export interface LeaderHint {
   /** The number of keys in the group when the hint was sent. */
   readonly keys: number;
   /**
-   * The key counts by database. Set only for a group without a serving replica on this node, and only if its leader
+   * The key counts by database. Set only if this node knows the leader from its hints, and only if that leader
    * reports them.
    */
   readonly databases?: readonly DatabaseHint[] | undefined;
@@ -102,7 +102,7 @@ export class LeaderHints {
     return node === this.#deps.self || this.#deps.links.isUp(node);
   }
 
-  /** Returns the leader according to the local replica if it serves, and otherwise according to the hints. */
+  /** Returns the leader according to the local replica, or according to the hints if that is new or does not serve. */
   leaderOf(group: GroupId): LeaderHint | undefined {
     const replica = this.#deps.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
