@@ -1,8 +1,8 @@
-import { compareBytes, concatBytes, DATABASES, type GroupId } from "../base/index.ts";
+import { compareBytes, DATABASES, type GroupId } from "../base/index.ts";
 import { LSNS_PER_ENTRY } from "../execution/state-machine/index.ts";
 import { BOOTSTRAP } from "../raft/index.ts";
-import { describeRawRow, hashOf } from "../replication/comparison/index.ts";
-import type { PinnedRows, RawRow, RawRows } from "../storage/store/index.ts";
+import { comparedHashOf, describeRawRow } from "../replication/comparison/index.ts";
+import { type PinnedRows, type RawRow, type RawRows, successor } from "../storage/store/index.ts";
 import type { Cut } from "./cut.ts";
 import type { Replay } from "./replay.ts";
 import { cannotReplay } from "./replay-error.ts";
@@ -101,20 +101,22 @@ class RowCursor {
         continue;
       }
       this.#at += 1;
-      const hash = hashOf(this.#database, row);
+      const hash = yield* comparedHashOf((...range) => this.#read(...range), this.#database, row);
       if (hash !== undefined) return { row, hash };
     }
   }
 
   *#readMore(): StoreTask {
     const last = this.#found.rows.at(-1);
-    const from = last === undefined ? new Uint8Array(0) : concatBytes([last.key, Uint8Array.of(0)]);
-    const found = yield* waitFor<RawRows | undefined>((done) =>
-      this.#pinned.raw(this.#database, from, undefined, done),
-    );
+    const from = last === undefined ? new Uint8Array(0) : successor(last.key);
+    this.#found = yield* this.#read(this.#database, from, undefined);
+    this.#at = 0;
+  }
+
+  *#read(database: number, from: Uint8Array, to: Uint8Array | undefined): StoreTask<RawRows> {
+    const found = yield* waitFor<RawRows | undefined>((done) => this.#pinned.raw(database, from, to, done));
     if (found === undefined || found.corruption !== undefined)
       throw cannotReplay("the temporary files of the replay are corrupt");
-    this.#found = found;
-    this.#at = 0;
+    return found;
   }
 }

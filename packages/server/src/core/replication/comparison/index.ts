@@ -19,7 +19,7 @@ export { COMPARISON_LIMITS, type ComparisonLimits } from "./limits.ts";
 export { PinnedRange } from "./pinned-range.ts";
 export { nodeNamesOf } from "./range-check.ts";
 export { ReplicaComparison } from "./replica-comparison.ts";
-export { hashOf } from "./row-hash.ts";
+export { comparedHashOf } from "./row-scan.ts";
 export { describeRawRow } from "./saved-rows.ts";
 export { Tally } from "./tally.ts";
 export type { ComparisonCounts } from "./types.ts";

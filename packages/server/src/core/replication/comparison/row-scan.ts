@@ -1,20 +1,16 @@
 import { DATABASES, latin1Bytes } from "../../base/index.ts";
 import { type ComparedRange, fieldExpiryOf } from "../../execution/state-machine/index.ts";
-import {
-  classOfRaw,
-  decodeRawRow,
-  listedHashOf,
-  type RawRow,
-  type RawRows,
-  RowClass,
-  successor,
-} from "../../storage/store/index.ts";
+import { decodeRawRow, listedHashOf, type RawRow, type RawRows, successor } from "../../storage/store/index.ts";
 import type { RangeDigest } from "../messages/index.ts";
 import { costOf, END_POSITION, extendHash, hashOf, positionOf } from "./row-hash.ts";
 import type { Task } from "./types.ts";
 
 /** Reads like `PinnedRows.raw`. */
-export type ReadRows = (database: number, from: Uint8Array, to: Uint8Array | undefined) => Task<RawRows>;
+export type ReadRows<Wait = void> = (
+  database: number,
+  from: Uint8Array,
+  to: Uint8Array | undefined,
+) => Generator<Wait, RawRows, void>;
 
 /**
  * Hashes a range, and passes each compared row to `visit`. Replicas with equal rows stop after the same row. If their
@@ -35,8 +31,7 @@ export function* scanRange(
     const found = yield* read(database, start, database === to.charCodeAt(0) ? latin1Bytes(to.slice(1)) : undefined);
     if (found.corruption !== undefined) return { hash, rows, end: to, corruption: "unreadable" };
     for (const row of found.rows) {
-      if (classOfRaw(row) === RowClass.fieldExpiry && (yield* isStale(read, database, row))) continue;
-      const rowHash = hashOf(database, row);
+      const rowHash = yield* comparedHashOf(read, database, row);
       if (rowHash !== undefined && lastPosition !== undefined && positionOf(database, row) !== lastPosition)
         return { hash, rows, end: positionOf(database, row), corruption };
       if (!row.isValid) corruption = "checksum";
@@ -53,12 +48,18 @@ export function* scanRange(
   return { hash, rows, end: to, corruption };
 }
 
-/** Whether a row of the field expiry index is known to be stale. Equal replicas may have different stale rows. */
-function* isStale(read: ReadRows, database: number, indexRow: RawRow): Task<boolean> {
-  const listed = listedHashOf(indexRow);
-  if (listed === undefined || !indexRow.isValid) return false;
+/** Like `hashOf`, but also leaves out a row of the field expiry index that is known to be stale. */
+export function* comparedHashOf<Wait>(
+  read: ReadRows<Wait>,
+  database: number,
+  row: RawRow,
+): Generator<Wait, number | undefined, void> {
+  const rowHash = hashOf(database, row);
+  const listed = listedHashOf(row);
+  if (listed === undefined || !row.isValid) return rowHash;
   const { rows, corruption } = yield* read(database, listed.key, successor(listed.key));
-  const [hash] = rows;
-  if (corruption !== undefined || hash?.isValid === false) return false;
-  return hash === undefined || fieldExpiryOf(decodeRawRow(hash).row ?? null) !== listed.expiresAtMs;
+  const [primary] = rows;
+  if (corruption !== undefined || primary?.isValid === false) return rowHash;
+  const isStale = primary === undefined || fieldExpiryOf(decodeRawRow(primary).row ?? null) !== listed.expiresAtMs;
+  return isStale ? undefined : rowHash;
 }
