@@ -22,7 +22,7 @@ test.each([1, 5])("%d nodes keep what they acknowledged", { timeout: 240_000 }, 
 });
 
 test.each([
-  ["a field expiry changes during a flush", { seed: 527064288n, profile: "stragglers" }],
+  ["replicas stay equal while followers straggle", { seed: 527064288n, profile: "stragglers" }],
   ["a replica is created while a write is forwarded to its leader", { seed: 527064215n, profile: "fault-free" }],
   ["a client closes a snapshot during an upgrade", { seed: 527064344n, profile: "upgrade" }],
   ["a transaction waits for the first coordinator", { seed: 527064418n, profile: "fault-free" }],
