@@ -14,3 +14,7 @@ test("every command gets a prompt, definite outcome once the cluster has started
   expect(check(set(6_000, 7_600, "a"))).toThrow("it took 1600 ms");
   expect(check(set(100, 5_600, "a"))).toThrow("it took 5500 ms");
 });
+
+test("a slow bootstrap is no excuse for late replies", () => {
+  expect(() => checkFaultFreeLiveness([set(100, 9_000, "a")], 9_000)).toThrow("the bootstrap took 9000 ms");
+});
