@@ -1,5 +1,4 @@
 import { META_GROUP, type ReplicaId } from "sherd/core/base";
-import type { ChangeMembers } from "sherd/core/node";
 import { encodeConfChange } from "sherd/core/raft";
 import {
   admitNode,
@@ -17,17 +16,9 @@ import { Scenario } from "./testing/scenario.ts";
 const RAFT_MESSAGE = 1;
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
-/** Sends an operator's request to a running node. */
-function say(scenario: Scenario, at: SimHost, make: ChangeMembers): void {
-  let answer: unknown;
-  at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
-  scenario.waitUntil("the answer", () => answer !== undefined);
-  expect(answer).toMatchObject({ type: "simple" });
-}
-
 function join(scenario: Scenario, spare: SimHost, name = spare.name): void {
   const [at] = scenario.cluster.hosts.filter(({ node }) => node !== undefined);
-  say(scenario, at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
+  scenario.changeMembers(at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
   const map = (): ClusterMap | undefined => at?.node?.map;
   scenario.waitUntil("its entry in the map", () => map()?.nodes.has(spare.info.id) === true);
   spare.plan = emptyMap((map() as ClusterMap).clusterId);
@@ -64,7 +55,7 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
   scenario.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
   lost.process?.crash("power");
   scenario.waitUntil("silence", () => first.node?.isUp(lost.info.id) === false);
-  say(scenario, first, (draft) => replaceNode(draft, lost.name, (node) => first.node?.isUp(node) === true));
+  scenario.changeMembers(first, (draft) => replaceNode(draft, lost.name, (node) => first.node?.isUp(node) === true));
   join(scenario, spare, lost.name);
   scenario.waitUntil("three whole replicas", () => isFullyReplicated([first, spare, third], 3));
   scenario.waitUntil("the old one is forgotten", () => String(namesAt(first)) === "n1,n2,n3");
@@ -103,7 +94,7 @@ test("three nodes grow to five and shrink to three others while the meta leader 
     scenario.waitUntil("a leader of the map", () =>
       all.some(({ node }) => node?.replicaOf(META_GROUP)?.leads === true),
     );
-    say(scenario, third, (draft) => drainNode(draft, host.name, "removed"));
+    scenario.changeMembers(third, (draft) => drainNode(draft, host.name, "removed"));
   }
   const left = [third, ...spares];
   killLeaders(() => isFullyReplicated(left, 3) && namesAt(third).length === 3);
@@ -178,7 +169,7 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
   join(scenario, spare);
   const all = [first, second, drained, spare];
   scenario.waitUntil("whole", () => isFullyReplicated(all, 3));
-  say(scenario, first, (draft) => drainNode(draft, drained.name, "drained"));
+  scenario.changeMembers(first, (draft) => drainNode(draft, drained.name, "drained"));
   scenario.waitUntil(
     "it has nothing",
     () => isFullyReplicated(all, 3) && [...(drained.node?.replicas() ?? [])].length === 0,
@@ -209,7 +200,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   for (const spare of later) join(scenario, spare);
   const [at] = later as [SimHost];
   scenario.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
-  for (const host of first) say(scenario, at, (draft) => drainNode(draft, host.name, "removed"));
+  for (const host of first) scenario.changeMembers(at, (draft) => drainNode(draft, host.name, "removed"));
   scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3, 15_000);
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 

@@ -1,5 +1,4 @@
 import { type GroupId, groupId, META_GROUP } from "sherd/core/base";
-import type { ChangeMembers } from "sherd/core/node";
 import { EntryKind } from "sherd/core/raft";
 import { addToken, admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
@@ -48,13 +47,6 @@ class Stall {
   }
 }
 
-function change(scenario: Scenario, at: SimHost, make: ChangeMembers): void {
-  let answer: unknown;
-  at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
-  scenario.waitUntil("the answer", () => answer !== undefined);
-  expect(answer).toMatchObject({ type: "simple" });
-}
-
 function write(scenario: Scenario, at: SimHost, count: number): void {
   for (let number = 0; number < count; number += 1) {
     const operation = scenario.send(at, "set", `k${number % 10}`, false, 2 * KIB);
@@ -81,14 +73,14 @@ function leaveBehind(scenario: Scenario, stall: Stall, group: GroupId): void {
   ];
   scenario.waitUntil("n3 leads nothing", () => [...n3.node!.replicas()].every(({ leads }) => !leads));
   stall.isStalled = true;
-  change(scenario, n1, (draft) => admitNode(draft, n4.info, CERTIFIED));
+  scenario.changeMembers(n1, (draft) => admitNode(draft, n4.info, CERTIFIED));
   scenario.waitUntil("n4 is in the map", () => n1.node!.map.nodes.has(n4.info.id));
   n4.plan = emptyMap(n1.node!.map.clusterId);
   n4.start();
-  change(scenario, n1, (draft) => drainNode(draft, n2.name, "removed"));
+  scenario.changeMembers(n1, (draft) => drainNode(draft, n2.name, "removed"));
   scenario.waitUntil("a membership entry is queued", () => stall.hasQueuedChange);
   // The commit index becomes durable with the next entry.
-  change(scenario, n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));
+  scenario.changeMembers(n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));
   write(scenario, n1, 2);
   separate(scenario, n3, [n1, n2, n4]);
   scenario.world.run(scenario.world.nowMs + 30_000, () => !n1.node!.map.nodes.has(n2.info.id));
@@ -129,7 +121,7 @@ test.each(CASES)("$name: a queued membership entry is not applied on top of a sn
   // n4 misses an entry, so only n3 can be elected once n1 is gone.
   separate(scenario, n4, [n1, n3]);
   scenario.runFor(4_000);
-  change(scenario, n1, (draft) => addToken(draft, { hash: "another token", untilMs: 1 }, 0));
+  scenario.changeMembers(n1, (draft) => addToken(draft, { hash: "another token", untilMs: 1 }, 0));
   write(scenario, n1, 1);
   n1.process?.crash("power");
   scenario.cluster.network.heal();

@@ -1,4 +1,6 @@
 import { type GroupId, groupId } from "sherd/core/base";
+import type { Reply } from "sherd/core/execution/commands";
+import type { ChangeMembers } from "sherd/core/node";
 import { NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import type { LogOptions } from "sherd/core/storage/wal";
@@ -97,6 +99,14 @@ export class Scenario {
       from.node?.env.requestIteration();
     });
     this.waitUntil(`${to.name} leads`, () => this.leaders().includes(to) && this.leaders().length === 1);
+  }
+
+  /** Sends an operator's request to a running node. Throws unless the cluster accepts it. */
+  changeMembers(at: SimHost, make: ChangeMembers): void {
+    const replies: Reply[] = [];
+    at.process?.run(() => at.node?.changeMembers(make, (reply) => replies.push(reply)));
+    this.waitUntil("the reply", () => replies.length > 0);
+    if (replies[0]?.type !== "simple") throw new Error(`the change was refused: ${JSON.stringify(replies[0])}`);
   }
 
   send(to: SimHost, kind: Operation["kind"], key: string, redirect = false, valueBytes = 0): Operation {

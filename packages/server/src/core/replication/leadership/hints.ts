@@ -50,6 +50,10 @@ export function databasesOf({ stateMachine }: Pick<Replica, "stateMachine">): Da
   return databases;
 }
 
+/** Whether Raft has told the replica of no leader in that term or a later one. */
+const lacksLeaderOf = (replica: Replica, term: Term): boolean =>
+  replica.leader === NO_REPLICA ? term >= replica.term : term > replica.term && !replica.leads;
+
 /** The parts of the node that `LeaderHints` depends on. */
 export interface LeaderHintsDependencies {
   readonly self: NodeId;
@@ -78,7 +82,7 @@ export interface LeaderHintsDependencies {
  */
 export class LeaderHints {
   readonly #deps: LeaderHintsDependencies;
-  /** Called when a hint names the leader of a group that has no serving replica on this node. */
+  /** Called when a hint names the leader of a group, and no local replica knows that leader. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
   /** When each of those hints arrived. */
@@ -102,15 +106,13 @@ export class LeaderHints {
     return node === this.#deps.self || this.#deps.links.isUp(node);
   }
 
-  /** Returns the leader according to the local replica, or according to the hints if that is new or does not serve. */
+  /** Returns the leader according to the local replica, or according to the hints if they know better. */
   leaderOf(group: GroupId): LeaderHint | undefined {
     const replica = this.#deps.replicas.get(group);
-    if (replica === undefined || !replica.serves) return this.#leaders.get(group);
-    if (replica.leader === NO_REPLICA) {
-      // A new replica has not heard from the leader yet. Requests that were sent to that leader must stay in flight.
-      const hint = this.#leaders.get(group);
-      return hint !== undefined && hint.term > replica.term && this.#hasRecentHint(group) ? hint : undefined;
-    }
+    const hint = this.#leaders.get(group);
+    if (replica === undefined || !replica.serves) return hint;
+    if (hint !== undefined && lacksLeaderOf(replica, hint.term) && this.#hasRecentHint(group)) return hint;
+    if (replica.leader === NO_REPLICA) return undefined;
     const node = nodeOf(this.#deps.map.current, group, replica.leader);
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.stateMachine.keyspace.keys };
   }
@@ -266,8 +268,6 @@ export class LeaderHints {
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
     const replica = this.#deps.replicas.get(hint.group);
     if (hint.level !== undefined) this.#levels.set(hint.group, Math.max(hint.level, this.reportedLevelOf(hint.group)));
-    // A replica that serves knows its leader from Raft. For any other group, routing needs the hint that is stored
-    // below.
     if (replica !== undefined && replica.stopped === undefined) {
       // The first hint may arrive before the replica knows its leader.
       if (hint.term >= replica.term) this.#deps.catchUp.heard(hint.group, hint.last);
@@ -276,7 +276,10 @@ export class LeaderHints {
         replica.leaderHeardMs = nowMs;
         replica.release();
       }
-      if (replica.serves) return;
+      // A replica that serves learns its leader from Raft, except while the membership changes. The map lists a replica
+      // before the Raft configuration does, and drops it later. No leader contacts the replica during those times.
+      const mayBeUnconfigured = this.#deps.map.current.membership !== undefined && lacksLeaderOf(replica, hint.term);
+      if (replica.serves && !mayBeUnconfigured) return;
       // A replica that has stopped at a command may not follow the leader, but must learn that the leader has passed it.
       if (replica.commandStop !== undefined) replica.minMatchIndex = hint.minMatchIndex;
     }
