@@ -106,11 +106,29 @@ test("a row of the field expiry index is not deleted as stale if its hash return
   put(keyspace, 1, { a: 0 });
   flush(world);
   keyspace.setFieldExpiry(slot, key, 100, 0);
-  keyspace.deleteStaleFieldExpiry({ slot, key: "a", expiresAtMs: 100 });
+  keyspace.repairFieldExpiry({ slot, key: "a", expiresAtMs: 100 }, 0);
   keyspace.setFieldExpiry(slot, key, 0, 100);
   put(keyspace, 2, { a: 0 });
   flush(world);
   expect(shown(world.get((done) => world.store?.findExpired(keyspace, "fields", 0, 500, 9, done)))).toEqual(["a@100"]);
+});
+
+test.each([
+  ["an idle hash", 200],
+  ["a hash with an unflushed field expiry", 300],
+])("a stale row that alone lists %s is replaced", (_, actualMs) => {
+  const world = new World();
+  const keyspace = makeKeyspace(world);
+  const [slot, key] = [slotOf("a"), latin1Bytes("a")];
+  keyspace.setFieldExpiry(slot, key, 0, 100);
+  put(keyspace, 1, { a: 0 });
+  flush(world);
+  if (actualMs !== 200) keyspace.setFieldExpiry(slot, key, 200, actualMs);
+  keyspace.repairFieldExpiry({ slot, key: "a", expiresAtMs: 100 }, actualMs);
+  flush(world);
+  expect(shown(world.get((done) => world.store?.findExpired(keyspace, "fields", 0, 500, 9, done)))).toEqual([
+    `a@${actualMs}`,
+  ]);
 });
 
 test("each of many hashes with unflushed expired fields is found once, page by page, in time order", () => {

@@ -161,9 +161,13 @@ export class FlushJob implements WriteJob {
   }
 
   #fillFieldExpiries(batch: BatchWriter, { prefix, fieldExpiries, staleFieldExpiries }: FrozenDatabase): boolean {
-    for (const { slot, key, expiresAtMs } of staleFieldExpiries.splice(0)) {
+    for (const { slot, key, expiresAtMs, validMs } of staleFieldExpiries.splice(0)) {
       this.#codec.buildExpiryKey(prefix, slot, key, expiresAtMs, RowClass.fieldExpiry);
       batch.delete(this.#codec.key);
+      if (validMs === 0) continue;
+      // The stale row may have been the only one that listed the hash.
+      this.#codec.buildExpiry(prefix, slot, key, validMs, RowClass.fieldExpiry);
+      batch.put(this.#codec.key, this.#codec.value);
     }
     this.#fieldExpiries ??= fieldExpiries.entries();
     while (!batch.full) {

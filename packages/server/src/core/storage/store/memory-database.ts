@@ -5,6 +5,11 @@ import { ABSENT, type MemoryRows } from "./rows/memory-rows.ts";
 import { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
 import { type Database, type Expiry, type FieldExpiry, type Row, RowKind, type RowMetadata } from "./types.ts";
 
+interface StaleFieldExpiry extends Expiry {
+  /** The time that the index should list for the key instead, or 0 for none. */
+  readonly validMs: number;
+}
+
 /** What all databases of one keyspace share. */
 export interface DatabaseDependencies {
   readonly group: GroupId;
@@ -36,8 +41,8 @@ export interface FrozenPrefix {
    * fields of one hash.
    */
   readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
-  /** Rows of the field expiry index that must be deleted before those changes are written. */
-  readonly staleFieldExpiries: Expiry[];
+  /** Rows of the field expiry index that must be replaced before those changes are written. */
+  readonly staleFieldExpiries: StaleFieldExpiry[];
 }
 
 /**
@@ -62,7 +67,7 @@ export class MemoryDatabase implements Database {
   #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
   #fieldExpiries: Map<string, FieldExpiry> = new Map();
-  #staleFieldExpiries: Expiry[] = [];
+  #staleFieldExpiries: StaleFieldExpiry[] = [];
   #changed = false;
   /** The current prefix, under which the next flush will write. */
   #prefix: PrefixId;
@@ -238,10 +243,11 @@ export class MemoryDatabase implements Database {
     else change.expiresAtMs = afterMs;
   }
 
-  deleteStaleFieldExpiry(expiry: Expiry): void {
+  repairFieldExpiry(listed: Expiry, actualMs: number): void {
     // The flush assumes that the index still has the row that an unflushed change replaces.
-    if (this.#fieldExpiries.has(expiry.key)) return;
-    this.#staleFieldExpiries.push(expiry);
+    const validMs = this.#fieldExpiries.get(listed.key)?.flushedExpiryMs ?? actualMs;
+    if (validMs === listed.expiresAtMs) return;
+    this.#staleFieldExpiries.push({ ...listed, validMs });
     this.#changed = true;
   }
 

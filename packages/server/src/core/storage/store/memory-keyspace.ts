@@ -232,8 +232,8 @@ export class MemoryKeyspace implements Keyspace {
     this.databases.forWrite(slot).setFieldExpiry(hashSlotOf(slot), key, beforeMs, afterMs);
   }
 
-  deleteStaleFieldExpiry(expiry: Expiry): void {
-    this.databases.forRead(expiry.slot)?.deleteStaleFieldExpiry({ ...expiry, slot: hashSlotOf(expiry.slot) });
+  repairFieldExpiry(listed: Expiry, actualMs: number): void {
+    this.databases.forRead(listed.slot)?.repairFieldExpiry({ ...listed, slot: hashSlotOf(listed.slot) }, actualMs);
   }
 
   clear(number?: number): void {

@@ -250,10 +250,10 @@ export interface Keyspace {
    */
   setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
   /**
-   * Lets the next flush delete a stale row of the field expiry index (docs/formats/store.md). The caller must have seen
-   * in the same event that the key has no such field expiry. Does nothing if the key's field expiry is unflushed.
+   * Lets the next flush replace a row of the field expiry index if it is stale (docs/formats/store.md). `actualMs` is
+   * the key's earliest field expiry, or 0 for none. The caller must have read it in the same event.
    */
-  deleteStaleFieldExpiry(expiry: Expiry): void;
+  repairFieldExpiry(listed: Expiry, actualMs: number): void;
   /**
    * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards no lookup needs a fetch.
    *

@@ -118,7 +118,7 @@ export class LogTimeRepair implements LeaderJob {
     keyspace.fetch(listed, (pins) => {
       for (const expiry of this.#attempt === attempt ? listed : []) {
         const row = keyspace.get(expiry.slot, latin1Bytes(expiry.key), false);
-        if (row !== undefined && fieldExpiryOf(row) !== expiry.expiresAtMs) keyspace.deleteStaleFieldExpiry(expiry);
+        if (row !== undefined) keyspace.repairFieldExpiry(expiry, fieldExpiryOf(row));
       }
       pins.release();
       done();
