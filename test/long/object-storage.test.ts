@@ -1,6 +1,6 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { buffer } from "node:stream/consumers";
-import { AbortMultipartUploadCommand, ListMultipartUploadsCommand } from "@aws-sdk/client-s3";
+import { AbortMultipartUploadCommand, ListMultipartUploadsCommand, ListPartsCommand } from "@aws-sdk/client-s3";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Sink, writeExport } from "../../packages/server/src/cli/data/index.ts";
@@ -12,8 +12,10 @@ import { namesIn, testObjectStore } from "../../packages/server/src/cli/objects/
 import { TestCluster } from "../harness/cluster.ts";
 import { hasSeaweedFs, type SeaweedFs, startSeaweedFs } from "../harness/seaweedfs.ts";
 import { dial } from "../harness/users.ts";
+import { eventually } from "../harness/wait.ts";
 
 const MIB = 1024 * 1024;
+const UPLOAD_MS_MAX = 30_000;
 const Bucket = "bucket";
 let server: SeaweedFs;
 
@@ -71,8 +73,12 @@ function testLimits(): void {
     const failingSource = (sink: Sink) => giveMib(sink, 18).then(() => Promise.reject(new Error("no source")));
     const failingStore = async (sink: Sink): Promise<void> => {
       await giveMib(sink, 20);
-      for (const { Key, UploadId } of await uploads())
-        await server.client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId }));
+      const { Key, UploadId } = await eventually("the upload", UPLOAD_MS_MAX, async () => (await uploads())[0]);
+      const upload = { Bucket, Key, UploadId };
+      // S3 does not define the reply to a part that is in flight during the abort.
+      const firstPart = async () => (await server.client.send(new ListPartsCommand(upload))).Parts?.[0];
+      await eventually("the first part", UPLOAD_MS_MAX, firstPart);
+      await server.client.send(new AbortMultipartUploadCommand(upload));
       await giveMib(sink, 40);
     };
     await expect(writeExport(url, failingSource)).rejects.toThrow("no source");
