@@ -175,8 +175,9 @@ const scripts = limit(
     const script = (text: string, ...args: string[]): Command[] => [["EVAL", text, "1", key("script"), ...args]];
     await probe.accepts("many calls", 0, script(CALL_FOR_EACH, String(probe.size(100_000))));
     await probe.refusesAtFullScale("endless loop", /^ERR .*instructions/, () => script("while true do end"));
+    // A string.rep in the loop would reach the instruction limit first.
     await probe.refusesAtFullScale("endless growth", /^ERR .*memory/, () =>
-      script("local all = {} for n = 1, 1e9 do all[n] = string.rep('x', 65536) .. n end"),
+      script("local all, text = {}, string.rep('x', 65536) for n = 1, 1e9 do all[n] = text .. n end"),
     );
   },
 );
