@@ -9,6 +9,11 @@ test.each(OLD_COPY_SITUATIONS.map(({ what }, at) => [what, at] as const))("an ol
   expect(runSeed({ ...RUN, seed: BigInt(at) }).violation).toBeUndefined();
 });
 
+// This is a known limit (docs/run/operations.md, Volume snapshots): the logs agree in every index and term.
+test("only the comparison notices a split within one term that another election has followed", () => {
+  expect(runSeed({ ...RUN, seed: 1149466698n }).violation?.invariant).toBe("the comparison finds equal replicas");
+});
+
 test.each(oldCopyBugs)("the run fails when $what", ({ make, foundBySeed }) => {
   expect(runSeed({ ...RUN, seed: foundBySeed, sabotage: make() }).violation?.invariant).toMatch(
     /refused|reported|equal replicas/,
