@@ -1,5 +1,6 @@
 import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MembershipController } from "../../../server/src/core/node/cluster-map/membership-controller.ts";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
 
@@ -19,8 +20,9 @@ function startMove() {
 }
 
 /** The controller pauses like this for seconds whenever the meta group changes its leader. */
-function pauseController({ cluster }: Scenario): void {
-  for (const { node } of [...cluster.hosts, ...cluster.spares]) node!.components.membership.tick = () => {};
+function pauseController(): void {
+  const tick = vi.spyOn(MembershipController.prototype, "tick").mockReturnValue();
+  onTestFinished(() => tick.mockRestore());
 }
 
 function expectService(scenario: Scenario, host: SimHost): void {
@@ -34,7 +36,7 @@ function expectService(scenario: Scenario, host: SimHost): void {
 test("a node serves a shard while its new replica waits to become a learner", () => {
   const { scenario, joining } = startMove();
   scenario.waitUntil("a new replica", () => joining.node?.replicaOf(scenario.group) !== undefined);
-  pauseController(scenario);
+  pauseController();
   expectService(scenario, joining);
   expect(joining.node!.replicaOf(scenario.group)!.term).toBe(0);
 });
@@ -46,7 +48,7 @@ test("a node finds the next leader while its removed replica is still in the clu
     const voters = joining.node?.replicaOf(scenario.group)?.stateMachine.applied.confState.voters ?? [];
     return voters.length > 0 && !voters.includes(id);
   });
-  pauseController(scenario);
+  pauseController();
   expectService(scenario, leaving);
   scenario.leader().process?.crash("process");
   expectService(scenario, leaving);
