@@ -278,6 +278,7 @@ export class LeaderHints {
       }
       // A replica that serves learns its leader from Raft, except while the membership changes. The map lists a replica
       // before the Raft configuration does, and drops it later. No leader contacts the replica during those times.
+      // A removed replica may not know that, so this applies to every cluster whose membership has ever changed.
       const mayBeUnconfigured = this.#deps.map.current.membership !== undefined && lacksLeaderOf(replica, hint.term);
       if (replica.serves && !mayBeUnconfigured) return;
       // A replica that has stopped at a command may not follow the leader, but must learn that the leader has passed it.

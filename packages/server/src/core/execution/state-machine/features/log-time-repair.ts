@@ -101,7 +101,7 @@ export class LogTimeRepair implements LeaderJob {
       this.#node.store.findExpired(keyspace, kind, from, timeMs, EXPIRY_BATCH_KEYS, (listed) => {
         if (this.#attempt !== attempt) return;
         const expired = listed.filter(({ slot }) => !ownership.excludes(slot) && !context.isExpirySuspended(slot));
-        if (expired.length > 0 && kind === "fields") this.#deleteStale(expired, () => done(true));
+        if (expired.length > 0 && kind === "fields") this.#repairStale(expired, () => done(true));
         else if (expired.length > 0) done(true);
         else if (listed.length === EXPIRY_BATCH_KEYS) search(kind, listed.at(-1) as Expiry);
         else if (kind === "keys") search("fields", 0);
@@ -112,7 +112,7 @@ export class LogTimeRepair implements LeaderJob {
   }
 
   /** No sweep removes a stale row of the field expiry index, so it would prevent the lowering forever. */
-  #deleteStale(listed: readonly Expiry[], done: () => void): void {
+  #repairStale(listed: readonly Expiry[], done: () => void): void {
     const attempt = this.#attempt;
     const { keyspace } = this.#state;
     keyspace.fetch(listed, (pins) => {
