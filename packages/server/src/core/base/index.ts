@@ -48,7 +48,17 @@ export { hashTagOfSlot } from "./hash-tags.ts";
 export * from "./ids.ts";
 export { canRetainWithoutCopy, markImmutable } from "./immutable-buffers.ts";
 export * from "./large-requests.ts";
-export { isOlderLevel, LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_4, LEVEL_NEWEST, LEVELS, type Level } from "./level.ts";
+export {
+  isOlderLevel,
+  LEVEL_1,
+  LEVEL_2,
+  LEVEL_3,
+  LEVEL_4,
+  LEVEL_5,
+  LEVEL_NEWEST,
+  LEVELS,
+  type Level,
+} from "./level.ts";
 export * from "./limits.ts";
 export { median } from "./median.ts";
 export * from "./memory-budget.ts";
