@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { Redis } from "ioredis";
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../harness/wait.ts";
 
@@ -55,7 +56,10 @@ class OldDirectory {
 
   async finishUpgrade(): Promise<void> {
     const finished = await sherd("cluster", "upgrade", "--finish", "--http-port", `${this.#httpPort}`);
-    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Format level 4 is enabled/) });
+    expect(finished).toMatchObject({
+      code: 0,
+      output: expect.stringMatching(`Format level ${LEVEL_NEWEST} is enabled`),
+    });
   }
 
   compact(): Promise<{ code: number | null; output: string }> {

@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { sherd } from "@sherd/testkit";
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
@@ -55,7 +56,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await load.everyShardWrites(SHARDS);
   await cluster.start("node-1");
   await waitUntilHealthy(cluster);
-  expect(await runClusterCommand(cluster, "upgrade")).toMatch(/Format level 4 is enabled/);
+  expect(await runClusterCommand(cluster, "upgrade")).toMatch(`Format level ${LEVEL_NEWEST} is enabled`);
   await expectEqualReplicas(cluster);
   await load.stop();
   await load.verify(cluster.connect());

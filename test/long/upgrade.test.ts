@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
+import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
 import { Asker } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -115,6 +116,7 @@ const RELEASES = [
   { release: "0.1.0", tooOld: /start the version that the other nodes run on the same directory/ },
   { release: "0.2.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
   { release: "0.3.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
+  { release: "0.4.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
 ] as const;
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
@@ -133,7 +135,7 @@ test.for(RELEASES)(
       output: expect.stringMatching(/node-2 runs an older version/),
     });
     await upgrade.restart("node-2", "new");
-    const hasCoordinator = release === "0.3.0";
+    const hasCoordinator = release !== "0.1.0" && release !== "0.2.0";
     if (hasCoordinator) await upgrade.writeAcrossShards();
     await upgrade.restart("node-3", "new");
     if (hasCoordinator) {
@@ -143,7 +145,8 @@ test.for(RELEASES)(
         output: expect.stringContaining("a snapshot of"),
       });
     }
-    expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
+    if (release === "0.4.0") await expectEqualReplicas(cluster);
+    else expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
     await upgrade.restart("node-2", "old", "SIGKILL");
@@ -161,7 +164,7 @@ test.for(RELEASES)(
     });
     expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
       code: 0,
-      output: expect.stringMatching(/Format level 4 is enabled/),
+      output: expect.stringMatching(`Format level ${LEVEL_NEWEST} is enabled`),
     });
     await upgrade.serves();
     await upgrade.writeAcrossShards();
@@ -175,13 +178,16 @@ test.for(RELEASES)(
 
     // The old version refuses an upgraded directory and leaves it unchanged.
     const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
-    for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 4 });
+    for (const identity of identities)
+      expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: LEVEL_NEWEST });
     await upgrade.counters.through("node-2");
     await cluster.terminate("node-1");
     const before = readFileSync(identities[0] as string, "utf8");
     upgrade.choose("node-1", "old");
     expect((await cluster.spawn("node-1").exited).code).toBe(3);
-    expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json (says|has) format 4/);
+    expect(cluster.output("node-1")).toMatch(
+      new RegExp(`SHERD_DATA_FORMAT: .*identity.json (says|has) format ${LEVEL_NEWEST}`),
+    );
     expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
     upgrade.choose("node-1", "new");
     await cluster.start("node-1");

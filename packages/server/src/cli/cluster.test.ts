@@ -76,7 +76,10 @@ test("--finish sends the lost nodes to one node, and waits until the level is en
   const { flags, asked } = await cluster([2, 4, 4]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
-  expect([code, out.split("\n").at(-2)]).toEqual([0, "Format level 4 is enabled. No node can be downgraded."]);
+  expect([code, out.split("\n").at(-2)]).toEqual([
+    0,
+    `Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`,
+  ]);
   expect((await runCli(register, [...flags, "--finish"])).code).toBe(0);
   expect(asked).toHaveLength(1);
 });

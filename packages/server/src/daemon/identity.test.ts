@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { nodeId, SherdError } from "../core/base/index.ts";
+import { LEVEL_NEWEST, nodeId, SherdError } from "../core/base/index.ts";
 import { LEVEL_1_DIRECTORY, NEW_DIRECTORY } from "../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
 import type { FileSystem } from "./durable-file.ts";
@@ -151,10 +151,12 @@ test("the error for an unknown format has both versions, and the error for a cor
   open();
   const identityPath = join(path, "identity.json");
   const text = readFileSync(identityPath, "utf8");
-  writeFileSync(identityPath, JSON.stringify({ format: 5, anything: true }));
+  writeFileSync(identityPath, JSON.stringify({ format: LEVEL_NEWEST + 1, anything: true }));
   const other = refusal(open);
   expect(other.code).toBe("SHERD_DATA_FORMAT");
-  expect(other.detail).toBe(`${identityPath} has format 5; this version reads formats 1 to 4.`);
+  expect(other.detail).toBe(
+    `${identityPath} has format ${LEVEL_NEWEST + 1}; this version reads formats 1 to ${LEVEL_NEWEST}.`,
+  );
   for (const damaged of ["", text.slice(0, 200), "{}", text.replace('"bootCounter": 1', '"bootCounter": -1')]) {
     writeFileSync(identityPath, damaged);
     const error = refusal(open);
@@ -166,7 +168,10 @@ test("the error for an unknown format has both versions, and the error for a cor
 
 test("a directory is marked with the newest level from the start, so that older versions refuse it", () => {
   expect(open().levels).toEqual(NEW_DIRECTORY);
-  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ format: 4, least: 1 });
+  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({
+    format: LEVEL_NEWEST,
+    least: 1,
+  });
 });
 
 test("a directory of an older version keeps that version's layout until its level is raised", () => {

@@ -38,7 +38,9 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
   cluster.pass(1_000);
   expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
   expect(c.refusal).toMatch(
-    /^Refused by [ab]: the cluster was upgraded to level 4, and node c .* start the version that the other nodes run/,
+    new RegExp(
+      `^Refused by [ab]: the cluster was upgraded to level ${LEVEL_NEWEST}, and node c .* start the version that the other nodes run`,
+    ),
   );
   expect(a.events.filter((event) => event === "up c")).toHaveLength(1);
 
@@ -75,6 +77,6 @@ test("a node whose peers are of a later version learns from them that it is too 
   startAll(all);
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
-  expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 4/);
+  expect(b.refusal).toMatch(`node b runs a version of sherd that supports only format level ${LEVEL_NEWEST}`);
   expect(b.recorded.directoryLevel).toBe(LEVEL_1);
 });

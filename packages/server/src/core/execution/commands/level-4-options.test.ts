@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_3, LEVEL_NEWEST, latin1Bytes, slot } from "../../base/index.ts";
+import { LEVEL_3, LEVEL_4, latin1Bytes, slot } from "../../base/index.ts";
 import { type CommandSpec, commandByName, levelOf } from "./index.ts";
 import { Rows, shown } from "./testing/rows.ts";
 import type { Reply } from "./types.ts";
@@ -25,7 +25,7 @@ test.each([
     return shown(rows.run("eval", "return redis.pcall(unpack(ARGV))", "0", ...line.split(" ")) as Reply);
   };
   expect(replyAt(LEVEL_3)).toBe(reply);
-  expect(replyAt(LEVEL_NEWEST)).not.toBe(reply);
+  expect(replyAt(LEVEL_4)).not.toBe(reply);
 });
 
 test.each(["zunionstore z 1 z aggregate count", "xreadgroup group g c claim 0 streams s >", `set k v px ${HUGE}`])(

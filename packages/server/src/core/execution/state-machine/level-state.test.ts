@@ -72,9 +72,13 @@ test("a level change survives if the state is flushed in the middle of its entry
 
 test("an unknown level stops the replica before the entry has any effect", () => {
   const { levels, apply, system } = world();
-  expect(() => apply(set, raise(LEVEL_NEWEST + 1))).toThrow(/shard 1, index 2: level 5, which this version does not/);
+  expect(() => apply(set, raise(LEVEL_NEWEST + 1))).toThrow(
+    `shard 1, index 2: level ${LEVEL_NEWEST + 1}, which this version does not`,
+  );
   expect(() => apply(set, [Opcode.level])).toThrow(/a raise names no level/);
   expect(levels).toEqual([]);
   system.set("level", encodeLevel(LEVEL_NEWEST + 1));
-  expect(() => world(system)).toThrow(/rows of shard 1 have level 5; this version reads levels up to 4/);
+  expect(() => world(system)).toThrow(
+    `rows of shard 1 have level ${LEVEL_NEWEST + 1}; this version reads levels up to ${LEVEL_NEWEST}`,
+  );
 });
