@@ -51,11 +51,6 @@ const LIMITS = { testTimeout: scaled(300_000), hookTimeout: 180_000 } as const;
  * disks.
  */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
-/**
- * On a shared CI machine a process may stall for longer than a test can wait, so tests of real processes are retried
- * there. The reporter names each test that needed a retry. Unit tests, and all tests outside CI, get one attempt.
- */
-const PROCESSES_RETRIES = process.env["CI"] === "true" ? 2 : 0;
 
 /** Defines a project of unit tests. */
 const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration => ({
@@ -83,7 +78,6 @@ const onProcesses = (
   test: {
     name,
     ...LIMITS,
-    retry: PROCESSES_RETRIES,
     pool: "forks",
     isolate: false,
     maxWorkers: PROCESSES_WORKERS,

@@ -7,6 +7,7 @@ import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import { Forwarders, type ReplyTimeout } from "./forwarders.ts";
+import { startNewCluster } from "./setup-retry.ts";
 
 const LOG_TAIL_CHARACTERS = 6_000;
 
@@ -51,7 +52,7 @@ export class TestCluster extends ProcessCluster {
   static async shared(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { data: _, ...places } = options;
     const cluster = new TestCluster(checkClusterFile(await ProcessCluster.plan(places), "the tests' cluster"), options);
-    await cluster.startAll();
+    await startNewCluster(cluster);
     if (options.fixedLeaders === true) await cluster.#fixLeaders();
     return cluster;
   }
@@ -59,7 +60,7 @@ export class TestCluster extends ProcessCluster {
   /** Creates a cluster for the current test, and resolves when all nodes are ready. */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.create(options);
-    await cluster.startAll();
+    await startNewCluster(cluster);
     if (options.fixedLeaders === true) await cluster.#fixLeaders();
     return cluster;
   }
