@@ -61,10 +61,11 @@ export class Replay {
   *apply({ group, entries }: LogRun, cut: Pick<Cut, "includes">): StoreTask {
     const { map } = this.#deps;
     if (!this.groups.has(group) && entries[0]?.index === BOOTSTRAP.index + 1) {
-      // A shard that is not in the map has been removed again.
+      // A shard that is not in the map has been removed again. It was used only at the coordinator's level.
+      const coordinator = map.coordinator === undefined ? undefined : this.groups.get(map.coordinator);
       const { voters, level } = shardInfoOf(map, group)?.creation ?? {
         voters: [],
-        level: firstLevelOf("recordsChangedDatabases"),
+        level: coordinator?.machine.level ?? firstLevelOf("hasArchive"),
       };
       this.#open(yield* this.#createKeyspace(group, newShardRows(voters, level)));
     }
