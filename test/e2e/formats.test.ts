@@ -3,18 +3,19 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
-import { Redis } from "ioredis";
-import { LEVEL_NEWEST } from "sherd/core/base";
+import { type SherdProcess, sherd } from "@sherd/testkit";
+import type { Redis } from "ioredis";
+import { isOlderLevel, LEVEL_4, LEVEL_NEWEST, LEVELS } from "sherd/core/base";
 import { expect, onTestFinished, test } from "vitest";
-import { eventually } from "../harness/wait.ts";
+import { type Answer, startSingleNode } from "../harness/single-node.ts";
 
 const DATA = fileURLToPath(new URL("data", import.meta.url));
 
 /**
  * `level-N.tar.gz` holds the data directory of a node that was killed, written by the release that docs/formats names
  * for the level, and a JSON file with what the node answered before. Some rows are in SSTables and some only in the
- * write-ahead log. From level 3 on, it also holds a backup that the same release has made.
+ * write-ahead log. From level 3 on, it also holds a backup that the same release has made, and from level 4 on an
+ * archive (`test/freeze/data.record.ts`).
  */
 class OldDirectory {
   readonly path: string = mkdtempSync(join(tmpdir(), "sherd-formats-"));
@@ -34,18 +35,9 @@ class OldDirectory {
   }
 
   async start(): Promise<Redis> {
-    const ports = await freePorts(5);
-    const flags = ["--resp-port", "--cluster-port", "--grpc-port", "--peer-port", "--http-port"];
-    const addresses = flags.flatMap((flag, at) => [flag, `${ports[at]}`]);
-    const launcher = new SherdProcess(["start", "--data", join(this.path, "data"), ...addresses]);
+    const { launcher, httpPort, redis } = await startSingleNode(join(this.path, "data"));
     this.#launcher = launcher;
-    this.#httpPort = ports[4] as number;
-    await eventually("the node to be ready", 60_000, () => {
-      if (!launcher.running) throw new Error(launcher.output);
-      return launcher.output.includes("Ready after") ? true : undefined;
-    });
-    const redis = new Redis({ host: "127.0.0.1", port: ports[0] as number, protocol: 2, retryStrategy: () => null });
-    onTestFinished(() => redis.disconnect());
+    this.#httpPort = httpPort;
     return redis;
   }
 
@@ -86,12 +78,6 @@ class OldDirectory {
   check(): Promise<{ code: number | null; output: string }> {
     return sherd("check", "--data", join(this.path, "data", "node-1"));
   }
-}
-
-interface Answer {
-  readonly database: number;
-  readonly command: [string, ...string[]];
-  readonly reply: unknown;
 }
 
 async function expectAnswers(redis: Redis, answers: readonly Answer[]): Promise<void> {
@@ -175,6 +161,48 @@ test("a data directory of level 3 with moved slots opens whole, and the backup o
   expect(imported, imported.output).toMatchObject({ code: 0 });
   await expectAnswers(redis, inAnyOrder("hkeys", answers));
 });
+
+const ARCHIVED_LEVELS = LEVELS.filter((level) => level >= LEVEL_4 && isOlderLevel(level));
+
+test.each(ARCHIVED_LEVELS)(
+  "a data directory of level %i opens whole, and stays so after the upgrade",
+  async (level) => {
+    const directory = new OldDirectory(level);
+    const answers = directory.json<Answer[]>("last.json");
+    expect(await directory.check()).toMatchObject({ code: 0 });
+    await expectAnswers(await directory.start(), answers);
+    await directory.finishUpgrade();
+    await directory.stop();
+    const redis = await directory.start();
+    await expectAnswers(redis, answers);
+    expect(await redis.config("GET", "maxmemory-policy")).toEqual(["maxmemory-policy", "volatile-ttl"]);
+  },
+);
+
+test.each(ARCHIVED_LEVELS)(
+  "an archive and a backup of level %i restore what that release has served",
+  async (level) => {
+    const directory = new OldDirectory(level);
+    const archive = join(directory.path, "continuous");
+    const earlier = directory.json<{ time: string; answers: Answer[] }>("earlier.json");
+    const newest = directory.json<Answer[]>("answers.json");
+    const verified = await sherd("backup", archive, "--verify");
+    expect(verified.code, verified.output).toBe(0);
+    const { redis } = await startSingleNode(join(directory.path, "target"), "--nodes", "1", "--shards", "2");
+    for (const [source, answers] of [
+      [[archive], newest],
+      [[archive, "--at", earlier.time], earlier.answers],
+      [[join(directory.path, "backups")], newest],
+    ] as const) {
+      const restored = await sherd("restore", ...source, "--users", "--port", `${redis.options.port}`);
+      expect(restored.code, restored.output).toBe(0);
+      await expectAnswers(redis, answers);
+      await redis.flushall();
+      await redis.call("FUNCTION", "FLUSH");
+      await redis.call("ACL", "DELUSER", "reader");
+    }
+  },
+);
 
 test("no table is compressed until the upgrade is finished", async () => {
   const directory = new OldDirectory(3);

@@ -62,10 +62,10 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
 }
 
 test("upgrade shows each node's format level and what blocks the upgrade", async () => {
-  const { flags } = await cluster([4, 1, 2]);
+  const { flags } = await cluster([LEVEL_NEWEST, 1, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
-  expect(out).toMatch(/^node-1 +ready +4 +1$/m);
+  expect(out).toMatch(new RegExp(`^node-1 +ready +${LEVEL_NEWEST} +1$`, "m"));
   expect(out).toMatch(/^node-2 +ready +1 +1$/m);
   expect(out).toMatch(
     /\nnode-2: runs an older version of sherd: restart it with this version\nnode-3: runs an older version/,
@@ -73,7 +73,7 @@ test("upgrade shows each node's format level and what blocks the upgrade", async
 });
 
 test("--finish sends the lost nodes to one node, and waits until the level is enabled", async () => {
-  const { flags, asked } = await cluster([2, 4, 4]);
+  const { flags, asked } = await cluster([2, LEVEL_NEWEST, LEVEL_NEWEST]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
   expect([code, out.split("\n").at(-2)]).toEqual([
@@ -85,7 +85,7 @@ test("--finish sends the lost nodes to one node, and waits until the level is en
 });
 
 test("--finish prints the node's reason for a rejection", async () => {
-  const { flags } = await cluster([4, 4, 4], "-ERR node-3 cannot be reached");
+  const { flags } = await cluster([LEVEL_NEWEST, LEVEL_NEWEST, LEVEL_NEWEST], "-ERR node-3 cannot be reached");
   expect(await runCli(register, [...flags, "--finish"])).toEqual({
     code: 1,
     out: "",

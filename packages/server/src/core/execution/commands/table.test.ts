@@ -1,16 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { isOlderLevel } from "../../base/index.ts";
 import { allCommands, type CommandSpec, commandByOpcode, commandsByOpcode, FAMILIES } from "./index.ts";
 
 const named = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
 const internal = commandsByOpcode.filter(({ family }) => family === "internal");
 
-/** The highest format level that a release has written. */
-const RELEASED_LEVEL = 3;
-
 test("the opcodes of released levels never change, and a new command does not claim such a level", () => {
   const released = [...named, ...internal]
-    .filter(({ opcode, level }) => opcode > 0 && level <= RELEASED_LEVEL)
+    .filter(({ opcode, level }) => opcode > 0 && isOlderLevel(level))
     .sort((left, right) => left.opcode - right.opcode)
     .map(({ opcode, name, level }) => `${opcode} ${name} ${level}`);
   expect(released).toEqual(
