@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { pemOf } from "../platform/tls/index.ts";
+import { pemOf, TLS_CHECK_MS } from "../platform/tls/index.ts";
 import { userPath } from "../platform/user-path.ts";
 import { type Side, sidePrefix } from "./credentials.ts";
 
@@ -14,7 +14,10 @@ export interface TlsOptions {
   readonly key?: string;
 }
 
-/** The contents of the files in `TlsOptions`. Without `ca`, the server is verified against Node's bundled CAs. */
+/**
+ * The current contents of the files in `TlsOptions`. The fields change when the files are renewed, so they must be read
+ * for each connection. Without `ca`, the server is verified against Node's bundled CAs.
+ */
 export interface ClientTls {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
@@ -31,13 +34,45 @@ export function addTlsOptions(command: Command, side?: Side): Command {
 }
 
 /** Returns undefined if TLS is not requested. Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE. */
-export function clientTls({ tls, ca, cert, key }: TlsOptions, side?: Side): ClientTls | undefined {
+export function clientTls(options: TlsOptions, side?: Side): ClientTls | undefined {
+  const { tls, ca, cert, key } = options;
   if (tls !== true && ca === undefined && cert === undefined && key === undefined) return undefined;
   if ((cert === undefined) !== (key === undefined)) {
     const [certOption, keyOption] = ["cert", "key"].map((name) => `--${sidePrefix(side)}${name}`);
     const detail = `${certOption} and ${keyOption} must be used together.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
+  const paths = JSON.stringify([ca, cert, key]);
+  const files = watchedFiles.get(paths) ?? watch(options);
+  watchedFiles.set(paths, files);
+  return files;
+}
+
+/** A command that polls asks for the same files again and again. */
+const watchedFiles = new Map<string, ClientTls>();
+
+/** Reads the files, and reads them again at intervals, so that every command outlives its certificates. */
+function watch(options: TlsOptions): ClientTls {
+  const files = readAll(options);
+  // A pipe, such as `--key <(...)`, can be read only once.
+  const { ca, cert, key } = options;
+  if (![ca, cert, key].every((file) => file === undefined || statSync(userPath(file)).isFile())) return files;
+  let lastFailure: string | undefined;
+  setInterval(() => {
+    try {
+      Object.assign(files, readAll(options));
+      lastFailure = undefined;
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      if (error.message !== lastFailure)
+        process.stderr.write(`The earlier certificates stay in use. ${error.message}\n`);
+      lastFailure = error.message;
+    }
+  }, TLS_CHECK_MS).unref();
+  return files;
+}
+
+function readAll({ ca, cert, key }: TlsOptions): ClientTls {
   const files: ClientTls = {
     ...(ca !== undefined && { ca: read(ca) }),
     ...(cert !== undefined && { cert: read(cert) }),
