@@ -175,7 +175,13 @@ function noteChanges(
 }
 
 /** Only the contexts of transactions, scripts and the coordinator have these members, and they are not watched. */
-type UnwatchedMember = "mutablePayloads" | "isScript" | "databases" | "abandonSpeculation" | "noteVersionRead";
+type UnwatchedMember =
+  | "mutablePayloads"
+  | "isScript"
+  | "databases"
+  | "abandonSpeculation"
+  | "noteVersionRead"
+  | "noteBufferedKey";
 /** Requires the optional members too. A wrapper that forgot one would silently turn its feature off. */
 type WholeContext = CommandContext & Required<Omit<CommandContext, UnwatchedMember | "editRow">>;
 

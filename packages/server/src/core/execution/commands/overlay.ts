@@ -102,6 +102,10 @@ export class Overlay implements TransactionRows {
     this.#base.abandonSpeculation?.();
   }
 
+  noteBufferedKey(): void {
+    this.#base.noteBufferedKey?.();
+  }
+
   get isOverCeiling(): boolean {
     return this.#base.isOverCeiling === true;
   }
@@ -161,6 +165,7 @@ export class Overlay implements TransactionRows {
     const charged = known === undefined ? growth + CHANGE_BYTES + 2 * key.length : growth;
     this.#chargedBytes += charged;
     this.chargeBuffered(charged);
+    if (known === undefined) this.noteBufferedKey();
     // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
     // position.
     if (row !== null && known?.isPut === false) this.#changes.moveToEnd(known);

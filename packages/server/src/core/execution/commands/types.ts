@@ -102,6 +102,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   speculativeWorkLeft?(): number;
   /** Gives up a speculative run, so that the command runs again after a fetch. The handler must abort. */
   abandonSpeculation?(): void;
+  /** Reports that a transaction or script has buffered its first change of some key. */
+  noteBufferedKey?(): void;
   /**
    * A script calls this before each command with the flag `denyoom`. If it returns false, the disk is nearly full, and
    * the handler must abort.

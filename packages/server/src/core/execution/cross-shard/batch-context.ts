@@ -135,12 +135,29 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
   }
 
   override speculativeWorkLeft(): number {
+    const { running, rows } = this.#deps;
+    if (running.absentKeys.isExhausted) return 0;
+    if (!this.#isSpeculative) return Number.POSITIVE_INFINITY;
+    return rows.hasPassFilledCache ? 0 : this.speculativeBudget(SPECULATION_FACTOR);
+  }
+
+  get #isSpeculative(): boolean {
     const { hasMissed, isPassSpeculative } = this.#deps.running;
-    return hasMissed || isPassSpeculative ? this.speculativeBudget(SPECULATION_FACTOR) : Number.POSITIVE_INFINITY;
+    return hasMissed || isPassSpeculative;
   }
 
   abandonSpeculation(): void {
-    this.#deps.running.hasMissed = true;
+    const { running } = this.#deps;
+    // The budget sees a key only at its first use in the batch, so it is exact only for the first request.
+    if (running.absentKeys.isExhausted && !this.#isSpeculative) {
+      if (running.index === 0) running.hasTooManyAbsentKeys = true;
+      else this.needsNextBatch = true;
+    }
+    running.hasMissed = true;
+  }
+
+  noteBufferedKey(): void {
+    this.#deps.running.absentKeys.renew(0);
   }
 
   /** The batch checks the disks after the request has run, when it knows the shards that the request writes to. */

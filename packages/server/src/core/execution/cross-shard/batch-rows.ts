@@ -9,7 +9,7 @@ import {
   valueIdOfPage,
   type WriterId,
 } from "../state-machine/index.ts";
-import { type CachedKey, type RemoteRowCache, valueIdOf } from "./remote-row-cache.ts";
+import { type CachedKey, REMOTE_ROW_CACHE_BYTES, type RemoteRowCache, valueIdOf } from "./remote-row-cache.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -26,6 +26,12 @@ export const valueName = (slot: Slot, valueId: number): string => `${slot} ${val
 
 /** Stands for the value of a key that is deleted again before anybody can read it. */
 export const TEMPORARY_ROW: Row = newRow(RowKind.string, 0, 0, EMPTY_BYTES);
+
+/**
+ * The share of the batch's memory that a script may take in one pass. The node can shrink its row cache to make room
+ * only between passes, and this much fits into the reserve of its memory budget.
+ */
+const PASS_CACHE_SHARE = 1 / 4;
 
 interface Dependencies {
   readonly cache: RemoteRowCache;
@@ -71,9 +77,22 @@ export class BatchRows implements CommandKeyspace {
   readonly #disputedKeys: Set<CachedKey> = new Set();
   /** The disputes for which both rows have already been fetched again. */
   readonly #checkedPairs: Set<string> = new Set();
+  #cacheBytesBeforePass = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+  }
+
+  beginPass(): void {
+    this.#cacheBytesBeforePass = this.#deps.cache.bytes;
+  }
+
+  /** Whether the pass has added so many keys to the cache that a script should stop guessing until after the fetch. */
+  get hasPassFilledCache(): boolean {
+    const { cache, cacheBytesMax } = this.#deps;
+    return (
+      cache.bytes - this.#cacheBytesBeforePass > Math.max(cacheBytesMax * PASS_CACHE_SHARE, REMOTE_ROW_CACHE_BYTES)
+    );
   }
 
   /** Removes the keys from the read set that were first used by the request `index` or a later one. */
@@ -120,7 +139,10 @@ export class BatchRows implements CommandKeyspace {
   }
 
   #use(cachedKey: CachedKey): void {
-    cachedKey.firstUsedBy = this.#deps.running.index;
+    const { index, absentKeys } = this.#deps.running;
+    if (cachedKey.row === null) absentKeys.noteAbsentKey();
+    else absentKeys.renew(cachedKey.bytes);
+    cachedKey.firstUsedBy = index;
     this.used.push(cachedKey);
     const valueId = valueIdOf(cachedKey.row);
     if (valueId !== 0) this.#claimValue(cachedKey, valueName(cachedKey.slot, valueId));

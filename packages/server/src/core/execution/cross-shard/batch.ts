@@ -24,6 +24,7 @@ import {
 } from "../commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
 import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
+import { TOO_MANY_ABSENT_KEYS } from "./absent-key-budget.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
@@ -192,6 +193,7 @@ export class CrossShardBatch {
     const isOftenStale = wasStale && (this.#staleRunCounts[first] ?? 0) >= STALE_RUNS_MAX;
     this.validCount = this.requests.length;
     this.#running.isPassSpeculative = false;
+    this.rows.beginPass();
     for (let index = first; index < this.requests.length; index += 1) {
       if (env.monotonicMs() >= pauseAtMs) {
         yield;
@@ -286,6 +288,11 @@ export class CrossShardBatch {
       this.rows.forgetUsesFrom(index);
       return this.#undoAndReply(shards.stopErrorOf?.(running.downShard) ?? shardDown(running.downShard), false);
     }
+    if (running.hasTooManyAbsentKeys) {
+      // A limit's error needs no validation, so the shards do not have to log and lock all those keys.
+      this.rows.forgetUsesFrom(index);
+      return this.#undoAndReply(TOO_MANY_ABSENT_KEYS, true);
+    }
     if (running.hasMissed) {
       running.isPassSpeculative = true;
       this.invalidateFrom(index);
@@ -325,6 +332,7 @@ export class CrossShardBatch {
     this.#scriptRunner.begin(false, SCRIPT_MISSES_MAX);
     context.events = recorderFor(this.#deps.scripts.events);
     this.#running.writer = writer;
+    this.#running.absentKeys.beginRequest(args);
     this.#running.addsData = isKnownToAddData(spec, args);
     return runCommand(spec, context, withMultiSlotFlag(slot), args);
   }

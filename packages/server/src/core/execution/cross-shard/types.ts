@@ -2,6 +2,7 @@ import { type DatabaseSet, type GroupId, type Slot } from "../../base/index.ts";
 import { type CommandSpec, type ErrorReply, type KeyEvent, type Reply } from "../commands/index.ts";
 import type { ScriptEffect } from "../scripting/index.ts";
 import { NO_WRITER, type SessionHeader, type WriterId } from "../state-machine/index.ts";
+import { AbsentKeyBudget } from "./absent-key-budget.ts";
 
 /** One command, script or transaction of a batch. */
 export interface BatchRequest {
@@ -84,12 +85,16 @@ export class RunningRequest {
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;
   readonly writtenShards: Set<GroupId> = new Set();
+  readonly absentKeys: AbsentKeyBudget = new AbsentKeyBudget();
+  /** Whether a script has exhausted `absentKeys`, and the shards have confirmed that those keys do not exist. */
+  hasTooManyAbsentKeys = false;
 
   begin(index: number, homeShard: GroupId, version: number): void {
     this.index = index;
     this.homeShard = homeShard;
     this.version = version;
     this.hasMissed = false;
+    this.hasTooManyAbsentKeys = false;
     this.downShard = undefined;
     this.validUntilMs = Number.MAX_SAFE_INTEGER;
     this.writtenShards.clear();
