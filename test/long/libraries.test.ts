@@ -2,7 +2,7 @@
  * Runs the main documented use of unmodified Redis libraries in three setups: on the RESP port with one shard, on the
  * RESP port with five shards, and on the cluster port for libraries that accept a cluster client.
  */
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
@@ -15,12 +15,12 @@ import {
   NO_MAVEN_CENTRAL,
   NO_MODULES,
   NO_PYPI,
-  NO_REGISTRY,
   pythonMissing,
   type Run,
   run,
 } from "../harness/external-programs.ts";
 import { classPathOf } from "../harness/maven.ts";
+import { installedCopyOf } from "../harness/npm.ts";
 
 const here = (name: string): string => fileURLToPath(new URL(`../compat/libraries/${name}`, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };
@@ -61,18 +61,24 @@ function expectAllOk(ended: Run, jobs: number): void {
 }
 
 test("Node: locks, rate limits, caches, sessions, messages and queues", TIMEOUT, async ({ skip }) => {
-  const cwd = directory();
-  const files = ["package.json", "uses.mjs", "queues.mjs", "libraries.mjs", "cluster.mjs"];
-  for (const name of files) copyFileSync(here(name), join(cwd, name));
-  const installed = await run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline"], { cwd });
-  if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) skip("not run: npm reaches no registry here");
-  expect(installed, installed.output).toMatchObject({ code: 0 });
+  const cwd = await installedCopyOf(here(""), skip);
   const { host, port } = await place(1);
   expectAllOk(await run(execPath, ["libraries.mjs", host, port], { cwd }), 23);
   const several = await place(SHARDS);
   expectAllOk(await run(execPath, ["libraries.mjs", several.host, several.port], { cwd }), 23);
   await empty(several);
   expectAllOk(await run(execPath, ["cluster.mjs", several.host, several.clusterPort], { cwd }), 15);
+});
+
+test("valkey-glide: the standalone and the cluster client", TIMEOUT, async ({ skip }) => {
+  const program = join(await installedCopyOf(here("glide"), skip), "client.mjs");
+  const several = await place(SHARDS);
+  for (const [mode, port] of Object.entries({ standalone: several.port, cluster: several.clusterPort })) {
+    for (const protocol of ["2", "3"]) {
+      expectAllOk(await run(execPath, [program, mode, several.host, port, protocol]), 7);
+      await empty(several);
+    }
+  }
 });
 
 interface Program {

@@ -14,6 +14,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { goMissing, NO_MODULES, NO_PYPI, pythonMissing, run } from "../harness/external-programs.ts";
 import { classPathOf } from "../harness/maven.ts";
+import { installedCopyOf } from "../harness/npm.ts";
 import { eventually } from "../harness/wait.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(`../compat/${path}`, import.meta.url));
@@ -56,11 +57,18 @@ async function survivesKills(program: string, args: readonly string[], inEnviron
   }
   onTestFinished(({ task }) => {
     child.kill("SIGKILL");
-    if (task.result?.state === "fail") console.error(otherLines.slice(-40).join("\n"));
+    if (task.result?.state === "fail")
+      console.error(
+        otherLines
+          .filter((line) => !line.startsWith("\tat "))
+          .slice(-40)
+          .join("\n"),
+      );
   });
   const writesMore = async (when: string): Promise<void> => {
     const wanted = written.length + WRITES_PER_STEP;
-    await eventually(`writes ${when}`, STEP_MS, () => written.length >= wanted || undefined);
+    await eventually(`writes ${when}`, STEP_MS, () => written.length >= wanted || child.exitCode !== null || undefined);
+    expect(child.exitCode, `the exit code of the program ${when}`).toBe(null);
   };
   await writesMore("at the start");
   for (const kill of [1, 2]) {
@@ -104,6 +112,17 @@ test("Jedis", TIMEOUT, async ({ skip }) => {
   await survivesKills("java", ["-cp", classPath, here("sentinel/WithJedis.java")]);
 });
 
+test.for([
+  ["Lettuce 7", "libraries/java", "WithLettuce.java", "unset"],
+  ["Lettuce 7 with readFrom", "libraries/java", "WithLettuce.java", "replicaPreferred"],
+  ["Lettuce 6 with readFrom", "sentinel", "WithLettuce.java", "upstream"],
+  ["Spring Data Redis 3 with readFrom", "sentinel", "WithSpring.java"],
+  ["Spring Data Redis 4 with readFrom", "libraries/java", "WithSpring.java"],
+])("%s", TIMEOUT, async ([, folder, program, ...args], { skip }) => {
+  const classPath = await classPathOf(here(`${folder}/pom.xml`), skip);
+  await survivesKills("java", ["-cp", classPath, here(`sentinel/${program}`), ...args]);
+});
+
 test("Redisson", TIMEOUT, async ({ skip }) => {
   const classPath = await classPathOf(here("libraries/redisson/pom.xml"), skip);
   await survivesKills("java", ["-cp", classPath, here("sentinel/WithRedisson.java")]);
@@ -112,4 +131,8 @@ test("Redisson", TIMEOUT, async ({ skip }) => {
 test("Sidekiq", TIMEOUT, async ({ skip }) => {
   if ((await run("sidekiq", ["--version"])).code !== 0) skip("not run: it needs Debian's ruby-sidekiq");
   await survivesKills("sidekiq", ["-r", here("sentinel/jobs.rb"), "-c", "2"], true);
+});
+
+test("valkey-glide, which has no Sentinel mode, as a cluster client", TIMEOUT, async ({ skip }) => {
+  await survivesKills(execPath, [join(await installedCopyOf(here("libraries/glide"), skip), "writer.mjs")]);
 });

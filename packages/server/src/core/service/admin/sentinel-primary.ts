@@ -41,9 +41,10 @@ export class SentinelPrimary {
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();
     const { id, map, nowMs } = this.#node;
-    if (leader !== undefined || nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS) return leader;
+    if (leader !== undefined) return leader;
+    // Without a result, SENTINEL MASTER shows this node as a primary that is down, and Lettuce connects to it anyway.
     this.#hasNamedItself = true;
-    return map.nodes.get(id);
+    return nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS ? undefined : map.nodes.get(id);
   }
 
   get isElected(): boolean {

@@ -54,12 +54,13 @@ test("the primary is the meta group's leader, and the other nodes are sentinels"
   expect(client.ask("SENTINEL", "MASTER", "other")).toMatch(/^-ERR No such master with that name.*mymaster/);
 });
 
-test("a new primary is announced once, only to the subscribers of the channel, and not to other nodes", () => {
+test("a new primary is announced once, also to matching patterns, but not to other nodes", () => {
   const { node, elect, after, subscriber, application, switched } = sentinel();
   elect(3);
   after(10);
   expect(subscriber.take()).toEqual([switched(2, 3)]);
-  expect([application.take(), node.published]).toEqual([[], []]);
+  expect(application.take()).toEqual([["pmessage", "*", ...(switched(2, 3) as Shown[]).slice(1)]]);
+  expect(node.published).toEqual([]);
 });
 
 test("during an election a node names itself and corrects that later, but not if it stays without a leader", () => {
@@ -74,4 +75,16 @@ test("during an election a node names itself and corrects that later, but not if
   after(10);
   expect(subscriber.take()).toEqual([switched(1, 2)]);
   expect(client.ask("SENTINEL", "CKQUORUM", "mymaster")).toMatch(/^OK 3 usable/);
+});
+
+test("a node that has shown itself as a primary that is down corrects that later", () => {
+  const { client, down, after, subscriber, switched } = sentinel();
+  down.add(hexId(2));
+  after(10);
+  after(LEADER_WAIT_MS + 1);
+  const shown = client.ask("SENTINEL", "MASTER", "mymaster");
+  expect([field(shown, "ip"), field(shown, "flags")]).toEqual([HOSTS[0], "s_down,master,disconnected"]);
+  down.clear();
+  after(10);
+  expect(subscriber.take()).toEqual([switched(1, 2)]);
 });

@@ -194,15 +194,11 @@ export class PubSub {
   }
 
   /**
-   * Sends a message from the server itself, such as Sentinel's `+switch-master`, to this node's subscribers of exactly
-   * this channel. Pattern subscriptions do not get it, because an application that subscribes to `*` does not expect
-   * it.
+   * Sends a message from the server itself, such as Sentinel's `+switch-master`, to the subscribers on this node only.
+   * Patterns match it too, because Lettuce listens to its sentinels with `PSUBSCRIBE *`.
    */
   announce(channel: Uint8Array, message: Uint8Array): void {
-    const subscribers = this.#channels.get(mapKeyOf(latin1(channel)));
-    if (subscribers === undefined) return;
-    this.#push(subscribers, new PushedMessage("message", channel, message));
-    this.#node.requestIteration();
+    if (this.#deliver(false, channel, message) > 0) this.#node.requestIteration();
   }
 
   /** `channel` and `message` may be views of a buffer that is reused, so they are copied. */

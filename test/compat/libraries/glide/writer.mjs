@@ -1,0 +1,20 @@
+// writer.mjs HOST:PORT... writes numbered keys, and prints the name of each acknowledged one.
+import { rejects } from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import glide from "@valkey/valkey-glide";
+
+const addresses = process.argv
+  .slice(2)
+  .map((address) => address.split(":"))
+  .map(([host, port]) => ({ host, port: Number(port) }));
+const options = { addresses, requestTimeout: 5_000, advancedConfiguration: { connectionTimeout: 20_000 } };
+// The standalone client is no alternative, because every node calls itself a primary.
+await rejects(glide.GlideClient.createClient(options), /primary/i);
+const client = await glide.GlideClusterClient.createClient(options);
+for (let number = 1; ; number += 1) {
+  await client.set(`written:${number}`, "1").then(
+    () => console.log(`written:${number}`),
+    (error) => console.error(error.message),
+  );
+  await sleep(20);
+}
