@@ -76,6 +76,11 @@ class Machines {
     return join(this.#directory, `machine-${at + 1}`);
   }
 
+  /** Restarts the first host's node, without naming the other hosts. */
+  restartFirst(): ReturnType<typeof sherd> {
+    return sherd("machine", "restart", "demo", "--machines", this.addresses(1));
+  }
+
   /** Runs a subcommand of `sherd machine` on all hosts. The subcommand must succeed. */
   async ask(verb: string, ...args: readonly string[]): Promise<string> {
     const { code, output } = await sherd("machine", verb, ...args, "--machines", this.addresses());
@@ -148,6 +153,10 @@ test("a cluster over three machines serves while daemons, nodes and a whole mach
 
   process.kill((await machines.node(1)).pid as number, "SIGSTOP");
   await machines.ask("kill", "demo/node-2");
+  expect(await machines.restartFirst()).toEqual({
+    code: 2,
+    output: expect.stringContaining("could lose a quorum: node-2 on 127.0.0.3 is unreachable"),
+  });
   await load.everyShardWrites(SHARDS);
   await machines.ask("start", "demo/node-2");
 
@@ -162,22 +171,33 @@ test("a cluster over three machines serves while daemons, nodes and a whole mach
   await end();
 }, 600_000);
 
-test("under load, a fourth machine joins, a lost one is replaced, and one is removed", async () => {
+test("under load, a fourth machine joins, lost ones are replaced, and one is removed", async () => {
   const machines = await Machines.start(4);
   const { load, file, create, end } = await loaded(machines);
   const [first] = file.nodes as [ClusterFileNode];
   const known = ["--host", first.host, "--http-port", `${first.httpPort}`];
-  const grown = await sherd("cluster", "grow", "--machines", machines.addresses(), "--storage-loc", "demo");
-  expect(grown).toEqual({ code: 0, output: "Added and ready: demo/node-4\n" });
+  const grow = async (name: string): Promise<void> => {
+    const grown = await sherd("cluster", "grow", "--machines", machines.addresses(), "--storage-loc", "demo");
+    expect(grown).toEqual({ code: 0, output: `Added and ready: demo/${name}\n` });
+  };
+  await grow("node-4");
 
-  await machines.lose(1);
-  await machines.startDaemon(1);
-  await eventually("the others to miss it", 60_000, async () => {
-    const { code } = await sherd("cluster", "replace", "node-2", ...known);
-    return code === 0 || undefined;
-  });
-  await create();
-  await load.everyShardWrites(SHARDS);
+  for (const [at, refill] of [
+    [1, create],
+    [3, grow],
+    [2, grow],
+  ] as const) {
+    const name = `node-${at + 1}`;
+    await machines.lose(at);
+    await machines.startDaemon(at);
+    await eventually("the others to miss it", 60_000, async () => {
+      const { code } = await sherd("cluster", "replace", name, ...known);
+      return code === 0 || undefined;
+    });
+    await refill(name);
+    await load.everyShardWrites(SHARDS);
+    expect(await sherd("wait", "--ready", ...known)).toMatchObject({ code: 0 });
+  }
 
   expect(await sherd("cluster", "remove", "node-4", ...known)).toMatchObject({ code: 0 });
   await eventually(

@@ -18,7 +18,7 @@ interface GrowOptions extends AgentOptions, CredentialOptions {
 export function registerGrow(cluster: Command): void {
   addCredentialOptions(addAgentOptions(cluster.command("grow")))
     .description(
-      "add a node to a running cluster on each host that has none; --machines must also list a host that has one",
+      "add a node to a running cluster on each new or replaced host; --machines must also list a host that has one",
     )
     .requiredOption("--storage-loc <name>", "name that the cluster was created with", parseName)
     .action((options: GrowOptions) => runSubcommand(() => run(options)));
@@ -26,7 +26,12 @@ export function registerGrow(cluster: Command): void {
 
 async function run(options: GrowOptions): Promise<ExitCode> {
   const { machines, storageLoc: location } = options;
-  const added = await grow(agentClient(options), { machines, location, cluster: (node) => askNode(node, options) });
+  const added = await grow(agentClient(options), {
+    machines,
+    location,
+    cluster: (node) => askNode(node, options),
+    warn: (text) => void process.stderr.write(`WARNING: ${text}\n`),
+  });
   const names = added.map(labelOf).join(", ");
   process.stdout.write(`${names === "" ? "Every host already has a node." : `Added and ready: ${names}`}\n`);
   return EXIT.ok;
@@ -40,5 +45,5 @@ async function askNode({ report }: FoundNode, options: GrowOptions): Promise<Run
   const reply = await sendClusterCommand({ name, addresses }, asked, ["JOIN-TOKEN"]);
   if ("refusal" in reply) throw new SherdError("SHERD_OPERATION_FAILED", `${name}: ${reply.refusal}.`);
   const joining = { join: socketText(host, peerPort), token: reply.text };
-  return { names: nodes.map((node) => node.name), joining };
+  return { members: nodes, joining };
 }

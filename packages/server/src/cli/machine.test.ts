@@ -2,20 +2,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { HostReport, NodeState } from "../daemon/agent/index.ts";
-import { type ClusterFileNode, checkClusterFile } from "../daemon/cluster-file.ts";
+import { DEFAULT_PORTS } from "../daemon/cluster-file.ts";
 import { register } from "./machine.ts";
 import { runCli } from "./testing/run-cli.ts";
 
 const HOST = "127.0.0.1";
-const file = checkClusterFile(
-  {
-    cluster: "d".repeat(40),
-    shards: 1,
-    replicas: 3,
-    nodes: ["n1", "n2", "n3"].map((name, at) => ({ name, host: `10.0.0.${at + 1}` })),
-  },
-  "the test's cluster",
-);
 
 type State = NodeState | "removed" | undefined;
 
@@ -25,20 +16,23 @@ async function daemon(name: string, state: State): Promise<{ address: string; as
   let now = state === "removed" ? "refused" : state;
   const server = createServer((request, response) => {
     if (now === undefined) return void request.socket.destroy();
+    if (request.url === "/status") return void response.writeHead(401).end();
     const call = (request.url ?? "").slice(1);
     if (call !== "list") asked.push(call);
     if (call === "start") now = "ready";
     if (call === "stop" || call === "kill") now = "stopped";
-    const { name: _, ...addresses } = file.nodes.find((one) => one.name === name) as ClusterFileNode;
+    // The same server plays the node's HTTP port, which wants a password.
+    const addresses = { ...DEFAULT_PORTS, host: HOST, httpPort: request.socket.localPort as number };
     const node = {
       name,
       addresses,
       state: now,
       begun: true,
       failures: 0,
+      ...(state === "hangs" && { problem: "was killed by SIGKILL" }),
       ...(state === "removed" && { removed: true as const }),
     };
-    const report: HostReport = { id: name, version: "1", clusters: [{ location: "demo", file, nodes: [node] }] };
+    const report: HostReport = { id: name, version: "1", clusters: [{ location: "demo", nodes: [node] }] };
     request.resume().once("end", () => response.end(JSON.stringify(call === "list" ? report : node)));
   });
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
@@ -64,8 +58,11 @@ test("a subcommand goes to the host that has the node", async () => {
     ["demo/n1", "ready"],
     ["demo/n2", "hangs"],
     ["demo/n3", "ready"],
+    ["demo/n2", "on"],
     [""],
   ]);
+  expect(listed.out).toContain(" is not responding. Its previous process was killed by SIGKILL.\n");
+  expect((await run("remove", "demo/n2")).err).toContain("demo/n2 is not responding.");
   expect(await run("kill", "demo/n2")).toMatchObject({ code: 0, out: "demo/n2: killed\n" });
   expect(asked()).toEqual([[], ["kill"], []]);
   expect((await run("stop", "demo", "nope")).err).toContain("there is no nope");

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, removalBlocker } from "../../daemon/agent/index.ts";
+import { addCredentialOptions, type CredentialOptions } from "../credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "../exit.ts";
 import { print } from "../output.ts";
 import { table } from "../text-table.ts";
 import { describe, type FoundNode, findNodes, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import { type AgentClient, type AgentOptions, addAgentOptions, agentClient } from "./options.ts";
 import { readdress } from "./readdress.ts";
+import { checkRestart } from "./restart-guard.ts";
 
 const WHAT = "a cluster such as demo, or a node such as demo/node-1";
 
@@ -41,7 +43,7 @@ export function registerAgentCommands(machine: Command): void {
   onNodes("kill", "kill nodes immediately, even if they hang, and leave them stopped", (request, nodes) =>
     end(request, nodes, "kill"),
   );
-  onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart);
+  addCredentialOptions(onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart));
   verb("readdress", "restart a cluster's nodes with the new addresses of their hosts, given by --machines")
     .argument("<cluster>", "a cluster such as demo")
     .action((location: string, options: AgentOptions) =>
@@ -130,19 +132,14 @@ async function end(request: AgentClient, nodes: readonly FoundNode[], how: "stop
   return EXIT.ok;
 }
 
-/** Performs a rolling restart. A node is restarted only while all others are ready, so every shard keeps its quorum. */
+/** Performs a rolling restart. It ends at the first node that the cluster cannot do without. */
 async function restart(
   request: AgentClient,
   nodes: readonly FoundNode[],
-  { machines }: AgentOptions,
+  options: AgentOptions & CredentialOptions,
 ): Promise<ExitCode> {
   for (const found of startable(nodes)) {
-    const cluster = members(await findNodes(request, machines, [found.location]));
-    const away = cluster.find((other) => other.report.state !== "ready" && labelOf(other) !== labelOf(found));
-    if (away !== undefined) {
-      const detail = `${labelOf(found)} was not restarted, because another node is not ready: ${describe(away)}`;
-      throw new SherdError("SHERD_MACHINE_REFUSED", detail);
-    }
+    await checkRestart(found, members(await findNodes(request, options.machines, [found.location])), options);
     await request(found.machine, "stop", nodeRefOf(found));
     const code = await start(request, [found]);
     if (code !== EXIT.ok) return code;

@@ -32,7 +32,7 @@ test("nodes that refuse to start are stopped and removed, unless they may hold d
   const fakes = new FakeAgents(HOSTS);
   fakes.started = { state: "refused", problem: "no certificate" };
   const creation = await ClusterCreation.plan(fakes.request, fakes.creationRequest());
-  await expect(creation.create(go)).rejects.toThrow("is refused: no certificate");
+  await expect(creation.create(go)).rejects.toThrow("has refused to start: no certificate");
   expect(await creation.undo()).toContain("was removed from");
   expect(fakes.states()).toEqual([undefined, undefined, undefined]);
 
@@ -75,4 +75,13 @@ test("two addresses of one host are rejected, and so is loopback mixed with othe
   await expect(ClusterCreation.plan(mixed.request, mixed.creationRequest())).rejects.toThrow(
     "127.0.0.1 is a loopback address",
   );
+});
+
+test("creating a cluster again with one more host points to grow, and not to deleting the data", async () => {
+  const fakes = new FakeAgents([...HOSTS, "10.0.0.4"]);
+  const machines = fakes.machines.slice(0, 3);
+  await (await ClusterCreation.plan(fakes.request, fakes.creationRequest({ machines }))).create(go);
+  const again = ClusterCreation.plan(fakes.request, fakes.creationRequest());
+  await expect(again).rejects.toThrow("sherd cluster grow");
+  await expect(again).rejects.not.toThrow("--delete-data");
 });

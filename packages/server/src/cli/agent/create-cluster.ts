@@ -130,7 +130,7 @@ function isSameShape(there: ClusterFile, desired: ClusterFile): boolean {
 }
 
 function describeOther({ location, file }: HostedCluster): string {
-  if (file === undefined) return `nodes of another cluster in ${location}`;
+  if (file === undefined) return `nodes that were added to an existing cluster ${location}`;
   const { shards, replicas, nodes } = file;
-  return `another cluster in ${location}: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}`;
+  return `a cluster ${location} that was created differently: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}`;
 }

@@ -1,22 +1,30 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { AgentAddress } from "../../daemon/agent/index.ts";
+import { DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
 import { FakeAgents } from "../testing/fake-agents.ts";
 import { ClusterCreation } from "./create-cluster.ts";
-import { type GrowRequest, grow } from "./grow-cluster.ts";
+import { type GrowRequest, grow, type Member } from "./grow-cluster.ts";
 
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"];
 
+const member = (name: string, host: string, state: Member["state"], leaving?: Member["leaving"]): Member => ({
+  name,
+  addresses: { host, ...DEFAULT_PORTS, respPort: 6400 },
+  state,
+  leaving,
+});
+
 /** Creates five hosts, and a cluster on the first three that also has a node on an unlisted host. */
-async function three(): Promise<{ fakes: FakeAgents; growing: GrowRequest }> {
+async function three(...further: Member[]): Promise<{ fakes: FakeAgents; growing: GrowRequest }> {
   const fakes = new FakeAgents(HOSTS);
   const machines = fakes.machines.slice(0, 3);
   await (await ClusterCreation.plan(fakes.request, fakes.creationRequest({ machines }))).create(() => false);
-  const names = ["node-1", "node-2", "node-3", "node-7"];
+  const members = [...[1, 2, 3, 7].map((n) => member(`node-${n}`, `10.0.0.${n}`, "ready")), ...further];
   const cluster: GrowRequest["cluster"] = async ({ report: { addresses } }) => ({
-    names,
+    members,
     joining: { join: `${addresses.host}:${addresses.peerPort}`, token: "secret" },
   });
-  return { fakes, growing: { machines: fakes.machines, location: "demo", cluster } };
+  return { fakes, growing: { machines: fakes.machines, location: "demo", cluster, warn: vi.fn() } };
 }
 
 test("each host without a node gets one with a new name, and a second run changes nothing", async () => {
@@ -33,7 +41,7 @@ test("each host without a node gets one with a new name, and a second run change
 test("a node that an interrupted attempt created is started by the next attempt", async () => {
   const { fakes, growing } = await three();
   fakes.started = { state: "refused", problem: "no token" };
-  await expect(grow(fakes.request, growing)).rejects.toThrow("is refused: no token");
+  await expect(grow(fakes.request, growing)).rejects.toThrow("has refused to start: no token");
   fakes.started = { state: "ready", begun: true };
   expect((await grow(fakes.request, growing)).map(({ report }) => report.name)).toEqual(["node-8", "node-9"]);
   expect(fakes.states()).toEqual(["ready", "ready", "ready", "ready", "ready"]);
@@ -43,4 +51,18 @@ test("growing fails if no listed host has a node of the cluster", async () => {
   const { fakes, growing } = await three();
   const machines = [fakes.machines[3] as AgentAddress];
   await expect(grow(fakes.request, { ...growing, machines })).rejects.toThrow("SHERD_MACHINE_NO_NODE");
+});
+
+test("a host at the address of a node that is being replaced gets that node's name and ports", async () => {
+  const { fakes, growing } = await three(
+    member("node-4 (replaced)", "10.0.0.4", "unreachable", "replacing"),
+    member("node-4", "10.0.0.4", "unreachable", "replacing"),
+    member("node-5", "10.0.0.5", "unreachable"),
+  );
+  const added = await grow(fakes.request, growing);
+  expect(added.map(({ machine, report }) => [machine.host, report.name, report.addresses.respPort])).toEqual([
+    ["10.0.0.4", "node-4", 6400],
+    ["10.0.0.5", "node-8", 6379],
+  ]);
+  expect(growing.warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("sherd cluster remove node-5"));
 });

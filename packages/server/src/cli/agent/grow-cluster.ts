@@ -6,15 +6,18 @@ import {
   type Joining,
   placeNodes,
 } from "../../daemon/agent/index.ts";
-import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
+import { type ClusterFileNode, nameSchema } from "../../daemon/cluster-file.ts";
+import type { NodeSummary } from "../../daemon/status-summary.ts";
 import { checkHosts, takenPorts } from "./host-checks.ts";
 import { type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
+export type Member = Pick<NodeSummary, "name" | "addresses" | "state" | "leaving">;
+
 /** What one of its nodes reports about a running cluster. */
 export interface RunningCluster {
-  /** The names of all nodes, including those on hosts that were not listed. */
-  readonly names: readonly string[];
+  /** All nodes, including those on hosts that were not listed. */
+  readonly members: readonly Member[];
   readonly joining: Joining;
 }
 
@@ -23,15 +26,17 @@ export interface GrowRequest {
   readonly location: string;
   /** Requests the cluster's details from the given node. */
   readonly cluster: (node: FoundNode) => Promise<RunningCluster>;
+  readonly warn: (text: string) => void;
 }
 
 /**
- * Adds a node on each host that has no node of the cluster, waits until the new nodes are ready, and returns them. Also
- * completes an interrupted earlier attempt. Throws SHERD_MACHINE_REFUSED if a new node does not become ready.
+ * Adds a node on each host that has no node of the cluster, waits until the new nodes are ready, and returns them. A
+ * host at the address of nodes that are being replaced gets those nodes instead. Also completes an interrupted earlier
+ * attempt. Throws SHERD_MACHINE_REFUSED if a new node does not become ready.
  */
 export async function grow(
   request: AgentClient,
-  { machines, location, cluster }: GrowRequest,
+  { machines, location, cluster, warn }: GrowRequest,
 ): Promise<readonly FoundNode[]> {
   const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
   await checkHosts(machines, reports);
@@ -44,18 +49,41 @@ export async function grow(
       const detail = `${machines.map(formatAgentAddress).join(", ")}: no node of ${location} is ready there. Also list a host that has a ready node.`;
       throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
     }
-    const { names, joining } = await cluster(known);
-    const candidates = lacking.map((machine) => ({
+    const { members, joining } = await cluster(known);
+    const added = new Set(lacking);
+    for (const { name, addresses, leaving } of lostMembers(members, there)) {
+      const machine = lacking.find(({ host }) => host === addresses.host);
+      if (machine === undefined) continue;
+      if (leaving === "replacing") {
+        await request(machine, "join", { location, node: { name, ...addresses }, joining });
+        added.delete(machine);
+      } else if (leaving !== "removing") {
+        warn(
+          `${name} on ${machine.host} is unreachable, but stays a member. If it is lost, run \`sherd cluster remove ${name}\`.`,
+        );
+      }
+    }
+    const hosts = [...added];
+    const candidates = hosts.map((machine) => ({
       host: machine.host,
       taken: takenPorts(reports[machines.indexOf(machine)] as HostReport),
     }));
-    const nodes = placeNodes(candidates, 1, known.report.addresses).map(({ node }) => node);
-    for (const [at, node] of named(nodes, names).entries()) {
-      await request(lacking[at] as AgentAddress, "join", { location, node, joining });
+    const nodes = hosts.length === 0 ? [] : placeNodes(candidates, 1, known.report.addresses).map(({ node }) => node);
+    for (const [at, node] of named(nodes, members).entries()) {
+      await request(hosts[at] as AgentAddress, "join", { location, node, joining });
     }
   }
   return startNew(request, machines, location);
 }
+
+/** Returns the unreachable members that no listed host has. One that has a successor no longer has a valid name. */
+const lostMembers = (members: readonly Member[], hosted: readonly FoundNode[]): Member[] =>
+  members.filter(
+    ({ name, state }) =>
+      state === "unreachable" &&
+      nameSchema.safeParse(name).success &&
+      hosted.every(({ report }) => report.name !== name),
+  );
 
 /** Starts the nodes that have never bootstrapped, including those that an earlier attempt created. */
 async function startNew(
@@ -73,8 +101,8 @@ async function startNew(
 }
 
 /** Names the nodes `node-N`, continuing after the highest number in use. */
-function named(nodes: readonly ClusterFileNode[], taken: readonly string[]): ClusterFileNode[] {
-  const numbers = taken.map((name) => Number(/^node-(\d{1,9})$/.exec(name)?.[1] ?? 0));
+function named(nodes: readonly ClusterFileNode[], members: readonly Member[]): ClusterFileNode[] {
+  const numbers = members.map(({ name }) => Number(/^node-(\d{1,9})$/.exec(name)?.[1] ?? 0));
   const last = Math.max(0, ...numbers);
   return nodes.map((node, at) => ({ ...node, name: `node-${last + at + 1}` }));
 }

@@ -1,12 +1,21 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../../core/base/index.ts";
-import { type AgentAddress, formatAgentAddress, type HostReport, type NodeReport } from "../../daemon/agent/index.ts";
+import {
+  type AgentAddress,
+  formatAgentAddress,
+  type HostReport,
+  type NodeReport,
+  STATE_PHRASES,
+} from "../../daemon/agent/index.ts";
+import type { ClusterFile } from "../../daemon/cluster-file.ts";
 import type { AgentClient } from "./options.ts";
 
 /** A node, with the host and the cluster that it belongs to. */
 export interface FoundNode {
   readonly machine: AgentAddress;
   readonly location: string;
+  /** The cluster file, if the node's host has it. */
+  readonly file: ClusterFile | undefined;
   readonly report: NodeReport;
 }
 
@@ -17,7 +26,7 @@ export const nodeRefOf = ({ location, report }: FoundNode): { location: string; 
 });
 
 export const nodesOf = (machine: AgentAddress, { clusters }: HostReport): FoundNode[] =>
-  clusters.flatMap(({ location, nodes }) => nodes.map((report) => ({ machine, location, report })));
+  clusters.flatMap(({ location, file, nodes }) => nodes.map((report) => ({ machine, location, file, report })));
 
 async function allNodes(request: AgentClient, machines: readonly AgentAddress[]): Promise<FoundNode[]> {
   const found = await Promise.all(
@@ -82,10 +91,14 @@ export async function waitUntilReady(
   }
 }
 
+/** Matches a problem that describes an exit. An agent goes on reporting it while the node's next process runs. */
+const PAST_EXIT = /^(?:was killed|exited)\b/;
+
 export function describe(found: FoundNode): string {
   const { state, failures, problem } = found.report;
-  const often = failures > 1 ? ` (${failures} times in a row)` : "";
-  const what = `${labelOf(found)} on ${formatAgentAddress(found.machine)} is ${state}${often}`;
+  const often = failures > 1 ? ` after ${failures} failures in a row` : "";
+  const what = `${labelOf(found)} on ${formatAgentAddress(found.machine)} ${STATE_PHRASES[state]}${often}`;
+  if (problem === undefined) return `${what}.`;
   // The node's own message may already end with a period.
-  return problem === undefined ? `${what}.` : `${what}: ${problem.replace(/\.$/, "")}.`;
+  return `${what}${PAST_EXIT.test(problem) ? ". Its previous process" : ":"} ${problem.replace(/\.$/, "")}.`;
 }

@@ -21,12 +21,9 @@ export interface RunAgentOptions {
   readonly stopNodes?: true;
 }
 
-/** Prints TLS warnings and errors, and drops informational messages. */
-const tlsLog: TlsLog = (level, message) => {
-  if (level !== "info") print(message);
-};
+const tlsLog: TlsLog = (_level, message) => print(message);
 
-/** Runs the host agent until it receives a signal or `sherd machine shutdown`. */
+/** Runs the host agent until it receives a stop signal or `sherd machine shutdown`. */
 export async function runAgent(options: RunAgentOptions, resolved: Resolved): Promise<ExitCode> {
   printWarnings(resolved);
   const { host, port } = options;
@@ -35,6 +32,9 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   const { peers } = tlsSettings(values);
   await checkAgentExposure(host, peers !== undefined || values.insecure === true);
   const tls = await NodeTls.open({ peers }, tlsLog);
+  // With --stop-nodes and no certificate to reload, closing the terminal stops everything, as with `sherd start`.
+  const stopsOnHangup = options.stopNodes === true && peers === undefined;
+  if (!stopsOnHangup) reloadOnHangup(tls);
   const machine = await HostAgent.open({
     storage: userPath(options.storage),
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
@@ -61,7 +61,7 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
     });
     onStopSignals(
       process,
-      ["SIGINT", "SIGTERM", "SIGHUP"],
+      stopsOnHangup ? ["SIGINT", "SIGTERM", "SIGHUP"] : ["SIGINT", "SIGTERM"],
       () => end(false),
       () => process.exit(EXIT.error),
     );
@@ -76,6 +76,15 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   }
   print(describeEnd(machine.running));
   return EXIT.ok;
+}
+
+function reloadOnHangup(tls: NodeTls): void {
+  // The agent outlives its terminal, and then has no place to report that it cannot write there.
+  process.stderr.on("error", () => {});
+  process.on("SIGHUP", () => {
+    print(tls.peers === undefined ? "SIGHUP: there is no certificate to reload" : "SIGHUP: reloading the certificate");
+    void tls.reload();
+  });
 }
 
 const describeEnd = (running: number): string =>

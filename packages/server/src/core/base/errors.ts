@@ -140,7 +140,7 @@ export const errorCatalogue = {
   SHERD_MACHINE_REFUSED: "The host agent did not carry out the request. Correct the reported cause and try again.",
   SHERD_MACHINE_NO_NODE: "Run `sherd machine list` to see the nodes on a host.",
   SHERD_LOCATION_TAKEN:
-    "Choose another --storage-loc. If the existing data is not needed, delete it with `sherd machine remove NAME --delete-data`.",
+    "To add or replace a host of the existing cluster, use `sherd cluster grow` (docs/run/machines.md). For a new cluster, choose another --storage-loc.",
   SHERD_LOCATION_KEPT:
     "Nothing was removed. Stop the nodes with `sherd machine stop NAME`. To delete their data permanently, add --delete-data.",
   SHERD_PROCESS_STAYS:

@@ -30,5 +30,6 @@ export {
   type NodeReport,
   type NodeState,
   removalBlocker,
+  STATE_PHRASES,
 } from "./protocol.ts";
 export { openAgentService } from "./service.ts";

@@ -35,12 +35,24 @@ export type NodeState =
   /** The process exited unexpectedly and is about to be restarted. */
   | "ended";
 
+/** Each state as the predicate of a sentence about a node. */
+export const STATE_PHRASES: Readonly<Record<NodeState, string>> = {
+  starting: "is starting",
+  waiting: "is waiting",
+  ready: "is ready",
+  hangs: "is not responding",
+  stopping: "is stopping",
+  stopped: "is stopped",
+  refused: "has refused to start",
+  ended: "is about to be restarted",
+};
+
 /** Returns why a node cannot be removed from its host, or undefined if it can. `data` allows deleting its data. */
 export function removalBlocker(
   { state, begun }: Pick<NodeReport, "state" | "begun">,
   data: boolean,
 ): string | undefined {
-  if (state !== "stopped" && state !== "refused") return `is ${state}`;
+  if (state !== "stopped" && state !== "refused") return STATE_PHRASES[state];
   return begun && !data ? "holds data" : undefined;
 }
 

@@ -5,7 +5,7 @@ import { Role } from "../../core/raft/index.ts";
 import { type ClusterMap, placementsOf } from "../../core/replication/cluster/index.ts";
 import { type ClusterFile, checkClusterFile } from "../cluster-file.ts";
 
-export function fileWith(httpPorts: readonly number[]): ClusterFile {
+export function fileWith(httpPorts: readonly number[], replicas = 3): ClusterFile {
   const nodes = httpPorts.map((httpPort, at) => ({
     name: `node-${at + 1}`,
     host: "127.0.0.1",
@@ -15,7 +15,7 @@ export function fileWith(httpPorts: readonly number[]): ClusterFile {
     peerPort: 4_000 + at,
     httpPort,
   }));
-  return checkClusterFile({ cluster: "f".repeat(40), shards: 2, replicas: 3, nodes }, "test");
+  return checkClusterFile({ cluster: "f".repeat(40), shards: 2, replicas, nodes }, "test");
 }
 
 /** Returns a status in which the first replica of each group leads it in term 3, with 10 entries committed. */

@@ -1,0 +1,76 @@
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import type { NodeId } from "../../core/base/index.ts";
+import type { NodeState } from "../../daemon/agent/index.ts";
+import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
+import { bootstrapPlan } from "../../daemon/plan.ts";
+import { clusterMapToJson } from "../../daemon/plan-json.ts";
+import { fileWith, statusOf } from "../../daemon/testing/status-replies.ts";
+import { register } from "../machine.ts";
+import { runCli } from "../testing/run-cli.ts";
+
+async function serve(listener: RequestListener): Promise<number> {
+  const server = createServer(listener);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+interface Scene {
+  /** A node that is `late` is ready from its third reply on. Every node has a replica of every group. */
+  readonly nodes: readonly ("up" | "down" | "late")[];
+  readonly hasPassword?: boolean;
+  readonly first?: NodeState;
+}
+
+/** Restarts the first node of a fake cluster, with only that node's agent on the command line. */
+async function restartFirst({ nodes, hasPassword = false, first = "ready" }: Scene, ...flags: string[]) {
+  const events: string[] = [];
+  const ports: number[] = await Promise.all(
+    nodes.map((state, at) =>
+      serve(({ url, headers, socket }, response) => {
+        if (state === "down") return void socket.destroy();
+        if (url === "/status" && hasPassword && headers.authorization === undefined) response.statusCode = 401;
+        const ready = state === "up" || events.push("polled") >= 3;
+        const status = statusOf(map, [...map.nodes.keys()][at] as NodeId);
+        response.end(JSON.stringify({ ...status, ready, map: clusterMapToJson(map) }));
+      }),
+    ),
+  );
+  const file = fileWith(ports, nodes.length);
+  const map = bootstrapPlan(file);
+  const { name, ...addresses } = file.nodes[0] as ClusterFileNode;
+  const agent = await serve(({ url = "" }, response) => {
+    if (url !== "/list") events.push(url);
+    const node = { name, addresses, state: events.includes("/start") ? "ready" : first, begun: true, failures: 0 };
+    response.end(JSON.stringify({ clusters: [{ location: "demo", file, nodes: [node] }] }));
+  });
+  const result = await runCli(register, ["machine", "restart", "demo", "--machines", `127.0.0.1:${agent}`, ...flags]);
+  return { ...result, events };
+}
+
+const RESTARTED = { code: 0, err: "", events: ["/stop", "/start"] };
+const refused = (why: string) => ({ code: 2, err: expect.stringContaining(why), events: [] });
+
+test("a node on an unlisted host prevents a restart only if a quorum depends on it", async () => {
+  expect(await restartFirst({ nodes: ["up", "up", "down"] })).toMatchObject(
+    refused("node-3 on 127.0.0.1 is unreachable"),
+  );
+  expect(await restartFirst({ nodes: ["up", "up", "up", "down", "down"] })).toMatchObject(refused("node-4"));
+  expect(await restartFirst({ nodes: ["up", "up", "up", "up", "down"] })).toMatchObject(RESTARTED);
+  expect(await restartFirst({ nodes: ["down", "up", "down"], first: "hangs" })).toMatchObject(RESTARTED);
+  expect(await restartFirst({ nodes: ["up"] })).toMatchObject(RESTARTED);
+});
+
+test("a restart waits for a node that is catching up", async () => {
+  const { events } = await restartFirst({ nodes: ["up", "up", "late"] });
+  expect(events).toEqual(["polled", "polled", "polled", "/stop", "/start"]);
+});
+
+test("without the password, the initial nodes are checked, and the command warns about others", async () => {
+  const whole: Scene = { nodes: ["up", "up", "up"], hasPassword: true };
+  expect(await restartFirst({ ...whole, nodes: ["up", "down", "up"] })).toMatchObject(refused("node-2 on 127.0.0.1"));
+  expect(await restartFirst(whole)).toMatchObject({ ...RESTARTED, err: expect.stringMatching(/^WARNING.*HTTP 401/) });
+  expect(await restartFirst(whole, "--password", "secret")).toMatchObject(RESTARTED);
+});

@@ -1,0 +1,105 @@
+/** Decides whether a node may restart. The agents know only their own processes, so the cluster is asked too. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { SherdError } from "../../core/base/index.ts";
+import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
+import { sendHttpRequest } from "../../daemon/http-request.ts";
+import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
+import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/status-summary.ts";
+import type { CredentialOptions } from "../credentials.ts";
+import { clusterStatus } from "../status.ts";
+import { clientTls, type TlsOptions } from "../tls-options.ts";
+import { describe, type FoundNode, labelOf } from "./nodes.ts";
+
+type Access = TlsOptions & CredentialOptions;
+
+const POLL_MS = 250;
+/** Running nodes get this long to become ready, because the previous restart causes elections and some catching up. */
+const SETTLE_MS_MAX = 30_000;
+
+const OVERRIDE = "To restart the node regardless, use `sherd machine stop` and `sherd machine start`.";
+const ACCESS = "Give this command the same password and certificates as `sherd status`.";
+
+/**
+ * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum. `listed` has the members of its
+ * cluster that are on the hosts of the command line.
+ */
+export async function checkRestart(node: FoundNode, listed: readonly FoundNode[], access: Access): Promise<void> {
+  const { name, addresses } = node.report;
+  const away = listed.find(({ report }) => report.state !== "ready" && report.name !== name);
+  if (away !== undefined) throw refusal(node, `another node is not ready: ${describe(away)}`);
+  const state = listed.find(({ report }) => report.name === name)?.report.state;
+  // In any other state the node does not vote, so no quorum depends on it.
+  if (state !== "ready" && state !== "starting") return;
+  const untilMs = performance.now() + SETTLE_MS_MAX;
+  for (;;) {
+    let status: ClusterStatus;
+    try {
+      status = await clusterStatus({ ...access, host: addresses.host, httpPort: addresses.httpPort });
+    } catch (error) {
+      if (!(error instanceof SherdError) || error.code === "SHERD_CONFIG_INVALID") throw error;
+      return checkWithoutStatus(node, listed, access, error.detail);
+    }
+    const needed = neededNodes(status, name);
+    if (needed.length === 0) return;
+    if (needed.some((one) => one.state === "unreachable") || performance.now() >= untilMs) {
+      throw refusal(node, `the cluster could lose a quorum: ${needed.map(describeNeeded).join("; ")}.`);
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+function refusal(node: FoundNode, why: string, advice = "Try again when the other nodes are ready."): SherdError {
+  const detail = `${labelOf(node)} was not restarted, because ${why}`;
+  return new SherdError("SHERD_MACHINE_REFUSED", detail, { advice: `${advice} ${OVERRIDE}` });
+}
+
+/** Returns the nodes that must recover before the groups of the node `name` can do without it. */
+function neededNodes(status: ClusterStatus, name: string): NodeSummary[] {
+  const ready = new Set(status.nodes.filter(({ state }) => state === "ready").map((node) => node.name));
+  const needed = allGroupsOf(status).flatMap(({ replicas }) => {
+    if (!replicas.some(({ node }) => node === name)) return [];
+    const missing = replicas.filter(
+      ({ node, damaged }) => node !== name && (!ready.has(node) || damaged !== undefined),
+    );
+    // While replicas move, the status lists old and new ones, and does not tell which of them vote.
+    const failuresMax = status.rebalancing ? 1 : Math.floor((replicas.length - 1) / 2);
+    return missing.length < failuresMax ? [] : missing.map(({ node }) => node);
+  });
+  return status.nodes.filter((node) => needed.includes(node.name));
+}
+
+const describeNeeded = ({ name, addresses, state }: NodeSummary): string =>
+  `${name} on ${addresses.host} ${state === "ready" ? "has a corrupt replica" : `is ${state}`}`;
+
+/**
+ * Uses the cluster file and `/readyz`, which need no password. The file has only the initial nodes, so a listed node that
+ * joined later may stand in for one of them.
+ */
+async function checkWithoutStatus(
+  node: FoundNode,
+  listed: readonly FoundNode[],
+  access: Access,
+  cause: string,
+): Promise<void> {
+  const initial = listed.find(({ file }) => file !== undefined)?.file?.nodes ?? [];
+  const unlisted = initial.filter(({ name }) => !listed.some(({ report }) => report.name === name));
+  const answers = await Promise.all(unlisted.map((one) => reportsReady(one, access)));
+  const silent = unlisted.filter((_, at) => answers[at] !== true).map(({ name, host }) => `${name} on ${host}`);
+  const unknown = `The cluster's status could not be read: ${cause}`;
+  if (listed.length + unlisted.length - silent.length < initial.length) {
+    throw refusal(node, `${silent.join(", ")} did not report being ready. ${unknown}`, ACCESS);
+  }
+  process.stderr.write(
+    `WARNING: ${labelOf(node)} is restarted, although a node outside --machines may be down. ${unknown} ${ACCESS}\n`,
+  );
+}
+
+/** The agents may use TLS although the HTTP ports do not, so both ways are tried. The request carries no secret. */
+async function reportsReady({ host, httpPort: port }: ClusterFileNode, access: Access): Promise<boolean> {
+  const request = { host, port, path: "/readyz", timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
+  for (const tls of new Set([clientTls(access), undefined])) {
+    const [reply] = await Promise.allSettled([sendHttpRequest({ ...request, tls })]);
+    if (reply.status === "fulfilled") return reply.value.status === 200;
+  }
+  return false;
+}
