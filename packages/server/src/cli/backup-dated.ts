@@ -29,6 +29,7 @@ async function backUp(store: Store, directory: string, options: DatedOptions): P
   const startedMs = performance.now();
   const files = data.filesAt(directory);
   await backups.removeLeftovers(directory);
+  await backups.resumeUnfinished(directory, print);
   const open = (): Promise<ExportSource> =>
     data.openSource(store, { users: options.users, requiresSnapshot: "if-possible" });
   const { path, timeMs, sha256, keys, leftOut, note, isPartlyDenied } = await withSource(open, true, async (source) => {
@@ -53,12 +54,7 @@ async function backUp(store: Store, directory: string, options: DatedOptions): P
     await rotate(() => backups.removeIncomplete(directory, { ...backup, path: path + data.INCOMPLETE }));
     return EXIT.no;
   }
-  try {
-    await backups.acceptBackup(path, { sha256, keys });
-  } catch (error) {
-    await files.remove([path + backups.UNVERIFIED]);
-    throw error;
-  }
+  await backups.acceptBackup(path, { sha256, keys });
   print(`verified ${path}\n`);
   await rotate(() => backups.removeIncomplete(directory, backup));
   await rotate(() => backups.removeOldBackups(directory, backup, options.keep ?? Number.POSITIVE_INFINITY));

@@ -19,6 +19,7 @@ import {
   removeIncomplete,
   removeLeftovers,
   removeOldBackups,
+  resumeUnfinished,
   UNVERIFIED,
   verifyBackup,
   withLock,
@@ -107,6 +108,7 @@ test("the leftovers of killed runs are removed after a day", async () => {
   for (const name of readdirSync(directory)) utimesSync(join(directory, name), 0, 0);
   writeFileSync(`${path}.unverified.78.new`, "");
   await removeLeftovers(directory);
+  await resumeUnfinished(directory, () => {});
   expect(readdirSync(directory).sort()).toEqual(
     ["", ".sha256", ".unverified.78.new"].map((end) => basename(path) + end),
   );
@@ -156,4 +158,29 @@ test("an incomplete backup is replaced neither by an empty one nor by one of ano
   expect((await removeIncomplete(directory, await backUpKeys(4, 100, "other"))).removed).toEqual([]);
   expect((await removeIncomplete(directory, full)).removed).toEqual([incomplete]);
   expect(readdirSync(directory)).not.toContain(basename(incomplete));
+});
+
+/** Makes a run fail after the verification, because a directory is in the way of the file with this suffix. */
+async function failAt(suffix: string): Promise<string> {
+  const path = join(directory, backupName(Date.UTC(2026, 0, 1), "none"));
+  mkdirSync(path + suffix);
+  await expect(backUpKeys(1, 1)).rejects.toThrow(`kept as ${path}${UNVERIFIED}`);
+  utimesSync(path + UNVERIFIED, 0, 0);
+  await removeLeftovers(directory);
+  await resumeUnfinished(directory, () => {});
+  rmSync(path + suffix, { recursive: true });
+  return path;
+}
+
+test("a verified backup that cannot be renamed stays until a later run can rename it", async () => {
+  const path = await failAt("");
+  await removeIncomplete(directory, await backUpKeys(2, 1));
+  await resumeUnfinished(directory, () => {});
+  expect(await verifyBackup(path)).toMatchObject({ keys: 1 });
+});
+
+test("a backup whose checksum cannot be written stays until a later backup replaces it", async () => {
+  const path = await failAt(".sha256");
+  expect((await removeIncomplete(directory, await backUpKeys(2, 0))).removed).toEqual([]);
+  expect((await removeIncomplete(directory, await backUpKeys(3, 1))).removed).toEqual([path + UNVERIFIED]);
 });

@@ -6,7 +6,7 @@ import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { isObjectUrl } from "../objects/index.ts";
 import { COMPRESSIONS, type Compression } from "./compression.ts";
-import { namingFile } from "./file-errors.ts";
+import { keepingOnFailure, namingFile } from "./file-errors.ts";
 import { exists, filesAt } from "./files/index.ts";
 import { checkExport, clusterOfExport, type ExportSummary } from "./read-file.ts";
 import { INCOMPLETE } from "./write-file.ts";
@@ -22,9 +22,10 @@ const BACKUP = new RegExp(`${NAME}$`);
 const CHECKSUM = ".sha256";
 const LOCK = ".sherd-backup";
 export const UNVERIFIED = ".unverified";
-/** What a failed or killed run leaves behind. */
-const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}(\\.\\d+\\.new)?|\\${CHECKSUM}\\.new)$`);
-const INCOMPLETE_BACKUP = new RegExp(`${NAME}\\${INCOMPLETE}$`);
+/** The partly written files of a failed or killed run. */
+const LEFTOVER = new RegExp(`${NAME}(\\${UNVERIFIED}\\.\\d+\\.new|\\${CHECKSUM}\\.new)$`);
+const UNFINISHED = new RegExp(`${NAME}\\${UNVERIFIED}$`);
+const INCOMPLETE_BACKUP = new RegExp(`${NAME}(\\${INCOMPLETE}|\\${UNVERIFIED})$`);
 /**
  * A younger leftover or incomplete backup is kept. It may belong to a run on another host, which the lock does not
  * exclude.
@@ -33,7 +34,7 @@ const LEFTOVER_AGE_MS = 86_400_000;
 /** The key count has collapsed if an old backup has more than this many times the keys of the new one. */
 const COLLAPSE_FACTOR = 2;
 /** The errors that are about the content of an export, and not about the access to it. */
-const CORRUPTION: readonly SherdError["code"][] = ["SHERD_EXPORT_LINE", "SHERD_EXPORT_CUT"];
+const CORRUPTION: readonly SherdError["code"][] = ["SHERD_EXPORT_LINE", "SHERD_EXPORT_CUT", "SHERD_BACKUP_CORRUPT"];
 
 /** The names sort by time. They have no colon, which some file systems and `scp` do not accept. */
 export function backupName(timeMs: number, compression: Compression | "none"): string {
@@ -60,12 +61,14 @@ async function mustHaveChecksum(path: string, expected: string): Promise<void> {
   if (found !== expected) throw corrupt(path, `its SHA-256 is ${found}, but should be ${expected}`);
 }
 
+const checksumOf = async (path: string): Promise<string> =>
+  (await buffer(filesAt(path).read(path + CHECKSUM))).toString("latin1", 0, 64);
+
 /** Compares a backup with its checksum file. Returns false if the path is not that of a backup with such a file. */
 export function checkChecksum(path: string): Promise<boolean> {
   return namingFile(path, async () => {
     if (!BACKUP.test(basename(path)) || !(await exists(path + CHECKSUM))) return false;
-    const line = await buffer(filesAt(path).read(path + CHECKSUM));
-    await mustHaveChecksum(path, line.toString("latin1", 0, 64));
+    await mustHaveChecksum(path, await checksumOf(path));
     return true;
   });
 }
@@ -80,15 +83,53 @@ export async function verifyBackup(path: string): Promise<ExportSummary> {
  * Reads a new backup back from its temporary file. If it has the bytes and the keys that were written, renames it to
  * `path`.
  */
-export function acceptBackup(path: string, written: { readonly sha256: string; readonly keys: number }): Promise<void> {
-  return namingFile(path, async () => {
-    const unverified = path + UNVERIFIED;
+export async function acceptBackup(
+  path: string,
+  written: { readonly sha256: string; readonly keys: number },
+): Promise<void> {
+  const unverified = path + UNVERIFIED;
+  await removingIfCorrupt(unverified, async () => {
     await mustHaveChecksum(unverified, written.sha256);
     const { keys } = await checkExport(unverified);
     if (keys !== written.keys) throw corrupt(unverified, `it has ${keys} keys, but ${written.keys} were written`);
+  });
+  await keepingOnFailure(unverified, async () => {
     await filesAt(path).writeText(path + CHECKSUM, `${written.sha256}  ${basename(path)}\n`);
     await filesAt(path).rename(unverified, path);
   });
+}
+
+/** A file that merely cannot be read now stays, because it may be the newest copy of the data. */
+function removingIfCorrupt(path: string, check: () => Promise<unknown>): Promise<void> {
+  return namingFile(path, async () => {
+    try {
+      await check();
+    } catch (error) {
+      if (error instanceof SherdError && CORRUPTION.includes(error.code)) await filesAt(path).remove([path]);
+      throw error;
+    }
+  });
+}
+
+/**
+ * Renames the backups that earlier runs have verified, which their checksum files show. A failure is only reported, so
+ * that it does not prevent the new backup.
+ */
+export async function resumeUnfinished(directory: string, notify: (line: string) => void): Promise<void> {
+  for (const unverified of await oldFiles(directory, UNFINISHED)) {
+    const path = unverified.slice(0, -UNVERIFIED.length);
+    try {
+      await removingIfCorrupt(unverified, async () => {
+        if (!(await exists(path + CHECKSUM))) return void (await checkExport(unverified));
+        await mustHaveChecksum(unverified, await checksumOf(path));
+        await filesAt(path).rename(unverified, path);
+        notify(`finished ${path}, which an earlier run has verified\n`);
+      });
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      notify(`The backup of an earlier run could not be finished: ${error.detail}\n`);
+    }
+  }
 }
 
 /** The backup that has just been written, and that is to take the place of older ones. */
@@ -178,7 +219,7 @@ async function whyNotCounted(
   isToStay: boolean,
 ): Promise<string | undefined> {
   try {
-    if (!path.endsWith(INCOMPLETE) && !(await exists(path + CHECKSUM))) return lacksChecksum(path).detail;
+    if (BACKUP.test(basename(path)) && !(await exists(path + CHECKSUM))) return lacksChecksum(path).detail;
     if ((await clusterOfExport(path)) !== cluster) return `${path}: it is a backup of another cluster.`;
     if (isToStay && !(await checkChecksum(path))) return lacksChecksum(path).detail;
     return undefined;
@@ -221,11 +262,18 @@ export async function removeLeftovers(directory: string): Promise<void> {
   await filesAt(directory).remove(await oldFiles(directory, LEFTOVER));
 }
 
-/** An incomplete backup may be the only copy of its data, so only a later backup of the same cluster replaces it. */
+/**
+ * An incomplete or unverified backup may be the only copy of its data, so only a later backup of the same cluster
+ * replaces it.
+ */
 export async function removeIncomplete(directory: string, backup: NewBackup): Promise<Rotation> {
   const due: string[] = [];
   const ignored: string[] = [];
   for (const path of (await oldFiles(directory, INCOMPLETE_BACKUP)).filter((old) => old < backup.path)) {
+    if (path.endsWith(UNVERIFIED)) {
+      const isVerified = await exists(path.slice(0, -UNVERIFIED.length) + CHECKSUM);
+      if (isVerified || backup.path.endsWith(INCOMPLETE)) continue;
+    }
     const reason = await whyNotCounted(path, await clusterOfExport(backup.path), false);
     if (reason === undefined) due.unshift(path);
     else ignored.push(reason);

@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3Client } from "@aws-sdk/client-s3";
 import { SherdError } from "../../core/base/index.ts";
+import { ReloadingCredentials } from "./s3-credentials.ts";
 
 export interface S3Timeouts {
   /** An attempt fails after this long without progress. */
@@ -31,6 +32,26 @@ const TEMPORARY_ERRORS = new Set([
   "Throttling",
   "TimeoutError",
 ]);
+/** The next attempt has new credentials, or a time that the SDK has corrected by the store's clock. */
+const EXPIRY_ERRORS = new Set([
+  "ExpiredToken",
+  "ExpiredTokenException",
+  "RequestExpired",
+  "RequestTimeTooSkewed",
+  "TokenRefreshRequired",
+]);
+/** These mean a wrong configuration at the start. After a request has succeeded, they mean that a key is being rotated. */
+const CREDENTIAL_ERRORS = new Set([
+  "CredentialsProviderError",
+  "InvalidAccessKeyId",
+  "InvalidClientTokenId",
+  "InvalidIdentityTokenException",
+  "InvalidToken",
+  "SignatureDoesNotMatch",
+  "Unauthorized",
+]);
+const CREDENTIALS_ADVICE =
+  "Check the credentials and this host's clock. A credentials file is read again, but new environment variables need a restart (docs/run/object-storage.md).";
 
 export interface S3Address {
   readonly Bucket: string;
@@ -49,6 +70,16 @@ interface SdkError extends Error {
   readonly $metadata?: { readonly httpStatusCode?: number; readonly clockSkewCorrected?: boolean };
 }
 
+const isDenied = ({ $metadata }: SdkError): boolean => [401, 403].includes($metadata?.httpStatusCode ?? 0);
+
+/** While this host's clock is wrong, the SDK sets its flag on every error, even on that for a missing object. */
+const isExpired = (error: SdkError): boolean =>
+  EXPIRY_ERRORS.has(error.name) || (isDenied(error) && error.$metadata?.clockSkewCorrected === true);
+
+/** ENOENT comes from the token file of a web identity. */
+const isAboutCredentials = (error: SdkError): boolean =>
+  isExpired(error) || CREDENTIAL_ERRORS.has(error.name) || error.code === "ENOENT";
+
 export const urlOf = ({ Bucket, Key }: S3Address): string => `s3://${Bucket}/${Key}`;
 
 /** Returns S3's HTTP status and error code from an error of `S3Requests.run`. */
@@ -63,11 +94,13 @@ export function replyOf(error: unknown): { readonly status: number | undefined; 
  */
 export class S3Requests {
   readonly #client: S3Client;
+  readonly #credentials: ReloadingCredentials;
   readonly #timeouts: S3Timeouts;
   readonly #closing = new AbortController();
   #hasSucceeded = false;
 
-  private constructor(client: S3Client, timeouts: S3Timeouts) {
+  private constructor(client: S3Client, credentials: ReloadingCredentials, timeouts: S3Timeouts) {
+    this.#credentials = credentials;
     this.#client = client;
     this.#timeouts = timeouts;
     setMaxListeners(0, this.#closing.signal);
@@ -85,8 +118,10 @@ export class S3Requests {
       throw new SherdError("SHERD_STORAGE_REFUSED", `The AWS region is invalid: ${cause.message}`, { cause });
     });
     const allowsPathStyle = process.env["AWS_S3_FORCE_PATH_STYLE"] !== "false";
+    const credentials = new ReloadingCredentials(defaults.credentialDefaultProvider);
     const client = new S3Client({
       region,
+      credentialDefaultProvider: credentials.newProvider,
       followRegionRedirects: true,
       maxAttempts: 1,
       // Several other stores reject the SDK's default checksums. Uploads carry Content-MD5 instead.
@@ -99,7 +134,7 @@ export class S3Requests {
           context,
         ),
     });
-    return new S3Requests(client, timeouts);
+    return new S3Requests(client, credentials, timeouts);
   }
 
   /** `request` must be safe to repeat. `extraMs` extends the timeout of a request whose progress cannot be seen. */
@@ -110,10 +145,13 @@ export class S3Requests {
         const result = await this.#attempt(request, this.#timeouts.idleMs + extraMs);
         this.#hasSucceeded = true;
         return result;
-      } catch (cause) {
-        const error = this.#errorOf(at, cause as SdkError);
+      } catch (thrown) {
+        const cause = thrown as SdkError;
+        if (isDenied(cause) || isAboutCredentials(cause)) this.#credentials.onRejected();
+        const error = this.#errorOf(at, cause);
+        const mayPass = error.code === "SHERD_STORAGE_UNAVAILABLE" || isExpired(cause);
         deadlineMs ??= performance.now() + this.#timeouts.retryMs;
-        if (error.code !== "SHERD_STORAGE_UNAVAILABLE" || performance.now() + backoffMs > deadlineMs) throw error;
+        if (!mayPass || performance.now() + backoffMs > deadlineMs) throw error;
       }
       await sleep((backoffMs * (1 + Math.random())) / 2);
     }
@@ -155,11 +193,11 @@ export class S3Requests {
       status === 200 ||
       TEMPORARY_ERRORS.has(cause.name) ||
       NETWORK_ERRORS.test(cause.code ?? "") ||
-      cause.$metadata?.clockSkewCorrected === true ||
       // Credentials that have worked before could not be renewed.
-      (this.#hasSucceeded && cause.name === "CredentialsProviderError");
+      (this.#hasSucceeded && isAboutCredentials(cause));
     const message = (cause.message || (cause.code ?? cause.name)).replace(/\.?(\n.*)?$/s, "");
     const detail = `${urlOf(at)}: ${message}${status === undefined ? "" : ` (${cause.name}, HTTP ${status})`}.`;
-    return new SherdError(isTemporary ? "SHERD_STORAGE_UNAVAILABLE" : "SHERD_STORAGE_REFUSED", detail, { cause });
+    const options = { cause, advice: isAboutCredentials(cause) ? CREDENTIALS_ADVICE : undefined };
+    return new SherdError(isTemporary ? "SHERD_STORAGE_UNAVAILABLE" : "SHERD_STORAGE_REFUSED", detail, options);
   }
 }

@@ -106,7 +106,10 @@ export async function copy(
     const end = Math.min(start + partBytes, bytes);
     const command = new UploadPartCopyCommand({ ...address, ...source, CopySourceRange: `bytes=${start}-${end - 1}` });
     const reply = await s3.run(to, (client, attempt) => client.send(command, attempt), ASSEMBLY_MS);
-    return { ETag: reply.CopyPartResult?.ETag, isLast: end === bytes };
+    const ETag = reply.CopyPartResult?.ETag;
+    // A store that does not know this request may take it for the upload of an empty part.
+    if (ETag === undefined) throw new SherdError("SHERD_STORAGE_REFUSED", `${urlOf(to)}: the part was not copied.`);
+    return { ETag, isLast: end === bytes };
   });
 }
 

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -178,4 +179,57 @@ test("a web identity is exchanged for credentials, also after a failure of that 
   }));
   expect(await store.get("k")).toEqual(X);
   expect(requests.at(-1)?.headers.authorization).toContain("Credential=role/");
+});
+
+test.for([
+  [400, "ExpiredToken"],
+  [403, "RequestTimeTooSkewed"],
+] as const)("%i %s is retried, and is final only if no request has ever succeeded", async ([status, code]) => {
+  const { store } = await serve([fail(status, code), ok("x"), fail(status, code)], { retryMs: 100 });
+  expect(await store.get("k")).toEqual(X);
+  await expect(store.get("k")).rejects.toThrow("SHERD_STORAGE_UNAVAILABLE");
+  const wrong = await serve([fail(status, code)], { retryMs: 100 });
+  await expect(wrong.store.get("k")).rejects.toThrow(/SHERD_STORAGE_REFUSED.*clock/);
+});
+
+test.for([
+  [400, "ExpiredToken"],
+  [403, "InvalidAccessKeyId"],
+] as const)("a rotated credentials file is read again after %i %s", async ([status, code]) => {
+  const profile = (key: string) => `[default]\naws_access_key_id=${key}\naws_secret_access_key=s\n`;
+  const file = fileWith(profile("old"));
+  const onlyNew: Reply = (response, requests) =>
+    (requests.at(-1)?.headers.authorization?.includes("=new/") ? ok("x") : fail(status, code))(response, requests);
+  const { store } = await serve([ok(), onlyNew], {}, () => ({ ...NO_KEYS, AWS_SHARED_CREDENTIALS_FILE: file }));
+  await store.get("k");
+  writeFileSync(file, profile("new"));
+  expect(await store.get("k")).toEqual(X);
+});
+
+test("with a wrong clock, the time is corrected, and the request for a missing object is not repeated", async () => {
+  const inYear =
+    (year: number, reply: Reply): Reply =>
+    (response, requests) =>
+      reply(response.setHeader("date", new Date(Date.UTC(year, 5)).toUTCString()), requests);
+  const { store, requests } = await serve([
+    inYear(2001, fail(403, "AccessDenied")),
+    inYear(2002, fail(404, "NoSuchKey")),
+    ok(),
+  ]);
+  expect(await store.get("k")).toBeUndefined();
+  expect(requests[1]?.headers["x-amz-date"]).toMatch(/^2001/);
+});
+
+const firstOfTwo = ok("x", { "content-range": "bytes 0-0/2" });
+
+test.for([
+  ["refuses UploadPartCopy", 1, [started, fail(400, "NotImplemented"), ok()]],
+  ["takes UploadPartCopy for an empty part", 1, [started, ok(), ok()]],
+  ["refuses CopyObject", 2, [fail(501, "NotImplemented")]],
+  ["makes a short copy", 2, [ok("<CopyObjectResult/>"), ok("x")]],
+] as const)("an object is uploaded again if the store %s", async ([, partBytes, copying]) => {
+  const { store, requests } = await serve([firstOfTwo, ok("", { "content-length": 2 }), ...copying, ok("xy"), ok()]);
+  await store.copy("a", "b", partBytes);
+  const headers = { "content-md5": createHash("md5").update("xy").digest("base64") };
+  expect(requests.at(-1)).toMatchObject({ method: "PUT", url: "/bucket/p/b?x-id=PutObject", headers });
 });

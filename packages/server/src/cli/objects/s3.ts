@@ -68,8 +68,20 @@ export class S3Store implements ObjectStore {
     return upload(this.#s3, this.#at(name), content);
   }
 
-  copy(from: string, to: string): Promise<void> {
-    return copy(this.#s3, this.#at(from), this.#at(to));
+  /**
+   * Asks the store to copy an object. Stores that cannot do so answer in many ways, so after any failure, and after a
+   * copy of the wrong size, the object is downloaded and uploaded again.
+   */
+  async copy(from: string, to: string, partBytes?: number): Promise<void> {
+    const bytes = await this.sizeOf(from);
+    try {
+      await copy(this.#s3, this.#at(from), this.#at(to), partBytes);
+      if ((await this.sizeOf(to)) === bytes) return;
+    } catch (error) {
+      if (!(error instanceof SherdError) || error.code === "SHERD_INTERRUPTED") throw error;
+      process.stderr.write(`The store has not copied an object, so it is uploaded again. ${error.detail}\n`);
+    }
+    await this.put(to, this.read(from));
   }
 
   async create(name: string, content: Uint8Array): Promise<boolean> {
@@ -124,7 +136,7 @@ export class S3Store implements ObjectStore {
   }
 
   #unsuitable(what: string): SherdError {
-    const advice = "Use another store, or a directory (docs/run/object-storage.md).";
+    const advice = "Use another store, or a directory. See what each store can do in docs/run/object-storage.md.";
     return new SherdError("SHERD_STORAGE_REFUSED", `The store of ${this.locationOf()} ${what}.`, { advice });
   }
 

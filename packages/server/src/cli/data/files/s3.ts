@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { SherdError } from "../../../core/base/index.ts";
 import { openBucket, parseObjectUrl, type S3Store } from "../../objects/index.ts";
+import { keepingOnFailure } from "../file-errors.ts";
 import { temporaryNameOf } from "./temporary-name.ts";
 import type { Files } from "./types.ts";
 
@@ -82,18 +83,20 @@ export const S3_FILES: Files = {
     const isNew = (await S3_FILES.sizeOf(target)) === undefined;
     const uploaded = isNew ? target : temporaryNameOf(target);
     const upload = startUpload(await bucketOf(target), keyOf(uploaded));
+    let isKept = false;
     return {
       target,
       output: upload.output,
       finish: async () => (isNew ? undefined : upload.complete()),
       async publish(final) {
-        if (!isNew) return S3_FILES.rename(uploaded, final);
+        isKept = true;
+        if (!isNew) return keepingOnFailure(uploaded, () => S3_FILES.rename(uploaded, final));
         if (final === target) return upload.complete();
         throw new SherdError("SHERD_EXPORT_FILE", `Another program has created ${target} meanwhile.`);
       },
       async discard() {
         await upload.abort();
-        if (!isNew) await S3_FILES.remove([uploaded]);
+        if (!isNew && !isKept) await S3_FILES.remove([uploaded]);
       },
     };
   },
