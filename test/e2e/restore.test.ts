@@ -77,6 +77,7 @@ test("dated backups and single files are restored", async () => {
   for (const line of ["SET a 0", "SELECT 1", "MSET a 1 b 1"]) await ask(node, line);
   expect(await sherd("backup", directory, ...at)).toEqual(result(0, "verified"));
   await ask(node, "FLUSHDB");
+  expect(await sherd("restore", directory, "--settings", ...at)).toEqual(result(2, "has no settings"));
   expect(await sherd("restore", directory, "--match", "a", "--output", file)).toEqual(result(0, "restored 2 keys"));
   expect(await sherd("restore", directory, "--output", file)).toEqual({
     code: 2,
@@ -120,4 +121,65 @@ test("a restored file has the header of an export, and a stopped destination sho
   expect(await archive.restorableToMs()).toBe(1_000);
   await ask(node, "SHERD.ARCHIVE FORGET");
   await archive.caughtUp();
+});
+
+test("after the loss of all nodes, a new cluster gets the keys, the users and the settings", async () => {
+  const [lost, directory] = [await TestCluster.start({ nodes: 1, shards: 1 }), newDirectory()];
+  const [old, archive] = [await dial(lost, "node-1"), new TestArchive(lost, directory)];
+  lost.writeFile({ ...lost.file, begun: true });
+  await Promise.all(Array.from({ length: 2_000 }, (_, at) => ask(old, `SET k${at} ${"v".repeat(1_000)}`)));
+  // The data is above this ceiling, and these users cannot set it.
+  await ask(old, "CONFIG SET max-data-size 1000 ordered-pipelines yes atomic-multi-key-commands no");
+  await ask(old, "ACL SETUSER default -config|set");
+  const archiver = archive.follow("--users");
+  await archive.caughtUp();
+  await Promise.all([archiver.signal("SIGKILL"), lost.killAll()]);
+  rmSync(lost.data, { recursive: true });
+  await expect(lost.start("node-1")).rejects.toThrow(/already bootstrapped.*sherd plan/s);
+
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const [node, at] = [await dial(cluster, "node-1"), ["--port", `${cluster.firstNode.respPort}`]];
+  const tooEarly = new TestArchive(cluster, directory).follow();
+  await expect.poll(() => tooEarly.output, { timeout: 90_000 }).toContain("completed a base");
+  await tooEarly.signal("SIGTERM");
+  expect(await archive.run("restore", ...at)).toEqual(result(1, "To restore it, pass --timeline 1."));
+
+  const restore = (...args: string[]) => archive.run("restore", "--timeline", "1", ...at, ...args);
+  expect(await restore()).toEqual(
+    result(0, "--settings restores: atomic-multi-key-commands no, ordered-pipelines yes"),
+  );
+  expect(await ask(node, "CONFIG GET ordered-pipelines")).toEqual(["ordered-pipelines", "no"]);
+  await ask(node, "FLUSHALL");
+  await ask(node, "ACL SETUSER weak on >secret ~* +@all -config|set");
+  expect(await restore("--settings", "--user", "weak", "--password", "secret")).toEqual(result(2, "No key was"));
+  expect(await restore("--settings", "--users")).toEqual(result(0, "set max-data-size 1000\n"));
+  expect(await ask(node, "DBSIZE")).toBe(2_000);
+  expect(await ask(node, "CONFIG GET atomic-* max-data-size ordered-*")).toEqual(
+    "atomic-multi-key-commands no max-data-size 1000 ordered-pipelines yes".split(" "),
+  );
+  expect(await ask(node, "ACL LIST")).toContainEqual(expect.stringMatching(/^user default .*-config\|set/));
+});
+
+test("after a recovery, the commands name the older timeline, which has the lost write", async () => {
+  const cluster = await TestCluster.start({ shards: 1 });
+  const [node, archive] = [await dial(cluster, "node-1"), new TestArchive(cluster, newDirectory())];
+  const { httpPort, respPort } = cluster.node("node-3");
+  archive.follow();
+  await archive.caughtUp();
+  await cluster.terminate("node-3");
+  await expect.poll(() => ask(node, "SET lost x")).toBe("OK");
+  await archive.caughtUp();
+  await cluster.killAll();
+  cluster.spawn("node-3");
+  await expect.poll(() => fetch(`http://127.0.0.1:${httpPort}/status`)).toBeDefined();
+  const recovered = await sherd("cluster", "recover", "--lost=node-1,node-2", "--yes", `--http-port=${httpPort}`);
+  expect(recovered.output).toMatch(/older timeline.*is recovered.*older timeline/s);
+
+  const note = /Timeline 1 ends at \S+, and may have writes that the recovery has lost/;
+  await expect.poll(() => archive.restore("--list"), { timeout: 90_000, interval: 1_000 }).toMatch(note);
+  expect((await archive.run("restore", "--output", "-")).output).toMatch(note);
+  const survivor = await dial(cluster, "node-3");
+  expect(await ask(survivor, "GET lost")).toBeNull();
+  expect(await archive.restore("--timeline=1", "--match=*", `--port=${respPort}`)).not.toMatch(note);
+  expect(await ask(survivor, "GET lost")).toBe("x");
 });

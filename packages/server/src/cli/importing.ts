@@ -14,13 +14,15 @@ export interface ImportJob {
   readonly startedMs: number;
   /** Returns the records to store, and disposes of the values of the others. */
   readonly select?: (records: readonly DataRecord[]) => readonly DataRecord[];
+  /** Runs before the users are stored, which may end the access to the store. */
+  readonly afterKeys?: (() => Promise<void>) | undefined;
 }
 
 const WORDS = { import: { done: "imported", source: "file" }, restore: { done: "restored", source: "backup" } };
 
 /** `label` describes the keys that `read` reports as left out. */
 export async function importKeys(
-  { name, store, options, startedMs, select = (records) => records }: ImportJob,
+  { name, store, options, startedMs, select = (records) => records, afterKeys }: ImportJob,
   read: ReadKeys,
   label: string,
 ): Promise<ExitCode> {
@@ -54,6 +56,7 @@ export async function importKeys(
     progress.stop();
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     const functions = await data.storeFunctions(store, { texts: libraries }, options.replace === true);
+    await afterKeys?.();
     if (options.users === true) await data.storeUsers(store, users);
     const { written } = writer;
     let report = `${WORDS[name].done} ${data.countOfKeys(written.stored)} ${data.pace(selected, startedMs)}\n`;

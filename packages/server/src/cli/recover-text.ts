@@ -4,6 +4,10 @@ import type { GroupPlan, RecoveryOutcome, RecoveryPlan } from "../core/replicati
 import { describeRange } from "./reshard-text.ts";
 import { table } from "./text-table.ts";
 
+/** This does not depend on the archives in the map, because a survivor that has lagged may not know of them. */
+const ARCHIVE_NOTE =
+  "If a continuous backup was running, its older timeline may have the lost writes until --keep-days has passed. `sherd restore DESTINATION --list` shows where it ends (docs/run/recovery.md).";
+
 function nameOf(map: ClusterMap, group: GroupId): string {
   if (group === META_GROUP) return "meta";
   return group === map.coordinator ? "coordinator" : `${group}`;
@@ -43,6 +47,7 @@ export function describePlan({ before, lost, groups, diverged }: RecoveryPlan): 
     "",
     "Each shard that has lost its quorum continues from its best survivor, or empty if it has none.",
     "Acknowledged writes that the survivor lacks are lost.",
+    ARCHIVE_NOTE,
     ...(groups.some(mayLoseKeys)
       ? ["A write over several shards may survive in part if one of them has lost its quorum."]
       : []),
@@ -64,6 +69,7 @@ function describeRecovered({ recovery, nodes }: ClusterMap): string {
     "The cluster is recovered, and serves clients again.",
     ...(emptied.length === 0 ? [] : [`No complete copy of the slots ${ranges} has survived, so they are empty.`]),
     `Some shards have a single replica until they are copied. Start ${lost.join(", ")} with empty directories, or add other nodes; \`sherd status\` shows the progress.`,
+    ARCHIVE_NOTE,
   ].join("\n");
 }
 

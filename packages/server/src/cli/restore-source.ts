@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { SherdError } from "../core/base/index.ts";
+import { type ClusterSettings, clusterSettingsOf } from "../core/replication/cluster/index.ts";
 import { Catalog } from "./archive/index.ts";
 import * as data from "./data/index.ts";
 import { EXIT, type ExitCode } from "./exit.ts";
@@ -17,12 +18,15 @@ import {
   type Restorable,
 } from "./restore-choice.ts";
 import { timeText } from "./restore-time.ts";
+import { describeOlderTimelines } from "./restore-timelines.ts";
 
-export type UseKeys<T> = (read: ReadKeys, origin: data.Origin) => Promise<T>;
+/** Only an archive has `settings`. */
+export type UseKeys<T> = (read: ReadKeys, origin: data.Origin, settings?: ClusterSettings) => Promise<T>;
 
 /** The state that a restore has chosen, in an archive or in a file. */
 export interface Backup {
   readonly description: string;
+  readonly isFile?: true;
   /** Checks or replays the backup, and then lets `body` read its keys once. */
   withKeys<T>(signal: AbortSignal, body: UseKeys<T>): Promise<T>;
 }
@@ -58,6 +62,7 @@ export async function list(location: string): Promise<ExitCode> {
   if (found === undefined) throw onlyOneState(location);
   const text = describeRestorable(found);
   process.stdout.write(text || `${location} has no ${found.catalog.isEmpty ? "backups" : "restorable time yet"}.\n`);
+  process.stderr.write(describeOlderTimelines(found.catalog, found.spans));
   if (text !== "") process.stderr.write("This list is not checked for damage. `sherd backup --verify` does that.\n");
   return text === "" ? EXIT.no : EXIT.ok;
 }
@@ -76,6 +81,11 @@ export async function findBackup(location: string, options: ChoiceOptions): Prom
       `The end of the archive cannot be restored, because ${whyNotLater}. Choose another time with --at.`,
     );
   const choice = choose(found, options);
+  const upToChoice =
+    "span" in choice
+      ? found.spans.slice(0, found.spans.indexOf(choice.span) + 1)
+      : found.spans.filter(({ fromMs }) => fromMs <= choice.timeMs);
+  process.stderr.write(describeOlderTimelines(found.catalog, upToChoice));
   return "path" in choice ? fileBackup(choice.path) : archivedBackup(found.catalog, choice);
 }
 
@@ -91,7 +101,7 @@ function fileBackup(path: string): Backup {
       advice: "Load it with `sherd import`.",
     });
   };
-  return { description: path, withKeys };
+  return { description: path, isFile: true, withKeys };
 }
 
 export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice): Backup {
@@ -101,7 +111,9 @@ export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice)
     async withKeys(signal, body) {
       const input = await catalog.replayInput(span.timeline, point);
       const open = () => openReplay(input, { users: true, isInterrupted: () => signal.aborted, startProgress });
-      return withSource(open, false, (source) => body((handlers) => readSource(source, handlers), source.extras));
+      return withSource(open, false, (source) =>
+        body((handlers) => readSource(source, handlers), source.extras, clusterSettingsOf(input.map)),
+      );
     },
   };
 }

@@ -8,6 +8,7 @@ import { stoppable } from "./interrupt.ts";
 import { type RespOptions, respAddress } from "./options.ts";
 import { type Progress, startProgress } from "./progress.ts";
 import type { ChoiceOptions } from "./restore-choice.ts";
+import { beginSettings, describeArchivedSettings } from "./restore-settings.ts";
 import { type Backup, findBackup, isFile, type UseKeys } from "./restore-source.ts";
 import { retryOptionsOf, type TransferOptions } from "./transfer.ts";
 
@@ -15,6 +16,7 @@ export interface RestoreOptions extends RespOptions, ExistingOptions, TransferOp
   readonly match?: readonly string[];
   readonly database?: number;
   readonly users?: true;
+  readonly settings?: true;
   readonly output?: string;
 }
 
@@ -91,7 +93,7 @@ export async function restore(source: string, options: RestoreOptions): Promise<
 /** A restore of some keys leaves the scripts and the function libraries alone. */
 function withKeys<T>({ backup, selection, signal, print }: Job, body: UseKeys<T>): Promise<T> {
   print(`restoring ${backup.description}\n`);
-  return backup.withKeys(signal, (read, origin) =>
+  return backup.withKeys(signal, (read, origin, settings) =>
     body(
       (handlers) =>
         read({
@@ -103,23 +105,40 @@ function withKeys<T>({ backup, selection, signal, print }: Job, body: UseKeys<T>
           takeExtras: (extras) => handlers.takeExtras(selection.isPartial ? { users: extras.users ?? [] } : extras),
         }),
       origin,
+      settings,
     ),
   );
 }
 
 async function restoreToStore(job: Job): Promise<ExitCode> {
-  const { options, selection, startedMs } = job;
+  const { options, selection, startedMs, print } = job;
   const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
   job.signal.addEventListener("abort", () => store.destroy());
   try {
+    if (options.settings === true) mustAllowSettings(job.backup, store);
     if (options.match === undefined && existingOf(options) === "compare") await mustBeEmpty(store, options.database);
     const select = selection.pick.bind(selection);
-    return await withKeys(job, (read) =>
-      importKeys({ name: "restore", store, options, startedMs, select }, read, MISSING),
-    );
+    return await withKeys(job, async (read, _origin, settings) => {
+      const afterKeys = options.settings && settings && (await beginSettings(store, settings, print));
+      const code = await importKeys({ name: "restore", store, options, startedMs, select, afterKeys }, read, MISSING);
+      if (settings !== undefined && options.settings !== true && !selection.isPartial)
+        print(describeArchivedSettings(settings));
+      return code;
+    });
   } finally {
     store.destroy();
   }
+}
+
+function mustAllowSettings(backup: Backup, store: data.Store): void {
+  if (backup.isFile === true)
+    throw new SherdError("SHERD_NOT_RESTORABLE", `${backup.description} has no settings.`, {
+      advice: "Only a continuous backup has them. Choose one with --timeline, or leave out --settings.",
+    });
+  if (store.topology.kind !== "sherd")
+    throw new SherdError("SHERD_NOT_RESTORABLE", `${store.name} is not a sherd cluster, so it has other settings.`, {
+      advice: "Leave out --settings.",
+    });
 }
 
 async function mustBeEmpty(store: data.Store, only: number | undefined): Promise<void> {

@@ -33,11 +33,13 @@ export function register(program: Command): void {
     )
     .option("--database <number>", "only the keys of this database", integerIn(0, DATABASES - 1))
     .option("--users", "also create or replace the ACL users that the backup has")
+    .option("--settings", "also restore the cluster's settings, which only a continuous backup has")
     .addOption(
       new Option("--output <file>", "write an export instead of storing the keys; - is standard output").conflicts([
         "host",
         "port",
         "skipExisting",
+        "settings",
       ]),
     );
   addTransferOptions(addExistingOptions(addRespOptions(command))).action(

@@ -12,6 +12,8 @@ const JOIN_RETRY_MS = 1_000;
 const REFUSALS_MIN = 2;
 /** The number of rounds after which a node that cannot bootstrap reports that it reached no member of the cluster. */
 const ATTEMPTS_MAX = 30;
+const BEGUN_ADVICE =
+  "If any node still has its data, start it and check the addresses. If all data is lost, create a new cluster file with `sherd plan`, empty the data directories, and restore a backup (docs/guide/backup.md, After the loss of all nodes).";
 
 /**
  * Decides whether a node with a new directory joins or bootstraps, and returns its final configuration.
@@ -50,7 +52,8 @@ export async function joinOrBootstrap(
         ? `${config.name} has no address of another node (--seeds)`
         : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
       const why = `${asked}${joinState.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${joinState.begun}`}.`;
-      if (!joinState.onOperatorNeeded(why)) throw new SherdError("SHERD_UNREACHABLE", why);
+      const advice = joinState.begun === undefined ? undefined : BEGUN_ADVICE;
+      if (!joinState.onOperatorNeeded(why)) throw new SherdError("SHERD_UNREACHABLE", why, { advice });
     }
     await sleep(JOIN_RETRY_MS);
   }

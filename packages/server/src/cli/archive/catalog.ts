@@ -1,5 +1,6 @@
 import {
   type BaseManifest,
+  type ClusterIdentity,
   type LogRun,
   type Marker,
   type RestorePoint,
@@ -90,6 +91,11 @@ export class Catalog {
     return { ...(await inputOf(contents.timeline, base, await segmentFor(contents, base, timeMs), timeMs)), point };
   }
 
+  /** Returns the cluster that has written a timeline of `spans`. */
+  clusterOf(name: string): ClusterIdentity | undefined {
+    return this.#contents.find(({ timeline }) => String(timeline.number) === name)?.last.state;
+  }
+
   /** The oldest pair comes first. */
   rehearsals(): BasePair[] {
     return this.#contents.flatMap(({ timeline, bases }) =>
@@ -158,9 +164,8 @@ async function inputOf(
     base: rowsOf(timeline, base),
     async *runs(): AsyncGenerator<LogRun> {
       let { previousId } = base;
-      for await (const { header, runs } of readAhead(base.firstSegment, lastSegment, (number) =>
-        timeline.segment(number),
-      )) {
+      const read = (number: number) => timeline.segment(number);
+      for await (const { header, runs } of readAhead(base.firstSegment, lastSegment, read, (one) => one.runs.length)) {
         timeline.mustFollow(header, previousId);
         previousId = header.id;
         yield* readRuns(runs);

@@ -92,7 +92,8 @@ class TimelineCheck {
     const timeline = this.#timeline;
     let previous: SegmentHeader | undefined;
     const read = async (number: number) => ({ number, segment: await timeline.segment(number).catch(asDamage) });
-    for await (const { number, segment } of readAhead(first, last, read)) {
+    const segments = readAhead(first, last, read, ({ segment }) => ("runs" in segment ? segment.runs.length : 0));
+    for await (const { number, segment } of segments) {
       const inChain = async (): Promise<SegmentHeader> => {
         if (segment instanceof SherdError) throw segment;
         if (previous?.number === number - 1) timeline.mustFollow(segment.header, previous.id);

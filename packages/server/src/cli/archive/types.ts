@@ -45,7 +45,7 @@ export interface ReplayInput {
   readonly base: readonly GroupRows[];
   /**
    * The log in the order in which it was archived, up to the first segment that makes the point restorable. It may
-   * begin with entries that the base includes. It can be read repeatedly.
+   * begin with entries that the base includes. Each call downloads it.
    */
   runs(): AsyncIterable<LogRun>;
   readonly point: RestorePoint;

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type CopiedGroup, RecordedCluster } from "../../core/archive/testing/recorded-cluster.ts";
 import { latin1 } from "../../core/base/index.ts";
 import type { GroupRows, ReplayInput } from "../archive/types.ts";
@@ -59,4 +59,13 @@ test("a rehearsal names a row that the log does not explain", async () => {
   expect((await rehearse(inputOf(other), next, OPTIONS)).differences).toEqual([
     expect.stringMatching(/^shard 1 at entry \d+: key "b" in database 0$/),
   ]);
+});
+
+test("the log is downloaded once, however many frames of the spool it fills", async () => {
+  const cluster = new RecordedCluster();
+  for (let at = 0; at < 50; at += 1) cluster.direct(`set k${at} ${"v".repeat(50_000)}`);
+  const runs = vi.fn(() => streamOf(cluster.runs));
+  const source = await openReplay({ ...inputOf(cluster, cluster.clock.nowMs + 1_000), runs }, OPTIONS);
+  await source.close();
+  expect([source.total, runs.mock.calls.length]).toEqual([50, 1]);
 });

@@ -1,7 +1,9 @@
+import { join } from "node:path";
 import { DATABASES, databasesIn, NO_DATABASES } from "../../core/base/index.ts";
 import type { ReplayInput } from "../archive/types.ts";
 import { type Coverage, covering, type ExportSource, type Sink } from "../data/index.ts";
 import { describeExtras, extrasOf, readStoredKeys } from "../scratch/index.ts";
+import { LogSpool } from "./log-spool.ts";
 import { type ReplayOptions, ReplayRunner } from "./replay-runner.ts";
 
 /** Replays up to the restore point. The source has the keys that existed then, with their original expiry times. */
@@ -22,9 +24,13 @@ async function sourceOf(input: ReplayInput, runner: ReplayRunner, withUsers: boo
   const { map, point } = input;
   const { replay, scratch } = await runner.load(map, input.base);
   const cut = replay.cutAt(point);
-  const entries = await runner.forEachRun("reading the log", undefined, input.runs(), (run) => cut.scan(run));
+  // LevelDB ignores a file with this name, and it is removed with the scratch store.
+  const spool = new LogSpool(join(scratch.path, "archived-runs"));
+  const entries = await runner.forEachRun("reading the log", undefined, spool.record(input.runs()), (run) =>
+    cut.scan(run),
+  );
   cut.decide();
-  await runner.forEachRun("replaying the log", entries, input.runs(), (run) => runner.run(replay.apply(run, cut)));
+  await runner.forEachRun("replaying the log", entries, spool.drain(), (run) => runner.run(replay.apply(run, cut)));
   // A shard without slots may have missed a SCRIPT FLUSH or the end of a suspension.
   const shards = (await runner.run(replay.finish(cut))).filter(({ slots }) => slots.length > 0);
   const { timeMs } = cut;
