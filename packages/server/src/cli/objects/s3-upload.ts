@@ -107,7 +107,6 @@ export async function copy(
     const command = new UploadPartCopyCommand({ ...address, ...source, CopySourceRange: `bytes=${start}-${end - 1}` });
     const reply = await s3.run(to, (client, attempt) => client.send(command, attempt), ASSEMBLY_MS);
     const ETag = reply.CopyPartResult?.ETag;
-    // A store that does not know this request may take it for the upload of an empty part.
     if (ETag === undefined) throw new SherdError("SHERD_STORAGE_REFUSED", `${urlOf(to)}: the part was not copied.`);
     return { ETag, isLast: end === bytes };
   });

@@ -224,12 +224,24 @@ const firstOfTwo = ok("x", { "content-range": "bytes 0-0/2" });
 
 test.for([
   ["refuses UploadPartCopy", 1, [started, fail(400, "NotImplemented"), ok()]],
-  ["takes UploadPartCopy for an empty part", 1, [started, ok(), ok()]],
+  ["does not confirm a copied part", 1, [started, ok("<CopyPartResult/>"), ok()]],
   ["refuses CopyObject", 2, [fail(501, "NotImplemented")]],
   ["makes a short copy", 2, [ok("<CopyObjectResult/>"), ok("x")]],
 ] as const)("an object is uploaded again if the store %s", async ([, partBytes, copying]) => {
-  const { store, requests } = await serve([firstOfTwo, ok("", { "content-length": 2 }), ...copying, ok("xy"), ok()]);
+  const { store, requests } = await serve([
+    firstOfTwo,
+    ok("", { "content-length": 2 }),
+    ...copying,
+    ok("xy"),
+    ok(),
+    firstOfTwo,
+  ]);
   await store.copy("a", "b", partBytes);
   const headers = { "content-md5": createHash("md5").update("xy").digest("base64") };
-  expect(requests.at(-1)).toMatchObject({ method: "PUT", url: "/bucket/p/b?x-id=PutObject", headers });
+  expect(requests.at(-2)).toMatchObject({ method: "PUT", url: "/bucket/p/b?x-id=PutObject", headers });
+});
+
+test("a copy fails if the second upload has the wrong size too", async () => {
+  const { store } = await serve([firstOfTwo, ok(), fail(501, "NotImplemented"), ok("x")]);
+  await expect(store.copy("a", "b")).rejects.toThrow("another size");
 });

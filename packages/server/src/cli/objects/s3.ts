@@ -82,6 +82,7 @@ export class S3Store implements ObjectStore {
       process.stderr.write(`The store has not copied an object, so it is uploaded again. ${error.detail}\n`);
     }
     await this.put(to, this.read(from));
+    if ((await this.sizeOf(to)) !== bytes) throw this.#unsuitable(`has stored a copy of ${from} with another size`);
   }
 
   async create(name: string, content: Uint8Array): Promise<boolean> {
