@@ -83,7 +83,7 @@ class OldDirectory {
 async function expectAnswers(redis: Redis, answers: readonly Answer[]): Promise<void> {
   for (const { database, command, reply } of answers) {
     await redis.select(database);
-    expect(await redis.call(...command), command.join(" ")).toEqual(reply);
+    expect.soft(await redis.call(...command), command.join(" ")).toEqual(reply);
   }
   expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
 }
@@ -196,7 +196,11 @@ test.each(ARCHIVED_LEVELS)(
     ] as const) {
       const restored = await sherd("restore", ...source, "--users", "--port", `${redis.options.port}`);
       expect(restored.code, restored.output).toBe(0);
-      await expectAnswers(redis, answers);
+      // The order of a hash with long fields depends on the cluster's hash seeds.
+      await expectAnswers(
+        redis,
+        answers.flatMap((one) => (one.command[1] === "hash:long" ? inAnyOrder("hkeys", [one]) : one)),
+      );
       await redis.flushall();
       await redis.call("FUNCTION", "FLUSH");
       await redis.call("ACL", "DELUSER", "reader");
