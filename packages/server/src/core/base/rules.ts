@@ -195,6 +195,12 @@ const FIRST_LEVELS = {
   runsLargeWritesInSteps: 4,
   /** JSON documents and Bloom filters exist, and RESTORE accepts them. */
   hasJsonAndBloomFilters: 4,
+
+  // Level 5: the size of the data
+  /** Under a policy that evicts, a leader's size report says whether it refuses writes. */
+  reportsRefusedWrites: 5,
+  /** The export of a cluster snapshot leaves out the holes of sparse values, in a form that older releases refuse. */
+  exportsSparseValues: 5,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -11,11 +11,10 @@ import {
 } from "../../replication/cluster/index.ts";
 import { encodeDataSizes, type ShardSize } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
+import { Backpressure } from "./backpressure.ts";
 import { SizeReports } from "./size-reports.ts";
 import { WriteSlowdown } from "./write-slowdown.ts";
 
-/** Under a policy that evicts, writers are slowed above this multiple of the ceiling. */
-const SLOWDOWN_FACTOR = 1.05;
 /** A node reports without waiting for its tick when its shards have changed by this fraction of the ceiling. */
 const REPORT_FRACTION = 1 / 256;
 /** How often changed and unchanged sizes are reported. Without a ceiling, only monitoring needs them. */
@@ -60,6 +59,8 @@ export class DataSize {
   readonly slowdown: WriteSlowdown = new WriteSlowdown();
   readonly #deps: Dependencies;
   readonly #reports: SizeReports = new SizeReports();
+  /** Undefined unless there is a ceiling and a policy that evicts. */
+  #backpressure: Backpressure | undefined;
   #isEnabled: boolean;
   #measuredMs = Number.NEGATIVE_INFINITY;
   /** The result of `#ledBytes` at that time. */
@@ -76,10 +77,13 @@ export class DataSize {
 
   #onMap(map: ClusterMap): void {
     const { maxDataSize, maxmemoryPolicy } = clusterSettingsOf(map);
+    const hasChanged = maxDataSize !== this.ceiling || maxmemoryPolicy !== this.policy;
     this.ceiling = maxDataSize;
     this.policy = maxmemoryPolicy;
+    if (hasChanged) this.#backpressure = this.#evicts ? new Backpressure(maxDataSize) : undefined;
     this.#isEnabled ||= maxDataSize > 0;
     this.#reports.retain(new Set(allShardsOf(map).map(({ group }) => group)));
+    this.#updateBackpressure();
   }
 
   get #evicts(): boolean {
@@ -99,12 +103,13 @@ export class DataSize {
   /** Writes that add data must be refused. */
   get isFull(): boolean {
     if (this.ceiling === 0) return false;
-    return this.#evicts ? this.excessBytes > 0 && !this.#mayHaveEvictableKeys : this.#reports.bytes > this.ceiling;
+    return this.#backpressure?.isFull ?? this.#reports.bytes > this.ceiling;
   }
 
-  get #mayHaveEvictableKeys(): boolean {
-    for (const { eviction } of this.#reports.recent.values()) if (eviction?.hasEvictableKeys !== false) return true;
-    return false;
+  #updateBackpressure(): void {
+    this.#backpressure?.update(this.#reports);
+    this.slowdown.isActive = this.#backpressure?.isSlowed === true;
+    this.slowdown.isPaused = this.#backpressure?.isPaused === true;
   }
 
   get status(): DataSizeStatus {
@@ -115,6 +120,7 @@ export class DataSize {
 
   receive(sizes: readonly ShardSize[]): void {
     this.#reports.update(sizes, this.#deps.env.monotonicMs());
+    this.#updateBackpressure();
   }
 
   linkUp(): void {
@@ -123,6 +129,7 @@ export class DataSize {
 
   tick(nowMs: number): void {
     if (!this.#isEnabled) return;
+    this.#backpressure?.tick(this.#reports.recentBytes, nowMs);
     if (nowMs - this.#measuredMs >= this.#intervalsMs.changed) this.#report(nowMs);
     this.slowdown.tick();
   }
@@ -137,7 +144,6 @@ export class DataSize {
       if (this.isReportDue || crossesCeiling || Math.abs(change) > ceiling * REPORT_FRACTION)
         this.#report(this.#deps.env.monotonicMs());
     }
-    slowdown.isActive = this.#evicts && !this.isFull && this.#reports.recentBytes > ceiling * SLOWDOWN_FACTOR;
     slowdown.runIteration();
   }
 
@@ -158,6 +164,7 @@ export class DataSize {
     this.#measuredMs = nowMs;
     this.#measuredBytes = this.#ledBytes();
     this.#reports.update(sizes, nowMs);
+    this.#updateBackpressure();
     if (sizes.length === 0) return;
     const message = encodeDataSizes(sizes);
     if (nowMs - this.#sentMs < this.#intervalsMs.unchanged && bytesEqual(message, this.#sent)) return;
@@ -178,7 +185,9 @@ export class DataSize {
       // A new leader may not have applied the deletions of its predecessor yet.
       if (!leads || stateMachine.applied.term !== term) continue;
       const slots = stateMachine.slotSource.ownership.report.owned.map(({ from, to, epoch }) => ({ from, to, epoch }));
-      sizes.push({ group, term, ...stateMachine.dataSize(), slots, eviction: this.evictionReports.get(group)?.() });
+      const isFull = rulesAt(stateMachine.level).reportsRefusedWrites ? this.#backpressure?.isFull : undefined;
+      const eviction = this.evictionReports.get(group)?.();
+      sizes.push({ group, term, ...stateMachine.dataSize(), slots, eviction, isFull });
     }
     return sizes;
   }

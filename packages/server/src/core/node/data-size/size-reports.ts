@@ -45,6 +45,17 @@ export class SizeReports {
     if (!isHandover) this.isComplete = isCounted && slots === SLOT_COUNT;
   }
 
+  get mayHaveEvictableKeys(): boolean {
+    for (const { eviction } of this.recent.values()) if (eviction?.hasEvictableKeys !== false) return true;
+    return false;
+  }
+
+  /** A leader has said that it does not refuse writes. */
+  get hasAcceptingLeader(): boolean {
+    for (const { isFull } of this.recent.values()) if (isFull === false) return true;
+    return false;
+  }
+
   /** Forgets the shards that have been removed. */
   retain(groups: ReadonlySet<GroupId>): void {
     for (const group of this.#latest.keys()) if (!groups.has(group)) this.#latest.delete(group);

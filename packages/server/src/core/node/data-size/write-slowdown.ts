@@ -21,6 +21,8 @@ interface Writer {
  */
 export class WriteSlowdown {
   isActive = false;
+  /** While the slowdown is active, this lowers the rate to 0. */
+  isPaused = false;
   /** How often a command has had to wait. */
   delays = 0;
   readonly #writers: Map<ScheduledWork, Writer> = new Map();
@@ -31,7 +33,7 @@ export class WriteSlowdown {
     const writer = this.#writers.get(client) ?? { credit: 0, needs: 0, isIdle: false };
     this.#writers.set(client, writer);
     const cost = COMMAND_BYTES + encodedBytesOf(args);
-    const isAdmitted = writer.credit >= cost;
+    const isAdmitted = !this.isPaused && writer.credit >= cost;
     if (isAdmitted) writer.credit -= cost;
     else if (writer.needs === 0) this.delays += 1;
     writer.needs = isAdmitted ? 0 : cost;
@@ -40,7 +42,7 @@ export class WriteSlowdown {
   }
 
   tick(): void {
-    if (this.#writers.size === 0) return;
+    if (this.isPaused || this.#writers.size === 0) return;
     const share = (SLOW_BYTES_PER_SECOND * TICK_MS) / 1_000 / this.#writers.size;
     for (const [client, writer] of this.#writers) {
       if (writer.isIdle) this.#writers.delete(client);

@@ -14,6 +14,8 @@ export interface ShardSize {
   /** The slots that the size covers. A slot's epoch increases with each move. */
   readonly slots: readonly (SlotRange & { readonly epoch: number })[];
   readonly eviction?: EvictionReport | undefined;
+  /** Under a policy that evicts: whether the leader refuses writes that add data. */
+  readonly isFull?: boolean | undefined;
 }
 
 const isFlag = (value: unknown): boolean => typeof value === "boolean";
@@ -33,6 +35,7 @@ const areSizes = listOf(
     certainBytes: isCount,
     isCounted: isFlag,
     eviction: optional(objectWith({ hasEvictableKeys: isFlag, histogram: optional(isHistogram) })),
+    isFull: optional(isFlag),
     slots: listOf(objectWith({ from: isCount, to: isCount, epoch: isCount })),
   }),
 );
