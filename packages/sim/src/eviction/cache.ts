@@ -6,7 +6,7 @@ import type { EvictionChecker } from "./checker.ts";
 export const TAGS = ["{a}", "{b}", "{c}", "{d}"] as const;
 const KEYS = 24;
 /** No clock fault reaches this TTL. */
-const TTL_SECONDS = "900000000";
+export const TTL_SECONDS = "900000000";
 /** A list of these has pages. */
 const FILLER = ["x".repeat(1_100), "y".repeat(1_100)];
 const HOW = { patienceMs: 2_000 } as const;

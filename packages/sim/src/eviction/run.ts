@@ -16,6 +16,7 @@ import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { Cache, TAGS } from "./cache.ts";
 import { EvictionChecker, HIGH_CEILING } from "./checker.ts";
+import { FILLER_REQUEST_BYTES, Filler } from "./filler.ts";
 
 export const EVICTION = "eviction";
 
@@ -24,6 +25,8 @@ const MS_PER_STEP = 10;
 const FAULTS_MS_MAX = 15_000;
 const MAP_DELAY_MS = 200;
 const LIVENESS_MS = 60_000;
+/** One request crosses the limit, and the next may begin at a node that the report has not reached yet. */
+const UNREPORTED_REQUESTS = 2;
 const CEILINGS = [6_000, 12_000, 24_000] as const;
 const VOLATILE = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] as const;
 const ALL_KEYS = ["allkeys-lru", "allkeys-lfu", "allkeys-random"] as const;
@@ -173,7 +176,7 @@ class Run {
     again();
   }
 
-  #runnerOf(role: string, { database }: Cache, next: () => Program): ProgramRunner {
+  #runnerOf(role: string, { database }: Cache | Filler, next: () => Program): ProgramRunner {
     const client = {
       name: `${role} ${database}`,
       setup: [
@@ -225,12 +228,31 @@ class Run {
     const fits = (): boolean =>
       statuses().every((one) => one?.isComplete === true && one.bytes <= settings.maxDataSize);
     this.#await("eviction reaches the ceiling", () => this.#hasSettings(settings) && (fits() || isFull()), statuses);
+    this.#checkOvershoot(settings.maxDataSize);
     this.#await(
       "the cluster recovers after the faults",
       () => this.#hasSettings({ ...settings, maxDataSize: 0 }),
       statuses,
     );
     this.#world.run(this.#world.nowMs + 1_000);
+  }
+
+  /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/run/data-size.md. */
+  #checkOvershoot(ceiling: number): void {
+    const filler = new Filler(this.#world);
+    const runner = this.#runnerOf("filler", filler, () => filler.next());
+    const size = (): number =>
+      Math.max(...this.#intactHosts.map(({ node }) => node?.components.dataSize.status.bytes ?? 0));
+    const unreportedBytes = (this.#cluster.hosts.length * ceiling) / 256 + UNREPORTED_REQUESTS * FILLER_REQUEST_BYTES;
+    const bytesMax = Math.max(1.1 * ceiling, size() + 0.05 * ceiling) + unreportedBytes;
+    while (!filler.isRefused && filler.sentBytes < ceiling) {
+      runner.run(() => undefined);
+      awaitRunners(this.#world, [runner]);
+      if (size() > bytesMax) throw new Violation("the ceiling holds", `${size()} bytes under a ceiling of ${ceiling}`);
+    }
+    runner.disconnect();
+    if (filler.isRefused && (this.#policies === ALL_KEYS || size() <= ceiling))
+      throw new Violation("a write fails only if eviction cannot make room", `OOM at ${size()} of ${ceiling} bytes`);
   }
 
   /** Asks for the settings unless all nodes have them. */

@@ -67,6 +67,7 @@ export type { OverflowPages } from "./overflow.ts";
 export { entryCountOf, heightOf } from "./page.ts";
 export { copyOf } from "./page-allocator.ts";
 export type { PageEdit } from "./page-edit.ts";
+export { mappedPages } from "./page-map.ts";
 export { type EditablePageStore, NO_STORE, type PageStore } from "./page-store.ts";
 export { changedStringPages, type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
 export type { Shape } from "./shape.ts";

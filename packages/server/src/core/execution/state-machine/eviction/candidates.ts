@@ -5,7 +5,7 @@ import { isTtl } from "../placeholder-expiry.ts";
 import { lfuScoreOf } from "./access-table.ts";
 import { SCORE_MAX } from "./plan.ts";
 import { type Candidate, type EvictionPolicy, type EvictionServices, isVolatile } from "./types.ts";
-import { measure, sizeOf } from "./value-sizes.ts";
+import { mayBeSparse, measure, sizeOf } from "./value-sizes.ts";
 import type { WriteTimes } from "./write-times.ts";
 
 /** Decides which keys of a shard a policy allows to evict, and gives them their scores. */
@@ -44,7 +44,16 @@ export class Candidates {
     if (this.needsTtl && !isTtl(expiresAtMs)) return undefined;
     if (ownership.excludes(slot) || databases.isExpirySuspended(databaseOf(slot))) return undefined;
     const { bytes, isSizeGuessed } = sizeOf(key, row);
-    const candidate = { slot, key, version, expiresAtMs, bytes, isSizeGuessed, score: 0 };
+    const candidate = {
+      slot,
+      key,
+      version,
+      expiresAtMs,
+      bytes,
+      isSizeGuessed,
+      mayBeSparse: mayBeSparse(row),
+      score: 0,
+    };
     candidate.score = this.scoreOf(candidate, nowMs);
     return candidate;
   }

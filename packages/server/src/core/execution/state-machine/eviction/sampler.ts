@@ -1,6 +1,7 @@
 import { DATABASES } from "../../../base/index.ts";
 import type { KeyCounts } from "../key-counts.ts";
 import { BUCKETS, bucketOf } from "./plan.ts";
+import { withSparseSizes } from "./sparse-sizes.ts";
 import { expiryIndexSweep, rowSweep, type Sweep, type SweepSource } from "./sweeps.ts";
 import type { Candidate, ScoreHistogram } from "./types.ts";
 
@@ -109,8 +110,11 @@ export class Sampler {
     if (usesIndex === this.#usesIndex) return;
     this.#usesIndex = usesIndex;
     this.#populations = usesIndex
-      ? [new Population(() => candidates.count, expiryIndexSweep(source))]
-      : databases.map((number) => new Population(() => candidates.countIn(number), rowSweep(source, number)));
+      ? [new Population(() => candidates.count, withSparseSizes(source, expiryIndexSweep(source)))]
+      : databases.map(
+          (number) =>
+            new Population(() => candidates.countIn(number), withSparseSizes(source, rowSweep(source, number))),
+        );
   }
 
   #histogramOf(populations: readonly Population[], nowMs: number): ScoreHistogram {

@@ -12,8 +12,10 @@ export interface Candidate extends RowKey {
   readonly expiresAtMs: number;
   /** The logical size. */
   readonly bytes: number;
-  /** The value is a collection whose leaves have not been read. */
+  /** The value has pages that must be read to know its size. */
   readonly isSizeGuessed: boolean;
+  /** The value is a string or a Bloom filter with pages. Its guessed size leaves them out. */
+  readonly mayBeSparse: boolean;
   /** Keys with a higher score are evicted first. Scores of different shards are comparable. */
   readonly score: number;
 }
