@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { DATABASES, LEVELS, SherdError, type SlotRange } from "../../core/base/index.ts";
+import { DATABASES, LEVELS, type Level, SherdError, type SlotRange } from "../../core/base/index.ts";
 import {
   PACKED_PAGE_NAME_BYTES,
   SNAPSHOT_LOST,
@@ -40,6 +40,7 @@ export interface SnapshotRefusal {
 /** The state of a whole sherd cluster at one moment, which its replicas keep until `close`. */
 export class ClusterSnapshot {
   readonly timeMs: number;
+  readonly level: Level;
   readonly cluster: string;
   /** The databases in which expiry is suspended. */
   readonly suspended: readonly number[];
@@ -53,10 +54,11 @@ export class ClusterSnapshot {
   readonly #renewal: NodeJS.Timeout;
   #isInUse = false;
 
-  private constructor(store: Store, [id, timeMs, , shards, cluster, suspended, mismatches]: readonly RespValue[]) {
+  private constructor(store: Store, [id, timeMs, level, shards, cluster, suspended, mismatches]: readonly RespValue[]) {
     this.#store = store;
     this.#id = textOf(id);
     this.timeMs = Number(timeMs);
+    this.level = Number(level);
     this.cluster = textOf(cluster);
     this.suspended = listOf(suspended).map(Number);
     this.mismatches = listOf(mismatches).map((text) => textOf(text));
@@ -75,7 +77,7 @@ export class ClusterSnapshot {
       throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
     }
     const snapshot = new ClusterSnapshot(store, listOf(reply));
-    if (LEVELS.includes(Number(listOf(reply)[2]))) return snapshot;
+    if (LEVELS.includes(snapshot.level)) return snapshot;
     await snapshot.close();
     return { reason: "The cluster's rows have a newer format than this version of sherd reads.", isAvoidable: true };
   }

@@ -1,11 +1,13 @@
+import { EMPTY_BYTES } from "../../core/base/index.ts";
 import { encodeValue, PlainPayloadWriter } from "../../core/rdb/index.ts";
-import { CHUNK_BYTES } from "./limits.ts";
+import { CHUNK_BYTES, UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import type { DataRecord } from "./record.ts";
 import { type Command, textOf, type Word } from "./replies.ts";
+import { rangesOf } from "./types/string.ts";
 import { sourceOf, TRANSFER_TYPES } from "./types/table.ts";
-import { type ChunkedValue, plainTypeOf } from "./value.ts";
+import { asSparse, type ChunkedValue, plainTypeOf } from "./value.ts";
 
-/* The single commands that create a key with its value and its expiry time, and so are atomic without a script. */
+/* The single commands that create a key with its value and its expiry time, and so need no staging key. */
 
 /** The reply is nil if the key exists and `replaces` is false. */
 export function setCommand({ key, expiresAtMs }: DataRecord, value: Uint8Array, replaces: boolean): Command {
@@ -16,8 +18,35 @@ export function setCommand({ key, expiresAtMs }: DataRecord, value: Uint8Array, 
 }
 
 /**
- * The reply is BUSYKEY if the key exists and `replaces` is false. Returns undefined for a value that is large, is a
- * stream, or has field TTLs or an unusual score.
+ * KEYS: the key. ARGV: the number of options of SET, those options, and pairs of an offset and bytes. The first two
+ * commands change nothing, but show whether they are allowed. The key is missing after SET if it has expired.
+ */
+const SPARSE_SCRIPT = Buffer.from(`local key, options = KEYS[1], tonumber(ARGV[1])
+redis.call('exists', key)
+local probe = redis.pcall('setrange', key, 0, '')
+if type(probe) == 'table' and not string.find(probe.err, 'WRONGTYPE') then return probe end
+local reply = redis.call('set', key, '', unpack(ARGV, 2, options + 1))
+if not reply or redis.call('exists', key) == 0 then return reply end
+for at = options + 2, #ARGV, 2 do
+  local length = redis.pcall('setrange', key, ARGV[at], ARGV[at + 1])
+  if type(length) == 'table' then
+    redis.call('del', key)
+    return length
+  end
+end
+return reply`);
+
+/** Replies like `setCommand`, but does not write the holes. Returns undefined unless the value is a short sparse string. */
+export function sparseSetCommand(record: DataRecord, replaces: boolean): Command | undefined {
+  const value = asSparse(record.value);
+  if (value?.type !== "string" || value.bytes > UNSPLIT_STRING_BYTES_MAX) return undefined;
+  const options = setCommand(record, EMPTY_BYTES, replaces).slice(3);
+  return ["EVAL", SPARSE_SCRIPT, "1", record.key, String(options.length), ...options, ...[...rangesOf(value)].flat()];
+}
+
+/**
+ * The reply is BUSYKEY if the key exists and `replaces` is false. Returns undefined for a value that is large or
+ * sparse, is a stream, or has field TTLs or an unusual score.
  */
 export function restoreCommand(record: DataRecord, value: ChunkedValue, replaces: boolean): Command | undefined {
   const payload = payloadOf(value);
@@ -32,7 +61,7 @@ const writer = new PlainPayloadWriter();
 
 function payloadOf(value: ChunkedValue): Uint8Array | undefined {
   if (TRANSFER_TYPES[value.type].module !== undefined)
-    return value.bytes <= CHUNK_BYTES ? encodeValue(sourceOf(value, 0), "any") : undefined;
+    return value.bytes <= CHUNK_BYTES && !value.isSparse ? encodeValue(sourceOf(value, 0), "any") : undefined;
   const type = plainTypeOf(value);
   if (type === undefined) return undefined;
   const [items = []] = value.chunks();

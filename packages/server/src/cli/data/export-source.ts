@@ -52,6 +52,7 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
         extras: {
           ...extras,
           snapshotAtMs: snapshot.timeMs,
+          level: snapshot.level,
           cluster: snapshot.cluster,
           expirySuspended: snapshot.suspended,
         },

@@ -1,4 +1,4 @@
-import { databaseSetOf, describeDatabases } from "../../core/base/index.ts";
+import { databaseSetOf, describeDatabases, type Level } from "../../core/base/index.ts";
 
 /** What an export holds besides keys. */
 export interface Extras {
@@ -12,6 +12,8 @@ export interface Extras {
   readonly snapshotAtMs?: number | undefined;
   /** The id of the cluster that the snapshot was taken from. */
   readonly cluster?: string | undefined;
+  /** The format level of the snapshot. The release of that level must be able to read the export. */
+  readonly level?: Level | undefined;
   /** The databases in which expiry was suspended, if there were any. */
   readonly expirySuspended?: readonly number[] | undefined;
 }

@@ -21,6 +21,10 @@ const FIRST_CAPACITY = 16 * 1024;
 export class LineBuffer {
   #out: ByteWriter = new ByteWriter(FIRST_CAPACITY);
 
+  get length(): number {
+    return this.#out.length;
+  }
+
   /** Returns the bytes so far, and empties the buffer. */
   take(): Uint8Array {
     const bytes = this.#out.view();
@@ -47,16 +51,17 @@ export class LineBuffer {
   }
 
   /** The line of a key whose value follows in chunks. */
-  addChunkedKey({ key, expiresAtMs }: DataRecord, { type, chunkCount }: ChunkedValue): void {
+  addChunkedKey({ key, expiresAtMs }: DataRecord, type: ValueType, chunkCount: number): void {
     this.#ascii('{"key":');
     this.#bytes(key);
     this.#ascii(`,"type":"${type}","chunks":${chunkCount}`);
     this.#end(expiresAtMs);
   }
 
-  /** Chunks are numbered from 1. */
-  addChunk(number: number, type: ValueType, chunk: Chunk): void {
+  /** Chunks are numbered from 1. `zeros` is the length of the hole before the chunk. */
+  addChunk(number: number, type: ValueType, chunk: Chunk, zeros = 0): void {
     this.#ascii(`{"chunk":${number}`);
+    if (zeros > 0) this.#ascii(`,"zeros":${zeros}`);
     this.#items(type, chunk);
     this.#end(undefined);
   }

@@ -102,7 +102,7 @@ test.each([
   ["[1]", "it is not a JSON object"],
   ['{"name":"x"}', 'it has none of "format", "key"'],
   ['{"format":"rdb","version":1}', 'the format is "rdb", not "sherd-export"'],
-  ['{"format":"sherd-export","version":5}', "the format's version is 5; this sherd reads versions 1 to 4"],
+  ['{"format":"sherd-export","version":6}', "the format's version is 6; this sherd reads versions 1 to 5"],
   ['{"format":"sherd-export","version":2,"database":16}', '"database" is 16, but must be 0 to 15'],
   ['{"type":"hash","key":"a","value":["field"]}', "an even number of elements"],
   ['{"type":"hash","key":"a","value":["f","v"],"fieldsExpireAtMs":[-1]}', '"fieldsExpireAtMs" must have one'],

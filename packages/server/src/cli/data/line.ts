@@ -26,6 +26,8 @@ export const VERSION = {
   chunks: 3,
   /** Adds JSON documents and Bloom filters. */
   modules: 4,
+  /** Adds runs of zeros in chunks. */
+  sparse: 5,
 } as const;
 
 /** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
@@ -50,7 +52,12 @@ export type Line =
   | ({ readonly kind: "header"; readonly database: number } & Origin)
   | KeyLine
   /** Only the type on the key's line tells how to read the items. */
-  | { readonly kind: "chunk"; readonly number: unknown; readonly itemsAs: (type: ValueType) => Chunk }
+  | {
+      readonly kind: "chunk";
+      readonly number: unknown;
+      readonly zeros: number;
+      readonly itemsAs: (type: ValueType) => Chunk;
+    }
   | { readonly kind: "left-out"; readonly key: LeftOutKey }
   | { readonly kind: "script" | "function"; readonly text: Uint8Array }
   | { readonly kind: "user"; readonly text: string }
@@ -109,8 +116,7 @@ export function parseLine(text: string, decode: Decode = decodeBytes): Line {
   const fields = line;
   if ("format" in fields) return parseHeader(fields);
   if ("key" in fields) return parseKey(fields, decode);
-  if ("chunk" in fields)
-    return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields, decode) };
+  if ("chunk" in fields) return parseChunk(fields, decode);
   if ("leftOutKey" in fields) return parseLeftOut(fields);
   if ("script" in fields)
     return { kind: "script", text: decodeBytes(fields["script"], UNSPLIT_STRING_BYTES_MAX, '"script"') };
@@ -138,9 +144,9 @@ function parseHeader({ format, version, database = 0, cluster, snapshotAt, expir
   if (format !== FORMAT) throw new InvalidLine(`the format is ${quoted(format)}, not "${FORMAT}"`);
   if (typeof version === "string")
     throw new InvalidLine(`"version" is ${quoted(version)}, but must be a number without quotes`);
-  if (!isCount(version) || version < VERSION.plain || version > VERSION.modules) {
+  if (!isCount(version) || version < VERSION.plain || version > VERSION.sparse) {
     throw new InvalidLine(
-      `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.modules}`,
+      `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.sparse}`,
     );
   }
   if (!isCount(database) || database >= DATABASES) {
@@ -153,6 +159,12 @@ function parseHeader({ format, version, database = 0, cluster, snapshotAt, expir
     snapshotAtMs: (typeof snapshotAt === "string" && Date.parse(snapshotAt)) || undefined,
     expirySuspended: expirySuspended === undefined ? undefined : [expirySuspended].flat().filter(isCount),
   };
+}
+
+function parseChunk(fields: Fields, decode: Decode): Line {
+  const { chunk: number, zeros = 0 } = fields;
+  if (!isCount(zeros)) throw new InvalidLine(`"zeros" is ${quoted(zeros)}, but must be a whole number of bytes`);
+  return { kind: "chunk", number, zeros, itemsAs: (type) => decodeItems(type, fields, decode) };
 }
 
 function parseUser({ user }: Fields): Line {

@@ -1,5 +1,6 @@
-import { SherdError } from "../../core/base/index.ts";
+import { SherdError, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { Extras, Origin } from "./extras.ts";
+import { holesOf } from "./holes.ts";
 import { type Input, openInput } from "./input.ts";
 import { checkBytes, type Decode, decodeBytes, InvalidLine } from "./json-bytes.ts";
 import { type KeyLine, type Line, parseLine } from "./line.ts";
@@ -9,7 +10,7 @@ import { PlainLineParser } from "./plain-line.ts";
 import { type DataRecord, LeftOut } from "./record.ts";
 import { problemOf } from "./types/blob.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
-import { ChunkedValue, disposeValue, type Value } from "./value.ts";
+import { ChunkedValue, disposeValue, mayHaveHoles, type Value } from "./value.ts";
 
 export interface ExportHandlers {
   /** Called with the number of keys when a regular file has been validated, before any record is delivered. */
@@ -107,6 +108,7 @@ interface OpenValue {
   readonly line: KeyLine;
   readonly value: ChunkedValue;
   chunks: number;
+  zeros: number;
 }
 
 /**
@@ -186,7 +188,7 @@ class SectionParser {
 
   #beginValue(line: KeyLine): void {
     const { type, items, chunks } = line;
-    if (chunks > 0) this.#open = { line, value: new ChunkedValue(type), chunks: 0 };
+    if (chunks > 0) this.#open = { line, value: new ChunkedValue(type), chunks: 0, zeros: 0 };
     else
       this.#complete(line, () => (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)));
   }
@@ -197,7 +199,15 @@ class SectionParser {
       throw new InvalidLine(`chunk ${expected} of ${open.line.chunks} of the preceding key must come here`);
     }
     const items = line.itemsAs(open.line.type);
-    if (this.#needsValue(open.line)) for (const item of items) open.value.add(item);
+    open.zeros += line.zeros;
+    if (open.zeros > 0 && !mayHaveHoles(open.line.type))
+      throw new InvalidLine('only the chunks of a string or a Bloom filter may have "zeros"');
+    if (open.zeros > STRING_BYTES_MAX)
+      throw new InvalidLine(`"zeros" adds up to ${open.zeros} bytes for this key; ${STRING_BYTES_MAX} are allowed`);
+    if (this.#needsValue(open.line)) {
+      for (const hole of holesOf(line.zeros)) open.value.add([hole]);
+      for (const item of items) open.value.add(item);
+    }
     open.chunks = expected;
     if (expected < open.line.chunks) return;
     this.#open = undefined;

@@ -35,6 +35,6 @@ async function readWatched(source: Source, reader: IncrementalReader, value: Chu
   const check = await Promise.all(source.watchCheckCommands(key).map((command) => reader.call(command)));
   const { exists, expiresAtMs } = source.parseKeyReplies(key, expiry);
   if (!exists) return { status: "gone" };
-  if (!isConsistent || check.at(-1) === null) return { status: "changed", cost: value.cost };
+  if (!isConsistent || check.at(-1) === null) return { status: "changed", cost: value.cost + value.holeBytes };
   return value.chunkCount === 0 ? { status: "gone" } : { status: "read", value, expiresAtMs };
 }

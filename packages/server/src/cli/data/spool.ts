@@ -3,15 +3,18 @@ import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
+import { holeOf, isHole } from "./holes.ts";
 
 type Rows = readonly (readonly Uint8Array[])[];
 
 const LENGTH_BYTES = 4;
 
+const storedBytesOf = (part: Uint8Array): number => (isHole(part) ? 0 : part.length);
+
 /**
  * A temporary file that holds the chunks of one large value. It is unlinked as soon as it is open, so its space is
  * freed however the process ends. Each row is stored as the number of its parts, followed by each part's length and
- * bytes.
+ * bytes. A hole has only its length, which is negated.
  */
 export class Spool {
   readonly #lengths: number[] = [];
@@ -69,13 +72,14 @@ function withAdvice<T>(body: () => T): T {
 
 function encode(rows: Rows): Buffer {
   let length = 0;
-  for (const row of rows) length += row.reduce((sum, part) => sum + LENGTH_BYTES + part.length, LENGTH_BYTES);
+  for (const row of rows) length += row.reduce((sum, part) => sum + LENGTH_BYTES + storedBytesOf(part), LENGTH_BYTES);
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
   for (const row of rows) {
     at = bytes.writeUInt32LE(row.length, at);
     for (const part of row) {
-      at = bytes.writeUInt32LE(part.length, at);
+      at = bytes.writeInt32LE(isHole(part) ? -part.length : part.length, at);
+      if (isHole(part)) continue;
       bytes.set(part, at);
       at += part.length;
     }
@@ -91,8 +95,9 @@ function decode(bytes: Buffer): Rows {
     at += LENGTH_BYTES;
     while (row.length < parts) {
       const start = at + LENGTH_BYTES;
-      at = start + bytes.readUInt32LE(at);
-      row.push(bytes.subarray(start, at));
+      const length = bytes.readInt32LE(at);
+      at = start + Math.max(0, length);
+      row.push(length < 0 ? holeOf(-length) : bytes.subarray(start, at));
     }
     rows.push(row);
   }

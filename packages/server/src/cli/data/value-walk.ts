@@ -6,6 +6,7 @@ import {
   entryCountOf,
   heightOf,
   idOf,
+  mappedPages,
   type OverflowPages,
   overflowOf,
   PagedString,
@@ -13,6 +14,7 @@ import {
   type Root,
   rootsOf,
 } from "../../core/storage/btree/index.ts";
+import { holeOf } from "./holes.ts";
 import { CHUNK_BYTES, LEAVES_AT_ONCE_MAX, SMALL_PAGED_BYTES_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import type { PageLoader } from "./page-loader.ts";
 import type { WeightedSemaphore } from "./semaphore.ts";
@@ -135,10 +137,12 @@ export class ValueWalk {
   /** The pieces of a string that is stored in pages. */
   async *stringPieces(): AsyncGenerator<Uint8Array> {
     const length = pagedStringLength(this.head);
+    const mapNumbers = mappedPages(rootsOf(this.head)[0]?.leaf as Uint8Array);
+    const maps = new Map((await this.#load(mapNumbers, 0)).map((map, at) => [mapNumbers[at] as number, map]));
     for (let from = 0; from < length; from += CHUNK_BYTES) {
       const to = Math.min(length, from + CHUNK_BYTES);
       await this.#reserve(to - from);
-      yield await readStringRange(this.head, from, to, (numbers) => this.#load(numbers, 0));
+      yield await readStringRange(this.head, from, to, (numbers) => this.#load(numbers, 0), maps);
     }
   }
 
@@ -157,21 +161,24 @@ export class ValueWalk {
   }
 }
 
-/** The first attempt finds the page maps that are needed, and the second the data pages. */
+/** The first attempt finds the page maps that are needed besides `maps`, and the second the data pages. */
 export async function readStringRange(
   head: Uint8Array,
   from: number,
   to: number,
   load: (numbers: readonly number[]) => Promise<readonly Uint8Array[]>,
+  maps?: ReadonlyMap<number, Uint8Array>,
 ): Promise<Uint8Array> {
-  const loaded = new Map<number, Uint8Array>();
+  const loaded = new Map(maps);
   for (;;) {
     const missing: number[] = [];
     const page = (_valueId: number, number: number): Uint8Array | undefined => {
       if (!loaded.has(number)) missing.push(number);
       return loaded.get(number);
     };
-    const bytes = new PagedString({ page, charge: () => true, allocateValueId: () => 0 }, head, 0).read(from, to);
+    const string = new PagedString({ page, charge: () => true, allocateValueId: () => 0 }, head, 0);
+    if (to - from <= CHUNK_BYTES && string.extents(from, to)?.length === 0) return holeOf(to - from);
+    const bytes = string.read(from, to);
     if (bytes !== undefined) return bytes;
     assert(missing.length > 0, "a string is unreadable only while pages are missing");
     for (const [at, one] of (await load(missing)).entries()) loaded.set(missing[at] as number, one);

@@ -1,5 +1,6 @@
-import { EXPIRES_AT_MS_MAX } from "../../core/base/index.ts";
+import { EXPIRES_AT_MS_MAX, PAGING, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import { type StreamConsumer, VALUE_TYPES, type ValueType } from "../../core/rdb/index.ts";
+import { holeOf, isHole, splitAtHoles } from "./holes.ts";
 import { CHUNK_BYTES, PART_COST_BYTES, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import { textOf } from "./replies.ts";
 import { Spool } from "./spool.ts";
@@ -43,9 +44,15 @@ export const firstPart = (item: Item): Uint8Array => item[0] as Uint8Array;
 
 export const bytesOfItem = (item: Item): number => item.reduce((sum, { length }) => sum + length, 0);
 
+/** All values share this item, because a short line of a file can stand for hundreds of them. */
+const LONGEST_HOLE: Item = [holeOf(CHUNK_BYTES)];
+
+export const mayHaveHoles = (type: ValueType): boolean => type === "string" || type === "bloom";
+
 /**
- * Any value but a string that is short enough for one command. Its first chunks are in memory and the others in a
- * temporary file, so it takes bounded memory whatever its size. Its last owner must call `dispose`.
+ * Any value, although a string that is short enough for one command is usually plain bytes. Its first chunks are in
+ * memory and the others in a temporary file, so it takes bounded memory whatever its size. Long runs of zeros become
+ * holes (`holes.ts`), which take no space in either. Its last owner must call `dispose`.
  */
 export class ChunkedValue {
   readonly type: ValueType;
@@ -56,6 +63,7 @@ export class ChunkedValue {
   consumerTimes: ReadonlyMap<string, ReadonlyMap<string, StreamConsumer>> | undefined;
   #count = 0;
   #bytes = 0;
+  #holeBytes = 0;
   #cost = 0;
   #widestItem = 0;
   #largestItemBytes = 0;
@@ -79,6 +87,18 @@ export class ChunkedValue {
     return this.#bytes;
   }
 
+  /** The part of `bytes` that is in holes, and does not count in `cost`. */
+  get holeBytes(): number {
+    return this.#holeBytes;
+  }
+
+  /** At least half of the value is holes, and it has a length at which sherd does not store them. */
+  get isSparse(): boolean {
+    return (
+      this.#bytes > PAGING.editedRowBytesMax && this.#bytes <= STRING_BYTES_MAX && 2 * this.#holeBytes >= this.#bytes
+    );
+  }
+
   /** An estimate of the memory that the whole value would take. */
   get cost(): number {
     return this.#cost;
@@ -99,13 +119,20 @@ export class ChunkedValue {
   }
 
   add(item: Item): void {
+    if (!mayHaveHoles(this.type)) return this.#add(item, 0);
+    for (const piece of splitAtHoles(firstPart(item)))
+      this.#add(piece === LONGEST_HOLE[0] ? LONGEST_HOLE : [piece], isHole(piece) ? piece.length : 0);
+  }
+
+  #add(item: Item, holeBytes: number): void {
     const bytes = bytesOfItem(item);
-    const cost = bytes + item.length * PART_COST_BYTES;
+    const cost = bytes - holeBytes + item.length * PART_COST_BYTES;
     if (this.#open.length > 0 && this.#openCost + cost > CHUNK_BYTES) this.#closeChunk();
     this.#open.push(item);
     this.#openCost += cost;
     this.#count += 1;
     this.#bytes += bytes;
+    this.#holeBytes += holeBytes;
     this.#cost += cost;
     this.#widestItem = Math.max(this.#widestItem, item.length);
     this.#largestItemBytes = Math.max(this.#largestItemBytes, bytes);
@@ -143,6 +170,14 @@ export class ChunkedValue {
 
 /** Plain bytes are a string. */
 export type Value = Uint8Array | ChunkedValue;
+
+/** Returns the value with its holes if it is sparse. Only the argument needs to be disposed of. */
+export function asSparse(value: Value): ChunkedValue | undefined {
+  if (value instanceof ChunkedValue) return value.isSparse ? value : undefined;
+  if (value.length <= PAGING.editedRowBytesMax || value.length > UNSPOOLED_BYTES_MAX) return undefined;
+  // Holes lower the cost, so this needs no temporary file.
+  return asSparse(new ChunkedValue("string", [[value]]));
+}
 
 export function disposeValue(value: Value): void {
   if (value instanceof ChunkedValue) value.dispose();

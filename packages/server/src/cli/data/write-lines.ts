@@ -1,11 +1,13 @@
+import { LEVEL_NEWEST, rulesAt } from "../../core/base/index.ts";
 import type { Extras } from "./extras.ts";
-import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
+import { extentsOf } from "./holes.ts";
+import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import { footerLine, functionLine, headerLine, leftOutLine, scriptLine, userLine, VERSION } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
-import { ChunkedValue, disposeValue } from "./value.ts";
+import { asSparse, ChunkedValue, disposeValue, firstPart } from "./value.ts";
 
 type Write = (bytes: string | Uint8Array) => Promise<void>;
 
@@ -15,7 +17,7 @@ export async function writeLines(
   fill: (sink: Sink) => Promise<void>,
   extras: Extras,
 ): Promise<{ readonly keys: number; readonly leftOut: LeftOut }> {
-  const sections = new SectionWriter(write);
+  const sections = new SectionWriter(write, rulesAt(extras.level ?? LEVEL_NEWEST).exportsSparseValues);
   await write(headerLine(VERSION.plain, 0, new Date(), extras));
   await fill(sections);
   await sections.end(extras);
@@ -27,11 +29,13 @@ class SectionWriter implements Sink {
   keys = 0;
   readonly leftOut: LeftOut = new LeftOut();
   readonly #write: Write;
+  readonly #omitsHoles: boolean;
   /** Keeps the lines of a chunked value together. */
   readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
-  constructor(write: Write) {
+  constructor(write: Write, omitsHoles: boolean) {
+    this.#omitsHoles = omitsHoles;
     this.#write = write;
   }
 
@@ -41,20 +45,17 @@ class SectionWriter implements Sink {
       const lines = new LineBuffer();
       for (const record of records) {
         const { value, database } = record;
-        if (value instanceof ChunkedValue && TRANSFER_TYPES[value.type].module !== undefined)
+        const sparse = this.#omitsHoles ? asSparse(value) : undefined;
+        if (sparse === undefined && value instanceof ChunkedValue && TRANSFER_TYPES[value.type].module !== undefined)
           lines.addText(this.#enter(VERSION.modules, database));
-        if (value instanceof ChunkedValue && value.cost > UNSPOOLED_BYTES_MAX) {
-          lines.addText(this.#enter(VERSION.chunks, database));
-          lines.addChunkedKey(record, value);
-          let number = 0;
-          for (const chunk of value.chunks()) {
-            lines.addChunk(++number, value.type, chunk);
-            await this.#write(lines.take());
-          }
+        if (sparse !== undefined) await this.#addSparse(lines, record, sparse);
+        else if (value instanceof ChunkedValue && value.cost + value.holeBytes > UNSPOOLED_BYTES_MAX) {
+          await this.#addChunked(lines, record, value);
         } else {
           lines.addText(this.#enter(database === 0 ? VERSION.plain : VERSION.databases, database));
           lines.addRecord(record);
         }
+        if (lines.length > UNSPOOLED_BYTES_MAX) await this.#write(lines.take());
         disposeValue(value);
         this.#section.keys += 1;
         this.keys += 1;
@@ -63,6 +64,29 @@ class SectionWriter implements Sink {
       written = this.#write(lines.take());
     });
     await written;
+  }
+
+  async #addChunked(lines: LineBuffer, record: DataRecord, value: ChunkedValue): Promise<void> {
+    // With its holes written out, a chunk could be too long for a line.
+    const hasHoles = value.holeBytes > 0;
+    lines.addText(this.#enter(VERSION.chunks, record.database));
+    lines.addChunkedKey(record, value.type, hasHoles ? value.count : value.chunkCount);
+    let number = 0;
+    for (const chunk of hasHoles ? value.map((item) => [item]) : value.chunks()) {
+      lines.addChunk(++number, value.type, chunk);
+      if (lines.length >= CHUNK_BYTES) await this.#write(lines.take());
+    }
+  }
+
+  async #addSparse(lines: LineBuffer, record: DataRecord, value: ChunkedValue): Promise<void> {
+    let [count, number] = [0, 0];
+    for (const _ of extentsOf(value.map(firstPart))) count += 1;
+    lines.addText(this.#enter(VERSION.sparse, record.database));
+    lines.addChunkedKey(record, value.type, count);
+    for (const { zeros, bytes } of extentsOf(value.map(firstPart))) {
+      lines.addChunk(++number, value.type, [[bytes]], zeros);
+      if (lines.length >= CHUNK_BYTES) await this.#write(lines.take());
+    }
   }
 
   leaveOut(key: LeftOutKey): Promise<void> {

@@ -1,7 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError } from "../../core/base/index.ts";
 import { compare } from "./compare.ts";
-import { restoreCommand, setCommand } from "./create-command.ts";
+import { restoreCommand, setCommand, sparseSetCommand } from "./create-command.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { type Command, textOf, type Word } from "./replies.ts";
@@ -155,6 +155,9 @@ export class Writer implements Sink {
     const { key, value } = record;
     const replaces = this.#existing === "replace";
     if (key.length > LEVEL_2_REQUEST_LIMITS.keyBytesMax) return undefined;
+    const keepsHoles = this.#store.topology.kind === "sherd" || value instanceof ChunkedValue;
+    const sparse = keepsHoles ? sparseSetCommand(record, replaces) : undefined;
+    if (sparse !== undefined) return sparse;
     if (!(value instanceof ChunkedValue)) return setCommand(record, value, replaces);
     return this.#usesRestore ? restoreCommand(record, value, replaces) : undefined;
   }
@@ -167,6 +170,8 @@ export class Writer implements Sink {
       const { record, result } = call;
       if (result === "OK") this.written.stored += 1;
       else if (result === null || (result instanceof RespError && result.kind === "BUSYKEY")) existing.push(call);
+      // The user may not run the script for a sparse string, or it exceeds the limits of an older release.
+      else if (result instanceof RespError && call.command[0] === "EVAL") refused.push(record);
       else if (result instanceof RespError && record.value instanceof ChunkedValue) {
         // The user or the cluster lacks RESTORE, or only this value does not suit it, such as a set with a member
         // twice.

@@ -78,7 +78,7 @@ export class ValueCollector implements ValueVisitor {
   finish(): Value | Promise<Value> {
     const items = this.#items as ChunkedValue;
     if (this.#stream !== undefined) return streamValue(items, this.#stream);
-    if (this.#type !== "string" || items.chunkCount > 1) return items;
+    if (this.#type !== "string" || items.chunkCount > 1 || items.isSparse) return items;
     return items.count === 1 ? this.#lastPiece : Buffer.concat([...items.items()].flat());
   }
 

@@ -10,6 +10,7 @@ import {
 } from "../../../core/bloom/index.ts";
 import { decodeValue, InvalidRdb, openPayload, payloadTypeOf, withoutPause } from "../../../core/rdb/index.ts";
 import { digestOfPieces } from "../digest.ts";
+import { isHole } from "../holes.ts";
 import type { IncrementalReader } from "../incremental-reader.ts";
 import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "../limits.ts";
 import { attemptOf, readAtomically } from "../read-whole.ts";
@@ -61,7 +62,7 @@ export const bloomType: TransferType = {
     const filter = filterOf(value);
     yield ["bf.loadchunk", "1", encodeHeader(filter)];
     for (const { iterator, bytes } of bitmapChunks(filter, value.map(firstPart)))
-      yield ["bf.loadchunk", String(iterator), bytes];
+      if (!isHole(bytes)) yield ["bf.loadchunk", String(iterator), bytes];
   },
   digest: (value) => `bloom ${digestOfPieces(value)}`,
 };

@@ -1,10 +1,10 @@
-import { pagedStringLength } from "../../../core/storage/btree/index.ts";
 import { RowKind } from "../../../core/storage/store/index.ts";
 import { digestOfPieces } from "../digest.ts";
+import { extentsOf } from "../holes.ts";
 import { CHUNK_BYTES, UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
 import { readAtomically } from "../read-whole.ts";
 import type { Attempt, Source } from "../source.ts";
-import { filled, firstPart } from "../value.ts";
+import { type ChunkedValue, filled, firstPart } from "../value.ts";
 import { lengthOf, whyTooLarge } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
@@ -22,21 +22,29 @@ export const stringType: TransferType = {
   },
   fromRow: ({ kind, payload }) => (kind === RowKind.string ? payload : undefined),
   async fromPages(walk) {
-    if (pagedStringLength(walk.head) > UNSPLIT_STRING_BYTES_MAX) {
-      return filled("string", async (value) => {
-        for await (const piece of walk.stringPieces()) value.add([piece]);
-      });
-    }
-    const pieces: Uint8Array[] = [];
-    for await (const piece of walk.stringPieces()) pieces.push(piece);
+    const value = await filled("string", async (empty) => {
+      for await (const piece of walk.stringPieces()) empty.add([piece]);
+    });
+    if (value.isSparse || value.bytes > UNSPLIT_STRING_BYTES_MAX) return value;
+    const pieces = [...value.map(firstPart)];
+    value.dispose();
     return Buffer.concat(pieces);
   },
   check: (value) => value.stringPages(),
   toSource: (value) => ({ type: "string", length: value.bytes, pieces: value.map(firstPart) }),
   whyUnstorable: (value, { store }, key) => whyTooLarge(store, key, value.bytes, "strings"),
-  commands: (value) => value.map((piece) => ["append", ...piece]),
+  *commands(value) {
+    if (value.holeBytes === 0) yield* value.map((piece) => ["append", ...piece]);
+    else for (const range of rangesOf(value)) yield ["setrange", ...range];
+  },
   digest: digestOfPieces,
 };
+
+/** The arguments of the SETRANGE commands that build a string with holes. The first one gives it its length. */
+export function* rangesOf(value: ChunkedValue): Generator<readonly [offset: string, bytes: Uint8Array]> {
+  yield [String(value.bytes - 1), Uint8Array.of(0)];
+  for (const { offset, bytes } of extentsOf(value.map(firstPart))) if (bytes.length > 0) yield [String(offset), bytes];
+}
 
 async function readString(source: Source, key: Uint8Array): Promise<Attempt> {
   // One byte more than the limit shows that the string has grown beyond it.

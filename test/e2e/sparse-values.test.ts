@@ -1,0 +1,69 @@
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { RespConnection } from "@sherd/client";
+import { sherd } from "@sherd/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../harness/cluster.ts";
+import { ask } from "../harness/contents.ts";
+import { bytesIn, newDirectory } from "../harness/directory.ts";
+
+const WRITES = [
+  "BF.INSERT seen CAPACITY 100000000 ITEMS one",
+  "BF.INSERT few CAPACITY 500000 ITEMS one",
+  "SETBIT long 400000000 1",
+  "SETRANGE long 5 start",
+  "SETRANGE short 900000 x",
+  "SETBIT short 8000000 0",
+  "SETBIT blank 4000000 0",
+  "PEXPIREAT short 9000000000000",
+  "PEXPIREAT long 9000000000000",
+];
+const READS = [
+  ...["seen", "few"].flatMap((key) => [`BF.MEXISTS ${key} one two`, `BF.INFO ${key}`]),
+  ...["long", "short", "blank"].flatMap((key) => [
+    `STRLEN ${key}`,
+    `BITCOUNT ${key}`,
+    `BITPOS ${key} 1`,
+    `PEXPIRETIME ${key}`,
+  ]),
+];
+const SIZES = ["seen", "few", "long", "short", "blank"].map((key) => `MEMORY USAGE ${key}`);
+
+async function start() {
+  const port = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode.respPort;
+  const node = await RespConnection.open({ host: "127.0.0.1", port });
+  onTestFinished(() => node.destroy());
+  const run = (...lines: readonly string[]) => Promise.all(lines.map((line) => ask(node, line)));
+  return { run, at: ["--port", `${port}`], address: `127.0.0.1:${port}` };
+}
+
+async function succeeds(...args: readonly string[]): Promise<void> {
+  const { code, output } = await sherd(...args);
+  expect(code, output).toBe(0);
+}
+
+test("sparse values keep their stored size in exports, backups and copies", async () => {
+  const [source, target] = await Promise.all([start(), start()]);
+  const [file, backups] = [join(newDirectory(), "keys.jsonl"), newDirectory()];
+  await source.run(...WRITES);
+  await succeeds("export", file, ...source.at);
+  await succeeds("backup", backups, ...source.at);
+  expect(statSync(file).size).toBeLessThan(4_000);
+  expect(bytesIn(backups)).toBeLessThan(20_000);
+  const copy = ["copy", "--from", source.address, "--to", target.address];
+  for (const args of [["restore", backups, ...target.at], copy, ["import", file, ...target.at]]) {
+    await target.run("FLUSHALL");
+    await succeeds(...args);
+    expect(await target.run(...READS, ...SIZES), args[0]).toEqual(await source.run(...READS, ...SIZES));
+  }
+  await target.run("SETBIT short 1 1");
+  expect((await sherd("import", file, ...target.at)).code).toBe(1);
+  await target.run("DEL blank", "RPUSH blank x");
+  await succeeds("import", file, "--replace", ...target.at);
+  expect(await target.run(...READS)).toEqual(await source.run(...READS));
+
+  await source.run("DEL seen few long");
+  await target.run("FLUSHALL", "ACL SETUSER default -setrange");
+  await succeeds(...copy);
+  expect(await target.run("STRLEN short", "BITCOUNT short")).toEqual([1_000_001, 4]);
+});
