@@ -4,6 +4,7 @@ import { archiveBugs } from "./archive-bugs.ts";
 import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
+import { ceilingBugs } from "./ceiling-bugs.ts";
 import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
@@ -459,6 +460,7 @@ export const bugs: readonly Bug[] = [
   ...archiveBugs,
   ...blobBugs,
   ...evictionBugs,
+  ...ceilingBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);

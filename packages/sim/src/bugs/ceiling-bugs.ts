@@ -1,0 +1,18 @@
+import { EVICTION } from "../eviction/index.ts";
+import type { Bug } from "./bug.ts";
+
+export const ceilingBugs: readonly Bug[] = [
+  {
+    name: "ceiling-never-pauses-writers",
+    what: "writers continue above the ceiling for as long as any key may be evicted",
+    make: () => ({
+      node(node) {
+        Object.defineProperty(node.slowdown, "isPaused", { get: () => false, set: () => undefined });
+        return node;
+      },
+    }),
+    profile: EVICTION,
+    // breaks: the ceiling holds
+    foundBySeed: 1n,
+  },
+];
