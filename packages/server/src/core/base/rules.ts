@@ -201,6 +201,11 @@ const FIRST_LEVELS = {
   reportsRefusedWrites: 5,
   /** The export of a cluster snapshot leaves out the holes of sparse values, in a form that older releases refuse. */
   exportsSparseValues: 5,
+  // Level 5: JSON paths and serialized values
+  /** A JSON path fails if it has an operator that is not supported, or compares several values at once. */
+  refusesAmbiguousJsonPaths: 5,
+  /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 81. */
+  acceptsRdbVersion81: 5,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -5,6 +5,9 @@ export const isDigit = (character: string): boolean => character >= "0" && chara
 /** The parsers are recursive, and a stack overflow would not happen at the same depth on all replicas. */
 export const NESTING_MAX = 32;
 
+export const errorAt = (subject: string, at: number, problem: string): JsonError =>
+  new JsonError(`invalid ${subject} at offset ${at}: ${problem}`);
+
 /** A position in the source of a path or a regular expression. The source has one character for each byte. */
 export class Cursor {
   at = 0;
@@ -54,6 +57,6 @@ export class Cursor {
   }
 
   error(problem: string, at: number = this.at): JsonError {
-    return new JsonError(`invalid ${this.#subject} at offset ${at}: ${problem}`);
+    return errorAt(this.#subject, at, problem);
   }
 }

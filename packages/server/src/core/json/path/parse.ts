@@ -1,9 +1,10 @@
-import { latin1, latin1Bytes } from "../../base/index.ts";
+import { latin1, latin1Bytes, type Rules } from "../../base/index.ts";
 import { Cursor, isDigit } from "../cursor.ts";
 import { type Charge, JsonError } from "../limits.ts";
 import { canonicalJson } from "../parser.ts";
 import { Regex } from "../regex/regex.ts";
 import { stringAt } from "../strings.ts";
+import { ambiguityOf } from "./ambiguous-name.ts";
 import { COMPARISONS, type Condition, JsonPath, type Operand, type Selector, type Step } from "./syntax.ts";
 
 /** These bound the memory of a parsed path. */
@@ -19,26 +20,33 @@ const isQuote = (character: string): boolean => character === '"' || character =
 const isInName = (character: string): boolean => character > " " && !".[]()*,'\"\\".includes(character);
 const isInOperandName = (character: string): boolean => isInName(character) && !"=!<>&|".includes(character);
 
-/** Parses a JSONPath or a legacy path. Throws a `JsonError` with the offset of the mistake. */
-export function parsePath(bytes: Uint8Array, charge: Charge): JsonPath {
+/**
+ * Parses a JSONPath or a legacy path. Throws a `JsonError` with the offset of the mistake. With `mayCreate`, the path
+ * may name a new member, so no name outside a filter is taken for an expression.
+ */
+export function parsePath(bytes: Uint8Array, charge: Charge, rules: Rules, mayCreate = false): JsonPath {
   if (bytes.length > PATH_BYTES_MAX)
     throw new JsonError(`the path has ${bytes.length} bytes, but the limit is ${PATH_BYTES_MAX}`);
   charge(bytes.length * PATH_BYTE_WORK);
   const source = latin1(bytes);
   if (source === "$") return ROOT;
-  return source === "." ? new JsonPath(true, [], []) : new PathParser(source, charge).parse();
+  return source === "." ? new JsonPath(true, [], []) : new PathParser(source, charge, rules, mayCreate).parse();
 }
 
 /** A recursive descent parser. Spaces are allowed only within brackets. */
 class PathParser {
   readonly #cursor: Cursor;
   readonly #charge: Charge;
+  readonly #isStrict: boolean;
+  readonly #mayCreate: boolean;
   readonly #absoluteOperands: Step[][] = [];
   #patterns = 0;
 
-  constructor(source: string, charge: Charge) {
+  constructor(source: string, charge: Charge, rules: Rules, mayCreate: boolean) {
     this.#cursor = new Cursor(source, "path");
     this.#charge = charge;
+    this.#isStrict = rules.refusesAmbiguousJsonPaths;
+    this.#mayCreate = mayCreate;
   }
 
   parse(): JsonPath {
@@ -76,7 +84,10 @@ class PathParser {
     const name = cursor.takeWhile(isName);
     if (name === "") throw cursor.error("expected a name, '*' or '['");
     const key = this.#canonical(`"${name}"`, start, "the name is not valid UTF-8");
-    return { selectors: [{ kind: "name", key }], isRecursive };
+    const isInFilter = isName === isInOperandName;
+    const mayBeExpression = this.#isStrict && (isInFilter || !this.#mayCreate);
+    const ambiguity = mayBeExpression ? ambiguityOf(name, cursor, isInFilter) : undefined;
+    return { selectors: [{ kind: "name", key, ambiguity }], isRecursive };
   }
 
   #separated<Item>(separator: string, parse: () => Item): Item[] {
@@ -152,7 +163,13 @@ class PathParser {
   }
 
   #pattern(): Regex | Operand {
-    if (!isQuote(this.#cursor.peek())) return this.#operand();
+    if (!isQuote(this.#cursor.peek())) {
+      const start = this.#cursor.at;
+      const operand = this.#operand();
+      if (this.#isStrict && operand.kind === "literal")
+        throw this.#cursor.error("a regular expression must be a quoted string or a path", start);
+      return operand;
+    }
     this.#patterns += 1;
     if (this.#patterns > PATH_PATTERNS_MAX)
       throw this.#cursor.error(`more than ${PATH_PATTERNS_MAX} regular expressions`);
@@ -161,10 +178,11 @@ class PathParser {
 
   #operand(): Operand {
     const cursor = this.#cursor;
-    if (cursor.take("@")) return { kind: "relative", steps: this.#steps(isInOperandName) };
+    const errorOffset = this.#isStrict ? cursor.at : undefined;
+    if (cursor.take("@")) return { kind: "relative", steps: this.#steps(isInOperandName), errorOffset };
     if (cursor.take("$")) {
       const steps = this.#steps(isInOperandName);
-      return { kind: "absolute", index: this.#absoluteOperands.push(steps) - 1 };
+      return { kind: "absolute", index: this.#absoluteOperands.push(steps) - 1, errorOffset };
     }
     if (isQuote(cursor.peek())) return { kind: "literal", text: this.#string(false) };
     const start = cursor.at;

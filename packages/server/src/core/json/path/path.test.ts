@@ -1,6 +1,6 @@
 import { type JSONValue, query } from "json-p3";
 import { describe, expect, test } from "vitest";
-import { latin1Bytes, SeededRandom, utf8, utf8Bytes } from "../../base/index.ts";
+import { latin1Bytes, NEWEST_RULES, SeededRandom, utf8, utf8Bytes } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { NESTING_MAX } from "../cursor.ts";
 import { type Charge, canonicalJson, JsonError, type JsonPath, parsePath, select } from "../index.ts";
@@ -8,7 +8,7 @@ import { PATH_BYTES_MAX, PATH_PATTERNS_MAX } from "./parse.ts";
 import { MATCHES_MAX } from "./select.ts";
 
 const free: Charge = () => undefined;
-const parsed = (path: string): JsonPath => parsePath(utf8Bytes(path), free);
+const parsed = (path: string): JsonPath => parsePath(utf8Bytes(path), free, NEWEST_RULES);
 
 function selected(json: string, path: string, charge = free, wanted?: number): string {
   const text = canonicalJson(utf8Bytes(json), free);
@@ -48,7 +48,7 @@ describe("what the comparison with json-p3 does not cover", () => {
     ["$.items[?(@.price == 9007199254740992)].id", ""],
     ["$.items[?(@.tags[?(@ == $.items[0].tags[1])])].id", "1"],
     ["$.items[?(@.sold == @.missing)].id", ""],
-    ["$.items[?(@.tags[*] == 'x')].id", "2"],
+    ["$.items[?(@.tags[1:] == 'y')].id", "1"],
     ['$..[?(@.name =~ "(?i)aL")].id', "1"],
     [String.raw`$.items[?(@.name=~"\b\d" && @.name =~ '\\d')].id`, "1"],
     ["$.items[?(@.name =~ @.like)].id", "1"],
@@ -89,6 +89,7 @@ test.each([
   ["$[::0]", "offset 4: the step"],
   ["$[?(@.a = 1)]", "offset 8: expected ')'"],
   ["$[?(@.a == b)]", "offset 11: expected '@'"],
+  ["$[?(@ =~ 1)]", "offset 9: a regular expression must be"],
   ["$[?(1)]", "offset 5: a constant"],
   ["$[?(@ =~ 'a(')]", "regular expression at offset 2"],
   [`$[?${"(".repeat(9_999)}`, "more than 32 levels"],
@@ -96,7 +97,7 @@ test.each([
   [`$[?${"@=~''||".repeat(PATH_PATTERNS_MAX + 1)}@]`, "more than 64 regular expressions"],
   ["a".repeat(PATH_BYTES_MAX + 1), "the limit is 65536"],
 ])("invalid path %# is refused", (path, message) => {
-  expect(() => parsePath(latin1Bytes(path), free)).toThrow(message);
+  expect(() => parsePath(latin1Bytes(path), free, NEWEST_RULES)).toThrow(message);
 });
 
 describe("bounds", () => {
@@ -198,10 +199,83 @@ test("a damaged path works or is refused with an offset", () => {
     const inserted = examples.some(0, 2, () => examples.pick(random.below(256), ...utf8Bytes("$@.[]()'\"\\?:-!")));
     bytes.splice(random.below(bytes.length + 1), examples.pick(0, 1, 2, 99), ...inserted);
     try {
-      select(parsePath(Uint8Array.from(bytes), free), text, free);
+      select(parsePath(Uint8Array.from(bytes), free, NEWEST_RULES), text, free);
     } catch (error) {
       expect(error, bytes.join()).toBeInstanceOf(JsonError);
       expect(Number(/at offset (\d+)/.exec(String(error))?.[1])).toBeLessThanOrEqual(bytes.length);
     }
   }
+});
+
+describe("syntax that is not supported", () => {
+  const ITEMS = '[{"id":1,"line":1,"s":"a","unit-price":2,"t":["x","y"]},{"id":2,"line-2":3,"a/b":4,"s+1":5}]';
+
+  test.each([
+    ["$[?(@.id%2!=0)]", "offset 8: the operator '%'"],
+    ["$[?(@.id%n!=0)]", "offset 8: the operator '%'"],
+    ["$[?(@.unit-price-1!=0)]", "offset 16: the operator '-'"],
+    ["$[?(@.s+@.s!='aa')]", "offset 7: the operator '+'"],
+    ["$[?(@.t?.a!=1)]", "offset 7: the operator '?'"],
+    ["$[0].id+1", "offset 7: the operator '+'"],
+    ["..id>=1", "offset 4: the operator '>'"],
+    ["$[0].t~", "offset 6: the operator '~'"],
+    ['$[?(@.t[*]=="x")]', "offset 4: this operand matches several"],
+    ["$[?(@.t.*=~'x')]", "offset 4: this operand matches several"],
+    ["$[?(@.s=~$..t[:])]", "offset 9: this operand matches several"],
+  ])("%s is refused", (path, message) => expect(() => selected(ITEMS, path)).toThrow(message));
+
+  test.each([
+    ["$[?(@.unit-price==2)].id", "1"],
+    ["$[?(@.line-2==3 && @.a/b==4 && @.s+1==5)].id", "2"],
+    ["$[?(@.s-1 || @.id-type || @.id/2xl || @.utf-8 || @.id++ || @['id%2'])]", ""],
+    ["$[0].id-1", ""],
+    ["$[0].s+", ""],
+  ])("%s has only names", (path, expected) => expect(selected(ITEMS, path)).toBe(expected));
+
+  const inRfc = (json: string, path: string): string =>
+    query(path, JSON.parse(json) as JSONValue)
+      .nodes.map(({ value }) => JSON.stringify(value))
+      .join();
+
+  test("an expression is refused, unless the document has it as a name, which json-p3 then finds in quotes", () => {
+    const examples = new Examples();
+    const operation = (): string =>
+      examples.pick("+", "-", "*", "/", "%", "^", "**", "//", "&", "|", "<<", "??", " - ", " in ") +
+      examples.pick("2", "-1", "1.5", ".5", "1e-3", "@", "@.a", "@['a']", "$[0].a", "(1)", "'x'", "length(@)");
+    let names = 0;
+    for (let round = 0; round < scaled(2_000); round += 1) {
+      const left = examples.pick("a", "é", "b-c", "d/1");
+      const expression = left + examples.some(1, 2, operation).join("");
+      const form = examples.pick("$[?(@#!=0)]", "$[?1==@#]", "$..[?(!@#)]", "$[?($[1]#>0)]");
+      const path = form.replace("#", () => `.${expression}`).slice(examples.pick(0, 1));
+      const item = { [left]: examples.pick(1, 2.5) };
+      expect(() => selected(JSON.stringify([item, item]), path), path).toThrow(JsonError);
+      if (/[ .*&|<(['"]/.test(expression)) continue;
+      const json = JSON.stringify([item, { [expression]: examples.pick(0, 1) }]);
+      expect(selected(json, path), path).toBe(
+        inRfc(
+          json,
+          form.replace("#", () => `['${expression}']`),
+        ),
+      );
+      names += 1;
+    }
+    expect(names).toBeGreaterThan(100);
+  });
+
+  test("a comparison is refused if json-p3 finds several values for an operand, and otherwise uses the only one", () => {
+    const examples = new Examples();
+    let refusals = 0;
+    for (let round = 0; round < scaled(2_000); round += 1) {
+      const [item, steps] = [examples.value(3), examples.steps(1, 2, 0)];
+      const comparison = examples.pick("==", "!=", "<", ">=") + JSON.stringify(examples.scalar());
+      const json = JSON.stringify([item]);
+      const path = `${examples.pick("$", "")}[?@${steps}${comparison}]`;
+      if (query(`$${steps}`, item).nodes.length > 1) {
+        expect(() => selected(json, path), `${path} in ${json}`).toThrow("several values");
+        refusals += 1;
+      } else expect(selected(json, path), `${path} in ${json}`).toBe(inRfc(json, `$[?value(@${steps})${comparison}]`));
+    }
+    expect(refusals).toBeGreaterThan(100);
+  });
 });

@@ -1,7 +1,9 @@
 import { bytesEqual } from "../../base/index.ts";
+import { errorAt } from "../cursor.ts";
 import { type Charge, JsonError, SCAN_WORK } from "../limits.ts";
 import { Regex } from "../regex/regex.ts";
 import { Children, typeAt } from "../values.ts";
+import { type AmbiguousName, operatorAfter } from "./ambiguous-name.ts";
 import { compare, stringOf, type Value } from "./compare.ts";
 import type { Condition, JsonPath, Operand, PathOperand, Selector, Step } from "./syntax.ts";
 
@@ -32,13 +34,14 @@ interface Search {
 
 /** Two matches show that an operand has no single value. */
 const OPERAND_MATCHES = 2;
+const SEVERAL_VALUES = "this operand matches several values; to test each, nest a filter, as in @.tags[?(@ == 'x')]";
 
 /**
  * Returns the first `wanted` values that the path selects in a canonical text. They need not be in the order of the
  * text: a union may reorder and repeat them, and `..` gives a value's own children before their descendants.
  */
 export function select(path: JsonPath, text: Uint8Array, charge: Charge, wanted: number = MATCHES_MAX + 1): Match[] {
-  const root = { start: 0, end: text.length, memberStart: 0, depth: 0 };
+  const root = rootOf(text);
   if (path.isRoot) return [root];
   const selection = new Selection(text, charge);
   for (const steps of path.absoluteOperands)
@@ -57,6 +60,8 @@ class Selection {
   readonly absoluteMatches: Match[][] = [];
   readonly #text: Uint8Array;
   readonly #charge: Charge;
+  /** The ambiguous names that have turned out to be names of members. */
+  #confirmed: Set<AmbiguousName> | undefined;
   /** The last pattern that was taken from the document. */
   #compiled: { readonly pattern: Uint8Array; readonly regex: Regex } | undefined;
 
@@ -104,6 +109,27 @@ class Selection {
         if (selector.kind === "name" || index + stride >= to || isDone(search)) return;
       }
     }
+    if (selector.kind === "name" && selector.ambiguity !== undefined)
+      this.#refuseExpression(selector.key, selector.ambiguity, start);
+  }
+
+  /** Throws if the object at `start` has an operand for the name's operator, and no object has the name itself. */
+  #refuseExpression(key: Uint8Array, name: AmbiguousName, start: number): void {
+    if (this.#confirmed?.has(name) === true) return;
+    for (const child = new Children(this.#text, start); child.next(); this.#skip(child)) {
+      const offset = operatorAfter(this.#text, child, key, name);
+      if (offset === undefined) continue;
+      if (!this.#hasMemberAnywhere(key)) {
+        const problem = `the operator '${name.operators.get(offset)}' is not supported here; if it is part of a name, quote the name, as in ['a-1']`;
+        throw errorAt("path", name.at + offset, problem);
+      }
+      (this.#confirmed ??= new Set()).add(name);
+      return;
+    }
+  }
+
+  #hasMemberAnywhere(key: Uint8Array): boolean {
+    return this.find([{ selectors: [{ kind: "name", key }], isRecursive: true }], rootOf(this.#text), 1).length > 0;
   }
 
   #rangeOf(selector: Selector, start: number): typeof ALL_CHILDREN {
@@ -168,6 +194,8 @@ class Selection {
   #valueOf(operand: Operand, current: Match): Value {
     if (operand.kind === "literal") return operand.text;
     const matches = this.#matchesOf(operand, current, OPERAND_MATCHES);
+    if (matches.length > 1 && operand.errorOffset !== undefined)
+      throw errorAt("path", operand.errorOffset, SEVERAL_VALUES);
     const only = matches.length === 1 ? matches[0] : undefined;
     return only && this.#text.subarray(only.start, only.end);
   }
@@ -182,5 +210,6 @@ class Selection {
   }
 }
 
+const rootOf = (text: Uint8Array): Match => ({ start: 0, end: text.length, memberStart: 0, depth: 0 });
 const ALL_CHILDREN = { from: 0, to: Number.MAX_SAFE_INTEGER, stride: 1 };
 const isDone = ({ matches, wanted }: Search): boolean => matches.length >= wanted;

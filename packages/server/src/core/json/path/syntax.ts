@@ -1,8 +1,9 @@
 import type { Regex } from "../regex/regex.ts";
+import type { AmbiguousName } from "./ambiguous-name.ts";
 
 /** Chooses children of one value. A `key` is a canonical JSON string, with its quotes. */
 export type Selector =
-  | { readonly kind: "name"; readonly key: Uint8Array }
+  | { readonly kind: "name"; readonly key: Uint8Array; readonly ambiguity?: AmbiguousName | undefined }
   | { readonly kind: "wildcard" }
   | { readonly kind: "index"; readonly index: number }
   | { readonly kind: "slice"; readonly from: number; readonly to: number; readonly stride: number }
@@ -14,10 +15,15 @@ export interface Step {
   readonly isRecursive: boolean;
 }
 
-export type PathOperand =
+type OperandSteps =
   | { readonly kind: "relative"; readonly steps: readonly Step[] }
   /** `index` is a position in `JsonPath.absoluteOperands`. */
   | { readonly kind: "absolute"; readonly index: number };
+
+export type PathOperand = OperandSteps & {
+  /** The offset for the error if a compared operand has several matches. Without it, the operand then has no value. */
+  readonly errorOffset: number | undefined;
+};
 
 export type Operand = PathOperand | { readonly kind: "literal"; readonly text: Uint8Array };
 

@@ -1,6 +1,6 @@
 /** How the JSON commands load and store a document, which is a blob of canonical text (`core/json`). */
 
-import { latin1Bytes, type Slot } from "../../../base/index.ts";
+import { latin1Bytes, rulesAt, type Slot } from "../../../base/index.ts";
 import { type Charge, JsonError, type JsonPath, parsePath } from "../../../json/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { orAbort, ReplyError } from "../abort.ts";
@@ -44,7 +44,12 @@ export class JsonKey {
   }
 
   path(source: Uint8Array = LEGACY_ROOT): JsonPath {
-    return parsePath(source, this.charge);
+    return parsePath(source, this.charge, rulesAt(this.context.level));
+  }
+
+  /** Parses the path of a command that adds the member if it is missing. */
+  pathToSet(source: Uint8Array): JsonPath {
+    return parsePath(source, this.charge, rulesAt(this.context.level), true);
   }
 
   /** Stores the document and keeps the TTL. */

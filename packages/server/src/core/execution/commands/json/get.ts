@@ -6,6 +6,7 @@ import {
   EMPTY_BYTES,
   latin1Bytes,
   mapKeyOf,
+  rulesAt,
   type Slot,
   smallBytes,
 } from "../../../base/index.ts";
@@ -118,7 +119,7 @@ function get(key: JsonKey, args: Args): Reply {
 
 function getMany(context: CommandContext, slot: Slot, args: Args): Reply {
   const rows = rowsOf(context, slot, args.slice(0, -1)).map((row) => (row?.kind === RowKind.json ? row : null));
-  const path = parsePath(arg(args, rows.length), chargeOf(context));
+  const path = parsePath(arg(args, rows.length), chargeOf(context), rulesAt(context.level));
   prefetchBlobs(context, slot, args, rows);
   const replies = new ReplyItems(context);
   for (const [at, row] of rows.entries()) {

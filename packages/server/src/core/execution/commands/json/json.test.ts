@@ -51,6 +51,10 @@ const CASES = String.raw`
 {"a":1} | get indent | !wrong number
 {"a":1} | mget {k}b k $.a | ["[1]" (nil) "[1]"]
 {"a":1} | mget .x | [(nil)]
+[{"id":1},{"id":2}] | del $[?(@.id%2!=0)] | !operator '%'
+[{"id":1},{"id":2}] | set $[?(@.id-1!=0)] 0 | !operator '-'
+[{"t":["x"]},{"t":["x","y"]}] | mget $[?(@.t[*]=="x")] | !several values
+{"utc":0} | set $.utc+1 1 | OK | {"utc":0,"utc+1":1}
 - | del | 0
 1 | forget | 1 | -
 {} | del .x | 0

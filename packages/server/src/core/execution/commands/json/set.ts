@@ -1,6 +1,6 @@
 /** The commands that replace values, add members and create documents. */
 
-import { concatBytes, latin1Bytes, mapKeyOf, type Slot } from "../../../base/index.ts";
+import { concatBytes, latin1Bytes, mapKeyOf, rulesAt, type Slot } from "../../../base/index.ts";
 import {
   type Charge,
   canonicalJson,
@@ -95,7 +95,7 @@ function existingText(key: JsonKey): Uint8Array {
 
 function set(key: JsonKey, args: Args): Reply {
   const condition = parseCondition(args);
-  const path = key.path(arg(args, 1));
+  const path = key.pathToSet(arg(args, 1));
   const value = canonicalJson(arg(args, 2), key.charge);
   if (key.exists ? condition === "nx" && path.isRoot : condition === "xx") return NIL;
   const text = path.isRoot ? value : withValue(existingText(key), path, value, key.charge, condition);
@@ -111,7 +111,7 @@ function setMany(context: CommandContext, slot: Slot, args: Args): Reply {
   const rows = rowsOf(context, slot, keys);
   const charge = chargeOf(context);
   const rowsToEdit = rows.map((row, at) =>
-    row?.kind === RowKind.json && !parsePath(arg(args, 3 * at + 1), charge).isRoot ? row : null,
+    row?.kind === RowKind.json && !parsePath(arg(args, 3 * at + 1), charge, rulesAt(context.level)).isRoot ? row : null,
   );
   prefetchBlobs(context, slot, keys, rowsToEdit);
   withTemporaryMemory(context, () => {
@@ -119,7 +119,7 @@ function setMany(context: CommandContext, slot: Slot, args: Args): Reply {
       const [name, source] = [arg(args, 3 * at), arg(args, 3 * at + 1)];
       const id = mapKeyOf(context.latin1(name));
       const key = results.get(id)?.key ?? new JsonKey(context, slot, name, row);
-      const path = key.path(source);
+      const path = key.pathToSet(source);
       const value = canonicalJson(arg(args, 3 * at + 2), key.charge);
       const earlier = results.get(id)?.text;
       const text = path.isRoot
@@ -135,7 +135,7 @@ function setMany(context: CommandContext, slot: Slot, args: Args): Reply {
 
 function merge(key: JsonKey, args: Args): Reply {
   const { charge } = key;
-  const path = key.path(arg(args, 1));
+  const path = key.pathToSet(arg(args, 1));
   const patch = canonicalJson(arg(args, 2), charge);
   const matches = key.exists ? outermost(selectForWrite(path, key.text, charge), charge) : [];
   if (matches.length === 0) {
