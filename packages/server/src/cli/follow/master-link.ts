@@ -80,8 +80,8 @@ export class MasterLink {
     }
     const processId = await this.#processId();
     await this.#ask(["REPLCONF", "capa", "eof", "capa", "psync2"]);
-    // Otherwise Valkey 9 writes an older RDB version, and fails at a hash with field TTLs. Redis replies with an error.
-    this.#socket.write(encodeCommand(["REPLCONF", "version", "9.0.0"]));
+    // Otherwise Valkey 9 writes an older RDB version, and fails at a value of a newer type. Redis replies with an error.
+    this.#socket.write(encodeCommand(["REPLCONF", "version", "9.2.0"]));
     await this.#line();
     const reply = await this.#ask([
       "PSYNC",

@@ -43,3 +43,31 @@ test("a file is read on after modules' auxiliary data, and after values that can
     /"deep".*"huge-number".*"future-document".*"future-filter".*"old-hash"/s,
   );
 });
+
+async function read(...parts: Parameters<typeof bytesFrom>) {
+  const found: string[] = [];
+  const stream = new ByteStream(Readable.from([bytesFrom(...parts, 255, new Uint8Array(8))]));
+  const { unsupported } = await readRdb(stream, "file", {
+    async take(records) {
+      for (const record of records) found.push(`${textOf(record.key)} ${record.expiresAtMs}`);
+    },
+  });
+  return { found, leftOut: describeLeftOut(unsupported) };
+}
+
+const EXPIRY = bytesFrom(253, 9, 0, 0, 0);
+const STRING = bytesFrom(0, rdbString("k"), rdbString("v"));
+
+test("a file of version 81 is read, and its path hashes are named", async () => {
+  const path = bytesFrom(rdbString("a/b"), 2, ...["f", "1", "g", "x"].map(rdbString));
+  const { found, leftOut } = await read("VALKEY081", 23, rdbString("tree"), 2, path, path, EXPIRY, STRING);
+  expect(found).toEqual(["k 9000"]);
+  expect(leftOut).toContain('"tree"');
+  await expect(read("VALKEY082", STRING)).rejects.toThrow("81 of Valkey");
+});
+
+test("the opcodes of Redis Enterprise are skipped, and an unknown one is not taken for a truncation", async () => {
+  const length = bytesFrom(0x7f, 0xff);
+  expect((await read("REDIS0012", 121, length, EXPIRY, 107, length, STRING)).found).toEqual(["k 9000"]);
+  await expect(read("REDIS0012", 101, length, STRING)).rejects.toThrow("unknown type 101");
+});

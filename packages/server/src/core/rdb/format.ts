@@ -26,11 +26,13 @@ export const Version = {
   redisNewest: 15,
   /** Valkey 9. */
   valkey: 80,
+  /** Valkey 9.2, which added path hashes. It is the newest that is known here. */
+  valkeyNewest: 81,
 } as const;
 
 /** Returns undefined for a version that is not known. */
 export function vendorOf(version: number): Vendor | undefined {
-  if (version === Version.valkey) return "valkey";
+  if (version >= Version.valkey && version <= Version.valkeyNewest) return "valkey";
   return version <= Version.redisNewest ? "redis" : undefined;
 }
 
@@ -60,6 +62,8 @@ export const Type = {
   /** Valkey 9 and the release candidates of Redis 7.4 have different layouts under this number. */
   hashWithAbsoluteTtls: 22,
   hashListpackWithTtls: 23,
+  /** Valkey's meaning of the same number. */
+  pathHash: 23,
   hashWithRelativeTtls: 24,
   hashListpackWithEarliestTtl: 25,
   streamWithProducers: 26,
@@ -73,6 +77,9 @@ export const Type = {
 
 /** The bytes that introduce the parts of a file other than keys. */
 export const Opcode = {
+  /** Only Redis Enterprise writes these two. Each is followed by one length. */
+  enterpriseRamLru: 107,
+  enterpriseSlot: 121,
   hashTemplate: 242,
   /** In Redis, a module's metadata for the next key. In Valkey, a slot import that is in progress. */
   vendorSpecific: 243,

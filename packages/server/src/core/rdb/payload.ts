@@ -1,4 +1,4 @@
-import { bytesEqual, u16At } from "../base/index.ts";
+import { bytesEqual, NEWEST_RULES, type Rules, u16At } from "../base/index.ts";
 import { CHECKSUM_BYTES, Crc64 } from "./crc64.ts";
 import { invalid, Opcode, type RdbTarget, Type, type Vendor, Version, vendorOf } from "./format.ts";
 import { type Decoding, decodeAll, RdbInput, STEP_BYTES, withoutPause } from "./input.ts";
@@ -20,18 +20,22 @@ export interface Payload {
 
 /**
  * Returns undefined if the version is unknown or the checksum is wrong. With `mayLackChecksum`, a checksum of zeros is
- * accepted, which a master may send to its replicas.
+ * accepted, which a master may send to its replicas. A command must pass the rules of its level.
  */
-export const openPayload = (bytes: Uint8Array, mayLackChecksum = false): Payload | undefined =>
-  withoutPause(openPayloadInSteps(bytes, () => {}, mayLackChecksum));
+export const openPayload = (
+  bytes: Uint8Array,
+  mayLackChecksum = false,
+  rules: Rules = NEWEST_RULES,
+): Payload | undefined => withoutPause(openPayloadInSteps(bytes, rules, () => {}, mayLackChecksum));
 
 /** Works like `openPayload`, and yields between steps. `onStep` is called with the size of each, and may throw. */
 export function* openPayloadInSteps(
   bytes: Uint8Array,
+  rules: Rules,
   onStep: (bytes: number) => void,
   mayLackChecksum = false,
 ): Decoding<Payload | undefined> {
-  const vendor = bytes.length < FOOTER_BYTES ? undefined : vendorOfPayload(bytes);
+  const vendor = bytes.length < FOOTER_BYTES ? undefined : vendorOfPayload(bytes, rules);
   if (vendor === undefined) return undefined;
   const payload = { body: bytes.subarray(0, -FOOTER_BYTES), vendor };
   const end = bytes.length - CHECKSUM_BYTES;
@@ -51,8 +55,9 @@ export function* openPayloadInSteps(
  * Migration tools label whatever they have read with an old RDB version, so that every server accepts it. In such a
  * payload, type 22 has Valkey's layout, because no release of Redis writes this type.
  */
-function vendorOfPayload(bytes: Uint8Array): Vendor | undefined {
+function vendorOfPayload(bytes: Uint8Array, rules: Rules): Vendor | undefined {
   const version = u16At(bytes, bytes.length - FOOTER_BYTES);
+  if (version > Version.valkey && !rules.acceptsRdbVersion81) return undefined;
   return bytes[0] === Type.hashWithAbsoluteTtls && version < Version.redisFieldTtls ? "valkey" : vendorOf(version);
 }
 

@@ -6,7 +6,7 @@ import { readModuleId, skipModuleData, UnsupportedValue } from "./module.ts";
 import { moduleTypeOf, readModuleValue } from "./module-values.ts";
 import { readTemplate } from "./read-hash.ts";
 import { readValue, valueTypeOf } from "./read-value.ts";
-import { skipArray } from "./skip.ts";
+import { skipArray, skipPathHash } from "./skip.ts";
 import { toExpiryMs, type ValueType, type ValueVisitor } from "./value.ts";
 
 export interface KeyHeader {
@@ -40,6 +40,9 @@ const CHECKSUM_VERSION = 5;
  */
 const TEMPLATE_BYTES_MAX = 512 * 1024 * 1024;
 
+const OPCODES: ReadonlySet<number> = new Set(Object.values(Opcode));
+const TYPES: ReadonlySet<number> = new Set(Object.values(Type));
+
 const MAGIC = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;
 
 /** Whether data that begins with these bytes is an RDB file. */
@@ -52,7 +55,7 @@ export function* readFile(input: RdbInput, visitor: FileVisitor): Decoding<void>
   const vendor =
     vendorOf(version) ??
     invalid(
-      `it has version ${version}, and the newest known are ${Version.redisNewest} of Redis and ${Version.valkey} of Valkey`,
+      `it has version ${version}, and the newest known are ${Version.redisNewest} of Redis and ${Version.valkeyNewest} of Valkey`,
     );
   yield* new BodyReader(input, vendor, visitor).read();
   if (version < CHECKSUM_VERSION) return;
@@ -81,10 +84,12 @@ class BodyReader {
   *read(): Decoding<void> {
     const input = this.#input;
     for (let type = yield* input.byte(); type !== Opcode.end; type = yield* input.byte()) {
-      if (type >= Opcode.hashTemplate) {
+      if (OPCODES.has(type)) {
         yield* this.#readOpcode(type);
         continue;
       }
+      // An unknown byte need not precede a key, and an attempt to read one could make the file seem truncated.
+      if (!TYPES.has(type)) invalid(`a value or an opcode has the unknown type ${type}`);
       const header = { database: this.#database, key: yield* input.string(), expiresAtMs: this.#expiresAtMs };
       this.#expiresAtMs = undefined;
       const valueType = valueTypeOf(type, this.vendor);
@@ -121,6 +126,10 @@ class BodyReader {
       yield* skipArray(this.#input);
       return "array";
     }
+    if (type === Type.pathHash && this.vendor === "valkey") {
+      yield* skipPathHash(this.#input);
+      return "pathhash";
+    }
     if (type !== Type.opaqueModule) invalid(`a value has the unknown type ${type}`);
     const { name } = yield* readModuleId(this.#input);
     return invalid(`a value of the module ${name} has an encoding that cannot be skipped`);
@@ -151,6 +160,8 @@ class BodyReader {
         return yield* this.vendor === "redis" ? this.#skipKeyMetadata() : this.#skipSlotImport();
       case Opcode.frequency:
         return void (yield* input.byte());
+      case Opcode.enterpriseRamLru:
+      case Opcode.enterpriseSlot:
       case Opcode.idleTime:
         return yield* this.#skipLengths(1);
       case Opcode.tableSizes:

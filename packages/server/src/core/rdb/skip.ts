@@ -13,3 +13,11 @@ export function* skipArray(input: RdbInput): Decoding<void> {
     else yield* input.pieces(() => {});
   }
 }
+
+/** A path hash of Valkey 9.2 has paths, each with its fields and their values. */
+export function* skipPathHash(input: RdbInput): Decoding<void> {
+  for (let paths = yield* input.length(); paths > 0; paths -= 1) {
+    yield* input.pieces(() => {});
+    for (let left = 2 * (yield* input.length()); left > 0; left -= 1) yield* input.pieces(() => {});
+  }
+}

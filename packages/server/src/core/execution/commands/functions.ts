@@ -1,4 +1,4 @@
-import { Glob, latin1, latin1Bytes, PATTERN_BYTES_MAX } from "../../base/index.ts";
+import { Glob, latin1, latin1Bytes, PATTERN_BYTES_MAX, type Rules, rulesAt } from "../../base/index.ts";
 import { decodeFunctions, encodeFunctions, InvalidRdb, openPayload } from "../../rdb/index.ts";
 import { abortCommand } from "../../storage/btree/index.ts";
 import { defineInternalCommand, type InternalCommand } from "./define.ts";
@@ -90,8 +90,8 @@ const remove: Change = (_, libraries, [name], mayRepeat) => {
   return [new Libraries(libraries.all.filter((other) => other !== library)), OK];
 };
 
-function codesIn(bytes: Uint8Array): readonly Uint8Array[] | ErrorReply {
-  const payload = openPayload(bytes);
+function codesIn(bytes: Uint8Array, rules: Rules): readonly Uint8Array[] | ErrorReply {
+  const payload = openPayload(bytes, false, rules);
   if (payload === undefined) return BAD_PAYLOAD;
   try {
     return decodeFunctions(payload, LIBRARIES_BYTES_MAX);
@@ -104,7 +104,7 @@ function codesIn(bytes: Uint8Array): readonly Uint8Array[] | ErrorReply {
 /** Examines the libraries of a payload, which must not conflict with each other. */
 function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | Reply {
   if (!context.charge(payload.length)) abortCommand();
-  const codes = codesIn(payload);
+  const codes = codesIn(payload, rulesAt(context.level));
   if ("type" in codes) return codes;
   const found = new Map<string, Library>();
   const functionNames = new Set<string>();

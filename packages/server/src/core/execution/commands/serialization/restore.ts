@@ -31,7 +31,7 @@ export function* restoreValue(
   expiresAtMs: number,
 ): Decoding<void> {
   const charge = (work: number): void => void (context.charge(work) || abortCommand());
-  const payload = yield* openPayloadInSteps(bytes, charge);
+  const payload = yield* openPayloadInSteps(bytes, rulesAt(context.level), charge);
   if (payload === undefined) throw new ReplyError(BAD_PAYLOAD);
   try {
     const into = new Restoration(context, slot, key);
