@@ -42,6 +42,9 @@ export interface RdbContents {
   readonly modules: Set<string>;
   /** The database that is selected in the replication stream after a snapshot. */
   streamDatabase: number;
+  /** The version of the server that wrote the file, if the file names it. */
+  redisVersion?: string;
+  valkeyVersion?: string;
 }
 
 export const noContents = (): RdbContents => ({
@@ -103,6 +106,8 @@ class RecordCollector implements FileVisitor {
 
   auxiliary(name: string, value: Uint8Array): void {
     if (name === "lua") this.contents.scripts.push(this.#code(value));
+    if (name === "redis-ver") this.contents.redisVersion = textOf(value);
+    if (name === "valkey-ver") this.contents.valkeyVersion = textOf(value);
     if (name === "repl-stream-db") this.contents.streamDatabase = Math.max(0, Number(textOf(value)) || 0);
   }
 

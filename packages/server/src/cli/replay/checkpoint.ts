@@ -14,6 +14,7 @@ import {
 } from "../data/index.ts";
 import { sentence } from "../target/types.ts";
 import type { ExpiryMode } from "./held-ttls.ts";
+import { JSON_DIALECTS, type JsonDialect } from "./json-dialect.ts";
 import { CHECKPOINT_PREFIX, isCheckpointKey } from "./scope.ts";
 
 /** The progress of a replay, which is stored in the target. */
@@ -30,6 +31,8 @@ export interface Checkpoint {
   readonly held: ExpiryMode;
   /** The keys and commands that were skipped or have failed. */
   readonly omissions: number;
+  /** It is known from the snapshot, which a restarted copier no longer has. */
+  readonly jsonDialect?: JsonDialect | undefined;
   /** Undefined for a file. `processId` is the `run_id` of the master that has sent the stream. */
   readonly source?:
     | (SourcePart & { readonly replicationId: string; readonly processId?: string | undefined })
@@ -53,6 +56,7 @@ const CHECKPOINT: z.ZodType<Checkpoint> = z.object({
   database: count,
   held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
   omissions: count,
+  jsonDialect: z.enum(JSON_DIALECTS).optional(),
   source: z
     .object({
       replicationId: z.string(),

@@ -1,6 +1,7 @@
 import { JSON_BYTES_MAX } from "../../core/json/index.ts";
 import { type Command, textOf, type Word } from "../data/index.ts";
 import type { TargetCommand } from "./checkpoint.ts";
+import { documentOfScript } from "./json-dialect.ts";
 
 /*
  * sherd copies a whole JSON document for each edit. A few kilobytes of the source's log can therefore take longer than
@@ -31,6 +32,8 @@ function changesOf(command: Command): readonly Change[] {
     return Array.from({ length }, (_, at) => jsonChange(true, command.slice(1 + 3 * at, 4 + 3 * at)));
   }
   if (name.startsWith("json.")) return [jsonChange(name === "json.set", command.slice(1))];
+  const document = documentOfScript(command);
+  if (document !== undefined) return [jsonChange(false, [document])];
   if (name === "restore") return [{ key: first, addedBytes: bytesOf(command) }];
   if (name === "move") return [{ key: first, from: first, addedBytes: 0 }];
   const isCopy = name === "copy" || name === "rename" || name === "renamenx";

@@ -13,6 +13,7 @@ import {
 } from "../rdb/index.ts";
 import { type Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { TtlHolder } from "./held-ttls.ts";
+import { type JsonDialect, jsonDialectOf } from "./json-dialect.ts";
 import {
   describeModules,
   describeUnsupported,
@@ -54,7 +55,11 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
   try {
     const snapshot = isRdb(await stream.peek(MAGIC_BYTES)) ? await readRdb(stream, input.name, {}) : undefined;
     if (MARKER.test((await stream.peek(41)).toString("latin1"))) await stream.skip(40);
-    const { unsupported, unfinishedBytes, ...commands } = await surveyCommands(stream, options);
+    const { unsupported, unfinishedBytes, ...commands } = await surveyCommands(
+      stream,
+      options,
+      jsonDialectOf(snapshot),
+    );
     // As in Redis, only the last file may end early. An unfinished command of another one would hide all later files.
     if (bytes - unfinishedBytes < (input.lastFileOffset ?? 0))
       throw new InvalidCommand("a file other than the last one is truncated");
@@ -73,9 +78,9 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
   }
 }
 
-async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions) {
+async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions, jsonDialect: JsonDialect | undefined) {
   const parser = new CommandParser(0);
-  const translator = new Translator(scope, new TtlHolder("suspended"), 0);
+  const translator = new Translator(scope, new TtlHolder("suspended"), 0, "redis", jsonDialect);
   const unsupported = new LeftOut();
   let [commands, commandBytes, bytes, transactionStart] = [0, 0, 0, 0];
   for await (const chunk of stream) {

@@ -4,6 +4,7 @@ import { type ByteStream, type RdbContents, readRdb } from "../rdb/index.ts";
 import { describeBytes } from "../target/types.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { TtlHolder } from "./held-ttls.ts";
+import { jsonDialectOf } from "./json-dialect.ts";
 import type { ReplayOptions } from "./replayer.ts";
 import { databaseIn, deleteKeys, type Scope, scanScope } from "./scope.ts";
 
@@ -95,6 +96,7 @@ export async function loadSnapshot(
     phase: "replaying",
     keys,
     database: contents.streamDatabase,
+    jsonDialect: jsonDialectOf(contents),
     held: holder.held,
     omissions: omissions() + countOf(contents.unsupported) + refusals.length,
   });

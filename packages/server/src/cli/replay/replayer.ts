@@ -72,12 +72,12 @@ export class Replayer {
 
   /** The key must have a checkpoint. The input must begin at its offset. */
   constructor(key: CheckpointKey, options: ReplayOptions) {
-    const { offset, database, held, omissions } = key.current as Checkpoint;
+    const { offset, database, held, omissions, jsonDialect } = key.current as Checkpoint;
     this.#key = key;
     this.#options = options;
     this.#holder = new TtlHolder(held);
     this.#parser = new CommandParser(offset);
-    this.#translator = new Translator(options.scope, this.#holder, database, encodingsOf(key.store));
+    this.#translator = new Translator(options.scope, this.#holder, database, encodingsOf(key.store), jsonDialect);
     this.#omissions = omissions;
   }
 

@@ -3,6 +3,7 @@ import type { RdbTarget } from "../../core/rdb/index.ts";
 import { type Command, textOf } from "../data/index.ts";
 import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
+import { fromJsonDialect, type JsonDialect } from "./json-dialect.ts";
 import { keyword, rewrite, Unsupported } from "./rewrite.ts";
 import { databaseIn, type Scope } from "./scope.ts";
 import { mustBeValid } from "./validate.ts";
@@ -30,9 +31,18 @@ export class Translator {
   readonly #scope: Scope;
   readonly #holder: TtlHolder;
   readonly #target: RdbTarget;
+  /** The source's JSON module, if the target has another one. */
+  readonly #jsonDialect: JsonDialect | undefined;
 
   /** `target` chooses the encodings for the payloads of RESTORE. */
-  constructor(scope: Scope, holder: TtlHolder, database: number, target: RdbTarget = "redis") {
+  constructor(
+    scope: Scope,
+    holder: TtlHolder,
+    database: number,
+    target: RdbTarget = "redis",
+    jsonDialect?: JsonDialect,
+  ) {
+    this.#jsonDialect = target === "valkey" ? undefined : jsonDialect;
     this.#target = target;
     this.#scope = scope;
     this.#holder = holder;
@@ -75,6 +85,10 @@ export class Translator {
     if (name === "flushdb") return this.#clear(database);
     if (name === "swapdb") return action(words);
     const command = rewrite(name, words, this.#holder.hold, this.#target);
+    if (this.#jsonDialect !== undefined && name.startsWith("json.")) {
+      mustBeValid(words);
+      return action(fromJsonDialect(this.#jsonDialect, name, words));
+    }
     return command instanceof Promise ? command.then(action) : action(this.#holder.withRealConditions(command));
   }
 
