@@ -44,7 +44,7 @@ test("a file is read on after modules' auxiliary data, and after values that can
   );
 });
 
-async function read(...parts: Parameters<typeof bytesFrom>) {
+async function read(...parts: readonly (number | string | Uint8Array)[]) {
   const found: string[] = [];
   const stream = new ByteStream(Readable.from([bytesFrom(...parts, 255, new Uint8Array(8))]));
   const { unsupported } = await readRdb(stream, "file", {

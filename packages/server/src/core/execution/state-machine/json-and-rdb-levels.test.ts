@@ -5,24 +5,26 @@ import { testLua } from "../scripting/testing/lua.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 function repliesOf(entries: Entries, count: number): string[] {
-  const replica = new Replica(0, {}, undefined, { lua: testLua, shardOf: () => groupId(1) });
+  const replica = new Replica(0, {}, undefined, { lua: testLua, shardOf: () => groupId(1), onEffect: () => {} });
   replica.apply(entries);
   return [...replica.replies.values()].slice(-count);
 }
 
+/** A script computes the slot of its key, which must be the slot of all test entries. */
+const KEY = "k10884";
 const DOCUMENT = '[{"id":2},{"id":4}]';
 
 // The operands start at `$`, because `@` marks a watched key in the line of a transaction.
 test.each(
   ["$[?($[0].id%2!=0)]", "[?($[0].id-2!=0)]", "$[?($[*].id!=2)]", "$[?(!($=~1))]"].flatMap((path) => [
-    `json.del k ${path}`,
-    `exec json.del k ${path}`,
-    `eval return(redis.call('json.del',KEYS[1],ARGV[1])) 1 k ${path}`,
+    `json.del ${KEY} ${path}`,
+    `exec json.del ${KEY} ${path}`,
+    `eval return(redis.call('json.del',KEYS[1],ARGV[1])) 1 ${KEY} ${path}`,
   ]),
 )("%s deletes everything at level 4, and is refused from level 5 on", (line) => {
   const run = (level: number): string[] => {
     const entries = new Entries().raise(level);
-    entries.add(`json.set k $ ${DOCUMENT}`, line, "exec json.get k");
+    entries.add(`json.set ${KEY} $ ${DOCUMENT}`, line, `exec json.get ${KEY}`);
     return repliesOf(entries, 2);
   };
   expect(run(LEVEL_4)).toEqual([expect.stringMatching(/^\[?2\]?$/), "[(nil)]"]);
