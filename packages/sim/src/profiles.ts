@@ -1,3 +1,4 @@
+import { LEVEL_NEWEST } from "sherd/core/base";
 import type { StoreOptions } from "sherd/core/storage/store";
 import {
   ADDRESS_FAULTS,
@@ -208,6 +209,17 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.7,
     upgradesFrom: 3,
   },
+  "last-upgrade": {
+    what: "an upgrade from the last release under all fault kinds, with requests over several shards and moves of slots",
+    faults: FAULT_KINDS,
+    share: 0.3,
+    network: "any",
+    leveldb: 0.3,
+    everyMs: [1_000, 6_000],
+    transactions: 0.7,
+    moves: 0.5,
+    upgradesFrom: LEVEL_NEWEST - 1,
+  },
   members: {
     what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",
     faults: OF_MEMBERS,
@@ -315,6 +327,16 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     },
     moves: 0.6,
     parts: 0.2,
+  },
+  "archive-upgrade": {
+    what: "a continuous backup during an upgrade from the last release, and restores to times before and after it",
+    faults: ["disk slow", "crash", "cut", "slow link", "transfer leader"],
+    share: 0.5,
+    network: "any",
+    leveldb: 0.1,
+    everyMs: [1_000, 6_000],
+    moves: 0.6,
+    upgradesFrom: LEVEL_NEWEST - 1,
   },
   eviction: {
     what: "a cache above its ceiling under all fault kinds, with moves of slots, changing settings and a continuous backup",

@@ -1,6 +1,6 @@
 import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
-import { ARCHIVE, playArchive } from "./archive/index.ts";
+import { ARCHIVE, ARCHIVE_UPGRADE, playArchive } from "./archive/index.ts";
 import {
   checkAborts,
   checkFaultFreeLiveness,
@@ -115,7 +115,7 @@ export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
-    if (options.profile === ARCHIVE) return runScripted(options, playArchive);
+    if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
@@ -185,10 +185,7 @@ class Run {
         ? NEW_DIRECTORY
         : RollingUpgrade.drawDirectoryLevels(this.#world.random);
     const { upgradesFrom } = this.#profile;
-    const newDirectoryLevels =
-      upgradesFrom === undefined
-        ? drawnLevels
-        : { ...NEW_DIRECTORY, directoryLevel: upgradesFrom, createdLevel: upgradesFrom };
+    const newDirectoryLevels = upgradesFrom === undefined ? drawnLevels : RollingUpgrade.createdAt(upgradesFrom);
     this.#startsWithCoordinator = rulesAt(newDirectoryLevels.directoryLevel).hasCoordinator;
     const spares = members ? SPARES : 0;
     this.#cluster = new Cluster(this.#world, {

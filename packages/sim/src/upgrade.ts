@@ -10,7 +10,7 @@ const FORWARD_MS = [1_000, 12_000] as const;
 
 /**
  * A simulated rolling upgrade. In half of the runs, the data directories were created by an older release of format
- * level 1 or 2. The profile `upgrade` starts at level 3.
+ * level 1 or 2. The profile `upgrade` starts at level 3, and two others at the level of the last release.
  *
  * The operator restarts the nodes one by one with the current release, sometimes downgrades one, and then
  * finishes the upgrade. The operator also makes mistakes: a node that was declared dead returns, or the older release
@@ -46,6 +46,11 @@ export class RollingUpgrade {
     return random.stream("second level").chance(0.5)
       ? { ...LEVEL_1_DIRECTORY, directoryLevel: LEVEL_2 }
       : LEVEL_1_DIRECTORY;
+  }
+
+  /** The markers of a directory that the release of this level has created. Releases record that from level 3 on. */
+  static createdAt(level: Level): RecordedLevels {
+    return { ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level };
   }
 
   /** True if some node has the newest level in all its replicas. */

@@ -6,6 +6,7 @@ import type { Sabotage } from "../node/index.ts";
 import { drawProfile, type Profile } from "../profile.ts";
 import { Resharding } from "../resharding.ts";
 import type { Program } from "../transactions/index.ts";
+import { RollingUpgrade } from "../upgrade.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -17,17 +18,20 @@ import { ArchivedNodes } from "./nodes.ts";
 import { Restore } from "./restore.ts";
 
 export const ARCHIVE = "archive";
+export const ARCHIVE_UPGRADE = "archive-upgrade";
 
 /** Faults are injected for this long per step, up to the maximum. */
 const MS_PER_STEP = 10;
 const FAULTS_MS_MAX = 20_000;
 /** Handovers take much CPU time, and each restore repeats them. */
 const MOVE_EVERY_MS = [300, 2_000] as const;
+const FINISH_EVERY_MS = 500;
 const LIVENESS_MS = 60_000;
 /** How far the clocks are apart before any fault. */
 const SKEWS_MS = [0, 30, 300, 900] as const;
 
 interface Options {
+  readonly profile?: string | undefined;
   readonly steps: number;
   readonly nodes: number;
   readonly shards: number;
@@ -79,11 +83,13 @@ class Run {
   readonly #clocks: ClockReadings;
   readonly #ledger: Ledger;
   readonly #archiver: Archiver;
+  readonly #upgrade: RollingUpgrade | undefined;
   readonly #faultsMs: number;
   readonly #skewMs: number;
 
-  constructor(world: World, { steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
-    const profile = drawFastProfile(world.random.stream("profile"));
+  constructor(world: World, { profile: name, steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
+    const profile = drawFastProfile(world.random.stream("profile"), name);
+    const { upgradesFrom } = profile;
     this.#world = world;
     this.#random = world.random.stream(ARCHIVE);
     this.#profile = profile;
@@ -105,8 +111,10 @@ class Run {
       comparison: COMPARISON_LIMITS,
       engine: engine ?? profile.engine,
       sabotage: watched,
+      ...(upgradesFrom !== undefined && { newDirectoryLevels: RollingUpgrade.createdAt(upgradesFrom) }),
     });
     const { hosts, network, plan: map } = this.#cluster;
+    this.#upgrade = upgradesFrom === undefined ? undefined : new RollingUpgrade(world, hosts, true, upgradesFrom);
     this.#archiver = new Archiver(world, new ArchivedNodes(world, hosts));
     this.faults = new Faults({
       world,
@@ -122,6 +130,7 @@ class Run {
   play(): number {
     const [world, ledger] = [this.#world, this.#ledger];
     this.#runFaults();
+    if (this.#upgrade !== undefined) this.#awaitUpgrade(this.#upgrade);
     this.#awaitArchived();
     const flusher = this.#runnerOf("last flush", () => ledger.flushAll());
     flusher.run(() => flusher.disconnect());
@@ -142,6 +151,7 @@ class Run {
     this.#cluster.start();
     this.#archiver.start();
     this.faults.start();
+    this.#upgrade?.start();
     const favourite = slotOf(this.#random.pick(ACCOUNTS));
     const moves = this.#profile.moves ? new Resharding(world, handovers, () => hosts, favourite) : undefined;
     moves?.start(MOVE_EVERY_MS);
@@ -155,6 +165,19 @@ class Run {
     this.#archiver.mayCrash = false;
     moves?.end();
     awaitRunners(world, clients);
+  }
+
+  #awaitUpgrade(upgrade: RollingUpgrade): void {
+    const world = this.#world;
+    world.coverage.count(`archive: upgraded ${upgrade.hasTakenEffect ? "during" : "after"} the faults`);
+    upgrade.end();
+    const untilMs = world.nowMs + LIVENESS_MS;
+    while (!upgrade.hasTakenEffect) {
+      if (world.nowMs > untilMs)
+        throw new Violation("the newest format level becomes active everywhere", "no node has it in all its replicas");
+      upgrade.ask(this.#random.pick(this.#cluster.hosts), []);
+      world.run(world.nowMs + FINISH_EVERY_MS);
+    }
   }
 
   #runnerOf(name: string, next: () => Program): ProgramRunner {
