@@ -23,7 +23,12 @@ async function exported(value: Value, level = LEVEL): Promise<string> {
 
 async function digestIn(text: string): Promise<string> {
   let digest = "";
-  const input: Input = { name: "file", isRepeatable: false, open: () => Readable.from([Buffer.from(text)]) };
+  const input: Input = {
+    name: "file",
+    isRepeatable: false,
+    firstBytes: Buffer.from("{"),
+    open: () => Readable.from([Buffer.from(text)]),
+  };
   await readInput(input, {
     onChecked: () => undefined,
     takeExtras: () => Promise.resolve(),

@@ -26,7 +26,7 @@ export const stringType: TransferType = {
       for await (const piece of walk.stringPieces()) empty.add([piece]);
     });
     if (value.isSparse || value.bytes > UNSPLIT_STRING_BYTES_MAX) return value;
-    const pieces = [...value.map(firstPart)];
+    const pieces = Array.from(value.items(), firstPart);
     value.dispose();
     return Buffer.concat(pieces);
   },
