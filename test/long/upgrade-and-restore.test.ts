@@ -1,15 +1,17 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
-import { SHERD_CLI, sherd } from "@sherd/testkit";
+import { SHERD_CLI, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
+import { TestArchive } from "../harness/archive.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
 import { Counters } from "../harness/counters.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { writeEveryType } from "../harness/every-type.ts";
 import { run } from "../harness/external-programs.ts";
-import { releasedSherd } from "../harness/released.ts";
+import { LAST_RELEASE, releasedSherd } from "../harness/released.ts";
+import { expectEqualReplicas } from "../harness/verify.ts";
 
 const DATABASES = [0, 5];
 /** The number of exactly-once increments between two steps. */
@@ -32,14 +34,35 @@ async function backUp(program: string, { firstNode: { respPort } }: TestCluster)
   return { file, contents: await contentsOf(respPort, DATABASES) };
 }
 
+/** Starts the archiver of the given `sherd` on a new directory. */
+function follow(program: string, cluster: TestCluster) {
+  const directory = newDirectory();
+  const archiver = new SherdProcess(
+    ["backup", directory, "--follow", "--port", `${cluster.firstNode.respPort}`],
+    [],
+    program,
+  );
+  onTestFinished(async () => void (await archiver.signal("SIGKILL")));
+  return { directory, archiver, archive: new TestArchive(cluster, directory) };
+}
+
 // CI runs this test, so it fails in a clone without history, where the other upgrade tests are skipped.
-test("the last release is upgraded under load, and the backups from before and after it are restored", async () => {
-  const released = await releasedSherd("0.3.0");
+test("the last release is upgraded under load, and the backups and archives from before and after it are restored", async () => {
+  const released = await releasedSherd(LAST_RELEASE);
   const upgraded = new Set<string>();
   const cluster = await TestCluster.start({ shards: 2, cli: (name) => (upgraded.has(name) ? undefined : released) });
+  // One archiver is replaced before the nodes, as the manual says. The other keeps running the old release.
+  const [replaced, forgotten] = [follow(released, cluster), follow(released, cluster)];
+  for (const { archiver } of [replaced, forgotten])
+    await expect.poll(() => archiver.output, { timeout: 60_000 }).toContain("completed a base");
+  const { archive } = replaced;
   await fill(cluster, 0);
   const before = await backUp(released, cluster);
   expect(Object.keys(before.contents).length).toBeGreaterThan(20);
+  const earlier = new Date(await archive.caughtUp()).toISOString();
+  await replaced.archiver.signal("SIGTERM");
+  archive.follow();
+  await archive.caughtUp();
 
   const counters = new Counters(cluster);
   const at = ["--http-port", `${cluster.firstNode.httpPort}`];
@@ -50,7 +73,14 @@ test("the last release is upgraded under load, and the backups from before and a
     await cluster.start(name);
     expect(await sherd("wait", "--ready", ...at)).toMatchObject({ code: 0 });
     await counters.more(BETWEEN);
+    if (name === "node-2") await expectEqualReplicas(cluster);
   }
+  // Until the upgrade is finished, the old release reads all that the new nodes and the new archiver have written.
+  const restoreWithOld = (directory: string) =>
+    run(process.execPath, [released, "restore", directory, "--output", join(newDirectory(), "keys.jsonl")]);
+  await archive.caughtUp();
+  const unfinished = await restoreWithOld(replaced.directory);
+  expect(unfinished.code, unfinished.output).toBe(0);
   const finish = await sherd("cluster", "upgrade", "--finish", ...at);
   expect(finish).toMatchObject({ code: 0, output: expect.stringMatching(/Format level \d+ is enabled/) });
   await counters.more(BETWEEN);
@@ -60,10 +90,29 @@ test("the last release is upgraded under load, and the backups from before and a
   await fill(cluster, 5);
   const after = await backUp(SHERD_CLI, cluster);
   expect(after.contents).toMatchObject(before.contents);
+  await archive.caughtUp();
+  const refused = await restoreWithOld(forgotten.directory);
+  expect(refused.code).toBe(2);
+  expect(refused.output).toContain("which this version does not know");
+  for (const { directory } of [replaced, forgotten])
+    expect(
+      readdirSync(join(directory, "archive")).filter((name) => /^\d+$/.test(name)),
+      "the timelines",
+    ).toHaveLength(1);
 
-  for (const { file, contents } of [before, after]) {
-    const { respPort } = (await TestCluster.start({ nodes: 1, shards: 3 })).firstNode;
-    expect(await sherd("import", file, "--port", `${respPort}`)).toMatchObject({ code: 0 });
-    expect(await contentsOf(respPort, DATABASES)).toEqual(contents);
+  const { host, respPort: port } = (await TestCluster.start({ nodes: 1, shards: 3 })).firstNode;
+  const target = await RespConnection.open({ host, port });
+  onTestFinished(() => target.destroy());
+  for (const [args, { contents }] of [
+    [["import", before.file], before],
+    [["import", after.file], after],
+    [["restore", replaced.directory, "--at", earlier], before],
+    [["restore", replaced.directory], after],
+    [["restore", forgotten.directory], after],
+  ] as const) {
+    const { code, output } = await sherd(...args, "--port", `${port}`);
+    expect(code, output).toBe(0);
+    expect(await contentsOf(port, DATABASES), args.join(" ")).toEqual(contents);
+    await ask(target, "FLUSHALL");
   }
 });
