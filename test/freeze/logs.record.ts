@@ -6,7 +6,7 @@ import { allCommands, commandsByOpcode } from "../../packages/server/src/core/ex
 import { Opcode } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { replay } from "../../packages/server/src/core/execution/state-machine/testing/replay.ts";
 import type { ShardLimits } from "../../packages/server/src/core/execution/state-machine/types.ts";
-import { ceiling, jsonPaths, operations, scripts } from "./picked-workloads.ts";
+import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
 
@@ -53,6 +53,7 @@ test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
     ...record("the ceiling, a full disk and evictions", ceiling),
     ...record("large writes and log operations", operations),
     ...record("cross-shard batches and a move", batches, 2),
+    ...record("functions and RDB payloads", functionsAndPayloads),
     ...record("scripts", scripts),
     ...record("JSON paths", jsonPaths),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),

@@ -1,7 +1,9 @@
 import { expect } from "vitest";
-import { ByteWriter, latin1, latin1Bytes } from "../../packages/server/src/core/base/index.ts";
+import { ByteWriter, latin1, latin1Bytes, slot } from "../../packages/server/src/core/base/index.ts";
+import { repetitionArgument } from "../../packages/server/src/core/execution/commands/functions.ts";
 import {
   allCommands,
+  commandsByOpcode,
   type Reply,
   slotOfKey,
   transactions,
@@ -12,6 +14,7 @@ import { encodeEvictionCondition } from "../../packages/server/src/core/executio
 import { LOWERING_CODEC } from "../../packages/server/src/core/execution/state-machine/features/log-time-format.ts";
 import { Opcode } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { encodeFieldsMax } from "../../packages/server/src/core/execution/state-machine/internal-commands.ts";
+import { bytesFrom, rdbString, withTrailer } from "../../packages/server/src/core/rdb/testing/payloads.ts";
 import { inScript, type Recorder } from "./recorder.ts";
 
 const DOCUMENT =
@@ -128,6 +131,48 @@ export function scripts(recorder: Recorder): void {
   }
 }
 
+const LIBRARY = `#!lua name=library
+local function call(_, args) return redis.pcall(unpack(args)) end
+redis.register_function('plain', call)
+redis.register_function{function_name='oom', callback=call, flags={'allow-oom'}}
+redis.register_function{function_name='reads', callback=call, flags={'no-writes'}}`;
+
+/** Functions, cached scripts, and payloads of the RDB versions around those that are accepted. */
+export function functionsAndPayloads(recorder: Recorder): void {
+  const specOf = (name: string) => commandsByOpcode.find((spec) => spec.name === name)!;
+  const internal = (name: string, ...args: readonly string[]): Reply =>
+    recorder.operation(specOf(name).opcode, args.map(latin1Bytes));
+  const onCoordinator = (name: string, ...args: readonly string[]): void => {
+    recorder.cluster.submit(
+      { spec: specOf(name), slot: slot(0), args: [repetitionArgument(false), ...args.map(latin1Bytes)] },
+      () => undefined,
+    );
+    recorder.cluster.runUntilIdle();
+  };
+  const sha = shown(internal("script|load", "return redis.pcall(unpack(ARGV))")).slice(1, -1);
+  for (const version of [9, 12, 13, 14, 15, 16, 79, 80, 81, 82]) {
+    const payload = (type: number, text: string): string =>
+      latin1(withTrailer(bytesFrom(type, rdbString(text)), version));
+    const restore = ["restore", `version-${version}`, "0", payload(0, "value"), "replace"];
+    for (const command of [restore, inScript(restore)]) recorder.log(command);
+    onCoordinator("function|restore", payload(0xf5, LIBRARY), "replace");
+  }
+  recorder.expect("fcall plain 0 get version-9", "value");
+  for (const call of [
+    "fcall plain",
+    "fcall oom",
+    "fcall reads",
+    "fcall_ro reads",
+    `evalsha ${sha}`,
+    `evalsha_ro ${sha}`,
+  ]) {
+    for (const circumstances of [{}, { isOverCeiling: true }, { isDiskFull: true }])
+      for (const line of ["incr count", "get count"]) recorder.log(`${call} 0 ${line}`, circumstances);
+  }
+  for (const name of ["function|list", "function|dump", "script|flush"]) internal(name);
+  onCoordinator("function|delete", "library");
+}
+
 /** Writes that run in steps, batched transfers, sessions, expiry and a lowered log time. */
 export function operations(recorder: Recorder): void {
   const numbers = Array.from({ length: 2_200 }, (_, at) => `${(at * 7) % 2_200}`);
@@ -141,6 +186,15 @@ export function operations(recorder: Recorder): void {
   for (const line of [
     "zunionstore union 2 sadd zadd",
     "sdiffstore diff sadd small-sadd",
+    "zdiffstore rest 2 zadd small-zadd",
+    "zintercard 2 zadd sadd",
+    "zrangebyscore zadd 5 90",
+    "zrevrangebyscore zadd 90 5",
+    "bzpopmin zadd 0",
+    "blpop rpush 0",
+    "brpop rpush 0",
+    "move rest 1",
+    "sherd.dump hset valkey",
     "sort rpush store sorted",
     "zremrangebyrank union 5 2000",
     "ltrim rpush 1500 -1",

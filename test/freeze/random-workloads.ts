@@ -91,7 +91,9 @@ export function batches(recorder: Recorder): void {
     cluster.runUntilIdle();
   }
   for (const spec of Object.values(suspensionSteps)) {
-    cluster.submit({ spec, slot: slot(0), args: [latin1Bytes("2")] }, ({ type }) => expect.soft(type).not.toBe("error"));
+    cluster.submit({ spec, slot: slot(0), args: [latin1Bytes("2")] }, ({ type }) =>
+      expect.soft(type).not.toBe("error"),
+    );
     cluster.runUntilIdle();
     recorder.log("set b brief px 1", { database: 2 });
     cluster.clock.nowMs += 10;
