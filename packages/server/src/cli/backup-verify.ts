@@ -8,6 +8,7 @@ import { isDirectoryStore, isObjectUrl, type ObjectStore, openObjectStore } from
 import { countOf } from "./output.ts";
 import { startProgress } from "./progress.ts";
 import { rehearse } from "./restore/index.ts";
+import { describeDoubts } from "./restore-choice.ts";
 import { archivedBackup } from "./restore-source.ts";
 import { timeText } from "./restore-time.ts";
 
@@ -66,7 +67,10 @@ async function checkObjects(objects: ObjectStore, signal: AbortSignal): Promise<
 }
 
 async function compareBases(objects: ObjectStore, signal: AbortSignal): Promise<string[]> {
-  const latest = (await Catalog.open(objects)).rehearsals().at(-1);
+  const catalog = await Catalog.open(objects);
+  // A doubtful base explains a difference.
+  for (const span of await catalog.spans()) process.stderr.write(describeDoubts(span).join(""));
+  const latest = catalog.rehearsals().at(-1);
   if (latest === undefined) return [];
   const { input, next } = await latest.open();
   const { rows, differences } = await rehearse(input, next, { isInterrupted: () => signal.aborted, startProgress });

@@ -94,7 +94,20 @@ export function describeRestorable({ spans, backups }: Restorable): string {
     .filter((rows) => rows.length > 1)
     .map((rows) => `${table(rows).join("\n")}\n`)
     .concat(spans.filter(({ omitsMarkers }) => omitsMarkers).map(describeOmission))
+    .concat(spans.flatMap((span) => describeDoubts(span)))
     .join("\n");
+}
+
+/** Returns a line for each doubtful span of a timeline, or only for the one whose base a restore of `point` uses. */
+export function describeDoubts({ timeline, doubts = [] }: Span, point?: RestorePoint): string[] {
+  const atMs = point && ("atMs" in point ? point.atMs : point.before.timeMs - 1);
+  return doubts
+    .filter(({ fromMs, toMs }) => atMs === undefined || (fromMs <= atMs && atMs <= toMs))
+    .map(
+      ({ fromMs, toMs, reason }) =>
+        `warning: in timeline ${timeline}, the times from ${timeText(fromMs)} to ${timeText(toMs)} may have wrong ` +
+        `values, because ${reason}. Check the restored keys, or choose another time (docs/run/point-in-time.md).\n`,
+    );
 }
 
 const describeOmission = ({ timeline }: Span): string =>

@@ -14,6 +14,7 @@ import {
   type ArchiveChoice,
   type ChoiceOptions,
   choose,
+  describeDoubts,
   describeRestorable,
   type Restorable,
 } from "./restore-choice.ts";
@@ -109,6 +110,7 @@ export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice)
   return {
     description: `the state ${"atMs" in point ? "" : `before the ${point.before.command} `}of ${timeText(timeMs)}`,
     async withKeys(signal, body) {
+      process.stderr.write(describeDoubts(span, point).join(""));
       const input = await catalog.replayInput(span.timeline, point);
       const open = () => openReplay(input, { users: true, isInterrupted: () => signal.aborted, startProgress });
       return withSource(open, false, (source) =>

@@ -163,7 +163,8 @@ function describeDataSize({ dataSize }: ClusterStatus): string[] {
 
 function describeArchive({ restorableToMs }: ClusterStatus): string[] {
   if (restorableToMs === undefined) return [];
-  const newest = restorableToMs === 0 ? "none yet" : new Date(restorableToMs).toISOString();
+  const newest =
+    restorableToMs === 0 ? "none yet; the archiver must complete a base" : new Date(restorableToMs).toISOString();
   return [`Newest restorable time of the continuous backup: ${newest}.`];
 }
 

@@ -72,7 +72,7 @@ function backupTilesOf({ lastBackupAtMs, restorableToMs, nowMs }: ClusterView): 
     atMs === 0 ? [label, "None", noteIfNone] : [label, `${duration(Math.max(0, nowMs - atMs))} ago`, dateAndTime(atMs)];
   const backup = tile("Last backup", lastBackupAtMs ?? 0, "see `sherd backup`");
   if (restorableToMs === undefined) return [backup];
-  const archive = tile("Restorable to", restorableToMs, "the first base is not complete");
+  const archive = tile("Restorable to", restorableToMs, "no base is complete");
   return lastBackupAtMs === undefined ? [archive] : [backup, archive];
 }
 

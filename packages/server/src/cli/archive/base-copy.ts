@@ -1,6 +1,13 @@
 import { crc32 } from "node:zlib";
-import type { BaseGroup, BaseManifest, Rounds, SegmentHeader } from "../../core/archive/index.ts";
+import {
+  type BaseGroup,
+  type BaseManifest,
+  hasOutlivedSource,
+  type Rounds,
+  type SegmentHeader,
+} from "../../core/archive/index.ts";
 import type { GroupId } from "../../core/base/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { encodeFrame, SIGNATURE } from "./frames.ts";
 import type { Tasks } from "./tasks.ts";
 import { newBaseId, type Timeline } from "./timeline.ts";
@@ -10,15 +17,17 @@ const BASE_AGE_MS_MAX: number = 24 * 60 * 60_000;
 /** A log that has outgrown its base causes a new one only beyond both of these. */
 const BASE_AGE_MS_MIN: number = 10 * 60_000;
 const LOG_BYTES_MIN: number = 256 * 1024 * 1024;
+/** A refusal may come at the end of a long upload, so the next attempt waits for this many intervals. */
+const REFUSED_INTERVALS = 60;
 
 export const bytesOfBase = ({ groups }: BaseManifest): number => groups.reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** A new base shortens the replay, and lets retention remove the log before it. */
-export function isBaseDue(newest: BaseManifest | undefined, last: SegmentHeader, keepMs: number): boolean {
-  if (newest === undefined) return true;
+export function isBaseDue(newest: BaseManifest, last: SegmentHeader, map: ClusterMap, keepMs: number): boolean {
   const [ageMs, logBytes] = [last.state.restorableToMs - newest.fromMs, last.logBytes - newest.logBytes];
   if (logBytes > 0 && ageMs >= Math.min(BASE_AGE_MS_MAX, keepMs / 2)) return true;
-  return ageMs >= BASE_AGE_MS_MIN && logBytes >= Math.max(LOG_BYTES_MIN, bytesOfBase(newest));
+  if (ageMs < BASE_AGE_MS_MIN) return false;
+  return logBytes >= Math.max(LOG_BYTES_MIN, bytesOfBase(newest)) || hasOutlivedSource(newest, map);
 }
 
 /** Copies a snapshot of each group, one at a time, while the log is followed. */
@@ -39,10 +48,10 @@ export class BaseCopy {
     this.id = newBaseId(after.number + 1);
   }
 
-  async run(cluster: ArchivedCluster, rounds: Rounds, tasks: Tasks): Promise<void> {
+  async run(cluster: ArchivedCluster, rounds: Rounds, tasks: Tasks, isEssential: boolean): Promise<void> {
     for (const group of rounds.groups) {
       const copy = async () => (rounds.groups.includes(group) ? this.#copy(cluster, group, tasks.signal) : undefined);
-      const copied = await tasks.retry(`copy shard ${group}`, copy);
+      const copied = await tasks.retry({ what: `copy shard ${group}`, isEssential }, copy, REFUSED_INTERVALS);
       if (copied === undefined) {
         this.state = "abandoned";
         return;
@@ -75,6 +84,6 @@ export class BaseCopy {
     } finally {
       await rows.close();
     }
-    return { group, index: rows.index, term: rows.term, bytes, checksum };
+    return { group, index: rows.index, term: rows.term, bytes, checksum, origin: rows.origin };
   }
 }

@@ -8,8 +8,8 @@ import {
   type SegmentHeader,
 } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
-import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
+import { doubtfulSpansOf } from "./doubtful-spans.ts";
 import { asDamage } from "./frames.ts";
 import { readAhead } from "./read-ahead.ts";
 import { Timeline } from "./timeline.ts";
@@ -74,7 +74,8 @@ export class Catalog {
         .slice(-MARKERS_MAX)
         .filter(({ timeMs }) => fromMs < timeMs && timeMs <= toMs)
         .map((marker) => ({ ...marker, id: `${timeline.number}-${marker.group}-${marker.lsn}` }));
-      spans.push({ timeline: String(timeline.number), fromMs, toMs, markers, omitsMarkers });
+      const doubts = await doubtfulSpansOf(timeline, bases, last);
+      spans.push({ timeline: String(timeline.number), fromMs, toMs, markers, omitsMarkers, doubts });
     }
     return spans;
   }
@@ -152,15 +153,13 @@ async function inputOf(
   lastSegment: number,
   timeMs: number,
 ): Promise<Omit<ReplayInput, "point">> {
-  const mapOf = ({ map, number }: SegmentHeader): ClusterMap =>
-    decodeMap(Buffer.from(map), timeline.objects.locationOf(timeline.segmentName(number)));
   const last = await timeline.header(lastSegment);
   let inForce = last;
   while (inForce.mapFromMs > timeMs && inForce.number > base.firstSegment)
     inForce = await timeline.header(inForce.number - 1);
-  const { users, settings } = mapOf(inForce);
+  const { users, settings } = timeline.mapOf(inForce);
   return {
-    map: { ...mapOf(last), users, settings },
+    map: { ...timeline.mapOf(last), users, settings },
     base: rowsOf(timeline, base),
     async *runs(): AsyncGenerator<LogRun> {
       let { previousId } = base;

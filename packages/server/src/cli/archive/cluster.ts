@@ -1,6 +1,13 @@
 import { createHash } from "node:crypto";
-import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { LOG_DROPPED, LOG_READ_CODEC, type LogRead, NO_REPLICA_HERE } from "../../core/archive/index.ts";
+import { type Address, addressName, ClientError, type RespConnection, RespError, type RespValue } from "@sherd/client";
+import {
+  isSuspect,
+  LOG_DROPPED,
+  LOG_READ_CODEC,
+  type LogRead,
+  NO_REPLICA_HERE,
+  originOf,
+} from "../../core/archive/index.ts";
 import { type GroupId, type Index, index, type NodeId, SherdError, term } from "../../core/base/index.ts";
 import { SNAPSHOT_LOST } from "../../core/execution/state-machine/index.ts";
 import {
@@ -16,7 +23,7 @@ import type { RespAddress } from "../options.ts";
 import { openConnection } from "../target/resp.ts";
 import { sentence } from "../target/types.ts";
 import { NodeConnections } from "./node-connections.ts";
-import type { ArchivedCluster, GroupRows } from "./types.ts";
+import type { ArchivedCluster, OpenRows } from "./types.ts";
 
 /** If some replicas have dropped an entry, the unavailable ones get this long to return with it. */
 const DROPPED_WAIT_MS = 30_000;
@@ -25,6 +32,8 @@ const CONFIRMATION_WAIT_MS = 250;
 
 /** After these errors another replica may still succeed. */
 const REPLICA_ERRORS: readonly string[] = [LOG_DROPPED, NO_REPLICA_HERE, SNAPSHOT_LOST];
+
+const NETWORK_ERRORS = /^E(CONN\w+|PIPE|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)(UNREACH|DOWN)|ADDRNOTAVAIL)$/;
 
 interface ClusterOptions {
   /** The archive's absolute path or URL. Archivers with the same destination share a lease. */
@@ -37,13 +46,33 @@ type Args = readonly (string | number)[];
 type Refusals = Map<string, RespError>;
 
 /**
- * Rejects as `openTarget` does. The cluster's methods throw SHERD_UNREACHABLE or SHERD_SNAPSHOT_LOST if a later attempt
- * may succeed.
+ * Rejects as `openTarget` does, unless the node is merely down. The cluster's methods throw SHERD_UNREACHABLE or
+ * SHERD_SNAPSHOT_LOST during an outage.
  */
 export async function openArchivedCluster(address: RespAddress, options: ClusterOptions): Promise<ArchivedCluster> {
-  (await openConnection(address)).destroy();
+  const connection = await openConnection(address).catch((error: unknown) => {
+    if (!isOutage(error)) throw error;
+  });
+  connection?.destroy();
   return new RemoteCluster(address, options);
 }
+
+/** Tells a node that is down or starting from a wrong port, certificate or password. */
+function isOutage(error: unknown): boolean {
+  if (!(error instanceof SherdError && error.cause instanceof ClientError)) return false;
+  const { code, cause } = error.cause;
+  if (cause instanceof RespError) return outageOf(cause) !== undefined;
+  if (code === "SHERD_CLIENT_PROTOCOL") return false;
+  return !(cause instanceof Error && "code" in cause) || NETWORK_ERRORS.test(String(cause.code));
+}
+
+const nodeAt = (map: ClusterMap, { host, port }: Address): NodeId | undefined =>
+  [...map.nodes.values()].find(
+    ({ addresses }) => addresses.host === host && (addresses.clusterPort === port || addresses.respPort === port),
+  )?.id;
+
+const isPermanent = (reply: RespError): boolean =>
+  outageOf(reply) === undefined && !REPLICA_ERRORS.includes(reply.kind);
 
 const mapIn = (reply: RespValue, node: Address): ClusterMap =>
   decodeMap(listOf(reply)[0] as Uint8Array, `the reply of ${addressName(node)}`);
@@ -85,6 +114,15 @@ class RemoteCluster implements ArchivedCluster {
     this.#mapCommand = users ? ["MAP", "USERS"] : ["MAP"];
   }
 
+  get seed(): string {
+    return addressName(this.#seed);
+  }
+
+  /** An address that the archive does not know may be that of another cluster, whose password the old one must not get. */
+  recall(map: ClusterMap, seed: string | undefined): void {
+    if (seed === this.seed || nodeAt(map, this.#seed) !== undefined) this.#map ??= map;
+  }
+
   async map(): Promise<ClusterMap> {
     const answer = await this.#askAny(this.#allNodes(), this.#mapCommand);
     if (answer instanceof Map) throw unavailable("the cluster map", answer);
@@ -109,14 +147,16 @@ class RemoteCluster implements ArchivedCluster {
     throw unavailable(`the log of shard ${group}`, answer);
   }
 
-  async openRows(group: GroupId): Promise<GroupRows & { close(): Promise<void> }> {
-    const answer = await this.#askReplicas(group, ["OPEN", group]);
+  async openRows(group: GroupId): Promise<OpenRows> {
+    const map = this.#map ?? (await this.map());
+    const answer = await this.#askReplicas(group, ["OPEN", group], (node) => isSuspect(map, group, node));
     if (answer instanceof Map) throw unavailable(`a snapshot of shard ${group}`, answer);
     const [id, lastIndex, lastTerm] = listOf(answer.reply);
     return {
       group,
       index: index(Number(lastIndex)),
       term: term(Number(lastTerm)),
+      origin: originOf(map, group, nodeAt(map, answer.node)),
       chunks: () => this.#chunks(group, answer.node, textOf(id)),
       // A snapshot that cannot be closed expires.
       close: async () => {
@@ -172,28 +212,36 @@ class RemoteCluster implements ArchivedCluster {
   }
 
   /** The leader comes first, because it need not catch up. The given address may be the only one that is reachable. */
-  async #askReplicas(group: GroupId, args: Args): Promise<{ node: Address; reply: RespValue } | Refusals> {
+  async #askReplicas(
+    group: GroupId,
+    args: Args,
+    isLastResort?: (node: NodeId) => boolean,
+  ): Promise<{ node: Address; reply: RespValue } | Refusals> {
     const members = membersOf(this.#map ?? (await this.map()), group).map(({ node }) => node);
     const leader = this.#leaders.get(group);
-    members.sort((one, other) => Number(other === leader) - Number(one === leader));
+    const rankOf = (node: NodeId): number => (isLastResort?.(node) === true ? 2 : Number(node !== leader));
+    members.sort((one, other) => rankOf(one) - rankOf(other));
     return this.#askAny([...this.#addressesOf(members), this.#seed], args);
   }
 
   async #askAny(nodes: readonly Address[], args: Args): Promise<{ node: Address; reply: RespValue } | Refusals> {
     const refusals: Refusals = new Map();
+    let error: SherdError | undefined;
     for (const node of this.#connections.inOrder(nodes)) {
-      const reply = await this.#ask(node, args);
+      const reply = await this.#connections.call(node, args);
       if (!(reply instanceof RespError)) return { node, reply };
+      // One node may refuse what the others allow, for example while it has an old list of users.
+      if (isPermanent(reply)) error ??= permanentError(node, reply);
       refusals.set(addressName(node), reply);
     }
+    if (error !== undefined) throw error;
     return refusals;
   }
 
-  /** Throws the errors that neither another node nor a later attempt would avoid. */
+  /** Throws the errors that are no outage. */
   async #ask(node: Address, args: Args): Promise<RespValue> {
     const reply = await this.#connections.call(node, args);
-    if (reply instanceof RespError && outageOf(reply) === undefined && !REPLICA_ERRORS.includes(reply.kind))
-      throw permanentError(node, reply);
+    if (reply instanceof RespError && isPermanent(reply)) throw permanentError(node, reply);
     return reply;
   }
 }

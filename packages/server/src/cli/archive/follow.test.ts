@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { clusterId, SherdError } from "../../core/base/index.ts";
+import { clusterId, groupId, type NodeId, nodeId, replicaId, SherdError } from "../../core/base/index.ts";
 import { Opcode } from "../../core/execution/state-machine/index.ts";
-import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import type { ClusterMap, Mismatch } from "../../core/replication/cluster/index.ts";
 import { describeRestorable } from "../restore-choice.ts";
 import type { FollowOptions } from "./follow.ts";
 import { asDamage } from "./frames.ts";
@@ -96,7 +96,7 @@ test("after a kill at any change of the store, the window is restorable and the 
   const states: Map<string, Uint8Array>[] = [];
   const onStore: Hook = (call) => {
     if (call.startsWith("changed") && !call.endsWith("head")) states.push(new Map(objects));
-    if (call.endsWith("manifest")) flush();
+    if (call.startsWith("changed") && call.endsWith("manifest")) flush();
   };
   start({ keepMs: 20, onStore });
   await until(() => count("completed a base") >= 2 && names("0002.segment").length === 0);
@@ -133,12 +133,18 @@ test("calls that fail, before or after their effect, are repeated", async () => 
   expect(count("standing by")).toBe(0);
 });
 
-test("a final error while a base is copied ends the archiver", async () => {
-  const store = memoryStore(objects, (call) => {
-    if (call.endsWith(".rows")) throw new SherdError("SHERD_STORAGE_REFUSED", "No.");
-  });
-  const options = { keepMs: 1, users: false, signal: new AbortController().signal, notify() {} };
+test.each([
+  ["the first segment", "create", 0],
+  ["the first base, if that lasts,", ".rows", 1],
+])("a refusal of %s ends the archiver", async (_what, refused, reports) => {
+  const store = memoryStore(
+    objects,
+    refusing((call) => call.endsWith(refused)),
+  );
+  const notify = (line: string): void => void lines.push(line);
+  const options = { keepMs: 1, users: false, intervalMs: 2, signal: new AbortController().signal, notify };
   await expect(follow(store, cluster.connect(), options)).rejects.toThrow("SHERD_STORAGE_REFUSED");
+  expect(count("keeps trying")).toBe(reports);
 });
 
 test("while the store is down, one segment is held and the lease keeps the rest", async () => {
@@ -173,7 +179,7 @@ test("an idle cluster changes only the head, and keeps its only base beyond the 
   start({ keepMs: 10 });
   await archived(100);
   expect((await expectIntact())[0]?.toMs).toBeGreaterThan(1e8);
-  expect(names("").filter((name) => !before.includes(name) && !name.endsWith("/start"))).toEqual([]);
+  expect(names("").filter((name) => !before.includes(name) && !/(\/start|\.head)$/.test(name))).toEqual([]);
 });
 
 test("of two archivers one stands by, and takes over", async () => {
@@ -375,4 +381,158 @@ test.each([1_024, 1_025])("the list says whether it omits any of %i flushes", as
   await archived();
   const text = describeRestorable({ location: "", spans: await spans(), backups: [] });
   expect(text.includes("too many flushes")).toBe(flushes > 1_024);
+});
+
+const refusing =
+  (isRefused: (call: string) => boolean): Hook =>
+  (call) => {
+    if (isRefused(call)) throw new SherdError("SHERD_STORAGE_REFUSED", "No.");
+  };
+const slowCopies =
+  (isSlow: () => boolean): Hook =>
+  (call) => {
+    if (call === "openRows" && isSlow()) throw new SherdError("SHERD_UNREACHABLE", "It is slow.");
+  };
+const restoreNewest = async () => restore(await catalog(), "1", (await spans())[0]?.toMs ?? 0);
+
+async function leaseRenewals(more: number): Promise<void> {
+  const { renewals } = cluster;
+  await until(() => cluster.renewals > renewals + more);
+}
+
+test.each([
+  ["1.rows", "busy"],
+  [".manifest", "busy"],
+  ["0002.segment", "busy"],
+  ["0002.segment", "stopped"],
+  ["archive/", "busy"],
+  ["archive/", "idle"],
+])("the loss of %s while %s withdraws the time until a new base is complete", async (part, state) => {
+  let isSlow = false;
+  const onCluster = slowCopies(() => isSlow);
+  cluster.isBusy = state !== "idle";
+  start({ onCluster });
+  await archived(100);
+  if (state === "stopped") await stop();
+  isSlow = true;
+  for (const name of names(part)) objects.delete(name);
+  if (state === "stopped") start({ onCluster });
+  await until(() => cluster.restorableToMs === 0);
+  await leaseRenewals(10);
+  expect(cluster.restorableToMs).toBe(0);
+  expect(lines.filter((line) => line.includes("needs a new base"))).toEqual([expect.stringContaining(part)]);
+  isSlow = false;
+  await archived();
+  await stop();
+  await restoreNewest();
+  expect([count("completed a base"), count("standing by")]).toEqual([2, 0]);
+});
+
+test("a base that has lost rows while it was copied is never reported as restorable", async () => {
+  start({
+    onStore: (call) => call.endsWith("manifest") && count("completed") === 0 && objects.delete(names(".rows")[0] ?? ""),
+  });
+  await archived();
+  expect(count("completed a base")).toBe(2);
+});
+
+test("refused removals are reported, and retention catches up when they are allowed", async () => {
+  let isLocked = true;
+  start({ keepMs: 50, onStore: refusing((call) => isLocked && call === "remove") });
+  await until(() => count("cannot remove old objects") > 0);
+  await archived(200);
+  isLocked = false;
+  await until(() => count("can remove old objects again") > 0);
+  await expectIntact();
+});
+
+test("the time of an idle cluster advances although the head cannot be written", async () => {
+  cluster.isBusy = false;
+  start({ onStore: refusing((call) => /^put .*head$/.test(call)) });
+  await archived();
+  await archived(200);
+  expect((await expectIntact())[0]?.toMs).toBeGreaterThanOrEqual(cluster.restorableToMs);
+  expect(count("cannot write the archive's head")).toBe(1);
+});
+
+test("the head changes its name every half hour, and old heads are removed", async () => {
+  cluster.isBusy = false;
+  for (let period = 0; period < 5; period += 1) {
+    const before = names("head");
+    cluster.nowMs += 30 * 60_000;
+    start();
+    await archived(50);
+    await stop();
+    expect(before).not.toContain(names("head").at(-1));
+  }
+  expect(names("head")).toHaveLength(2);
+});
+
+test("once the archiver works, no single refusal of any request ends it", async () => {
+  let refused: Set<string> | undefined;
+  const hook = refusing((call) => {
+    const kind = call.replace(/ .*[./]/, " ");
+    return refused?.has(kind) === false && refused.add(kind).size > 0;
+  });
+  start({ keepMs: 100, onStore: hook, onCluster: hook });
+  await archived();
+  refused = new Set();
+  await until(() => ["put rows", "put manifest", "put head", "remove"].every((kind) => refused?.has(kind)));
+  await archived();
+  await expectIntact();
+});
+
+/** The replica on node `a`, from which bases are copied unless a mismatch names it, gets the id `replicaOfA`. */
+function setComparison(mismatches: readonly Pick<Mismatch, "outcome" | "nodes">[], replicaOfA = 1): void {
+  const replicas = [replicaOfA, 2, 3].map((id, at) => ({ replica: replicaId(id), node: NODES[at] as NodeId }));
+  const listed = mismatches.map((one, id) => ({
+    ...one,
+    id,
+    group: groupId(1),
+    atMs: 1,
+    isCorruption: false,
+    rows: [],
+  }));
+  const shards = cluster.map.shards.map((shard) => (shard.group === 1 ? { ...shard, replicas } : shard));
+  cluster.map = { ...cluster.map, shards, comparison: { request: 0, mismatches: listed } };
+}
+
+const NODES = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40)));
+
+test.each([
+  ["a repair of the source", [{ outcome: "rebuilt", nodes: NODES.slice(0, 1) }], 1, 2],
+  ["a transient mismatch of the source", [{ outcome: "transient", nodes: NODES.slice(0, 1) }], 1, 2],
+  ["a repair that was acknowledged unseen", [], 4, 2],
+  ["a repair of another replica", [{ outcome: "rebuilt", nodes: NODES.slice(1, 2) }], 1, 0],
+] as const)("doubtful bases after %s", async (_what, mismatches, replicaOfA, doubtful) => {
+  setComparison([]);
+  for (const bases of [1, 2]) {
+    start({ newBase: true });
+    await until(() => count("completed a base") === bases);
+    await stop();
+  }
+  const repairedMs = cluster.nowMs;
+  setComparison(mismatches, replicaOfA);
+  start();
+  await archived(200);
+  setComparison([], replicaOfA);
+  await archived(50);
+  const [{ fromMs, toMs, doubts = [] }] = (await expectIntact()) as [Span];
+  expect([doubts.length, count("completed a base")]).toEqual([doubtful, doubtful === 0 ? 2 : 3]);
+  const isDoubtful = (atMs: number): boolean => doubts.some((one) => one.fromMs <= atMs && atMs <= one.toMs);
+  expect([fromMs, repairedMs, toMs].map(isDoubtful)).toEqual([doubtful > 0, doubtful > 0, false]);
+  start({ keepMs: 1 });
+  await until(() => names(".doubts").length === 0);
+});
+
+test("an undecided mismatch causes a new base only when it is acknowledged, also across a restart", async () => {
+  setComparison([{ outcome: "undecided", nodes: NODES }]);
+  start();
+  await archived(300);
+  const [before] = await expectIntact();
+  expect(before?.doubts).toMatchObject([{ fromMs: before?.fromMs, toMs: before?.toMs }]);
+  setComparison([]);
+  start();
+  await archived(100);
+  expect([(await expectIntact())[0]?.doubts?.length, count("completed a base")]).toEqual([1, 2]);
 });

@@ -1,6 +1,7 @@
 import { identityOf, isSameCluster, type SegmentHeader } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
+import { essential, Failures } from "./failures.ts";
 import { asDamage } from "./frames.ts";
 import { Superseded } from "./segment-writer.ts";
 import { Tasks } from "./tasks.ts";
@@ -14,7 +15,7 @@ const STANDBY_INTERVALS = 10;
 /** How long a stop waits for the last entries to be stored. Docker kills a container after 10 s. */
 const STOP_MS_MAX = 5_000;
 
-export type FollowOptions = Omit<FollowerOptions, "intervalMs"> & {
+export type FollowOptions = Omit<FollowerOptions, "intervalMs" | "failures"> & {
   readonly intervalMs?: number;
   readonly stopMsMax?: number;
 };
@@ -27,10 +28,11 @@ interface Start {
 
 /**
  * Archives until the signal is aborted, then stores what has been committed so far, and closes the store and the cluster.
- * It waits out their outages, and throws the errors that waiting does not cure.
+ * `Failures` decides which errors it throws.
  */
 export async function follow(objects: ObjectStore, cluster: ArchivedCluster, options: FollowOptions): Promise<void> {
-  const { signal: stop, stopMsMax = STOP_MS_MAX } = options;
+  const { signal: stop, stopMsMax = STOP_MS_MAX, intervalMs = INTERVAL_MS } = options;
+  const failures = new Failures(intervalMs, options.notify);
   const closer = new AbortController();
   const close = (): void => {
     closer.abort();
@@ -43,7 +45,7 @@ export async function follow(objects: ObjectStore, cluster: ArchivedCluster, opt
   };
   stop.addEventListener("abort", closeSoon);
   try {
-    await followTimelines(objects, cluster, { intervalMs: INTERVAL_MS, ...options, signal: closer.signal }, stop);
+    await followTimelines(objects, cluster, { ...options, intervalMs, failures, signal: closer.signal }, stop);
   } catch (error) {
     if (closer.signal.aborted) options.notify("stopped before the latest writes could be archived");
     else if (error !== stop.reason) throw error;
@@ -62,10 +64,11 @@ async function followTimelines(
 ): Promise<void> {
   const { notify } = options;
   const tasks = new Tasks({ ...options, signal: stop });
-  const find = (): Promise<Start> => tasks.retry("read the archive", () => findStart(objects, notify));
+  const find = (): Promise<Start> => tasks.retry(essential("read the archive"), () => findStart(objects, notify));
   for (let next: Start | undefined; ; ) {
     next ??= await find();
-    const identity = identityOf(await tasks.retry("reach the cluster", () => cluster.map()));
+    if (next.last !== undefined) cluster.recall(next.timeline.mapOf(next.last), next.last.seed);
+    const identity = identityOf(await tasks.retry(essential("reach the cluster"), () => cluster.map()));
     if (next.last !== undefined && !isSameCluster(next.last.state, identity)) {
       notify(
         `${objects.locationOf()} has the archive of another cluster, whose timelines are kept until you remove them. ` +
@@ -85,6 +88,7 @@ async function followTimelines(
     } catch (error) {
       if (!(error instanceof Superseded)) throw error;
       notify(`standing by, because another process writes to ${objects.locationOf()}`);
+      options.failures.hasWorked = true;
       next = undefined;
       await standBy(objects, tasks);
     }
@@ -107,7 +111,7 @@ async function standBy(objects: ObjectStore, tasks: Tasks): Promise<void> {
     return `${header?.id} ${header?.state.restorableToMs}`;
   };
   for (let before: string | undefined; ; ) {
-    const now = await tasks.retry("read the archive", look);
+    const now = await tasks.retry(essential("read the archive"), look);
     if (now === before) return;
     before = now;
     for (let waited = 0; waited < STANDBY_INTERVALS; waited += 1) await tasks.pause();

@@ -7,6 +7,9 @@ import { firstSegmentOf, Timeline } from "./timeline.ts";
 /** The `start` of a timeline that is being removed entirely. */
 const AFTER_ALL_SEGMENTS: number = Number.MAX_SAFE_INTEGER;
 
+/** A reader may have listed the previous head just before the newest one was written. */
+const HEADS_KEPT = 2;
+
 /** What the archiver that writes the newest timeline knew at one moment. */
 export interface RetentionInput {
   /** All restorable times from this one on stay restorable. */
@@ -24,6 +27,7 @@ export interface RetentionInput {
  * be interrupted at any point.
  */
 export async function applyRetention(current: Timeline, input: RetentionInput): Promise<void> {
+  await current.objects.remove((await current.headNames()).slice(0, -HEADS_KEPT));
   const complete = await current.idsWithManifest();
   // Another archiver can complete its base until this one has created a segment of that base.
   for (const id of await current.idsWithRows()) {
@@ -60,13 +64,16 @@ export async function readBase(timeline: Timeline, base: BaseManifest, signal: A
 
 async function removeOldBases(timeline: Timeline, { keepFromMs, isIntact }: RetentionInput): Promise<void> {
   const [oldestId] = await timeline.idsWithManifest();
+  // A removal that has begun continues without a download of the base, which a refusal would otherwise repeat forever.
+  const start = await timeline.start().catch(asDamage);
   for (const base of (await timeline.bases()).filter(({ fromMs }) => fromMs < keepFromMs).reverse())
-    if (base.id === oldestId || (await isIntact(timeline, base))) return removeBefore(timeline, base.firstSegment);
+    if (base.id === oldestId || base.firstSegment === start || (await isIntact(timeline, base)))
+      return removeBefore(timeline, base.firstSegment);
 }
 
 async function removeTimeline(timeline: Timeline): Promise<void> {
   await removeBefore(timeline, AFTER_ALL_SEGMENTS);
-  await timeline.objects.remove([timeline.headName]);
+  await timeline.objects.remove([...(await timeline.headNames()), timeline.fixedHeadName]);
   await timeline.objects.remove([timeline.startName]);
 }
 
@@ -81,6 +88,8 @@ async function removeBefore(timeline: Timeline, segment: number): Promise<void> 
     if (isOld(firstSegmentOf(id))) await objects.remove([timeline.manifestName(id)]);
   for (const id of await timeline.idsWithRows())
     if (isOld(firstSegmentOf(id))) await objects.remove(await timeline.rowsNames(id));
+  for (const id of await timeline.idsWithDoubts())
+    if (isOld(firstSegmentOf(id))) await objects.remove([timeline.doubtsName(id)]);
   await objects.remove(
     (await timeline.segmentsWithMarkers()).filter(isOld).map((number) => timeline.markersName(number)),
   );

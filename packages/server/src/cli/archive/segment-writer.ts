@@ -8,8 +8,9 @@ import {
   type SegmentHeader,
   writeRun,
 } from "../../core/archive/index.ts";
-import { ByteWriter, utf8, utf8Bytes } from "../../core/base/index.ts";
-import { type ClusterMap, decodeMap, encodeMap } from "../../core/replication/cluster/index.ts";
+import { ByteWriter, utf8 } from "../../core/base/index.ts";
+import { type ClusterMap, encodeMap } from "../../core/replication/cluster/index.ts";
+import { essential, optional } from "./failures.ts";
 import { encodeObject } from "./frames.ts";
 import type { Tasks } from "./tasks.ts";
 import { type Head, randomId, Timeline } from "./timeline.ts";
@@ -32,6 +33,7 @@ export class SegmentWriter {
   lastCreated = 0;
   readonly #timeline: Timeline;
   readonly #tasks: Tasks;
+  readonly #seed: string;
   readonly #finder: MarkerFinder = new MarkerFinder();
   readonly #runs: ByteWriter = new ByteWriter();
   #markers: Marker[] = [];
@@ -39,11 +41,12 @@ export class SegmentWriter {
   #mapFromMs: number;
   #hasNewMap = false;
 
-  constructor(timeline: Timeline, last: SegmentHeader | undefined, tasks: Tasks) {
+  constructor(timeline: Timeline, last: SegmentHeader | undefined, tasks: Tasks, seed: string) {
+    this.#seed = seed;
     this.#timeline = timeline;
     this.last = last;
     this.#tasks = tasks;
-    this.#map = last && decodeMap(utf8Bytes(last.map), timeline.objects.locationOf(timeline.segmentName(last.number)));
+    this.#map = last && timeline.mapOf(last);
     this.#mapFromMs = last?.mapFromMs ?? 0;
   }
 
@@ -51,8 +54,9 @@ export class SegmentWriter {
     return this.#runs.length >= SEGMENT_BYTES;
   }
 
-  /** Whether more than the time has changed since the last segment. */
+  /** Whether more than the time has changed since the last segment, or entries would be restorable only by the head. */
   hasChanges({ positions }: RoundsState): boolean {
+    if (positions.some(({ timeMs }) => timeMs > (this.last?.state.restorableToMs ?? 0))) return true;
     return this.#runs.length > 0 || this.#hasNewMap || positions.length !== this.last?.state.positions.length;
   }
 
@@ -83,12 +87,13 @@ export class SegmentWriter {
       logBytes,
       map: utf8(encodeMap(this.#map as ClusterMap)),
       mapFromMs: this.#mapFromMs,
+      seed: this.#seed,
       markers: this.#markers,
       base: base && { ...base, lastSegment: number, logBytes },
     };
     const bytes = await encodeObject(header, this.#runs.view());
     if (
-      !(await this.#tasks.retry("write to the archive", () =>
+      !(await this.#tasks.retry(essential("write to the archive"), () =>
         timeline.objects.create(timeline.segmentName(number), bytes),
       ))
     )
@@ -111,24 +116,32 @@ export class SegmentWriter {
     if (base !== undefined) await this.#put(this.#timeline.manifestName(base.id), base);
   }
 
-  /** All runs must have been stored. */
-  async writeHead(restorableToMs: number): Promise<void> {
-    const last = this.last as SegmentHeader;
-    await this.#put(this.#timeline.headName, { number: last.number, id: last.id, restorableToMs } satisfies Head);
-    this.last = { ...last, state: extendedTo(last.state, restorableToMs) };
+  /** All runs must have been stored. It makes one attempt, and returns whether that has succeeded. */
+  writeHead(restorableToMs: number): Promise<boolean> {
+    const [timeline, last] = [this.#timeline, this.last as SegmentHeader];
+    const head: Head = { number: last.number, id: last.id, restorableToMs };
+    return this.#tasks.once(optional("write the archive's head"), async () => {
+      await timeline.objects.put(timeline.headName(restorableToMs), await encodeObject(head));
+      this.last = { ...last, state: extendedTo(last.state, restorableToMs) };
+    });
   }
 
-  /** Creating a segment does not prove this: there may be a newer timeline, or retention may have freed the name. */
+  /**
+   * Creating a segment does not prove this: there may be a newer timeline, or retention may have freed the name. An
+   * archive that ends too early has lost objects, which is no sign of another archiver.
+   */
   mustBeNewest(): Promise<void> {
-    return this.#tasks.retry("read the archive", async () => {
-      const newest = (await Timeline.allIn(this.#timeline.objects)).at(-1);
-      if (newest?.number !== this.#timeline.number || (await newest.end()).header?.id !== this.last?.id)
+    const [timeline, last] = [this.#timeline, this.last as SegmentHeader];
+    return this.#tasks.retry(essential("read the archive"), async () => {
+      if ((await Timeline.allIn(timeline.objects)).some(({ number }) => number > timeline.number))
         throw new Superseded();
+      const { number, header } = await timeline.end();
+      if (number > last.number || (header?.number === last.number && header.id !== last.id)) throw new Superseded();
     });
   }
 
   async #put(name: string, value: object): Promise<void> {
     const bytes = await encodeObject(value);
-    await this.#tasks.retry("write to the archive", () => this.#timeline.objects.put(name, bytes));
+    await this.#tasks.retry(essential("write to the archive"), () => this.#timeline.objects.put(name, bytes));
   }
 }

@@ -1,14 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { SherdError } from "../../core/base/index.ts";
-
-const TEMPORARY: readonly string[] = ["SHERD_UNREACHABLE", "SHERD_SNAPSHOT_LOST", "SHERD_STORAGE_UNAVAILABLE"];
-const REPORT_EVERY_MS = 60_000;
+import type { Failures, Work } from "./failures.ts";
 
 export interface TaskOptions {
   readonly signal: AbortSignal;
   /** The time between segments. The archiver's other periods are multiples of it. */
   readonly intervalMs: number;
-  readonly notify: (line: string) => void;
+  readonly failures: Failures;
 }
 
 /** Concurrent tasks that end together. If one fails, `signal` is aborted with its error. */
@@ -41,21 +38,33 @@ export class Tasks {
     await sleep(leftMs, undefined, { signal: this.signal }).catch(() => this.signal.throwIfAborted());
   }
 
-  /** Repeats an attempt for as long as the cluster or the store is unavailable, and reports the outage. */
-  async retry<Result>(what: string, attempt: () => Promise<Result>): Promise<Result> {
-    for (let reportedMs: number | undefined; ; await this.pause()) {
+  /** Repeats an attempt until it succeeds or `Failures` gives up. After a refusal it waits for `refusedIntervals`. */
+  async retry<Result>(work: Work, attempt: () => Promise<Result>, refusedIntervals = 1): Promise<Result> {
+    for (;;) {
+      const outcome = await this.#attempt(work, attempt);
+      if (typeof outcome === "object") return outcome.result;
+      for (let left = outcome === "refusal" ? refusedIntervals : 1; left > 0; left -= 1) await this.pause();
+    }
+  }
+
+  /** Makes one attempt, and returns whether it has succeeded. */
+  async once(work: Work, attempt: () => Promise<void>): Promise<boolean> {
+    return typeof (await this.#attempt(work, attempt)) === "object";
+  }
+
+  async #attempt<Result>(
+    work: Work,
+    attempt: () => Promise<Result>,
+  ): Promise<{ result: Result } | "outage" | "refusal"> {
+    const { failures } = this.#options;
+    this.signal.throwIfAborted();
+    try {
+      const result = await attempt();
+      failures.onSuccess(work);
+      return { result };
+    } catch (error) {
       this.signal.throwIfAborted();
-      try {
-        const result = await attempt();
-        if (reportedMs !== undefined) this.#options.notify(`can ${what} again`);
-        return result;
-      } catch (error) {
-        if (!(error instanceof SherdError && TEMPORARY.includes(error.code))) throw error;
-        this.signal.throwIfAborted();
-        if (reportedMs !== undefined && performance.now() - reportedMs < REPORT_EVERY_MS) continue;
-        reportedMs = performance.now();
-        this.#options.notify(`cannot ${what}, and keeps trying: ${error.detail}`);
-      }
+      return failures.onFailure(work, error);
     }
   }
 }

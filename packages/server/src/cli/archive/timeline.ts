@@ -3,17 +3,21 @@ import { crc32 } from "node:zlib";
 import {
   type BaseGroup,
   type BaseManifest,
+  type Doubt,
   extendedTo,
   type Marker,
   type SegmentHeader,
 } from "../../core/archive/index.ts";
 import { type GroupId, SherdError } from "../../core/base/index.ts";
+import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { asDamage, damaged, decodeFrames } from "./frames.ts";
 
 const ROOT = "archive/";
 /** One page of an S3 listing. */
-const SEGMENTS_PER_FOLDER = 1_000;
+export const SEGMENTS_PER_FOLDER = 1_000;
+/** The head gets a new name this often, because a store may limit the versions of one object. */
+const HEAD_NAME_MS: number = 30 * 60_000;
 /** This much of an object is read first to get its JSON. */
 const FIRST_READ_BYTES: number = 64 * 1024;
 
@@ -44,7 +48,8 @@ const partsOf = (names: readonly string[], pattern: RegExp): string[] =>
 export class Timeline {
   readonly objects: ObjectStore;
   readonly number: number;
-  readonly headName: string;
+  /** The only head of release 0.4.0. It is read, but never written. */
+  readonly fixedHeadName: string;
   readonly startName: string;
   readonly #folder: string;
 
@@ -52,7 +57,7 @@ export class Timeline {
     this.objects = objects;
     this.number = number;
     this.#folder = `${ROOT}${padded(number, 8)}/`;
-    this.headName = `${this.#folder}head`;
+    this.fixedHeadName = `${this.#folder}head`;
     this.startName = `${this.#folder}start`;
   }
 
@@ -63,6 +68,14 @@ export class Timeline {
 
   segmentName(number: number): string {
     return `${this.#folder}log/${padded(Math.floor(number / SEGMENTS_PER_FOLDER), 9)}/${padded(number)}.segment`;
+  }
+
+  headName(restorableToMs: number): string {
+    return `${this.#folder}heads/${padded(Math.floor(restorableToMs / HEAD_NAME_MS))}.head`;
+  }
+
+  doubtsName(baseId: string): string {
+    return `${this.#folder}doubts/${baseId}.doubts`;
   }
 
   markersName(segment: number): string {
@@ -85,6 +98,18 @@ export class Timeline {
     return partsOf(await this.#list(`${this.#folder}bases/`), /\/(\d{12}-\w{16})\.manifest$/);
   }
 
+  async headNames(): Promise<string[]> {
+    return partsOf(await this.#list(`${this.#folder}heads/`), /^(.*\/\d{12}\.head)$/);
+  }
+
+  segmentFolders(): Promise<string[]> {
+    return this.objects.folders(`${this.#folder}log/`);
+  }
+
+  async idsWithDoubts(): Promise<string[]> {
+    return partsOf(await this.#list(`${this.#folder}doubts/`), /\/(\d{12}-\w{16})\.doubts$/);
+  }
+
   async idsWithRows(): Promise<string[]> {
     return partsOf(await this.objects.folders(`${this.#folder}rows/`), /\/(\d{12}-\w{16})\/$/);
   }
@@ -96,7 +121,7 @@ export class Timeline {
   /** Yields the numbers of the existing segments, one folder at a time. */
   async *segments(order: "ascending" | "descending"): AsyncGenerator<number[]> {
     const inOrder = <Item>(items: Item[]): Item[] => (order === "ascending" ? items : items.reverse());
-    for (const folder of inOrder(await this.objects.folders(`${this.#folder}log/`)))
+    for (const folder of inOrder(await this.segmentFolders()))
       yield inOrder(partsOf(await this.#list(folder), /\/(\d{12})\.segment$/).map(Number));
   }
 
@@ -128,8 +153,28 @@ export class Timeline {
     return bases;
   }
 
+  /** Archivers of different releases may have taken turns, so either kind of head can be the later one. */
   async head(): Promise<Head | undefined> {
-    return (await this.#json(this.headName)) as Head | undefined;
+    const read = async (name: string) => (await this.#json(name)) as Head | undefined;
+    const name = (await this.headNames()).at(-1);
+    const head = name === undefined ? undefined : await read(name);
+    if (head === undefined) return read(this.fixedHeadName);
+    const fixed = await read(this.fixedHeadName).catch(asDamage);
+    if (fixed === undefined || fixed instanceof SherdError) return head;
+    return (fixed.number - head.number || fixed.restorableToMs - head.restorableToMs) > 0 ? fixed : head;
+  }
+
+  /** A mark that is corrupt still makes its base doubtful. */
+  async doubts({ id, groups }: BaseManifest): Promise<readonly Doubt[]> {
+    const name = this.doubtsName(id);
+    const found = await this.#json(name).catch(asDamage);
+    if (!(found instanceof SherdError)) return (found ?? []) as Doubt[];
+    const reason = `the base has the mark ${this.objects.locationOf(name)}, which is corrupt`;
+    return groups.map(({ group }) => ({ group, reason }));
+  }
+
+  mapOf({ map, number }: SegmentHeader): ClusterMap {
+    return decodeMap(Buffer.from(map), this.objects.locationOf(this.segmentName(number)));
   }
 
   /** Returns the first segment that retention has kept. It tells removed objects from lost ones. */

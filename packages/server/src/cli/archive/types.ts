@@ -1,4 +1,4 @@
-import type { LogRead, LogRun, Marker, RestorePoint } from "../../core/archive/index.ts";
+import type { LogRead, LogRun, Marker, RestorePoint, RowsOrigin } from "../../core/archive/index.ts";
 import type { GroupId, Index, Term } from "../../core/base/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 
@@ -11,20 +11,37 @@ export interface GroupRows {
   chunks(): AsyncIterable<Uint8Array>;
 }
 
+export interface OpenRows extends GroupRows {
+  readonly origin: RowsOrigin;
+  close(): Promise<void>;
+}
+
 /** A running cluster, as the archiver sees it. Calls find the right node, and throw if none answers in time. */
 export interface ArchivedCluster {
+  /** The address that the user has given. */
+  readonly seed: string;
+  /** Offers the archive's last map and seed, so that the other nodes can be found while the given one is down. */
+  recall(map: ClusterMap, seed: string | undefined): void;
   /** Returns a map that is at least as new as any that was committed when the call began. */
   map(): Promise<ClusterMap>;
   /** Returns "dropped" if no replica has the entry `from` any more, and "removed" if the group no longer exists. */
   readLog(group: GroupId, from: Index, bytesMax: number): Promise<LogRead | "dropped" | "removed">;
   /** Opens a snapshot of one replica. Reading it throws `SHERD_SNAPSHOT_LOST` if the replica loses it. */
-  openRows(group: GroupId): Promise<GroupRows & { close(): Promise<void> }>;
+  openRows(group: GroupId): Promise<OpenRows>;
   /**
    * Asks all reachable nodes to keep each group's entries from the given index on, and all entries of other groups. It
-   * also tells them the newest restorable time.
+   * also tells them the newest restorable time, or `TIME_WITHDRAWN`. Without a time, they keep the previous one.
    */
   renewLease(keepFrom: ReadonlyMap<GroupId, Index>, restorableToMs: number | undefined): Promise<void>;
   close(): void;
+}
+
+/** A period whose base may have the values of a wrong replica. It includes both ends. */
+export interface DoubtfulSpan {
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** A clause that follows "because". */
+  readonly reason: string;
 }
 
 /** A period in which every time can be restored. */
@@ -35,6 +52,7 @@ export interface Span {
   readonly markers: readonly (Marker & { readonly id: string })[];
   /** Whether the span may have flushes or swaps that `markers` lacks. */
   readonly omitsMarkers?: boolean;
+  readonly doubts?: readonly DoubtfulSpan[];
 }
 
 /** What a replay reads. A missing or corrupt object makes an iteration throw an error that names it. */

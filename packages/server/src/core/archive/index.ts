@@ -1,6 +1,7 @@
 /** archive: the decisions of a continuous backup and of a restore from it (docs/inside/archive.md). */
 
 export { Cut } from "./cut.ts";
+export { type Doubt, doubtsAbout, hasOutlivedSource, isCurable, isSuspect, originOf } from "./doubts.ts";
 export { MarkerFinder } from "./markers.ts";
 export { hasCommands } from "./operation-reader.ts";
 export { Rehearsal, type RehearsalResult } from "./rehearsal.ts";
@@ -15,7 +16,14 @@ export {
   Rounds,
   type RoundsState,
 } from "./rounds.ts";
-export { type BaseGroup, type BaseManifest, readRuns, type SegmentHeader, writeRun } from "./segment.ts";
+export {
+  type BaseGroup,
+  type BaseManifest,
+  type RowsOrigin,
+  readRuns,
+  type SegmentHeader,
+  writeRun,
+} from "./segment.ts";
 export type { StoreTask } from "./store-task.ts";
 export type { LogRead, LogRun, Marker, RestorePoint } from "./types.ts";
-export { encodedBytesOf, LOG_DROPPED, LOG_READ_CODEC, NO_REPLICA_HERE } from "./wire.ts";
+export { encodedBytesOf, LOG_DROPPED, LOG_READ_CODEC, NO_REPLICA_HERE, TIME_WITHDRAWN } from "./wire.ts";

@@ -1,9 +1,28 @@
 /* The contents of a segment (docs/formats/archive.md). The caller adds compression and checksums. */
 
-import { ByteReader, ByteWriter, type GroupId, groupId, type Index, index, type Term, term } from "../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  type GroupId,
+  groupId,
+  type Index,
+  index,
+  type NodeId,
+  type ReplicaId,
+  type Term,
+  term,
+} from "../base/index.ts";
 import type { Entry, EntryKind } from "../raft/index.ts";
 import type { RoundsState } from "./rounds.ts";
 import type { LogRun, Marker } from "./types.ts";
+
+/** Where the rows of a group were copied from. */
+export interface RowsOrigin {
+  /** The source, with its node's name. If the archiver could not tell which replica has answered, these are all of them. */
+  readonly replicas: readonly { readonly replica: ReplicaId; readonly node: NodeId; readonly name: string }[];
+  /** The ids of the group's mismatches that were listed before the copy began. */
+  readonly mismatches: readonly number[];
+}
 
 export interface BaseGroup {
   readonly group: GroupId;
@@ -12,6 +31,8 @@ export interface BaseGroup {
   /** The size and the CRC-32 of all chunks, before compression. */
   readonly bytes: number;
   readonly checksum: number;
+  /** The bases of release 0.4.0 lack it. */
+  readonly origin?: RowsOrigin | undefined;
 }
 
 export interface BaseManifest {
@@ -38,6 +59,8 @@ export interface SegmentHeader {
   /** The encoded cluster map, and the time since which it has had these users and settings. */
   readonly map: string;
   readonly mapFromMs: number;
+  /** The address that the archiver was given. The segments of release 0.4.0 lack it. */
+  readonly seed?: string | undefined;
   readonly markers: readonly Marker[];
   readonly base?: BaseManifest | undefined;
 }

@@ -37,3 +37,6 @@ export const LOG_READ_CODEC = {
     return { ...header, entries };
   },
 };
+
+/** As the time of a lease, it says that the reported time is no longer restorable. Older nodes ignore it as an old time. */
+export const TIME_WITHDRAWN = 1;

@@ -72,7 +72,7 @@ export const NODE: readonly MetricDefinition[] = [
     name: "sherd_archive_restorable_timestamp_seconds",
     type: "gauge",
     heading: "Node",
-    help: "Newest Unix time that the continuous backup can restore, or 0 before its first base is complete. Of several destinations, the one that is furthest behind counts. There is no sample without a continuous backup.",
+    help: "Newest Unix time that the continuous backup can restore, or 0 while it lacks a complete base. Of several destinations, the one that is furthest behind counts. There is no sample without a continuous backup.",
     labels: [],
     collect: ({ node }) => (node.restorableToMs === undefined ? [] : one(node.restorableToMs / 1_000)),
   },

@@ -1,6 +1,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { isSuspect, originOf, TIME_WITHDRAWN } from "../../../core/archive/index.ts";
 import { FakeLogs } from "../../../core/archive/testing/fake-logs.ts";
 import { type GroupId, type Index, index, SherdError, term } from "../../../core/base/index.ts";
+import { membersOf } from "../../../core/replication/cluster/index.ts";
 import type { ObjectStore } from "../../objects/index.ts";
 import type { ArchivedCluster } from "../types.ts";
 
@@ -20,7 +22,7 @@ export function memoryStore(objects: Map<string, Uint8Array>, hook?: Hook): Obje
       for (let at = 0; at < bytes.length; at += 7) yield bytes.subarray(at, at + 7);
     },
     async put(name, content) {
-      await step("put");
+      await step(`put ${name}`);
       const pieces: Uint8Array[] = [];
       for await (const piece of content instanceof Uint8Array ? [content] : content) pieces.push(piece);
       objects.set(name, Buffer.concat(pieces));
@@ -35,7 +37,8 @@ export function memoryStore(objects: Map<string, Uint8Array>, hook?: Hook): Obje
     },
     async *list(folder) {
       await step("list");
-      for (const name of below(folder)) if (!name.includes("/", folder.length)) yield { name, bytes: 0, modifiedMs: 0 };
+      for (const name of below(folder))
+        if (!name.includes("/", folder.length)) yield { name, bytes: objects.get(name)?.length ?? 0, modifiedMs: 0 };
     },
     async folders(folder) {
       await step("folders");
@@ -71,6 +74,8 @@ export class FakeCluster extends FakeLogs {
       if (this.isBusy && call === "map") this.append(1 + (this.written.length % 2));
     };
     return {
+      seed: "127.0.0.1:6379",
+      recall() {},
       map: () => step("map").then(() => this.map),
       readLog: async (group, from) => {
         await step("readLog");
@@ -87,12 +92,14 @@ export class FakeCluster extends FakeLogs {
           await step("chunk");
           yield Buffer.from(String(last));
         }
-        return { group, index: last, term: term(1), chunks, close: async () => {} };
+        const source = membersOf(this.map, group).find(({ node }) => !isSuspect(this.map, group, node));
+        const origin = originOf(this.map, group, source?.node);
+        return { group, index: last, term: term(1), origin, chunks, close: async () => {} };
       },
       renewLease: async (keepFrom, restorableToMs = 0) => {
         this.renewals += 1;
         this.keepFrom = keepFrom;
-        this.restorableToMs = Math.max(this.restorableToMs, restorableToMs);
+        this.restorableToMs = restorableToMs === TIME_WITHDRAWN ? 0 : Math.max(this.restorableToMs, restorableToMs);
       },
       close() {},
     };

@@ -37,7 +37,7 @@ function started(current: ClusterMap = emptyMap(clusterId("a".repeat(40)))) {
     leases.tick(nowMs);
     return nowMs;
   };
-  return { leases, map, pass };
+  return { leases, map, pass, listeners };
 }
 
 test("the slowest archive decides until its lease ends, and unknown shards are kept whole", () => {
@@ -97,4 +97,16 @@ test("abandoned archives make room for a new one", () => {
   for (let at = 0; at <= ARCHIVE_LEASES_MAX; at += 1) leases.renew(`${at}`, from(5), pass(ARCHIVE_LEASE_MS));
   expect(leases.restorableTimesMs).toHaveLength(ARCHIVE_LEASES_MAX);
   expect(leases.restorableTimesMs).toContain(pass(0));
+});
+
+test("a withdrawn time is gone from the map, and from a node that only sees the map", () => {
+  const { leases, map, pass } = started();
+  leases.renew("one", from(5), START_MS);
+  const other = started(map.current);
+  for (const _ of [1, 2]) leases.renew("one", from(5), "withdrawn");
+  other.map.current = map.current;
+  for (const listener of other.listeners) listener(map.current);
+  expect([leases.restorableTimesMs, other.leases.restorableTimesMs, map.current.version]).toEqual([[0], [0], 2]);
+  leases.renew("one", from(5), pass(1));
+  expect(started(map.current).leases.restorableTimesMs).toEqual([pass(0)]);
 });

@@ -44,7 +44,7 @@ export class ArchiveLeases {
   #keepsAllUntilMs: number | undefined;
   /** The restorable times of the archives that have a lease or are in the map. */
   readonly #timesMs: Map<string, number> = new Map();
-  #namesInMap: readonly string[] = [];
+  #timesInMapMs: ReadonlyMap<string, number> = new Map();
   #isRecording = false;
 
   constructor(deps: LeaseDependencies) {
@@ -69,13 +69,19 @@ export class ArchiveLeases {
   }
 
   /** Replaces the lease of this name. It covers all entries of the groups that `keepFrom` lacks. */
-  renew(name: string, keepFrom: ReadonlyMap<GroupId, Index>, restorableToMs: number | undefined): Reply {
+  renew(name: string, keepFrom: ReadonlyMap<GroupId, Index>, restorableToMs: number | "withdrawn" | undefined): Reply {
     if (this.#leases.size >= ARCHIVE_LEASES_MAX && !this.#leases.has(name)) return TOO_MANY;
     const nowMs = this.#deps.env.monotonicMs();
     this.#leases.set(name, { keepFrom, untilMs: nowMs + ARCHIVE_LEASE_MS });
     if (this.#keepsAllUntilMs !== undefined)
       this.#keepsAllUntilMs = Math.min(this.#keepsAllUntilMs, nowMs + OTHER_LEASES_WAIT_MS);
-    this.#record(name, this.#advance(name, restorableToMs));
+    if (restorableToMs === "withdrawn") {
+      this.#timesMs.set(name, 0);
+      this.#record(name, 0, (recordedMs) => recordedMs === 0);
+    } else {
+      const timeMs = this.#advance(name, restorableToMs);
+      this.#record(name, timeMs, (recordedMs) => timeMs < this.#unlessInFuture(recordedMs) + RECORD_INTERVAL_MS);
+    }
     return OK;
   }
 
@@ -92,7 +98,7 @@ export class ArchiveLeases {
     for (const [name, { untilMs }] of this.#leases) {
       if (nowMs < untilMs) continue;
       this.#leases.delete(name);
-      if (!this.#namesInMap.includes(name)) this.#timesMs.delete(name);
+      if (!this.#timesInMapMs.has(name)) this.#timesMs.delete(name);
       this.#deps.env.log("warn", "an archiver has not renewed its lease, so the WAL no longer keeps entries for it", {
         lease: name,
       });
@@ -110,9 +116,9 @@ export class ArchiveLeases {
   }
 
   /** After a failure, the next renewal tries again. Beyond the limit, the least recently recorded archive is dropped. */
-  #record(name: string, timeMs: number): void {
+  #record(name: string, timeMs: number, isCurrent: (recordedMs: number) => boolean): void {
     const isDue = ({ archives = [] }: ClusterMap): boolean =>
-      !archives.some(([other, ms]) => other === name && timeMs < this.#unlessInFuture(ms) + RECORD_INTERVAL_MS);
+      !archives.some(([other, ms]) => other === name && isCurrent(ms));
     const updated = ({ archives = [] }: ClusterMap) =>
       [...archives.filter(([other]) => other !== name), [name, timeMs] as const].slice(-ARCHIVE_LEASES_MAX);
     if (this.#isRecording || !isDue(this.#deps.map.current)) return;
@@ -126,15 +132,19 @@ export class ArchiveLeases {
   }
 
   #onMap({ archives = [] }: ClusterMap): void {
-    const before = this.#namesInMap;
-    this.#namesInMap = archives.map(([name]) => name);
-    for (const name of before.filter((one) => !this.#namesInMap.includes(one))) {
+    const before = this.#timesInMapMs;
+    this.#timesInMapMs = new Map(archives);
+    for (const name of [...before.keys()].filter((one) => !this.#timesInMapMs.has(one))) {
       this.#leases.delete(name);
       this.#timesMs.delete(name);
     }
-    for (const [name, timeMs] of archives) this.#advance(name, timeMs);
+    for (const [name, timeMs] of archives) {
+      // A withdrawal also reaches the nodes that the archiver does not.
+      if (timeMs === 0 && (before.get(name) ?? 0) > 0) this.#timesMs.set(name, 0);
+      else this.#advance(name, timeMs);
+    }
     if (archives.length === 0) this.#keepsAllUntilMs = undefined;
-    else if (before.length === 0 && this.#leases.size === 0)
+    else if (before.size === 0 && this.#leases.size === 0)
       this.#keepsAllUntilMs = this.#deps.env.monotonicMs() + ARCHIVE_LEASE_MS;
   }
 }

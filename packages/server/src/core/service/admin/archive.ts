@@ -1,3 +1,4 @@
+import { TIME_WITHDRAWN } from "../../archive/index.ts";
 import { type GroupId, groupId, type Index, index, latin1, META_GROUP, rulesAt, SherdError } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
 import {
@@ -75,7 +76,7 @@ function closeRows({ archive }: NodeApi, args: Args): Result {
   return OK;
 }
 
-function renewLease({ archive }: NodeApi, args: Args): Result {
+function renewLease(node: NodeApi, args: Args): Result {
   const [name, restorableToMs] = [nameOf(args), numberOf(args[1])];
   if (args.length % 2 !== 0) return SYNTAX_ERROR;
   if (name.length > NAME_BYTES_MAX || args.length / 2 - 1 > LEASE_GROUPS_MAX) return LEASE_TOO_LARGE;
@@ -86,7 +87,10 @@ function renewLease({ archive }: NodeApi, args: Args): Result {
     if (group === undefined || from === undefined) return NOT_AN_INTEGER;
     keepFrom.set(group, index(from));
   }
-  return archive.leases.renew(name, keepFrom, restorableToMs);
+  const { leases } = node.archive;
+  if (restorableToMs !== TIME_WITHDRAWN) return leases.renew(name, keepFrom, restorableToMs);
+  // An older node would keep writing its time back to the cluster map.
+  return leases.renew(name, keepFrom, node.rulesOf(META_GROUP).withdrawsRestorableTime ? "withdrawn" : undefined);
 }
 
 /** The subcommands of SHERD.ARCHIVE. The caller must check that the user may read all keys. */
