@@ -1,5 +1,6 @@
 import { bugByName, settingOf } from "./bugs/index.ts";
 import type { Job, Outcome } from "./jobs.ts";
+import { optionsOfRegression, regressionByName } from "./regressions/runs.ts";
 import { failureReport } from "./report.ts";
 import { type RunOptions, type RunResult, runSeed } from "./run.ts";
 
@@ -8,6 +9,7 @@ export const STEPS = 1_500;
 
 export function optionsOf(job: Job): RunOptions {
   const bug = job.bug === undefined ? undefined : bugByName(job.bug);
+  const regression = job.regression === undefined ? undefined : regressionByName(job.regression);
   return {
     seed: BigInt(job.seed),
     steps: job.steps,
@@ -16,6 +18,7 @@ export function optionsOf(job: Job): RunOptions {
     ...(bug && { ...settingOf(bug), sabotage: bug.make() }),
     ...(job.profile !== undefined && { profile: job.profile }),
     ...(job.engine !== undefined && { engine: job.engine }),
+    ...(regression && optionsOfRegression(regression, BigInt(job.seed))),
     ...(job.onlyFaults === undefined ? {} : { onlyFaults: new Set(job.onlyFaults) }),
   };
 }
@@ -26,6 +29,7 @@ export function commandOf(job: Job): string {
   if (job.profile !== undefined) argv.push("--profile", job.profile);
   if (job.engine !== undefined) argv.push("--engine", job.engine);
   if (job.bug !== undefined) argv.push("--bug", job.bug);
+  if (job.regression !== undefined) argv.push("--regression", job.regression);
   if (job.onlyFaults !== undefined) argv.push("--faults", job.onlyFaults.length === 0 ? "none" : job.onlyFaults.join());
   return argv.join(" ");
 }

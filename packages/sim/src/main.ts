@@ -5,8 +5,10 @@ import { commandOf, optionsOf, outcomeOf, STEPS } from "./job.ts";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
 import { minimize } from "./minimize.ts";
 import { PROFILES, profileOf } from "./profiles.ts";
+import { goalOfRegression, regressionByName, regressions } from "./regressions/runs.ts";
 import { failureReport, lineOf, Summary } from "./report.ts";
 import { runSeed } from "./run.ts";
+import { updateSeeds } from "./seeds/index.ts";
 
 /** The interval between progress lines with `--minutes`. */
 const PROGRESS_MS = 10_000;
@@ -29,6 +31,8 @@ Options:
   --faults N,N,...  Inject only the faults with these ordinals, or "none".
   --minimize        Shrink a failing run to the fewest faults that cause the same violation.
   --bug NAME        Inject a deliberate bug. "all" searches for a seed that finds each bug.
+  --regression NAME Use the options of a regression run.
+  --update-seeds X  Search for seeds and cache them. X is "all", "bugs", "regressions", or names separated by commas.
   --verbose         Print every event of a single run.
   --help            Print this text.
 
@@ -37,7 +41,9 @@ ${Object.entries(PROFILES)
   .map(([name, { what }]) => `  ${name.padEnd(16)}  ${what}`)
   .join("\n")}
 
-Bugs: ${bugs.map(({ name }) => name).join(", ")}`;
+Bugs: ${bugs.map(({ name }) => name).join(", ")}
+
+Regression runs: ${regressions.map(({ name }) => name).join(", ")}`;
 
 const readOptions = () =>
   parseArgs({
@@ -56,6 +62,8 @@ const readOptions = () =>
       faults: { type: "string" },
       minimize: { type: "boolean", default: false },
       bug: { type: "string" },
+      regression: { type: "string" },
+      "update-seeds": { type: "string" },
       verbose: { type: "boolean", default: false },
     },
   }).values;
@@ -77,6 +85,7 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
+  if (values["update-seeds"] !== undefined) return update(values["update-seeds"]);
   if (values.bug === "all") return allBugs();
   if (values.minutes !== undefined) return series(job, minutesOf(values.minutes));
   const seeds = count(values.seeds, "seeds");
@@ -117,6 +126,21 @@ function allBugs(): number {
     console.log(`| ${bug.what} (\`${bug.name}\`) | ${bug.profile} | ${by} |`);
   }
   return missed === 0 ? 0 : 1;
+}
+
+function update(choice: string): number {
+  const groups = new Map([["regressions", regressions.map(goalOfRegression)]]);
+  const all = [...groups.values()].flat();
+  groups.set("all", all);
+  for (const goal of all) groups.set(goal.name, [goal]);
+  const names = choice.split(",");
+  const unknown = names.find((name) => !groups.has(name));
+  if (unknown !== undefined) {
+    console.error(`Unknown bug or regression run "${unknown}". --help lists them.`);
+    return 2;
+  }
+  const chosen = names.flatMap((name) => groups.get(name) ?? []);
+  return updateSeeds(all, chosen, console.log) ? 0 : 1;
 }
 
 interface Until {
@@ -175,7 +199,7 @@ async function series(job: Job, limit: number | Until): Promise<number> {
 }
 
 function readJob(): Job {
-  const { bug, profile, faults, seed } = values;
+  const { bug, regression, profile, faults, seed } = values;
   const engine = ENGINE_KINDS.find((kind) => kind === values.engine);
   if (seed !== undefined && !/^\d{1,19}$/.test(seed))
     throw new RangeError("--seed must be a non-negative integer of at most 19 digits.");
@@ -192,6 +216,9 @@ function readJob(): Job {
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {
     throw new RangeError(`Unknown bug "${bug}".`);
   }
+  if (regression !== undefined && regressionByName(regression) === undefined)
+    throw new RangeError(`Unknown regression run "${regression}".`);
+  if (regression !== undefined && bug !== undefined) throw new RangeError("Give either --bug or --regression.");
   return {
     // `--minutes` starts from the current time, so that each invocation tries new seeds.
     seed: String(BigInt(seed ?? (values.minutes === undefined ? 1 : Date.now()))),
@@ -201,6 +228,7 @@ function readJob(): Job {
     profile,
     engine,
     bug,
+    regression,
     onlyFaults: faults === undefined ? undefined : faults === "none" ? [] : faults.split(",").map(Number),
   };
 }

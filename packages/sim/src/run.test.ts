@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { goalOfRegression, regressions } from "./regressions/runs.ts";
 import { runSeed } from "./run.ts";
+import { search } from "./seeds/index.ts";
 
 const small = { steps: 300, nodes: 3, shards: 2 };
 /** A history that the checker cannot decide proves nothing. */
@@ -21,18 +23,8 @@ test.each([1, 5])("%d nodes keep what they acknowledged", { timeout: 240_000 }, 
   expect(runSeed({ ...small, nodes, seed: 1n })).toMatchObject(PASSED);
 });
 
-test.each([
-  ["replicas stay equal while followers straggle", { seed: 527064288n, profile: "stragglers" }],
-  ["a replica is created while a write is forwarded to its leader", { seed: 527064215n, profile: "fault-free" }],
-  ["a client closes a snapshot during an upgrade", { seed: 527064344n, profile: "upgrade" }],
-  ["a transaction waits for the first coordinator", { seed: 527064418n, profile: "fault-free" }],
-  ["a leadership is transferred during a write in a client's session", { seed: 9043n, profile: "fault-free" }],
-  ["several pipelines are escalated", { seed: 527064012n, profile: "fault-free", steps: 500, nodes: 5 }],
-])("%s", { timeout: 240_000 }, (_, run) => {
-  expect(runSeed({ steps: 1_500, nodes: 3, shards: 2, ...run }).violation).toBeUndefined();
-});
-
-test("small hashes keep their insertion order while slots move", { timeout: 240_000 }, () => {
-  const run = { ...small, profile: "moves", commandNames: ["hvals"], startsNew: true, seed: 1n };
-  expect(runSeed(run)).toMatchObject(PASSED);
-});
+for (const regression of regressions) {
+  test(regression.what, { timeout: 600_000 }, () => {
+    expect(search(goalOfRegression(regression)).failure).toBeUndefined();
+  });
+}

@@ -9,6 +9,7 @@ import {
   checkStream,
   checkSurveys,
   describe,
+  FAULT_FREE_REPLY_MS_MAX,
   type Operation,
 } from "./checkers/index.ts";
 import { Cluster } from "./cluster.ts";
@@ -198,6 +199,7 @@ class Run {
       newDirectoryLevels,
     });
     this.#world.coverage.count(`run with engine: ${engine}`);
+    if (this.#profile.sizes.command !== undefined) this.#world.coverage.count("run with tiny limits");
     this.#plan = this.#cluster.plan;
     this.#hosts = [...this.#cluster.hosts, ...this.#cluster.spares];
     this.#members = members
@@ -395,6 +397,12 @@ class Run {
     return Math.max(...groups.map((group) => this.#cluster.agreement.firstElectionMs.get(group) ?? 0));
   }
 
+  #checkLiveness(history: readonly Operation[]): void {
+    checkFaultFreeLiveness(history, this.#startedMs);
+    if (history.some(({ beganMs, endedMs }) => endedMs - beganMs > FAULT_FREE_REPLY_MS_MAX))
+      this.#world.coverage.count("bootstrap: request waits long");
+  }
+
   #checkHistories(): void {
     const { keys, surveys } = this.#recorder;
     // Each key without a history widens the range that DBSIZE may return.
@@ -408,7 +416,7 @@ class Run {
     checkStream(this.#recorder.stream);
     this.#transactions?.check();
     for (const key of this.#recorder.keys) {
-      if (this.#profile.isFaultFree) checkFaultFreeLiveness(this.#recorder.of(key), this.#startedMs);
+      if (this.#profile.isFaultFree) this.#checkLiveness(this.#recorder.of(key));
       checkAborts(
         this.#recorder.of(key),
         (watched, ...span) => this.#cluster.handovers.hasMoved(slotOf(watched), ...span),

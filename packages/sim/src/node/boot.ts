@@ -38,8 +38,8 @@ import { observeRaft } from "./observed-raft.ts";
 import { PlantedException, type SimProcess } from "./process.ts";
 import { type Sabotaged } from "./sabotage.ts";
 
-/** Lower seeds, which the deliberate bugs name, run without the reads and messages for the size of the data. */
-const FIRST_COUNTING_SEED = 100n;
+/** Lower seeds, which most deliberate bugs use, run without the reads and messages for the size of the data. */
+export const FIRST_COUNTING_SEED = 100n;
 /** Lower seeds do not slow writes down, so they reach the hard limits of the memtable and of LSM level 0. */
 export const FIRST_BACKPRESSURE_SEED = 1_000n;
 

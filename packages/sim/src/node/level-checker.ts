@@ -5,15 +5,20 @@ import {
   SNAPSHOT_STEP_CODEC,
   SnapshotAction,
 } from "sherd/core/execution/state-machine";
-import type { Node } from "sherd/core/node";
+import type { Node, Request } from "sherd/core/node";
 import { shardInfoOf } from "sherd/core/replication/cluster";
 import { Violation, type World } from "../world/index.ts";
 
 /** For each run, the highest format level that any replica of each group has had. */
 const reachedByRun = new WeakMap<World, Map<GroupId, Level>>();
 
+/** Any node renews or closes a client's snapshot, which involves no rows. */
+export const isAboutSnapshotLease = ({ spec }: Request, args: readonly Uint8Array[]): boolean =>
+  spec === CLUSTER_SNAPSHOT_STEP && SNAPSHOT_STEP_CODEC.decode(args[0] as Uint8Array)?.action !== SnapshotAction.take;
+
 /** Checks the format levels of one process's replicas, and those of the shards that its coordinator sends to. */
 export class LevelChecker {
+  readonly #world: World;
   readonly #node: Node;
   readonly #newest: Level;
   readonly #checked: WeakSet<object> = new WeakSet();
@@ -22,6 +27,7 @@ export class LevelChecker {
 
   constructor(world: World, node: Node) {
     const { hints, upgrade } = node.components;
+    this.#world = world;
     this.#node = node;
     this.#newest = upgrade.levels.newest;
     this.#reached = reachedByRun.get(world) ?? new Map();
@@ -42,11 +48,10 @@ export class LevelChecker {
     const route = routing.route.bind(routing);
     const hook: typeof route = (group, request, args) => {
       const isOwn = request.returnToSender === undefined && isFromCoordinator(request.spec.opcode);
-      // Any node renews or closes a client's snapshot, which involves no rows.
-      const isAboutLease =
-        request.spec === CLUSTER_SNAPSHOT_STEP &&
-        SNAPSHOT_STEP_CODEC.decode(args[0] as Uint8Array)?.action !== SnapshotAction.take;
-      if (isOwn && !isAboutLease && !this.#checked.has(request)) {
+      if (isOwn && isAboutSnapshotLease(request, args)) {
+        if (this.#node.components.upgrade.isBehindCoordinator(group))
+          this.#world.coverage.count("upgrade: snapshot renewed or closed at another level");
+      } else if (isOwn && !this.#checked.has(request)) {
         this.#checked.add(request);
         this.#checkMessageTo(group);
       }

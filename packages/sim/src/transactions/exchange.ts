@@ -103,7 +103,10 @@ export function resultOf(
     const isUnavailable = UNAVAILABLE.has(kind) && options.isFaultFree !== true;
     // Leaderships are transferred even without faults. A write in a client's session is then left to its client to retry.
     const mustRetry = hasLeaderChanged && request.at(-1)?.[0] === "sherd.once";
-    if ((isUnavailable || mustRetry) && kind === "INDETERMINATE") return { outcome: "unknown", error: kind };
+    if ((isUnavailable || mustRetry) && kind === "INDETERMINATE") {
+      if (!isUnavailable) options.count("multi-key workloads: retry after a leadership transfer");
+      return { outcome: "unknown", error: kind };
+    }
     const isEarly = options.needsNewestLevel === true && message.includes("SHERD_LEVEL_NOT_YET");
     if (isUnavailable || isEarly || REJECTED.test(kind) || options.overLimits?.test(message))
       return { outcome: "refused", error: kind };

@@ -1,4 +1,4 @@
-import type { Slot } from "../../base/index.ts";
+import { coverageProbe, type Slot } from "../../base/index.ts";
 import { RowClass, type RowCodec } from "./engine-format.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
 import type { Keyspaces } from "./keyspaces.ts";
@@ -160,7 +160,10 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  #fillFieldExpiries(batch: BatchWriter, { prefix, fieldExpiries, staleFieldExpiries }: FrozenDatabase): boolean {
+  #fillFieldExpiries(batch: BatchWriter, frozen: FrozenDatabase): boolean {
+    const { database, prefix, fieldExpiries, staleFieldExpiries } = frozen;
+    if (fieldExpiries.size === 0 && database.changedFieldExpiries.size > 0)
+      coverageProbe("store: first field expiry changes during a flush");
     for (const { slot, key, expiresAtMs, validMs } of staleFieldExpiries.splice(0)) {
       this.#codec.buildExpiryKey(prefix, slot, key, expiresAtMs, RowClass.fieldExpiry);
       batch.delete(this.#codec.key);

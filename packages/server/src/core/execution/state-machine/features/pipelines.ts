@@ -47,6 +47,7 @@ export class PipelineOrderFeature implements ShardFeature, CommandGuard {
 
   after({ pipelineId }: DecodedCommand, reply: Reply): void {
     if (pipelineId === NO_PIPELINE || !needsCoordinator(reply)) return;
+    if (this.#ring.length === 1) coverageProbe("pipeline: second pipeline escalated");
     this.#remember(pipelineId);
     this.#isDirty = true;
   }

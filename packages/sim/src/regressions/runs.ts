@@ -1,0 +1,95 @@
+import type { CoverageProbe } from "sherd/core/base";
+import { FIRST_BACKPRESSURE_SEED, type Sabotage } from "../node/index.ts";
+import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
+import type { Goal } from "../seeds/index.ts";
+import { frequentTransfers, lateCoordinator, unreachedNewReplica, upgradeDuringSnapshot } from "./timings.ts";
+
+/** A case in which sherd or a checker was once wrong. Its seed is searched for. */
+export interface Regression {
+  readonly name: string;
+  readonly what: string;
+  readonly run: Partial<Omit<RunOptions, "seed" | "sabotage">> & { readonly profile: string };
+  /** Creates hooks that make a rare case frequent. Unlike a bug's hooks, they must leave the cluster correct. */
+  readonly timing?: () => Sabotage;
+  /** The coverage counters that together show that a run has reached the case. */
+  readonly reaches: readonly [string, ...string[]];
+}
+
+const probe = (name: CoverageProbe): string => `${PROBE_PREFIX}${name}`;
+const TRANSACTIONS = { profile: "fault-free", commandNames: ["multi"], startsNew: true } as const;
+
+export const regressions: readonly Regression[] = [
+  {
+    name: "field-expiry-during-flush",
+    what: "a field expiry changes during a flush",
+    run: { profile: "stragglers", commandNames: ["hvals"], startsNew: true },
+    reaches: [probe("store: first field expiry changes during a flush"), probe("comparison: check complete")],
+  },
+  {
+    name: "write-at-new-replica",
+    what: "a write in a client's session is forwarded before a new replica has heard from its leader",
+    run: TRANSACTIONS,
+    timing: unreachedNewReplica,
+    reaches: ["new replica: a session's write follows the hints"],
+  },
+  {
+    name: "snapshot-closed-during-upgrade",
+    what: "a client closes a snapshot while a shard is behind the coordinator's format level",
+    run: { profile: "upgrade", commandNames: ["multi"] },
+    timing: upgradeDuringSnapshot,
+    reaches: ["upgrade: snapshot renewed or closed at another level"],
+  },
+  {
+    name: "first-coordinator-late",
+    what: "a request waits for the first coordinator for longer than a reply may take",
+    run: TRANSACTIONS,
+    timing: lateCoordinator,
+    reaches: ["bootstrap: request waits long"],
+  },
+  {
+    name: "transfer-during-session-write",
+    what: "a leadership is transferred during a write in a client's session",
+    run: TRANSACTIONS,
+    timing: frequentTransfers,
+    reaches: ["multi-key workloads: retry after a leadership transfer"],
+  },
+  {
+    name: "several-pipelines-escalated",
+    what: "several pipelines are escalated in a run with tiny limits and no faults",
+    run: { ...TRANSACTIONS, commandNames: ["multi", "sherd.option"], nodes: 5 },
+    reaches: [probe("pipeline: second pipeline escalated"), "run with tiny limits"],
+  },
+  {
+    name: "hash-order-during-moves",
+    what: "small hashes keep their insertion order while slots move",
+    run: { profile: "moves", commandNames: ["hvals"], startsNew: true },
+    reaches: ["hash order: checked in another shard"],
+  },
+];
+
+export const regressionByName = (name: string): Regression | undefined =>
+  regressions.find((regression) => regression.name === name);
+
+export const optionsOfRegression = ({ run, timing }: Regression, seed: bigint): RunOptions => ({
+  steps: 500,
+  nodes: 3,
+  shards: 2,
+  ...run,
+  seed,
+  ...(timing && { sabotage: timing() }),
+});
+
+/** Every run of the search must pass, whether or not it reaches the case. */
+export const goalOfRegression = (regression: Regression): Goal => ({
+  name: regression.name,
+  firstSeed: FIRST_BACKPRESSURE_SEED,
+  run: (seed) => runSeed(optionsOfRegression(regression, seed)),
+  failureOf({ violation, undecided, seed }) {
+    const failure = violation?.message ?? (undecided > 0 ? "a history is too complex to check" : undefined);
+    return failure && `${failure}\nRepeat: npm run sim -- --regression ${regression.name} --seed ${seed}`;
+  },
+  missOf({ coverage }) {
+    const missed = regression.reaches.find((name) => coverage.of(name) === 0);
+    return missed && `"${missed}" was not reached`;
+  },
+});

@@ -1,0 +1,90 @@
+// Delays and operator actions that lead a run to a rare case.
+
+import { LEVEL_NEWEST, NO_REPLICA } from "sherd/core/base";
+import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
+import { isAboutSnapshotLease, type Sabotage } from "../node/index.ts";
+
+/** Within this time, a client with a session is likely to connect to the node. */
+const UNREACHED_MS = 5_000;
+const TRANSFER_EVERY_MS = 400;
+const TRANSFERS = 10;
+/** If no client has closed a snapshot by this time, the upgrade goes on without one. */
+const UPGRADE_WAIT_MS = 30_000;
+const CLOSE_DELAY_MS_MAX = 2_000;
+
+/** One new replica of the coordinator's group gets no Raft messages at first. */
+export const unreachedNewReplica = (): Sabotage => ({
+  node(node, { world, process }) {
+    if (process.name !== "n2") return node;
+    const { raft, components } = node;
+    const { routing, hints } = components;
+    const [step, route] = [raft.step.bind(raft), routing.route.bind(routing)];
+    let untilMs: number | undefined;
+    raft.step = (group, message) => {
+      if (group === node.map.coordinator && world.nowMs < (untilMs ??= world.nowMs + UNREACHED_MS)) return;
+      step(group, message);
+    };
+    routing.route = (group, request, args) => {
+      const replica = node.replicaOf(group);
+      const isUnreached = replica?.serves === true && replica.leader === NO_REPLICA;
+      if (isUnreached && request.sessionHeader !== undefined && hints.leaderOf(group) !== undefined)
+        world.coverage.count("new replica: a session's write follows the hints");
+      route(group, request, args);
+    };
+    return node;
+  },
+});
+
+/** The nodes learn late of the first map that has a coordinator. */
+export const lateCoordinator = (): Sabotage => ({
+  node(node, { world, process }) {
+    const { map } = node.components;
+    const update = map.update.bind(map);
+    map.update = (newer) => {
+      if (newer.coordinator === map.current.coordinator) update(newer);
+      else world.after(FAULT_FREE_REPLY_MS_MAX, () => process.run(() => update(newer)));
+    };
+    return node;
+  },
+});
+
+/** The coordinator's leadership is passed on again and again during the first seconds. */
+export const frequentTransfers = (): Sabotage => ({
+  node(node, { world, process }) {
+    const transfer = (): void => {
+      const replica = [...node.replicas()].find(({ group, leads }) => leads && group === node.map.coordinator);
+      if (replica === undefined) return;
+      const heir = node.raft.progress(replica.group).find(({ peer }) => peer !== replica.id);
+      if (heir !== undefined) node.raft.transferLeader(replica.group, heir.peer);
+      node.env.requestIteration();
+    };
+    for (let at = 1; at <= TRANSFERS; at += 1) world.after(at * TRANSFER_EVERY_MS, () => process.run(transfer));
+    return node;
+  },
+});
+
+/** The upgrade is finished just when a client closes a snapshot, and that request waits for the coordinator's new level. */
+export function upgradeDuringSnapshot(): Sabotage {
+  let isFinished = false;
+  return {
+    node(node, { world, process }) {
+      const { routing, upgrade } = node.components;
+      if (upgrade.levels.newest !== LEVEL_NEWEST) return node;
+      const [finish, route] = [node.finishUpgrade.bind(node), routing.route.bind(routing)];
+      node.finishUpgrade = (without) =>
+        isFinished || world.nowMs > UPGRADE_WAIT_MS ? finish(without) : "no snapshot is being closed";
+      routing.route = (group, request, args) => {
+        if (isFinished || !isAboutSnapshotLease(request, args) || finish([]) !== undefined)
+          return route(group, request, args);
+        isFinished = true;
+        const untilMs = world.nowMs + CLOSE_DELAY_MS_MAX;
+        const poll = (): void => {
+          if (upgrade.isBehindCoordinator(group) || world.nowMs > untilMs) routing.route(group, request, args);
+          else world.after(0.5, () => process.run(poll));
+        };
+        poll();
+      };
+      return node;
+    },
+  };
+}

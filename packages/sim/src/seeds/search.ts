@@ -1,0 +1,40 @@
+import type { RunResult } from "../run.ts";
+import { readSeeds } from "./cache.ts";
+
+/** A goal that needs more seeds than this needs other commands, faults or limits. */
+export const SEEDS_MAX = 40;
+
+export interface Goal {
+  readonly name: string;
+  /** The search begins here, unless the cache has a higher seed. */
+  readonly firstSeed: bigint;
+  run(seed: bigint): RunResult;
+  /** Returns what is wrong with a run, if anything. That ends the search, so that no later seed can hide it. */
+  failureOf(result: RunResult): string | undefined;
+  /** Returns why a run has not reached the goal, or undefined if it has. */
+  missOf(result: RunResult): string | undefined;
+}
+
+export interface Search {
+  /** The last run. It has reached the goal unless there is a failure. */
+  readonly result: RunResult;
+  readonly failure: string | undefined;
+}
+
+/** Runs consecutive seeds, from the cached one on, until one reaches the goal or fails. */
+export function search(goal: Goal, seeds: ReadonlyMap<string, number> = readSeeds()): Search {
+  const cached = BigInt(seeds.get(goal.name) ?? 0);
+  const first = cached > goal.firstSeed ? cached : goal.firstSeed;
+  const misses = new Set<string>();
+  for (let seed = first; ; seed += 1n) {
+    const result = goal.run(seed);
+    const failure = goal.failureOf(result);
+    if (failure !== undefined) return { result, failure: `seed ${seed}: ${failure}` };
+    const miss = goal.missOf(result);
+    if (miss === undefined) return { result, failure: undefined };
+    misses.add(miss);
+    if (seed - first + 1n >= SEEDS_MAX) {
+      return { result, failure: `not found by the seeds ${first} to ${seed}: ${[...misses].join("; ")}` };
+    }
+  }
+}
