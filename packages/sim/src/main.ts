@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { BUG_SEEDS_MAX, BUG_STEPS, bugByName, bugs, findBug } from "./bugs/index.ts";
+import { BUG_STEPS, bugByName, bugs, findBug, goalOfBug } from "./bugs/index.ts";
 import { ENGINE_KINDS } from "./engine/index.ts";
 import { commandOf, optionsOf, outcomeOf, STEPS } from "./job.ts";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
@@ -119,17 +119,23 @@ function allBugs(): number {
   let missed = 0;
   for (const bug of bugs) {
     const started = performance.now();
-    const found = findBug(bug, 1n, BUG_SEEDS_MAX);
+    const { result: found, failure } = findBug(bug);
     const seconds = ((performance.now() - started) / 1000).toFixed(0);
-    if (found === undefined) missed += 1;
-    const by = found === undefined ? "not found |" : `${found.seed} | ${seconds} | ${found.violation?.invariant}`;
+    if (failure !== undefined) missed += 1;
+    const by =
+      failure !== undefined
+        ? `| ${seconds} | ${failure}`
+        : `${found.seed} | ${seconds} | ${found.violation?.invariant}`;
     console.log(`| ${bug.what} (\`${bug.name}\`) | ${bug.profile} | ${by} |`);
   }
   return missed === 0 ? 0 : 1;
 }
 
 function update(choice: string): number {
-  const groups = new Map([["regressions", regressions.map(goalOfRegression)]]);
+  const groups = new Map([
+    ["regressions", regressions.map(goalOfRegression)],
+    ["bugs", bugs.map(goalOfBug)],
+  ]);
   const all = [...groups.values()].flat();
   groups.set("all", all);
   for (const goal of all) groups.set(goal.name, [goal]);

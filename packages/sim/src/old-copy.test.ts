@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { findBug } from "./bugs/index.ts";
 import { oldCopyBugs } from "./bugs/old-copy-bugs.ts";
 import { OLD_COPY, OLD_COPY_SITUATIONS } from "./old-copy.ts";
 import { runSeed } from "./run.ts";
@@ -14,8 +15,6 @@ test("only the comparison notices a split within one term that another election 
   expect(runSeed({ ...RUN, seed: 1149466698n }).violation?.invariant).toBe("the comparison finds equal replicas");
 });
 
-test.each(oldCopyBugs)("the run fails when $what", ({ make, foundBySeed }) => {
-  expect(runSeed({ ...RUN, seed: foundBySeed, sabotage: make() }).violation?.invariant).toMatch(
-    /refused|reported|equal replicas/,
-  );
+test.each(oldCopyBugs)("the run fails when $what", (bug) => {
+  expect(findBug(bug).failure).toBeUndefined();
 });

@@ -4,7 +4,7 @@ import { BatchContext } from "sherd/core/execution/cross-shard";
 import { compareBatchIds } from "sherd/core/execution/state-machine";
 import { ARCHIVE } from "../archive/index.ts";
 import type { Sabotage } from "../node/index.ts";
-import type { Bug } from "./bug.ts";
+import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 /** A restore checks its own cut. These bugs remove that check, so that the comparison with the clients must find them. */
@@ -69,36 +69,36 @@ const earlierBatchDropped: Sabotage = patched(Replay, ({ finish }) => ({
   },
 }));
 
-export const archiveBugs: readonly Bug[] = [
+export const archiveBugs: readonly Bug[] = withProfile(ARCHIVE, [
   {
     name: "base-lacks-copied-rows",
     what: "a base that is taken during a move lacks the keys that the destination does not own yet",
     make: () => baseLacksUnownedKeys,
-    foundBySeed: 11n,
+    breaks: "a restore has every earlier write",
   },
   {
     name: "cut-drops-earlier-batch",
     what: "a restore completes only its highest batch, so one shard drops an earlier batch that another has applied",
     make: () => earlierBatchDropped,
-    foundBySeed: 9n,
+    breaks: "a restore has whole transactions",
   },
   {
     name: "cut-without-extension",
     what: "a restore ends each shard's log at the time, also before the prepare of an included batch",
     make: () => uncheckedCut(() => ({ hasReached: () => true })),
-    foundBySeed: 6n,
+    breaks: "a restore has whole transactions",
   },
   {
     name: "cut-ignores-finish",
     what: "a restore drops a batch whose commit record is after the time, although a shard has applied it",
     make: () => uncheckedCut(() => ({ noteFinish() {} })),
-    foundBySeed: 6n,
+    breaks: "a restore has whole transactions",
   },
   {
     name: "cut-commits-any-prepare",
     what: "a restore applies a prepared batch that is not included",
     make: () => uncheckedCut(() => ({ batchToCommit: ({ machine }) => machine.lockingBatch?.prepared?.batch })),
-    foundBySeed: 6n,
+    breaks: "a restorable point can be restored",
   },
   {
     name: "new-shard-not-replayed",
@@ -109,25 +109,25 @@ export const archiveBugs: readonly Bug[] = [
           if (this.groups.has(run.group)) yield* apply.call(this, run, cut);
         },
       })),
-    foundBySeed: 6n,
+    breaks: "a restorable point can be restored",
   },
   {
     name: "flush-shares-batch",
     what: "a flush joins the batch of earlier requests, so a restore to before it lacks their writes",
     make: () => patched(BatchContext, () => ({ mayChangeDatabases: () => true })),
-    foundBySeed: 7n,
+    breaks: "a restore has every earlier write",
   },
   {
     name: "deposed-leader-confirms",
     what: "a deposed leader tells the archiver where its log ends without asking a quorum",
     make: () => deposedLeaderConfirms,
-    foundBySeed: 4n,
+    breaks: "a confirmed index covers all committed entries",
   },
   {
     name: "restorable-round-early",
     what: "the time of a round is restorable before the next round is complete",
     make: () => patched(Rounds, () => ({ restorableAfter: (_previousMs, latestMs) => latestMs })),
-    foundBySeed: 9n,
+    breaks: "a restorable point can be restored",
   },
   {
     name: "base-usable-early",
@@ -138,6 +138,6 @@ export const archiveBugs: readonly Bug[] = [
           return this.restorableToMs;
         },
       })),
-    foundBySeed: 7n,
+    breaks: "a restorable point can be restored",
   },
-].map((bug) => ({ ...bug, profile: ARCHIVE }));
+]);

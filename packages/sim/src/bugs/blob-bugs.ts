@@ -62,7 +62,7 @@ export const blobBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["json.mget"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "JSON.MSET is atomic",
   },
   {
     name: "json-append-lost",
@@ -71,7 +71,7 @@ export const blobBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["json.mget"],
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "json-page-missing",
@@ -80,7 +80,7 @@ export const blobBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["json.set"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "every page belongs to exactly one value",
   },
   {
     name: "bloom-bits-overwritten",
@@ -89,6 +89,6 @@ export const blobBugs: readonly Bug[] = [
     profile: "moves",
     commandNames: ["bf.exists"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "a Bloom filter never forgets an item",
   },
 ];

@@ -9,6 +9,6 @@ export const blockingReadBugs: readonly Bug[] = [
     make: () => ({ engine: (engine) => replaceMethods(engine, { getNow: () => "absent" }) }),
     commandNames: SORTED_SETS,
     profile: "tight",
-    foundBySeed: 2n,
+    breaks: { assertion: "every referenced page exists" },
   },
 ];

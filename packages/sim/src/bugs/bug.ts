@@ -2,6 +2,7 @@ import type { EngineKind } from "../engine/index.ts";
 import type { ScenarioName } from "../lost-quorum/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { USUAL } from "./command-names.ts";
+import type { Expectation } from "./expectation.ts";
 
 /** A deliberate bug, which shows that the simulator detects this class of bug. */
 export interface Bug {
@@ -20,8 +21,10 @@ export interface Bug {
   readonly startsNew?: true;
   /** For the profile "lost-quorum": the scripted situation that exposes the bug. */
   readonly scenario?: ScenarioName;
-  /** A seed that found the bug when it was last searched for. */
-  readonly foundBySeed: bigint;
+  /** For a bug in a feature that lower seeds leave off (`node/boot.ts`). Defaults to 1. */
+  readonly firstSeed?: bigint;
+  /** The invariant that the bug breaks. Of a list, a run must violate one. No other failure counts as finding the bug. */
+  readonly breaks: Expectation | readonly Expectation[];
 }
 
 /** What a bug's runs have in common, with and without the bug. */
@@ -43,3 +46,6 @@ export const settingOf = ({
   startsNew: startsNew === true,
   scenario,
 });
+
+export const withProfile = (profile: string, bugs: readonly Omit<Bug, "profile">[]): readonly Bug[] =>
+  bugs.map((bug) => ({ ...bug, profile }));

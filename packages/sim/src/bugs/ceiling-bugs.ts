@@ -12,7 +12,6 @@ export const ceilingBugs: readonly Bug[] = [
       },
     }),
     profile: EVICTION,
-    // breaks: the ceiling holds
-    foundBySeed: 1n,
+    breaks: "the ceiling holds",
   },
 ];

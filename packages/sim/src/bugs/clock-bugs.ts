@@ -2,7 +2,7 @@ import { isClientCommand, LogTimeFeature, LogTimeRepair } from "sherd/core/execu
 import { TimeGuard } from "sherd/core/replication/routing";
 import type { Sabotage } from "../node/index.ts";
 import { WRONG_CLOCKS } from "../wrong-clocks/index.ts";
-import type { Bug } from "./bug.ts";
+import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 const ownClockTrusted: Sabotage = {
@@ -21,41 +21,41 @@ const withoutError = (words: string): Sabotage =>
     },
   }));
 
-export const clockBugs: readonly Bug[] = [
+export const clockBugs: readonly Bug[] = withProfile(WRONG_CLOCKS, [
   {
     name: "own-clock-trusted",
     what: "a node follows a jump of its own wall clock",
     make: () => ownClockTrusted,
-    foundBySeed: 6n,
+    breaks: "no key expires early",
   },
   {
     name: "ttl-from-old-log-time",
     what: "a leader that does not know the time counts a TTL from the log time before its start",
     make: () => withoutError("clocks agrees"),
-    foundBySeed: 3n,
+    breaks: "no key expires early",
   },
   {
     name: "ttl-from-future-log-time",
     what: "a leader accepts TTLs while log time is ahead of the corrected clocks",
     make: () => withoutError("set back"),
-    foundBySeed: 2n,
+    breaks: "no key expires early",
   },
   {
     name: "log-time-stays-ahead",
     what: "log time is never lowered",
     make: () => patched(LogTimeFeature, () => ({ endEntry() {} })),
-    foundBySeed: 2n,
+    breaks: "log time comes back",
   },
   {
     name: "lowering-misses-unflushed",
     what: "log time is lowered while expired keys are only in the memtable, so they come back",
     make: () => patched(LogTimeRepair, () => ({ completeIndexes: (done) => done() })),
-    foundBySeed: 17n,
+    breaks: "log time comes back",
   },
   {
     name: "late-prepare-raises-time",
     what: "a delayed prepare raises log time again after it has been lowered",
     make: () => patched(TimeGuard, () => ({ isBatchAhead: () => false })),
-    foundBySeed: 6n,
+    breaks: "no key expires early",
   },
-].map((bug) => ({ ...bug, profile: WRONG_CLOCKS }));
+]);

@@ -16,7 +16,7 @@ export const comparisonBugs: readonly Bug[] = [
         },
       })),
     profile: MISMATCH,
-    foundBySeed: 1n,
+    breaks: "the minority stops serving",
   },
   {
     name: "majority-of-answers",
@@ -28,21 +28,21 @@ export const comparisonBugs: readonly Bug[] = [
         },
       })),
     profile: MISMATCH,
-    foundBySeed: 3n,
+    breaks: "nothing changes without a majority",
   },
   {
     name: "silence-counts-as-equal",
     what: "a check counts as complete although a replica has not answered",
     make: () => patched(Tally, () => ({ missing: () => [] })),
     profile: MISMATCH,
-    foundBySeed: 4n,
+    breaks: "a missing answer is not taken for equal",
   },
   {
     name: "check-progress-not-saved",
     what: "a check starts again after a restart",
     make: () => patched(ComparisonFeature, () => ({ save: () => {} })),
     profile: MISMATCH,
-    foundBySeed: 5n,
+    breaks: "a check does not start again",
   },
   {
     name: "compared-at-other-positions",
@@ -57,6 +57,6 @@ export const comparisonBugs: readonly Bug[] = [
       })),
     profile: "fault-free",
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "the comparison finds equal replicas",
   },
 ];

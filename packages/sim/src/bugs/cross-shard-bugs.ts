@@ -98,7 +98,7 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a replica goes on applying entries before the flush for a cluster snapshot has begun",
     make: pinnedLate,
     ...MIXED,
-    foundBySeed: 1n,
+    breaks: ["a snapshot is one moment of the whole cluster", "the comparison finds equal replicas"],
   },
   {
     name: "coordinator-reuses-ids",
@@ -112,7 +112,7 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "transactions",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 7n,
+    breaks: "every page belongs to exactly one value",
   },
   {
     name: "absent-key-unwatched",
@@ -121,14 +121,14 @@ export const crossShardBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "EXEC aborts if a watched key has changed",
   },
   {
     name: "batch-skips-client-session",
     what: "a prepare does not check clients' sessions, so a retry through the coordinator runs again",
     make: () => patched(ParticipantFeature, () => ({ answeredWrites: () => [] })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "speculative-run-escalates",
@@ -141,7 +141,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 77n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "prepare-skips-validation",
@@ -153,14 +153,14 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "locks-in-memory",
     what: "locks and prepared changes are not stored, so a restart or a snapshot loses them",
     make: () => patched(ParticipantFeature, () => ({ save: () => undefined })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "successor-aborts-commit",
@@ -172,7 +172,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 4n,
+    breaks: "strict serializability",
   },
   {
     name: "batch-skips-node-session",
@@ -193,7 +193,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 2n,
+    breaks: "strict serializability",
   },
   {
     name: "watch-misses-batch",
@@ -208,7 +208,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: ["the bank's total never changes", "a snapshot is one moment of the whole cluster"],
   },
   {
     name: "finish-has-limit",
@@ -220,28 +220,28 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "the bank's total never changes",
   },
   {
     name: "escalated-write-overtaken",
     what: "writes have no pipeline id, so a pipelined write overtakes one that was escalated to the coordinator",
     make: () => pipelineIdsDropped,
     ...MIXED,
-    foundBySeed: 7n,
+    breaks: "strict serializability",
   },
   {
     name: "prepare-keeps-log-time",
     what: "a prepare does not raise the shard's log time, so a key that the batch has seen expired comes back",
     make: () => patched(ParticipantFeature, () => ({ endEntry: () => undefined })),
     ...MIXED,
-    foundBySeed: 23n,
+    breaks: "an expired key never reappears",
   },
   {
     name: "read-not-confirmed",
     what: "an MGET over several shards ignores its second round, so it mixes two states",
     make: () => confirmationsIgnored(),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "the bank's total never changes",
   },
   {
     name: "read-ignores-prepared",
@@ -253,6 +253,6 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
 ];

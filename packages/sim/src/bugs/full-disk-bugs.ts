@@ -1,5 +1,6 @@
 import { RowContext } from "sherd/core/execution/state-machine";
 import { DatabaseSize } from "sherd/core/storage/store";
+import { FIRST_COUNTING_SEED } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -15,7 +16,7 @@ export const fullDiskBugs: readonly Bug[] = [
       })),
     profile: "full-disks",
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "size-not-flushed",
@@ -30,6 +31,7 @@ export const fullDiskBugs: readonly Bug[] = [
       })),
     profile: "tight",
     startsNew: true,
-    foundBySeed: 101n,
+    firstSeed: FIRST_COUNTING_SEED,
+    breaks: "the size equals a recount",
   },
 ];

@@ -34,7 +34,7 @@ export const functionBugs: readonly Bug[] = [
     make: () => patched(StoredLibraries, () => ({ writeChanges() {} })),
     ...DEPLOYMENTS,
     profile: "crashes",
-    foundBySeed: 2n,
+    breaks: "a change of functions is atomic and durable",
   },
   {
     name: "functions-stay-behind",
@@ -49,7 +49,7 @@ export const functionBugs: readonly Bug[] = [
       })),
     ...DEPLOYMENTS,
     profile: "moves",
-    foundBySeed: 2n,
+    breaks: "a change of functions is atomic and durable",
   },
   {
     name: "fcall-ignores-prepared",
@@ -57,6 +57,6 @@ export const functionBugs: readonly Bug[] = [
     make: () => preparedIgnored,
     ...DEPLOYMENTS,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "a change of functions is atomic and durable",
   },
 ];

@@ -7,4 +7,4 @@
  */
 export { type Bug, settingOf } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
-export { BUG_SEEDS_MAX, BUG_STEPS, findBug, runWithoutBug } from "./find.ts";
+export { BUG_STEPS, findBug, goalOfBug, runWithoutBug } from "./find.ts";

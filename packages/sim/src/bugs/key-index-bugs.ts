@@ -31,6 +31,6 @@ export const keyIndexBugs: readonly Bug[] = [
     what: "a slot that is loaded into the key index on demand counts as complete before its scan has ended",
     make: () => slotCompleteEarly,
     profile: "key-index",
-    foundBySeed: 2n,
+    breaks: "replicas apply entries identically",
   },
 ];

@@ -30,6 +30,6 @@ export const largeReplyBugs: readonly Bug[] = [
     what: "a large reply contains a piece of an earlier one",
     make: () => pieceReused,
     profile: "fault-free",
-    foundBySeed: 2n,
+    breaks: { error: "ShortInput" },
   },
 ];

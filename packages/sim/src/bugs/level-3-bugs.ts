@@ -38,7 +38,7 @@ export const level3Bugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["set", "sherd.once"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "a client cannot use a node's session",
   },
   {
     name: "watch-misses-swap",
@@ -47,7 +47,7 @@ export const level3Bugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "EXEC aborts if a watched key has changed",
   },
   {
     name: "watch-misses-field-expiry",
@@ -56,7 +56,7 @@ export const level3Bugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "EXEC aborts if a watched key has changed",
   },
   {
     name: "watch-misses-temporary-key",
@@ -69,7 +69,7 @@ export const level3Bugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["set", "watch"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "EXEC aborts if a watched key has changed",
   },
   {
     name: "large-write-overtaken",
@@ -77,7 +77,7 @@ export const level3Bugs: readonly Bug[] = [
     make: () => ({ node: (node) => replaceMethods(node, { largeRequests: LARGE_REQUEST_LIMITS }) }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 42n,
+    breaks: "linearizability",
   },
   {
     name: "staged-parts-not-stored",
@@ -89,7 +89,7 @@ export const level3Bugs: readonly Bug[] = [
       }),
     profile: "parts",
     startsNew: true,
-    foundBySeed: 5n,
+    breaks: "the applied index is atomic with its data",
   },
   ...functionBugs,
   ...suspensionBugs,

@@ -34,7 +34,7 @@ export const levelBugs: readonly Bug[] = [
     what: "the format level marker, which locks older releases out of a data directory, is not durable",
     make: () => levelMarkerUnsaved,
     profile: "crashes",
-    foundBySeed: 19n,
+    breaks: "no release receives a format level that it cannot read",
   },
   {
     name: "coordinator-ahead",
@@ -42,13 +42,13 @@ export const levelBugs: readonly Bug[] = [
     make: () => coordinatorAhead,
     profile: "upgrade",
     commandNames: ["set", "multi"],
-    foundBySeed: 3n,
+    breaks: "the coordinator uses only shards of its own format level",
   },
   {
     name: "level-of-node",
     what: "a replica applies entries at its node's format level instead of its shard's",
     make: () => levelOfNode,
     profile: "crashes",
-    foundBySeed: 3n,
+    breaks: "no release receives a format level that it cannot read",
   },
 ];

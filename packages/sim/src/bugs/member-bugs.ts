@@ -20,8 +20,9 @@ const replicasCleared: Sabotage = {
         if (path !== MAP_FILE || bytes === undefined) return bytes;
         const map = JSON.parse(utf8(bytes)) as {
           readonly shards: readonly { readonly replicas: readonly { readonly replica: number }[] }[];
-          readonly membership: { readonly removed: readonly number[] };
+          readonly membership?: { readonly removed: readonly number[] };
         };
+        if (map.membership === undefined) return bytes;
         const living = map.shards.flatMap(({ replicas }) => replicas.map(({ replica }) => replica));
         const membership = { ...map.membership, removed: [...map.membership.removed, ...living] };
         return utf8Bytes(JSON.stringify({ ...map, membership }));
@@ -198,70 +199,70 @@ export const memberBugs: readonly Bug[] = [
     what: "a node deletes replicas that their groups still need, and recreates them under the same ids",
     make: () => replicasCleared,
     profile: "members",
-    foundBySeed: 1n,
+    breaks: "replicas converge to the planned placement",
   },
   {
     name: "map-forgotten",
     what: "a node restarts from the bootstrap plan instead of its newest cluster map",
     make: () => mapForgotten,
     profile: "members",
-    foundBySeed: 5n,
+    breaks: { error: "SHERD_STORE_DAMAGED" },
   },
   {
     name: "corruption-hidden",
     what: "a node does not report that its replicas have corrupt rows",
     make: () => corruptionHidden,
     profile: "members",
-    foundBySeed: 5n,
+    breaks: ["corrupt replicas are rebuilt", "replicas converge to the planned placement"],
   },
   {
     name: "corrupt-replica-kept",
     what: "a corrupt replica is never replaced",
     make: () => corruptReplicaKept,
     profile: "members",
-    foundBySeed: 5n,
+    breaks: "replicas converge to the planned placement",
   },
   {
     name: "removed-votes",
     what: "a removed replica still counts as a voter",
     make: () => removedVotes,
     profile: "members",
-    foundBySeed: 4n,
+    breaks: "replicas converge to the planned placement",
   },
   {
     name: "learner-counted",
     what: "a learner is counted as a voter",
     make: () => learnerCounted,
     profile: "members",
-    foundBySeed: 1n,
+    breaks: "replicas converge to the planned placement",
   },
   {
     name: "replica-id-reused",
     what: "a new replica gets the id of another one",
     make: () => idReused,
     profile: "members",
-    foundBySeed: 1n,
+    breaks: "every slot has exactly one owner",
   },
   {
     name: "voter-dropped-early",
     what: "a group's desired placement is treated as its actual membership",
     make: () => voterDroppedEarly,
     profile: "members",
-    foundBySeed: 3n,
+    breaks: "replicas converge to the planned placement",
   },
   {
     name: "stale-membership",
     what: "a queued membership entry is applied on top of a newer snapshot",
     make: () => staleMembership,
     profile: "stragglers",
-    foundBySeed: 7n,
+    breaks: "the Raft core and the store have the same configuration",
   },
   {
     name: "conflict-acknowledged",
     what: "a membership change that lost against a competing one is acknowledged",
     make: () => conflictAcknowledged,
     profile: "default",
-    foundBySeed: 1n,
+    breaks: "an acknowledged membership change is not lost",
   },
   ...recoveryBugs,
   ...oldCopyBugs,

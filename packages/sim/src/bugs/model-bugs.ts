@@ -85,7 +85,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => trimKeepsOneMore,
     profile: "crashes",
     commandNames: COLLECTIONS,
-    foundBySeed: 8n,
+    breaks: "collections and scripts behave as in Redis",
   },
   {
     name: "increment-moves-field",
@@ -94,7 +94,7 @@ export const modelBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["hvals"],
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "a small hash keeps its insertion order",
   },
   {
     name: "failed-script-undone",
@@ -102,7 +102,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => failedScriptUndone,
     profile: "crashes",
     commandNames: COLLECTIONS,
-    foundBySeed: 3n,
+    breaks: "collections and scripts behave as in Redis",
   },
   {
     name: "popped-element-lost",
@@ -110,7 +110,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => poppedElementLost,
     profile: "crashes",
     commandNames: QUEUES,
-    foundBySeed: 3n,
+    breaks: "blocked clients get each element once",
   },
   {
     name: "waited-time-forgotten",
@@ -118,7 +118,7 @@ export const modelBugs: readonly Bug[] = [
     make: () => waitedTimeForgotten,
     profile: "fault-free",
     commandNames: QUEUES,
-    foundBySeed: 3n,
+    breaks: "the client that has waited longest is served first",
   },
   {
     name: "wait-not-renewed",
@@ -126,6 +126,6 @@ export const modelBugs: readonly Bug[] = [
     make: () => waitNotRenewed,
     profile: "fault-free",
     commandNames: QUEUES,
-    foundBySeed: 3n,
+    breaks: "no client stays blocked while its key has an element",
   },
 ];

@@ -15,7 +15,7 @@ export const notificationBugs: readonly Bug[] = [
     make: () => patched(Tracking, () => ({ mayBeOutdated: () => false })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "no client keeps a stale value unnoticed",
   },
   {
     name: "invalidation-overtakes-write",
@@ -28,7 +28,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "no client keeps a stale value unnoticed",
   },
   {
     name: "noloop-ignores-others",
@@ -41,7 +41,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 2n,
+    breaks: "no client keeps a stale value unnoticed",
   },
   {
     name: "batch-not-invalidated",
@@ -49,7 +49,7 @@ export const notificationBugs: readonly Bug[] = [
     make: () => patched(KeyNotifier, () => ({ prepared() {} })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "no client keeps a stale value unnoticed",
   },
   {
     name: "lost-changes-unnoticed",
@@ -62,7 +62,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "network",
-    foundBySeed: 7n,
+    breaks: "no client keeps a stale value unnoticed",
   },
   {
     name: "every-replica-notifies",
@@ -76,7 +76,7 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "a notification reports a write",
   },
   {
     name: "batch-not-notified",
@@ -84,6 +84,6 @@ export const notificationBugs: readonly Bug[] = [
     make: () => patched(KeyNotifier, () => ({ committed() {} })),
     ...CACHES,
     profile: "fault-free",
-    foundBySeed: 1n,
+    breaks: "without faults, every write is notified",
   },
 ];

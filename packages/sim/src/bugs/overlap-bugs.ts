@@ -84,20 +84,20 @@ export const overlapBugs: readonly Bug[] = [
     what: "a shard does not validate the rows of a batch that has skipped its fetch",
     make: () => provoked(readsUnchecked()),
     ...QUIET,
-    foundBySeed: 1n,
+    breaks: "strict serializability",
   },
   {
     name: "previous-batch-trusted",
     what: "a prepare accepts a row that the previous batch has written, although a later write has changed it",
     make: () => provoked(unreportedUnchecked(), "prepare"),
     ...QUIET,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "prepare-overtakes-finish",
     what: "a prepare that arrives before the previous finish takes over the locks, so a committed batch is lost",
     make: () => provoked(earlierBatchDiscarded(), "finish"),
     ...QUIET,
-    foundBySeed: 1n,
+    breaks: "strict serializability",
   },
 ];

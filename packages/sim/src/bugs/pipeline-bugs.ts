@@ -117,21 +117,21 @@ export const pipelineBugs: readonly Bug[] = [
     what: "only the leader runs a logged read, so only it meets a lock and escalates the rest of the pipeline",
     make: runOnlyByLeader,
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "logged-read-overtaken",
     what: "a connection leaves the log's path when its writes have completed, although logged reads are in flight",
     make: () => uncounted(({ isLogged, isWrite }) => isLogged && !isWrite),
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "strict serializability",
   },
   {
     name: "joined-request-overtaken",
     what: "a connection returns to the shards while writes that have joined others still wait at the coordinator",
     make: () => uncounted(({ hasJoined, isWrite }) => hasJoined && isWrite),
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "strict serializability",
   },
   {
     name: "deep-pipeline-overtaken",
@@ -139,21 +139,21 @@ export const pipelineBugs: readonly Bug[] = [
     // Only a deep pipeline goes to the coordinator while no cross-shard request is in flight.
     make: () => uncounted(({ hasJoined, isWrite }, order) => hasJoined && isWrite && !order.hasCrossShardRequests),
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "strict serializability",
   },
   {
     name: "local-mget-ignores-locks",
     what: "a node reads an MGET's keys in one event although a prepared batch changes some of them",
     make: () => provoked(localReadIgnoresLocks(), "finish"),
     ...PIPELINES,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "mget-overtakes-read",
     what: "an MGET over several shards does not wait for earlier reads, so in `GET a; MGET a b` the GET sees the newer value",
     make: () => atomicReadDoesNotWait,
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "strict serializability",
   },
   {
     name: "mget-retried-silently",
@@ -167,7 +167,7 @@ export const pipelineBugs: readonly Bug[] = [
         })),
       ),
     ...PIPELINES,
-    foundBySeed: 3n,
+    breaks: "strict serializability",
   },
   {
     name: "mget-confirmed-by-follower",
@@ -177,6 +177,6 @@ export const pipelineBugs: readonly Bug[] = [
         node.execute(request.spec === observing.confirm ? { ...request, allowStale: true } : request),
       ),
     ...PIPELINES,
-    foundBySeed: 2n,
+    breaks: "a read waits until the leadership is confirmed",
   },
 ];

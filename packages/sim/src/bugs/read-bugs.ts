@@ -29,7 +29,7 @@ export const readBugs: readonly Bug[] = [
     make: () => leaseFromReply,
     profile: "leases",
     startsNew: true,
-    foundBySeed: 4n,
+    breaks: "a read waits until the leadership is confirmed",
   },
   {
     name: "successor-does-not-wait",
@@ -37,7 +37,7 @@ export const readBugs: readonly Bug[] = [
     make: () => successorDoesNotWait,
     profile: "leases",
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "a new leader applies nothing while its predecessor may have a lease",
   },
   {
     name: "forwarded-read-at-once",
@@ -45,7 +45,7 @@ export const readBugs: readonly Bug[] = [
     make: () => forwardedReadAtOnce,
     profile: "leases",
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "linearizability",
   },
   {
     name: "forwarded-traffic-local",
@@ -59,6 +59,6 @@ export const readBugs: readonly Bug[] = [
     profile: "leases",
     commandNames: [],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "a leader follows the traffic",
   },
 ];

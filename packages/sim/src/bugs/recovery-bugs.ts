@@ -31,7 +31,7 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a recovery does not bar the lost nodes",
     make: () => patched(MembershipDraft, () => ({ refuse() {} })),
     profile: LOST_QUORUM,
-    foundBySeed: 1n,
+    breaks: "lost nodes are refused",
   },
   {
     name: "recovery-discards-batches",
@@ -39,7 +39,7 @@ export const recoveryBugs: readonly Bug[] = [
     make: () => patched(RecoveryRepair, () => ({ shardsThatCommit: () => [] })),
     profile: LOST_QUORUM,
     scenario: "missed finish",
-    foundBySeed: 1n,
+    breaks: "transactions are atomic unless a shard has lost entries",
   },
   {
     name: "recovery-forgets-earlier-commits",
@@ -52,7 +52,7 @@ export const recoveryBugs: readonly Bug[] = [
       })),
     profile: LOST_QUORUM,
     scenario: "missed finish",
-    foundBySeed: 1n,
+    breaks: "transactions are atomic unless a shard has lost entries",
   },
   {
     name: "recovery-trusts-stale-destination",
@@ -65,14 +65,14 @@ export const recoveryBugs: readonly Bug[] = [
       })),
     profile: LOST_QUORUM,
     scenario: "stale destination",
-    foundBySeed: 1n,
+    breaks: "a recovery loses only what no survivor has",
   },
   {
     name: "recovery-keeps-slots",
     what: "a recovery leaves a slot with two owners, or with none",
     make: () => patched(RecoveryFeature, () => ({ reassign: () => OK })),
     profile: LOST_QUORUM,
-    foundBySeed: 7n,
+    breaks: "the cluster works after a recovery",
   },
   {
     name: "recovery-reuses-value-ids",
@@ -85,6 +85,6 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    foundBySeed: 23n,
+    breaks: "the cluster works after a recovery",
   },
 ];

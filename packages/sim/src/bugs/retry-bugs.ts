@@ -112,21 +112,21 @@ export const retryBugs: readonly Bug[] = [
     what: "forwarded writes that are retried together all get the sequence number of the first",
     make: () => retriesRenumbered,
     profile: "default",
-    foundBySeed: 5n,
+    breaks: "replies match their commands",
   },
   {
     name: "oldest-retry-only",
     what: "only the oldest of a client's pipelined retries is deduplicated, and the others take effect again",
     make: oldestRetryOnly,
     profile: "default",
-    foundBySeed: 8n,
+    breaks: "linearizability",
   },
   {
     name: "loaded-replies-mixed",
     what: "a restarted replica loads a client session's replies under the wrong sequence numbers",
     make: () => loadedRepliesMixed,
     profile: "default",
-    foundBySeed: 2n,
+    breaks: "replicas have identical rows",
   },
   {
     name: "unlogged-refusal-dropped",
@@ -135,6 +135,6 @@ export const retryBugs: readonly Bug[] = [
     profile: "refusals",
     commandNames: ["multi", "rpush", "copy"],
     startsNew: true,
-    foundBySeed: 42n,
+    breaks: "the cluster recovers after the faults",
   },
 ];

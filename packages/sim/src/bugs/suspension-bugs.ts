@@ -17,7 +17,7 @@ export const suspensionBugs: readonly Bug[] = [
       })),
     ...MIGRATIONS,
     profile: "crashes",
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "suspension-stays-behind",
@@ -32,6 +32,6 @@ export const suspensionBugs: readonly Bug[] = [
       })),
     ...MIGRATIONS,
     profile: "moves",
-    foundBySeed: 4n,
+    breaks: "nothing expires while expiry is suspended",
   },
 ];

@@ -10,7 +10,7 @@ export const throwingRequestBugs: readonly Bug[] = [
     what: "the coordinator keeps its cached rows after a request has thrown",
     make: () => patched(RemoteRowCache, () => ({ shrink: () => {} })),
     profile: THROWING_REQUESTS,
-    foundBySeed: 1n,
+    breaks: "a request that throws has no effect",
   },
   {
     name: "exception-fails-first-request",
@@ -23,6 +23,6 @@ export const throwingRequestBugs: readonly Bug[] = [
         },
       })),
     profile: THROWING_REQUESTS,
-    foundBySeed: 1n,
+    breaks: "an exception fails no other request",
   },
 ];

@@ -57,7 +57,7 @@ export const typeBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["sort", "sort", "mset"],
     startsNew: true,
-    foundBySeed: 4n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "pfadd-in-memory",
@@ -66,7 +66,7 @@ export const typeBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: ["pfadd", "pfmerge", "pfcount"],
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "claim-by-own-clock",
@@ -75,7 +75,7 @@ export const typeBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["xadd", "xreadgroup", "xgroup|create"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "distances-by-host",
@@ -84,6 +84,6 @@ export const typeBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["geoadd", "georadius"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
 ];

@@ -27,7 +27,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => copyReusesId,
     profile: "crashes",
     commandNames: ["rpush", "copy"],
-    foundBySeed: 4n,
+    breaks: "every page belongs to exactly one value",
   },
   {
     name: "pages-leaked",
@@ -35,7 +35,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => pagesLeaked,
     profile: "crashes",
     commandNames: LISTS,
-    foundBySeed: 3n,
+    breaks: "every page belongs to exactly one value",
   },
   {
     name: "string-edit-lost",
@@ -44,7 +44,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: STRINGS,
     startsNew: true,
-    foundBySeed: 3n,
+    breaks: "linearizability",
   },
   {
     name: "string-map-forgotten",
@@ -53,7 +53,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: STRINGS,
     startsNew: true,
-    foundBySeed: 9n,
+    breaks: ["acknowledged writes survive", "linearizability"],
   },
   {
     name: "hash-seed-per-process",
@@ -61,7 +61,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => hashSeedPerProcess,
     profile: "fault-free",
     commandNames: HASHES,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "fields-by-local-clock",
@@ -69,7 +69,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldsByLocalClock,
     profile: "clocks",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 25n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "restore-by-local-clock",
@@ -78,7 +78,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: RESTORES,
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "batch-seed-per-process",
@@ -87,7 +87,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["sherd.mrestore", "sherd.mdump", "hset", "zadd", "del"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "msetex-by-local-clock",
@@ -96,7 +96,7 @@ export const valueBugs: readonly Bug[] = [
     profile: "fault-free",
     commandNames: ["msetex", "delex", "delifeq", "lcs"],
     startsNew: true,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "field-expiry-index-lost",
@@ -104,7 +104,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => fieldExpiryIndexLost,
     profile: "fault-free",
     commandNames: FIELD_EXPIRY,
-    foundBySeed: 2n,
+    breaks: "the applied index is atomic with its data",
   },
   {
     name: "changed-in-flush",
@@ -112,7 +112,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    foundBySeed: 31n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "value-version-kept",
@@ -120,7 +120,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => versionKept,
     profile: "crashes",
     commandNames: HASHES,
-    foundBySeed: 3n,
+    breaks: "the applied index is atomic with its data",
   },
   {
     name: "page-forgotten",
@@ -128,7 +128,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => pageForgotten,
     profile: "fault-free",
     commandNames: SETS,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "unlinked-pages-kept",
@@ -136,7 +136,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => unlinkedPagesKept,
     profile: "fault-free",
     commandNames: LISTS,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "value-ids-per-process",
@@ -144,7 +144,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => valueIdsPerProcess,
     profile: "fault-free",
     commandNames: SORTED_SETS,
-    foundBySeed: 1n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "entries-by-local-clock",
@@ -152,7 +152,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => entriesByLocalClock,
     profile: "fault-free",
     commandNames: STREAMS,
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "last-id-forgotten",
@@ -160,7 +160,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => lastIdForgotten,
     profile: "fault-free",
     commandNames: STREAMS,
-    foundBySeed: 3n,
+    breaks: "replicas apply entries identically",
   },
   {
     name: "delivery-forgotten",
@@ -168,6 +168,6 @@ export const valueBugs: readonly Bug[] = [
     make: () => deliveryForgotten,
     profile: "fault-free",
     commandNames: STREAMS,
-    foundBySeed: 3n,
+    breaks: "a delivered entry is pending until XACK",
   },
 ];

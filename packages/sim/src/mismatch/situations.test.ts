@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { comparisonBugs } from "../bugs/comparison-bugs.ts";
+import { findBug } from "../bugs/index.ts";
 import { runSeed } from "../run.ts";
 import { MISMATCH, MISMATCH_SITUATIONS } from "./index.ts";
 
@@ -10,6 +11,5 @@ test.each(MISMATCH_SITUATIONS.map(({ what }, at) => [what, at] as const))("%s", 
 });
 
 test.each(comparisonBugs.filter(({ profile }) => profile === MISMATCH))("the run fails when $what", (bug) => {
-  const { violation } = runSeed({ ...RUN, seed: bug.foundBySeed, sabotage: bug.make() });
-  expect(violation?.invariant).toMatch(/stops serving|without a majority|missing answer|start again/);
+  expect(findBug(bug).failure).toBeUndefined();
 });

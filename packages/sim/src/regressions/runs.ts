@@ -2,7 +2,7 @@ import type { CoverageProbe } from "sherd/core/base";
 import { FIRST_BACKPRESSURE_SEED, type Sabotage } from "../node/index.ts";
 import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
 import type { Goal } from "../seeds/index.ts";
-import { frequentTransfers, lateCoordinator, unreachedNewReplica, upgradeDuringSnapshot } from "./timings.ts";
+import { frequentTransfers, lateCoordinator, lateReplica, upgradeDuringSnapshot } from "./timings.ts";
 
 /** A case in which sherd or a checker was once wrong. Its seed is searched for. */
 export interface Regression {
@@ -27,10 +27,10 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "write-at-new-replica",
-    what: "a write in a client's session is forwarded before a new replica has heard from its leader",
+    what: "a replica is created while a write is forwarded to its leader",
     run: TRANSACTIONS,
-    timing: unreachedNewReplica,
-    reaches: ["new replica: a session's write follows the hints"],
+    timing: lateReplica,
+    reaches: ["new replica: a session's write is in flight"],
   },
   {
     name: "snapshot-closed-during-upgrade",
@@ -63,7 +63,7 @@ export const regressions: readonly Regression[] = [
     name: "hash-order-during-moves",
     what: "small hashes keep their insertion order while slots move",
     run: { profile: "moves", commandNames: ["hvals"], startsNew: true },
-    reaches: ["hash order: checked in another shard"],
+    reaches: [probe("move: slots handed over"), "hash order: checked"],
   },
 ];
 

@@ -2,38 +2,52 @@
 
 import { LEVEL_NEWEST, NO_REPLICA } from "sherd/core/base";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
-import { isAboutSnapshotLease, type Sabotage } from "../node/index.ts";
+import { isAboutSnapshotLease, replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** Within this time, a client with a session is likely to connect to the node. */
-const UNREACHED_MS = 5_000;
+const CREATION_WAIT_MS = 5_000;
+const LATE_NODE = "n2";
 const TRANSFER_EVERY_MS = 400;
 const TRANSFERS = 10;
 /** If no client has closed a snapshot by this time, the upgrade goes on without one. */
 const UPGRADE_WAIT_MS = 30_000;
 const CLOSE_DELAY_MS_MAX = 2_000;
 
-/** One new replica of the coordinator's group gets no Raft messages at first. */
-export const unreachedNewReplica = (): Sabotage => ({
-  node(node, { world, process }) {
-    if (process.name !== "n2") return node;
-    const { raft, components } = node;
-    const { routing, hints } = components;
-    const [step, route] = [raft.step.bind(raft), routing.route.bind(routing)];
-    let untilMs: number | undefined;
-    raft.step = (group, message) => {
-      if (group === node.map.coordinator && world.nowMs < (untilMs ??= world.nowMs + UNREACHED_MS)) return;
-      step(group, message);
-    };
-    routing.route = (group, request, args) => {
-      const replica = node.replicaOf(group);
-      const isUnreached = replica?.serves === true && replica.leader === NO_REPLICA;
-      if (isUnreached && request.sessionHeader !== undefined && hints.leaderOf(group) !== undefined)
-        world.coverage.count("new replica: a session's write follows the hints");
-      route(group, request, args);
-    };
-    return node;
-  },
-});
+/** One node's replica of the coordinator's group is created only when that node has forwarded a session's write. */
+export function lateReplica(): Sabotage {
+  const held: (() => void)[] = [];
+  let mustHold = (): boolean => false;
+  const release = (): void => {
+    mustHold = () => false;
+    for (const done of held.splice(0)) done();
+  };
+  return {
+    store(store, { process }) {
+      if (process.name !== LATE_NODE) return store;
+      return replaceMethods(store, {
+        flushToTables: (done) => store.flushToTables(() => (mustHold() ? void held.push(done) : done())),
+      });
+    },
+    node(node, { world, process }) {
+      if (process.name !== LATE_NODE) return node;
+      const { routing, hints } = node.components;
+      const route = routing.route.bind(routing);
+      mustHold = () => node.map.coordinator !== undefined;
+      world.after(CREATION_WAIT_MS, () => process.run(release));
+      routing.route = (group, request, args) => {
+        route(group, request, args);
+        const isForwarded = node.replicaOf(group) === undefined && hints.leaderOf(group) !== undefined;
+        if (!isForwarded || request.sessionHeader === undefined) return;
+        world.after(0, () => {
+          process.run(release);
+          if (node.replicaOf(group)?.leader === NO_REPLICA)
+            world.coverage.count("new replica: a session's write is in flight");
+        });
+      };
+      return node;
+    },
+  };
+}
 
 /** The nodes learn late of the first map that has a coordinator. */
 export const lateCoordinator = (): Sabotage => ({

@@ -2,7 +2,7 @@ import type { RunResult } from "../run.ts";
 import { readSeeds } from "./cache.ts";
 
 /** A goal that needs more seeds than this needs other commands, faults or limits. */
-export const SEEDS_MAX = 40;
+const SEEDS_MAX = 40;
 
 export interface Goal {
   readonly name: string;

@@ -1,4 +1,4 @@
-import { BUG_SEEDS_MAX, bugByName, bugs, findBug, runWithoutBug, settingOf } from "../bugs/index.ts";
+import { bugByName, bugs, findBug, runWithoutBug, settingOf } from "../bugs/index.ts";
 import { commandOf, runJob, STEPS } from "../job.ts";
 import type { Job } from "../jobs.ts";
 import { profileOf } from "../profiles.ts";
@@ -47,11 +47,8 @@ const passedControls = new Set<string>();
 export function checkBug(name: string): Verdict {
   const bug = bugByName(name);
   if (bug === undefined) throw new RangeError(`Unknown bug "${name}".`);
-  const found = findBug(bug, bug.foundBySeed, BUG_SEEDS_MAX);
-  if (found === undefined) {
-    const failure = `not found by the ${BUG_SEEDS_MAX} seeds from ${bug.foundBySeed} on`;
-    return { failure, report: `${name}: ${failure}` };
-  }
+  const { result: found, failure } = findBug(bug);
+  if (failure !== undefined) return { failure, report: `${name}: ${failure}` };
   const report = `${name}: seed ${found.seed}: ${found.violation?.invariant}`;
   const run = `${JSON.stringify(settingOf(bug))} ${found.seed}`;
   if (passedControls.has(run)) return { failure: undefined, report };

@@ -1,4 +1,4 @@
-import { type GroupId, latin1, rulesAt } from "sherd/core/base";
+import { latin1, rulesAt } from "sherd/core/base";
 import type { Reply } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
@@ -22,9 +22,6 @@ end`;
 export class HashOrderClient extends Caller {
   readonly #hosts: readonly SimHost[];
   readonly #world: World;
-  /** The shard that had each hash when its order was first checked. */
-  readonly #firstShards: Map<string, GroupId> = new Map();
-  #key: string = ORDERED_KEYS[0];
   #hasLevel = false;
 
   constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
@@ -46,7 +43,6 @@ export class HashOrderClient extends Caller {
     if (!this.#hasLevel) return [["ping"]];
     const { random } = this;
     const [key, other] = random.chance(0.5) ? ORDERED_KEYS : [ORDERED_KEYS[1], ORDERED_KEYS[0]];
-    this.#key = key;
     const field = (): string => random.pick(FIELDS);
     return [
       ["eval", ADD, "1", key, ...Array.from({ length: 6 }, field)],
@@ -61,18 +57,10 @@ export class HashOrderClient extends Caller {
     ];
   }
 
-  #countMove(): void {
-    const shard = this.#hosts[0]?.node?.shardOf(slotOf(this.#key));
-    if (shard === undefined) return;
-    const first = this.#firstShards.get(this.#key);
-    if (first === undefined) this.#firstShards.set(this.#key, shard);
-    else if (first !== shard) this.#world.coverage.count("hash order: checked in another shard");
-  }
-
   protected checkReply(reply: Reply, isLast: boolean): void {
     if (!isLast || reply.type !== "array") return;
     const values = reply.items.map((item) => (item.type === "bulk" ? Number(latin1(item.bytes)) : 0));
-    this.#countMove();
+    if (values.length > 2) this.#world.coverage.count("hash order: checked");
     if (values.filter((value) => value > 0).every((value, at, all) => value > (all[at - 1] ?? 0))) return;
     throw new Violation("a small hash keeps its insertion order", `${this.name} read ${values.join(" ")}`);
   }
