@@ -16,7 +16,14 @@ const DOCUMENT = '[{"id":2},{"id":4}]';
 
 // The operands start at `$`, because `@` marks a watched key in the line of a transaction.
 test.each(
-  ["$[?($[0].id%2!=0)]", "[?($[0].id-2!=0)]", "$[?($[*].id!=2)]", "$[?(!($=~1))]"].flatMap((path) => [
+  [
+    "$[?($[0].id%2!=0)]",
+    "[?($[0].id-2!=0)]",
+    "$[?($[*].id!=2)]",
+    "$[?(!($=~1))]",
+    "$[?($.length!=2)]",
+    "$[?(!$.0)]",
+  ].flatMap((path) => [
     `json.del ${KEY} ${path}`,
     `exec json.del ${KEY} ${path}`,
     `eval return(redis.call('json.del',KEYS[1],ARGV[1])) 1 ${KEY} ${path}`,

@@ -60,3 +60,18 @@ export function operatorAfter(
   const name = text.subarray(memberStart + 1, memberStart + 1 + length);
   return bytesEqual(name, key.subarray(1, 1 + length)) ? length : undefined;
 }
+
+/** A name in a filter that other dialects read as a property of an array or a string: `.length`, or an index as in `.0`. */
+export interface PropertyName {
+  /** The offset of the name in the path. */
+  readonly at: number;
+  /** It is undefined for the length. */
+  readonly index: number | undefined;
+}
+
+/** `ambiguity` is that of the same name. With it, the property may be a left operand, as in `length-1`. */
+export function propertyOf(name: string, at: number, ambiguity: AmbiguousName | undefined): PropertyName | undefined {
+  const word = /^(?:length|0|[1-9]\d*)/.exec(name)?.[0];
+  if (word === undefined || (word !== name && ambiguity?.operators.has(word.length) !== true)) return undefined;
+  return { at, index: word === "length" ? undefined : Number(word) };
+}

@@ -4,7 +4,7 @@ import { type Charge, JsonError } from "../limits.ts";
 import { canonicalJson } from "../parser.ts";
 import { Regex } from "../regex/regex.ts";
 import { stringAt } from "../strings.ts";
-import { ambiguityOf } from "./ambiguous-name.ts";
+import { ambiguityOf, propertyOf } from "./ambiguous-name.ts";
 import { COMPARISONS, type Condition, JsonPath, type Operand, type Selector, type Step } from "./syntax.ts";
 
 /** These bound the memory of a parsed path. */
@@ -41,6 +41,8 @@ class PathParser {
   readonly #mayCreate: boolean;
   readonly #absoluteOperands: Step[][] = [];
   #patterns = 0;
+  /** Whether the innermost open bracket follows `..`. */
+  #isInRecursiveStep = false;
 
   constructor(source: string, charge: Charge, rules: Rules, mayCreate: boolean) {
     this.#cursor = new Cursor(source, "path");
@@ -54,7 +56,7 @@ class PathParser {
     // The first name of a legacy path may begin with a dollar sign, as in `$ref`.
     const isLegacy = !cursor.isAt("$.") && !cursor.isAt("$[");
     if (!isLegacy) cursor.expect("$");
-    const first = this.#isAtStep() ? [] : [this.#step(isInName)];
+    const first = this.#isAtStep() ? [] : [this.#step(isInName, true)];
     const steps = [...first, ...this.#steps(isInName)];
     if (cursor.peek() !== "")
       throw cursor.error("expected '.' or '['; write a name with special characters as ['a b']");
@@ -67,16 +69,19 @@ class PathParser {
 
   #steps(isName: typeof isInName): Step[] {
     const steps: Step[] = [];
-    while (this.#isAtStep()) steps.push(this.#step(isName));
+    while (this.#isAtStep()) steps.push(this.#step(isName, steps.length === 0));
     return steps;
   }
 
-  #step(isName: typeof isInName): Step {
+  #step(isName: typeof isInName, isFirst: boolean): Step {
     const cursor = this.#cursor;
     const isRecursive = cursor.take(".") && cursor.take(".");
     if (cursor.take("*")) return { selectors: [WILDCARD], isRecursive };
     if (cursor.take("[")) {
+      const outer = this.#isInRecursiveStep;
+      this.#isInRecursiveStep = isRecursive;
       const selectors = this.#separated(",", () => this.#selector());
+      this.#isInRecursiveStep = outer;
       cursor.expect("]");
       return { selectors, isRecursive };
     }
@@ -87,7 +92,10 @@ class PathParser {
     const isInFilter = isName === isInOperandName;
     const mayBeExpression = this.#isStrict && (isInFilter || !this.#mayCreate);
     const ambiguity = mayBeExpression ? ambiguityOf(name, cursor, isInFilter) : undefined;
-    return { selectors: [{ kind: "name", key, ambiguity }], isRecursive };
+    // A search of all descendants meets arrays and strings in any document, so they say nothing about the name.
+    const isSearch = isRecursive || (isFirst && this.#isInRecursiveStep);
+    const property = this.#isStrict && isInFilter && !isSearch ? propertyOf(name, start, ambiguity) : undefined;
+    return { selectors: [{ kind: "name", key, ambiguity }], isRecursive, property };
   }
 
   #separated<Item>(separator: string, parse: () => Item): Item[] {

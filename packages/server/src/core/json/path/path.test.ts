@@ -216,6 +216,11 @@ describe("syntax that is not supported", () => {
     ["$[?(@.unit-price-1!=0)]", "offset 16: the operator '-'"],
     ["$[?(@.s+@.s!='aa')]", "offset 7: the operator '+'"],
     ["$[?(@.t?.a!=1)]", "offset 7: the operator '?'"],
+    ["$[?(@.t.length!=0)]", "offset 8: the length"],
+    ["$..[?(!@.s.length)]", "offset 11: the length"],
+    ["$[0].t[?(@.length%2!=0)]", "offset 11: the length"],
+    ["$[?(@.id!=$.length-1)]", "offset 12: the length"],
+    ["$[?(@.t.0!='x')]", "offset 8: an index needs"],
     ["$[0].id+1", "offset 7: the operator '+'"],
     ["..id>=1", "offset 4: the operator '>'"],
     ["$[0].t~", "offset 6: the operator '~'"],
@@ -229,8 +234,15 @@ describe("syntax that is not supported", () => {
     ["$[?(@.line-2==3 && @.a/b==4 && @.s+1==5)].id", "2"],
     ["$[?(@.s-1 || @.id-type || @.id/2xl || @.utf-8 || @.id++ || @['id%2'])]", ""],
     ["$[0].id-1", ""],
+    ["$[?(@.length || @..length || @.t['length'] || @.t.length-cm || @.t.404 || @.s.0)]", ""],
+    ["$..[?(@.length>0)]", ""],
     ["$[0].s+", ""],
   ])("%s has only names", (path, expected) => expect(selected(ITEMS, path)).toBe(expected));
+
+  test("length is a name if the document has that member under the same name", () => {
+    expect(selected('[{"box":[]},{"box":{"length":2}}]', "$[?(@.box.length>1)].box.length")).toBe("2");
+    expect(() => selected('[{"box":[],"length":2}]', "$[?(@.box.length!=0)]")).toThrow("the length");
+  });
 
   const inRfc = (json: string, path: string): string =>
     query(path, JSON.parse(json) as JSONValue)

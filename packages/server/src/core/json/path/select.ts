@@ -3,9 +3,17 @@ import { errorAt } from "../cursor.ts";
 import { type Charge, JsonError, SCAN_WORK } from "../limits.ts";
 import { Regex } from "../regex/regex.ts";
 import { Children, typeAt } from "../values.ts";
-import { type AmbiguousName, operatorAfter } from "./ambiguous-name.ts";
+import { type AmbiguousName, operatorAfter, type PropertyName } from "./ambiguous-name.ts";
 import { compare, stringOf, type Value } from "./compare.ts";
-import type { Condition, JsonPath, Operand, PathOperand, Selector, Step } from "./syntax.ts";
+import {
+  type Condition,
+  type JsonPath,
+  type Operand,
+  onlySelectorOf,
+  type PathOperand,
+  type Selector,
+  type Step,
+} from "./syntax.ts";
 
 /** A selected value, as offsets into the document's text. */
 export interface Match {
@@ -35,6 +43,9 @@ interface Search {
 /** Two matches show that an operand has no single value. */
 const OPERAND_MATCHES = 2;
 const SEVERAL_VALUES = "this operand matches several values; to test each, nest a filter, as in @.tags[?(@ == 'x')]";
+const NO_LENGTH =
+  "the length of an array or a string is not supported; test for an element, as in @.tags[2], or quote a member's name, as in ['length']";
+const NO_DOTTED_INDEX = "an index needs brackets, as in [0]; quote a member's name, as in ['0']";
 
 /**
  * Returns the first `wanted` values that the path selects in a canonical text. They need not be in the order of the
@@ -61,7 +72,7 @@ class Selection {
   readonly #text: Uint8Array;
   readonly #charge: Charge;
   /** The ambiguous names that have turned out to be names of members. */
-  #confirmed: Set<AmbiguousName> | undefined;
+  #confirmed: Set<AmbiguousName | PropertyName> | undefined;
   /** The last pattern that was taken from the document. */
   #compiled: { readonly pattern: Uint8Array; readonly regex: Regex } | undefined;
 
@@ -80,8 +91,9 @@ class Selection {
   /** Applies the step at `position`, and all later ones, to the value at `start`. */
   #applyStep(search: Search, position: number, start: number, depth: number): void {
     const type = typeAt(this.#text, start);
+    const { selectors, isRecursive, property } = search.steps[position] as Step;
+    if (property !== undefined) this.#refuseProperty(property, search.steps, position, start);
     if (type !== "array" && type !== "object") return;
-    const { selectors, isRecursive } = search.steps[position] as Step;
     for (const selector of selectors) {
       this.#charge(SELECTOR_WORK);
       const { kind } = selector;
@@ -119,7 +131,7 @@ class Selection {
     for (const child = new Children(this.#text, start); child.next(); this.#skip(child)) {
       const offset = operatorAfter(this.#text, child, key, name);
       if (offset === undefined) continue;
-      if (!this.#hasMemberAnywhere(key)) {
+      if (!this.#hasMembersAnywhere([key])) {
         const problem = `the operator '${name.operators.get(offset)}' is not supported here; if it is part of a name, quote the name, as in ['a-1']`;
         throw errorAt("path", name.at + offset, problem);
       }
@@ -128,8 +140,25 @@ class Selection {
     }
   }
 
-  #hasMemberAnywhere(key: Uint8Array): boolean {
-    return this.find([{ selectors: [{ kind: "name", key }], isRecursive: true }], rootOf(this.#text), 1).length > 0;
+  /** Throws if the value at `start` has the property, and no object under the preceding name has such a member. */
+  #refuseProperty(property: PropertyName, steps: readonly Step[], position: number, start: number): void {
+    if (this.#confirmed?.has(property) === true) return;
+    const { at, index } = property;
+    const type = typeAt(this.#text, start);
+    const hasProperty =
+      index === undefined ? type === "array" || type === "string" : type === "array" && index < this.#lengthOf(start);
+    if (!hasProperty) return;
+    const keys = [steps[position - 1], steps[position]]
+      .map(onlySelectorOf)
+      .flatMap((selector) => (selector?.kind === "name" ? [selector.key] : []));
+    if (!this.#hasMembersAnywhere(keys)) throw errorAt("path", at, index === undefined ? NO_LENGTH : NO_DOTTED_INDEX);
+    (this.#confirmed ??= new Set()).add(property);
+  }
+
+  /** Whether the document has these members, each directly within the previous one. */
+  #hasMembersAnywhere(keys: readonly Uint8Array[]): boolean {
+    const steps = keys.map((key, at): Step => ({ selectors: [{ kind: "name", key }], isRecursive: at === 0 }));
+    return this.find(steps, rootOf(this.#text), 1).length > 0;
   }
 
   #rangeOf(selector: Selector, start: number): typeof ALL_CHILDREN {

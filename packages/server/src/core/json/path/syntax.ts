@@ -1,5 +1,5 @@
 import type { Regex } from "../regex/regex.ts";
-import type { AmbiguousName } from "./ambiguous-name.ts";
+import type { AmbiguousName, PropertyName } from "./ambiguous-name.ts";
 
 /** Chooses children of one value. A `key` is a canonical JSON string, with its quotes. */
 export type Selector =
@@ -13,6 +13,8 @@ export interface Step {
   readonly selectors: readonly Selector[];
   /** The step follows `..`, so it also applies to all descendants. */
   readonly isRecursive: boolean;
+  /** It is set if the step is one name, which may be meant as a property. */
+  readonly property?: PropertyName | undefined;
 }
 
 type OperandSteps =
@@ -37,7 +39,7 @@ export type Condition =
   | { readonly kind: "compare"; readonly comparison: Comparison; readonly left: Operand; readonly right: Operand }
   | { readonly kind: "match"; readonly subject: Operand; readonly pattern: Regex | Operand };
 
-const onlySelectorOf = (step: Step | undefined): Selector | undefined =>
+export const onlySelectorOf = (step: Step | undefined): Selector | undefined =>
   step?.isRecursive === false && step.selectors.length === 1 ? step.selectors[0] : undefined;
 
 function isStaticStep(step: Step | undefined): boolean {
