@@ -71,7 +71,8 @@ test("a command in an append-only file has the effect that it had in its server,
     [snapshotOf("redis-ver", "7.4.0"), "JSON.DEL k $[*]", "[]"],
     [snapshotOf("redis-ver", "8.0.0"), "JSON.DEL k $[*]", null],
     [valkey, "JSON.CLEAR k $[*]", '[0,"s"]', "were not cleared"],
-    [valkey, "JSON.ARRTRIM k $ 0 -1", null, "a negative index"],
+    [valkey, "JSON.ARRTRIM k $ 0 -1", "[]"],
+    [valkey, "JSON.ARRTRIM k $ -1 0", "[1]"],
     [valkey, "JSON.DEL k $.*[?(@==1)]", null, "a filter after a wildcard"],
   ] as const) {
     await ask(node, "FLUSHALL");
@@ -79,5 +80,35 @@ test("a command in an append-only file has the effect that it had in its server,
     const { code, output } = await sherd("import", file, "--port", `${port}`);
     expect([code === 0, await ask(node, "JSON.GET k")], output).toEqual([problem === undefined, document]);
     if (problem !== undefined) expect(output).toContain(problem);
+  }
+});
+
+test("a user who may not run the scripts replays the plain commands, and gets one warning", async () => {
+  const { port, node } = await start();
+  const file = join(newDirectory(), "appendonly.aof");
+  const lines = words("JSON.SET k $ [1,2,3]", "JSON.DEL k $[0]", "JSON.CLEAR k $[0]");
+  writeFileSync(file, Buffer.concat([snapshotOf("valkey-ver", "8.1.0"), ...lines.map(encodeCommand)]));
+  for (const [rule, warnings] of [
+    ["-@scripting", 1],
+    ["-json.type", 1],
+    ["-lpush", 0],
+  ] as const) {
+    await ask(node, "FLUSHALL");
+    await ask(node, `ACL SETUSER importer on >secret ~* +@all ${rule}`);
+    const { code, output } = await sherd(
+      "import",
+      file,
+      "--port",
+      `${port}`,
+      "--user",
+      "importer",
+      "--password",
+      "secret",
+    );
+    expect([code, await ask(node, "JSON.GET k"), output.split("+eval").length - 1], output).toEqual([
+      0,
+      "[0,3]",
+      warnings,
+    ]);
   }
 });

@@ -1,4 +1,5 @@
-import { type Command, textOf } from "../data/index.ts";
+import { RespError } from "@sherd/client";
+import { type Command, type Store, textOf } from "../data/index.ts";
 import type { RdbContents } from "../rdb/index.ts";
 import { Unsupported } from "./rewrite.ts";
 
@@ -57,8 +58,13 @@ function mustMeanTheSameAsInValkey(name: string, words: readonly Uint8Array[]): 
   const hasPath = name !== "json.strappend" || words.length > 3;
   if (hasPath && paths.some((path) => FILTER_AFTER_WILDCARD.test(textOf(path))))
     throw new Unsupported("a filter after a wildcard selects other values in valkey-json");
-  if (name === "json.arrtrim" && words.slice(3).some((index) => Number(textOf(index)) < 0))
-    throw new Unsupported("a negative index of JSON.ARRTRIM has another meaning in valkey-json");
+}
+
+/** In JSON.ARRTRIM of valkey-json, a negative index lies before the array, instead of counting from its end. */
+function withoutNegativeIndexes(words: readonly Uint8Array[]): Command {
+  const [head, start, stop] = [words.slice(0, 3), textOf(words[3]), textOf(words[4])];
+  if (Number(stop) < 0) return [...head, "1", "0"];
+  return Number(start) < 0 ? [...head, "0", stop] : words;
 }
 
 /** Returns a command that has the effect which this valid JSON command had at the source. Throws Unsupported. */
@@ -66,6 +72,7 @@ export function fromJsonDialect(dialect: JsonDialect, name: string, words: reado
   const script = (text: string): Command => ["eval", text, "1", words[1] as Uint8Array, toJsonPath(words[2])];
   if (dialect === "valkey-json") {
     mustMeanTheSameAsInValkey(name, words);
+    if (name === "json.arrtrim") return withoutNegativeIndexes(words);
     if (name === "json.clear") return script(CLEAR_ALL_TYPES);
   }
   const deletesChildren = (name === "json.del" || name === "json.forget") && toJsonPath(words[2]) !== ROOT;
@@ -75,3 +82,21 @@ export function fromJsonDialect(dialect: JsonDialect, name: string, words: reado
 /** Returns the key of the document that a command edits, if the command is one of these scripts. */
 export const documentOfScript = ([, text, , key]: Command): Command[number] | undefined =>
   text === DELETE_AND_KEEP_ROOT || text === CLEAR_ALL_TYPES ? key : undefined;
+
+const CHECK_PERMISSIONS = `
+local may, key = redis.acl_check_cmd, KEYS[1]
+return may('json.type', key) and may('json.set', key, '$', '0') and may('json.del', key) and may('json.clear', key)
+  and may('pexpiretime', key) and may('pexpireat', key, '1')`;
+
+export const WITHOUT_JSON_SCRIPTS: string =
+  "JSON commands are replayed unchanged, so a document that the source has only emptied may be deleted, and JSON.CLEAR may clear less. " +
+  "To prevent that, give the target's user +eval +@json +pexpiretime +pexpireat. `sherd copy --verify` compares the target with a running source.";
+
+/** Whether the target's user may run these scripts on a document. The source's clients need not have that permission. */
+export async function allowsJsonScripts(store: Store, document: Uint8Array): Promise<boolean> {
+  const reply = await store.call(document, ["EVAL", CHECK_PERMISSIONS, "1", document]);
+  // ERR comes from a server that lacks one of the commands.
+  if (reply instanceof RespError && reply.kind !== "NOPERM" && reply.kind !== "ERR")
+    throw store.failure("reading", document, reply);
+  return reply === 1;
+}

@@ -8,6 +8,7 @@ import { describeBytes, sentence } from "../target/types.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { editCostsOf } from "./edit-costs.ts";
 import { TtlHolder } from "./held-ttls.ts";
+import { allowsJsonScripts, documentOfScript, WITHOUT_JSON_SCRIPTS } from "./json-dialect.ts";
 import { keyword } from "./rewrite.ts";
 import { deleteKeys, type Scope } from "./scope.ts";
 import { type Action, Translator } from "./translator.ts";
@@ -69,6 +70,7 @@ export class Replayer {
   readonly #steps: Step[] = [];
   #omissions: number;
   #notices = 0;
+  #allowsJsonScripts: boolean | undefined;
 
   /** The key must have a checkpoint. The input must begin at its offset. */
   constructor(key: CheckpointKey, options: ReplayOptions) {
@@ -88,7 +90,11 @@ export class Replayer {
     try {
       for (const logged of this.#parser.push(chunk)) {
         const next = translator.next(logged);
-        const action = next instanceof Promise ? await next : next;
+        let action = next instanceof Promise ? await next : next;
+        if (action.kind === "command" && documentOfScript(action.command) !== undefined) {
+          this.#allowsJsonScripts ??= await this.#checkJsonScripts(logged.words[1] as Uint8Array);
+          if (!this.#allowsJsonScripts) action = { ...action, command: logged.words };
+        }
         const { database, isInTransaction } = translator;
         steps.push({ action, words: logged.words, offset: logged.end, database, isInTransaction });
         if (!isInTransaction) ready = steps.length;
@@ -100,6 +106,12 @@ export class Replayer {
     const openBytes = (steps.at(-1)?.offset ?? 0) - (steps[ready]?.offset ?? Number.POSITIVE_INFINITY);
     if (openBytes > TRANSACTION_BYTES_MAX || steps.length - ready > TRANSACTION_COMMANDS_MAX) ready = steps.length;
     for (const batch of await this.#batchesOf(steps.splice(0, ready))) await this.#apply(batch);
+  }
+
+  async #checkJsonScripts(document: Uint8Array): Promise<boolean> {
+    const isAllowed = await allowsJsonScripts(this.#key.store, document);
+    if (!isAllowed) this.#options.notify(`warning: ${this.#options.name}: ${WITHOUT_JSON_SCRIPTS}\n`);
+    return isAllowed;
   }
 
   async #batchesOf(steps: readonly Step[]): Promise<(readonly Step[])[]> {
