@@ -139,7 +139,7 @@ async function restart(
   options: AgentOptions & CredentialOptions,
 ): Promise<ExitCode> {
   for (const found of startable(nodes)) {
-    await checkRestart(found, members(await findNodes(request, options.machines, [found.location])), options);
+    await checkRestart(found, await findNodes(request, options.machines, [found.location]), options);
     await request(found.machine, "stop", nodeRefOf(found));
     const code = await start(request, [found]);
     if (code !== EXIT.ok) return code;

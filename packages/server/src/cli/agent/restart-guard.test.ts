@@ -9,6 +9,9 @@ import { clusterMapToJson } from "../../daemon/plan-json.ts";
 import { fileWith, statusOf } from "../../daemon/testing/status-replies.ts";
 import { register } from "../machine.ts";
 import { runCli } from "../testing/run-cli.ts";
+import { type FoundNode, findNodes } from "./nodes.ts";
+import { agentClient } from "./options.ts";
+import { checkRestart } from "./restart-guard.ts";
 
 async function serve(listener: RequestListener): Promise<number> {
   const server = createServer(listener);
@@ -19,18 +22,18 @@ async function serve(listener: RequestListener): Promise<number> {
 
 interface Scene {
   /** A node that is `late` is ready from its third reply on. Every node has a replica of every group. */
-  readonly nodes: readonly ("up" | "down" | "late")[];
+  readonly nodes: readonly ("up" | "down" | "late" | "removed")[];
   readonly hasPassword?: boolean;
   readonly first?: NodeState;
 }
 
-/** Restarts the first node of a fake cluster, with only that node's agent on the command line. */
-async function restartFirst({ nodes, hasPassword = false, first = "ready" }: Scene, ...flags: string[]) {
+/** Starts a fake cluster, and an agent that has the first node and the removed ones. */
+async function start({ nodes, hasPassword = false, first = "ready" }: Scene) {
   const events: string[] = [];
   const ports: number[] = await Promise.all(
     nodes.map((state, at) =>
       serve(({ url, headers, socket }, response) => {
-        if (state === "down") return void socket.destroy();
+        if (state === "down" || state === "removed") return void socket.destroy();
         if (url === "/status" && hasPassword && headers.authorization === undefined) response.statusCode = 401;
         const ready = state === "up" || events.push("polled") >= 3;
         const status = statusOf(map, [...map.nodes.keys()][at] as NodeId);
@@ -41,11 +44,20 @@ async function restartFirst({ nodes, hasPassword = false, first = "ready" }: Sce
   const file = fileWith(ports, nodes.length);
   const map = bootstrapPlan(file);
   const { name, ...addresses } = file.nodes[0] as ClusterFileNode;
+  const removed = file.nodes
+    .filter((_, at) => nodes[at] === "removed")
+    .map((one) => ({ name: one.name, addresses: one, state: "stopped", removed: true }));
   const agent = await serve(({ url = "" }, response) => {
     if (url !== "/list") events.push(url);
     const node = { name, addresses, state: events.includes("/start") ? "ready" : first, begun: true, failures: 0 };
-    response.end(JSON.stringify({ clusters: [{ location: "demo", file, nodes: [node] }] }));
+    response.end(JSON.stringify({ clusters: [{ location: "demo", file, nodes: [node, ...removed] }] }));
   });
+  return { agent, events };
+}
+
+/** Restarts the first node, with only that node's agent on the command line. */
+async function restartFirst(scene: Scene, ...flags: string[]) {
+  const { agent, events } = await start(scene);
   const result = await runCli(register, ["machine", "restart", "demo", "--machines", `127.0.0.1:${agent}`, ...flags]);
   return { ...result, events };
 }
@@ -73,4 +85,17 @@ test("without the password, the initial nodes are checked, and the command warns
   expect(await restartFirst({ ...whole, nodes: ["up", "down", "up"] })).toMatchObject(refused("node-2 on 127.0.0.1"));
   expect(await restartFirst(whole)).toMatchObject({ ...RESTARTED, err: expect.stringMatching(/^WARNING.*HTTP 401/) });
   expect(await restartFirst(whole, "--password", "secret")).toMatchObject(RESTARTED);
+});
+
+test("without the password, a node that its agent reports as removed does not prevent a restart", async () => {
+  const result = await restartFirst({ nodes: ["up", "up", "removed"], hasPassword: true });
+  expect(result).toMatchObject({ ...RESTARTED, err: expect.stringMatching(/^WARNING/) });
+});
+
+test("the status is read if only the agents use TLS, unless that would expose a password", async () => {
+  const machines = [{ host: "127.0.0.1", port: (await start({ nodes: ["up", "up", "down"] })).agent }];
+  const hosted = await findNodes(agentClient({}), machines, ["demo"]);
+  const node = hosted[0] as FoundNode;
+  await expect(checkRestart(node, hosted, { tls: true })).rejects.toThrow("could lose a quorum");
+  await expect(checkRestart(node, hosted, { tls: true, password: "secret" })).rejects.toThrow("does not use TLS");
 });

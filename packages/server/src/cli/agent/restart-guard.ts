@@ -5,7 +5,7 @@ import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/status-summary.ts";
-import type { CredentialOptions } from "../credentials.ts";
+import { type CredentialOptions, credentialsOf } from "../credentials.ts";
 import { clusterStatus } from "../status.ts";
 import { clientTls, type TlsOptions } from "../tls-options.ts";
 import { describe, type FoundNode, labelOf } from "./nodes.ts";
@@ -20,11 +20,12 @@ const OVERRIDE = "To restart the node regardless, use `sherd machine stop` and `
 const ACCESS = "Give this command the same password and certificates as `sherd status`.";
 
 /**
- * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum. `listed` has the members of its
- * cluster that are on the hosts of the command line.
+ * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum. `hosted` has the nodes of its
+ * cluster that are on the hosts of the command line, even those that have been removed.
  */
-export async function checkRestart(node: FoundNode, listed: readonly FoundNode[], access: Access): Promise<void> {
-  const { name, addresses } = node.report;
+export async function checkRestart(node: FoundNode, hosted: readonly FoundNode[], access: Access): Promise<void> {
+  const { name } = node.report;
+  const listed = hosted.filter(({ report }) => report.removed !== true);
   const away = listed.find(({ report }) => report.state !== "ready" && report.name !== name);
   if (away !== undefined) throw refusal(node, `another node is not ready: ${describe(away)}`);
   const state = listed.find(({ report }) => report.name === name)?.report.state;
@@ -34,10 +35,10 @@ export async function checkRestart(node: FoundNode, listed: readonly FoundNode[]
   for (;;) {
     let status: ClusterStatus;
     try {
-      status = await clusterStatus({ ...access, host: addresses.host, httpPort: addresses.httpPort });
+      status = await statusFrom(node, access);
     } catch (error) {
       if (!(error instanceof SherdError) || error.code === "SHERD_CONFIG_INVALID") throw error;
-      return checkWithoutStatus(node, listed, access, error.detail);
+      return checkWithoutStatus(node, hosted, access, error.detail);
     }
     const needed = neededNodes(status, name);
     if (needed.length === 0) return;
@@ -45,6 +46,19 @@ export async function checkRestart(node: FoundNode, listed: readonly FoundNode[]
       throw refusal(node, `the cluster could lose a quorum: ${needed.map(describeNeeded).join("; ")}.`);
     }
     await sleep(POLL_MS);
+  }
+}
+
+/** The agents may use TLS although the HTTP ports do not. A password that was given with TLS is never sent without it. */
+async function statusFrom({ report }: FoundNode, access: Access): Promise<ClusterStatus> {
+  const { host, httpPort } = report.addresses;
+  try {
+    return await clusterStatus({ ...access, host, httpPort });
+  } catch (error) {
+    const isPlain =
+      error instanceof SherdError && error.code === "SHERD_TLS_MISMATCH" && clientTls(access) !== undefined;
+    if (!isPlain || credentialsOf(access) !== undefined) throw error;
+    return clusterStatus({ host, httpPort });
   }
 }
 
@@ -77,16 +91,17 @@ const describeNeeded = ({ name, addresses, state }: NodeSummary): string =>
  */
 async function checkWithoutStatus(
   node: FoundNode,
-  listed: readonly FoundNode[],
+  hosted: readonly FoundNode[],
   access: Access,
   cause: string,
 ): Promise<void> {
-  const initial = listed.find(({ file }) => file !== undefined)?.file?.nodes ?? [];
-  const unlisted = initial.filter(({ name }) => !listed.some(({ report }) => report.name === name));
+  const listed = hosted.filter(({ report }) => report.removed !== true);
+  const initial = hosted.find(({ file }) => file !== undefined)?.file?.nodes ?? [];
+  const unlisted = initial.filter(({ name }) => !hosted.some(({ report }) => report.name === name));
   const answers = await Promise.all(unlisted.map((one) => reportsReady(one, access)));
   const silent = unlisted.filter((_, at) => answers[at] !== true).map(({ name, host }) => `${name} on ${host}`);
   const unknown = `The cluster's status could not be read: ${cause}`;
-  if (listed.length + unlisted.length - silent.length < initial.length) {
+  if (silent.length > 0 && listed.length + unlisted.length - silent.length < initial.length) {
     throw refusal(node, `${silent.join(", ")} did not report being ready. ${unknown}`, ACCESS);
   }
   process.stderr.write(
