@@ -4,7 +4,10 @@
  * reported by a replica which keeps the acknowledged writes.
  */
 
-import { groupId } from "sherd/core/base";
+import { firstLevelOf, groupId, index, META_GROUP } from "sherd/core/base";
+import type { Node } from "sherd/core/node";
+import { comparisonOf, isRemoved, NEW_DIRECTORY, replaceAfter, requestCheck } from "sherd/core/replication/cluster";
+import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import type { Replica } from "sherd/core/replication/replica";
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
@@ -21,6 +24,9 @@ const WAIT_MS = 20_000;
 /** An idle group is quiescent after this time. */
 const QUIESCENT_MS = 6_000;
 const LOST_WRITES_MAX = 10;
+const OLD_LEVEL = firstLevelOf("comparesHistories") - 1;
+const SHORT_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 32 * KIB, retainedBytesMax: 128 * KIB };
+const REPLACE_AFTER_MS = 10_000;
 
 interface Options {
   readonly seed: bigint;
@@ -28,8 +34,17 @@ interface Options {
   readonly sabotage?: Sabotage;
 }
 
-/** A seed selects the situation whose position is its remainder. */
-export const OLD_COPY_SITUATIONS: readonly { readonly what: string; readonly play: (run: OldCopyRun) => void }[] = [
+interface Situation {
+  readonly what: string;
+  readonly play: (run: OldCopyRun) => void;
+  /** The cluster has not finished its upgrade to the level at which replicas exchange their histories. */
+  readonly isBeforeUpgrade?: true;
+  readonly nodes?: number;
+  readonly hasShortLog?: true;
+}
+
+/** Raft's own messages reveal these. */
+const PLAIN_SITUATIONS: readonly Situation[] = [
   { what: "the leader is quiescent", play: (run) => run.restoreUnderLeader() },
   { what: "a later term has a shorter log", play: (run) => run.split("later", 0) },
   { what: "a later term has a longer log", play: (run) => run.split("later", 2 * LOST_WRITES_MAX) },
@@ -40,27 +55,53 @@ export const OLD_COPY_SITUATIONS: readonly { readonly what: string; readonly pla
   },
 ];
 
+/** A seed selects the situation whose position is its remainder. */
+export const OLD_COPY_SITUATIONS: readonly Situation[] = [
+  ...PLAIN_SITUATIONS,
+  ...PLAIN_SITUATIONS.map(({ what, play }): Situation => ({ what: `${what}, before the upgrade`, play, isBeforeUpgrade: true })),
+  { what: "an election follows the second leader of a term", play: (run) => run.splitAndElect() },
+  { what: "two histories were mixed before the upgrade", play: (run) => run.splitAndElect(), isBeforeUpgrade: true },
+  { what: "the leader offers a snapshot", play: (run) => run.splitAndTruncate(), hasShortLog: true },
+  { what: "the intact replica has been replaced", play: (run) => run.splitAndReplace(false), nodes: 4 },
+  { what: "the replaced replica restarts", play: (run) => run.splitAndReplace(true), nodes: 4 },
+];
+
 /** Returns the number of operations. */
 export function playOldCopy(world: World, options: Options): number {
-  const run = new OldCopyRun(world, options);
-  OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))]?.play(run);
+  const situation = OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))] as Situation;
+  const run = new OldCopyRun(world, options, situation);
+  situation.play(run);
   return run.cluster.recorder.operations;
 }
 
 const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
+const listsSplit = ({ node }: SimHost): boolean =>
+  node !== undefined && comparisonOf(node.map).mismatches.some(({ group, outcome }) => group === SHARD && outcome === "split");
 const reportsSplit = ({ node }: SimHost): boolean =>
   node?.inspect().problems.some(({ kind, text }) => kind === "replica-diverged" && text.includes("shard 1")) === true;
+
+/** The side of a split that has the acknowledged writes, as it was before its node went down. */
+interface IntactSide {
+  readonly intact: SimHost;
+  readonly replica: Replica;
+  readonly acknowledged: number;
+}
 
 class OldCopyRun {
   readonly cluster: Cluster;
   readonly #world: World;
   readonly #random: Random;
 
-  constructor(world: World, { engine = "memory", sabotage }: Options) {
+  constructor(world: World, { engine = "memory", sabotage }: Options, { isBeforeUpgrade, nodes = 3, hasShortLog }: Situation) {
     this.#world = world;
     this.#random = world.random.stream(OLD_COPY);
     this.cluster = new Cluster(world, {
-      nodes: 3,
+      nodes,
+      copies: 3,
+      ...(isBeforeUpgrade && {
+        newDirectoryLevels: { ...NEW_DIRECTORY, directoryLevel: OLD_LEVEL, createdLevel: OLD_LEVEL },
+        comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
+      }),
       shards: 1,
       watch: () => NO_CHECKS,
       network: {
@@ -71,7 +112,7 @@ class OldCopyRun {
         lateProbability: 0,
       },
       sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
+        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB, ...(hasShortLog && SHORT_LOG) },
         store: { cacheBytesMax: 1024 * KIB },
       },
       diskWriteMs: [0.1, 1],
@@ -99,37 +140,109 @@ class OldCopyRun {
     this.#await("an old copy stays refused", isRefused);
   }
 
-  /** The copy forms a quorum with a lagging node, while the only node with some acknowledged writes is down. */
   split(term: "same" | "later", laterWrites: number): void {
+    this.#rejoin(this.#fork(term, laterWrites));
+  }
+
+  /** Both logs have the same term at every index, and the leader is of a later term. */
+  splitAndElect(): void {
+    const side = this.#fork("same", 4 * LOST_WRITES_MAX);
+    const leader = this.#leader();
+    leader.process?.crash("power");
+    leader.start();
+    this.#write(1);
+    this.#rejoin(side);
+  }
+
+  splitAndTruncate(): void {
+    const side = this.#fork("later", 0);
+    const hasEntries = ({ node }: SimHost): boolean =>
+      node !== undefined && node.components.log.first(SHARD) <= side.replica.committed + LOST_WRITES_MAX;
+    this.#await("the log is truncated", () => {
+      this.#write(1);
+      return !this.cluster.hosts.some(hasEntries);
+    });
+    this.#rejoin(side);
+  }
+
+  /** No leader ever sends a message to the intact replica, because it is no longer a member. */
+  splitAndReplace(restarts: boolean): void {
+    const side = this.#fork("later", 1);
+    const { intact, replica } = side;
+    const knowsRemoval = ({ node }: SimHost): boolean =>
+      node !== undefined && isRemoved(node.map, intact.info.id, SHARD, replica.id);
+    this.#onLeader((node) => node.changeMembers((draft) => replaceAfter(draft, REPLACE_AFTER_MS), () => {}));
+    this.#runFor(REPLACE_AFTER_MS);
+    this.#await("a dead node is replaced", () => this.cluster.hosts.some(knowsRemoval));
+    if (restarts) {
+      intact.start();
+      this.#await("a dead node is replaced", () => knowsRemoval(intact), 0.1);
+      intact.process?.crash("power");
+    }
+    this.#rejoin(side);
+  }
+
+  /** The copy forms a quorum with a lagging node, while the only node with some acknowledged writes is down. */
+  #fork(term: "same" | "later", laterWrites: number): IntactSide {
     const leader = this.#leader();
     const restored = this.#random.pick(this.#followers());
     const other = this.#followers().find((host) => host !== restored) as SimHost;
+    const bystanders = this.cluster.hosts.filter((host) => replicaOn(host) === undefined);
     // If the leader is the node that lags, the copy also forgets its part in the next election.
     const [lagging, intact] = term === "same" ? [leader, other] : [other, leader];
     const restore = restored.copyDisk();
-    lagging.process?.crash("power");
+    for (const host of [lagging, ...bystanders]) host.process?.crash("power");
     const acknowledged = 3 + this.#random.below(LOST_WRITES_MAX - 2);
     this.#write(acknowledged, 200);
+    const replica = replicaOn(intact) as Replica;
     this.#crashAll();
     restore();
-    restored.start();
-    lagging.start();
+    for (const host of [restored, lagging, ...bystanders]) host.start();
     this.#leader();
     this.#write(laterWrites);
     this.#runFor(1_000);
-    intact.start();
-    // If the intact node has the highest term, it leads, and the other two stop.
+    return { intact, replica, acknowledged };
+  }
+
+  #rejoin({ intact, replica, acknowledged }: IntactSide): void {
     const { hosts } = this.cluster;
+    const leader = this.#leader();
+    const { log, history } = (leader.node as Node).components;
+    // The intact replica may not have recorded the commit of its last entry.
+    const termThere = log.term(SHARD, index(replica.committed - 1));
+    const isHidden = termThere === replica.term && (replicaOn(leader) as Replica).term > replica.term;
+    if (isHidden) this.#world.coverage.count("old copy: indexes and terms hide the split");
+    // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
+    const mayMix = isHidden && !history.isExchanged;
+    intact.start();
+    if (mayMix) this.#upgradeAndCompare();
+    // If the intact node has the highest term, it leads, and the other two stop.
     this.#await("a split is reported", () => hosts.some(reportsSplit));
     const reporter = hosts.find(reportsSplit) as SimHost;
     if (reporter === intact) this.#write(1);
     this.#runFor(1_000);
-    const keys = replicaOn(intact)?.keys ?? 0;
-    if (keys > acknowledged)
-      throw new Violation("two histories are not mixed", `${keys} keys instead of ${acknowledged}`);
+    const kept = replicaOn(intact);
+    if (kept?.id !== replica.id || kept.corruption !== undefined || kept.transfers.counts.installed > 0)
+      throw new Violation("both sides of a split are kept", `${intact.name} has given up its rows`);
+    if (!mayMix && kept.keys > acknowledged)
+      throw new Violation("two histories are not mixed", `${kept.keys} keys instead of ${acknowledged}`);
+    if (history.isExchanged && !hosts.some(({ node }) => node?.replicaOf(META_GROUP)?.hasDiverged))
+      this.#await("a split is reported", () => hosts.some(listsSplit));
     this.#crashAll();
     reporter.start();
     this.#await("a split is reported after a restart", () => reportsSplit(reporter));
+  }
+
+  #upgradeAndCompare(): void {
+    this.#runFor(3_000);
+    this.#onLeader((node) => node.finishUpgrade([]));
+    this.#runFor(3_000);
+    this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+  }
+
+  #onLeader(action: (node: Node) => void): void {
+    const { process, node } = this.#leader();
+    process?.run(() => action(node as Node));
   }
 
   #write(count: number, pauseMs = 0): void {
@@ -156,7 +269,7 @@ class OldCopyRun {
 
   #followers(): SimHost[] {
     const leader = this.#leader();
-    return this.cluster.hosts.filter((host) => host !== leader);
+    return this.cluster.hosts.filter((host) => host !== leader && replicaOn(host) !== undefined);
   }
 
   #crashAll(): void {
@@ -167,10 +280,10 @@ class OldCopyRun {
     this.#world.run(this.#world.nowMs + ms);
   }
 
-  #await(invariant: string, holds: () => boolean): void {
-    for (let waitedMs = 0; !holds(); waitedMs += POLL_MS) {
+  #await(invariant: string, holds: () => boolean, pollMs: number = POLL_MS): void {
+    for (let waitedMs = 0; !holds(); waitedMs += pollMs) {
       if (waitedMs >= WAIT_MS) throw new Violation(invariant, `not within ${WAIT_MS} ms`);
-      this.#runFor(POLL_MS);
+      this.#runFor(pollMs);
     }
   }
 }

@@ -39,7 +39,7 @@ export function register(program: Command): void {
     );
 }
 
-const divergedNodes = ({ nodes }: ClusterStatus): string[] =>
+export const divergedNodes = ({ nodes }: ClusterStatus): string[] =>
   nodes.filter(({ problems }) => problems.some(({ kind }) => kind === "replica-diverged")).map(({ name }) => name);
 
 const HTTP_PORT_DEFAULT = 7080;

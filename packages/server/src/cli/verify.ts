@@ -8,7 +8,7 @@ import { credentialsOf } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { integerIn } from "./options.ts";
 import { formatNumber } from "./output.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
+import { addStatusOptions, clusterStatus, divergedNodes, type StatusOptions } from "./status.ts";
 import { clientTls } from "./tls-options.ts";
 
 interface VerifyOptions extends StatusOptions {
@@ -50,9 +50,16 @@ function reportRefusal(error: unknown): ExitCode {
 }
 
 async function verify(options: VerifyOptions): Promise<ExitCode> {
+  // The status shows a split even if the cluster map cannot list it, or no longer does.
+  const diverged = divergedNodes(await clusterStatus(options));
+  for (const name of diverged)
+    print(
+      `SPLIT: a replica on ${name} has writes that its group lacks. Save both sides, and choose one (docs/run/verify.md).`,
+    );
   const isComplete = options.list === true || options.acknowledge === true || (await check(options));
   const mismatches = JSON.parse(await send(options, "LIST")) as readonly Mismatch[];
   if (mismatches.length === 0) {
+    if (diverged.length > 0) return EXIT.no;
     print(isComplete ? "No mismatches." : "No mismatches among the rows that were compared.");
     return isComplete ? EXIT.ok : EXIT.no;
   }
@@ -69,7 +76,7 @@ async function verify(options: VerifyOptions): Promise<ExitCode> {
   }
   await send(options, "ACKNOWLEDGE", ...mismatches.map(({ id }) => `${id}`));
   print("Acknowledged.");
-  return EXIT.ok;
+  return diverged.length === 0 ? EXIT.ok : EXIT.no;
 }
 
 /** Returns whether all replicas of all shards were compared. */

@@ -3,6 +3,7 @@ import { type CommandSpec } from "sherd/core/execution/commands";
 import { decodeMessage, type PeerMessage } from "sherd/core/replication/messages";
 import type { Replica } from "sherd/core/replication/replica";
 import { type Argv, Failure, type Seen } from "../checkers/model/index.ts";
+import { withoutHistory } from "../network/index.ts";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import { Launcher } from "../faults/index.ts";
@@ -90,7 +91,7 @@ export class FaultyCluster {
         replaceMethods(links, {
           send: (to, message) => {
             const isLost = this.drops?.(
-              decodeMessage(message),
+              decodeMessage(withoutHistory(message)),
               process.name,
               this.hosts.find(({ info }) => info.id === to),
             );

@@ -16,3 +16,4 @@
  */
 export { faultyLinks } from "./messages.ts";
 export { type NetworkOptions, SimNetwork } from "./network.ts";
+export { withoutHistory } from "./messages.ts";

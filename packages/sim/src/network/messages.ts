@@ -1,6 +1,6 @@
 import type { GroupId, NodeId } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
-import { MessageTag } from "sherd/core/replication/messages";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Random, World } from "../world/index.ts";
 import type { SimNetwork } from "./network.ts";
 
@@ -46,8 +46,9 @@ export function faultyLinks(
       if (random.chance(factor * lossProbability)) return world.coverage.count("message lost");
       if (message[0] === MessageTag.forwardReply && network.repliesLostTo.has(to))
         return world.coverage.count("reply lost");
-      const raft = message[0] === MessageTag.raft;
-      if (raft && isLostInGroup(network, message)) return world.coverage.count("message lost in its group");
+      const inner = withoutHistory(message);
+      const raft = inner[0] === MessageTag.raft;
+      if (raft && isLostInGroup(network, inner)) return world.coverage.count("message lost in its group");
       if (raft && random.chance(duplicateProbability)) {
         world.coverage.count("message duplicated");
         sendLater(to, message);
@@ -68,4 +69,10 @@ export function faultyLinks(
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),
   };
+}
+
+/** Returns the message to which a history is attached, so that faults treat it like any other of its kind. */
+export function withoutHistory(bytes: Uint8Array): Uint8Array {
+  const decoded = bytes[0] === MessageTag.history ? decodeMessage(bytes) : undefined;
+  return decoded?.tag === MessageTag.history && decoded.message.length > 0 ? decoded.message : bytes;
 }

@@ -46,7 +46,7 @@ export const errorCatalogue = {
     "A row's checksum does not match. Leave the node running: it rebuilds the replica from the other nodes, which serve the shard meanwhile.",
   SHERD_ENGINE_FAILED: "The storage engine failed and the node has stopped. Check the disk, then start the node again.",
   SHERD_REPLICA_DIVERGED:
-    "The group's history has split, probably because another node was restored from an old copy. This node may have the only copy of acknowledged writes, and keeps its files. Stop it, save its data with `sherd export FILE --data DIRECTORY`, and then replace it (docs/run/operations.md, Volume snapshots).",
+    "The group's history has split, probably because another node was restored from an old copy. This node may have the only copy of acknowledged writes, and keeps its files. Stop it, save its data with `sherd export FILE --data DIRECTORY`, and then choose a side (docs/run/verify.md, A split history).",
   SHERD_REPLICA_MISMATCH:
     "This replica's rows differed from those of a majority, because of a bug or faulty hardware. Leave the node running: it rebuilds the replica from the other nodes. `sherd cluster verify` names the keys (docs/run/verify.md).",
   SHERD_REPLICA_REMOVED: "The replica has moved to another node. No action is needed.",

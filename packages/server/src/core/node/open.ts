@@ -5,7 +5,7 @@ import { allShardsOf, type ClusterMap, isRemoved, membersOf, metaSystemRows } fr
 import { positionWithoutRows, recoverGroup } from "../replication/replica/index.ts";
 import type { Keyspace } from "../storage/store/index.ts";
 import type { RecoveredGroup } from "../storage/wal/index.ts";
-import { divergedMarkerOf } from "./history-guard.ts";
+import { mayDeleteAtStart } from "./history-guard.ts";
 import { startRecovery, withForcedTerm } from "./lost-quorum/recovery-start.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
@@ -46,11 +46,10 @@ export function openNode(
   ready: (node: Node) => void,
   failed: (error: unknown) => void,
 ): void {
-  const { map, self, store, disk } = options;
-  // A diverged replica may have the only copy of some writes. Only a recovery, which the operator confirms, deletes it.
+  const { map, self, store } = options;
   const removed = store.keyspaces
     .filter(({ group, replica }) => isRemoved(map, self.id, group, replica))
-    .filter((keyspace) => map.recovery?.isRunning === true || disk.readFile(divergedMarkerOf(keyspace)) === undefined);
+    .filter((keyspace) => mayDeleteAtStart(options, keyspace));
   const open = (logs: Logs): void => {
     const missing = replicasToCreate(options, new Set(removed.map(({ group }) => group)));
     const start = (): void => {

@@ -15,6 +15,7 @@ import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { DataSize } from "./data-size/data-size.ts";
 import { type StoppedReplicas, type StopReports } from "./failed-commands/index.ts";
+import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { PeerQueries } from "./peer-queries.ts";
@@ -39,6 +40,7 @@ export interface PeerEventsDependencies {
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
   readonly comparison: ReplicaComparison;
+  readonly history: HistoryGuard;
   readonly dataSize: DataSize;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
@@ -125,6 +127,12 @@ export class PeerEvents implements PeerLinksHandler {
         if (replica === undefined || replica.id !== message.to || deps.stoppedReplicas.ignores(replica, from)) return;
         return replica.transfers.receive(message.from, message.part);
       }
+      case MessageTag.history:
+        if (message.message.length === 0) return deps.history.onReply(message.history);
+        deps.history.onAttached(message.history);
+        return this.onMessage(from, message.message);
+      case MessageTag.historyRequest:
+        return deps.history.onRequest(from, message.group);
       case MessageTag.forward:
         return deps.routing.onForward(from, message.forward);
       case MessageTag.forwardReply:

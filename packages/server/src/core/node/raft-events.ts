@@ -56,7 +56,7 @@ export class RaftEventRouter implements RaftEvents {
   }
 
   onMessage(group: GroupId, message: OutMessage): void {
-    const { links, map, replicas } = this.#deps;
+    const { links, map, replicas, history } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined) return;
     if (message.type === MSG_SNAPSHOT) {
@@ -69,8 +69,13 @@ export class RaftEventRouter implements RaftEvents {
     // The message's bytes are never modified, so the link need not copy them.
     const isImmutable = true;
     // A message with large entries comes in parts, so that the entries need not be copied into one buffer first.
-    if (parts === undefined) links.send(node, encodeRaft(group, message.bytes), undefined, isImmutable);
-    else links.sendParts(node, [encodeRaft(group, EMPTY_BYTES), ...parts]);
+    const head = history.attachToAppend(
+      replica,
+      message,
+      encodeRaft(group, parts === undefined ? message.bytes : EMPTY_BYTES),
+    );
+    if (parts === undefined) links.send(node, head, undefined, isImmutable);
+    else links.sendParts(node, [head, ...parts]);
   }
 
   onReady(ready: Ready): void {

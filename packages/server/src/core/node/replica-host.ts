@@ -36,6 +36,7 @@ import { encodeTransferMessage } from "../replication/messages/index.ts";
 import {
   FailureTracker,
   type HostingNode,
+  offersSnapshot,
   type PendingRequest,
   Replica,
   type ReplicaView,
@@ -139,7 +140,7 @@ export class ReplicaHost implements HostingNode {
     replicas.set(keyspace.group, replica);
     persistQueues.set(keyspace.group, persistQueue);
     this.raft.open(start);
-    replica.opened();
+    replica.opened(start);
     this.#deps.history.onOpened(replica);
     this.env.requestIteration();
   }
@@ -220,7 +221,8 @@ export class ReplicaHost implements HostingNode {
     const from = this.#deps.replicas.get(group)?.id;
     if (node === undefined || from === undefined) return;
     this.snapshotSentBytes += bytes.length;
-    this.#deps.links.send(node, encodeTransferMessage(group, from, to, bytes));
+    const message = encodeTransferMessage(group, from, to, bytes);
+    this.#deps.links.send(node, offersSnapshot(bytes) ? this.#deps.history.attach(group, message) : message);
     this.env.requestIteration();
   }
 

@@ -18,6 +18,7 @@ import type { Replica } from "../replication/replica/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { HistoryGuard } from "./history-guard.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** A new shard's preferred leader campaigns for at most this many ticks. Then Raft's election timeout takes over. */
@@ -32,6 +33,7 @@ interface ReconcilerDependencies {
   readonly bootstrapBarrier: Pick<BootstrapBarrier, "isOpen">;
   readonly store: Pick<Store, "keyspaces" | "createKeyspace" | "dropKeyspace" | "flushToTables">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly history: Pick<HistoryGuard, "requestDeletion">;
   readonly host: Pick<ReplicaHost, "open" | "close">;
 }
 
@@ -145,7 +147,7 @@ export class ReplicaReconciler {
    * rows would be taken for corruption.
    */
   #remove(replica: Replica): void {
-    if (replica.hasDiverged) return;
+    if (!this.#deps.history.requestDeletion(replica)) return;
     const { log, store, env } = this.#deps;
     const { group, keyspace } = replica;
     this.#inProgress.add(group);

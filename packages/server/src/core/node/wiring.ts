@@ -143,7 +143,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     broadcast,
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     dataSize: new DataSize({ self: self.id, env, links, map, replicas }, options.countsOnlyWithCeiling),
-    history: new HistoryGuard(options, map),
+    history: new HistoryGuard(options, { map, links, replicas }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     clock,
     eligibility: new LeaderEligibility(clock),

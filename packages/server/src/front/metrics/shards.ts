@@ -81,8 +81,14 @@ export const SHARDS: readonly MetricDefinition[] = [
   perReplica(
     "gauge",
     "sherd_raft_stopped",
-    "1 if the replica has stopped, because its data is corrupt or it could not apply a log entry.",
+    "1 if the replica has stopped, because its data is corrupt, its history has split, or it could not apply a log entry.",
     ({ stopped }) => Number(stopped !== undefined),
+  ),
+  perReplica(
+    "gauge",
+    "sherd_replica_diverged",
+    "1 if the replica has stopped because its group's history has split. It may have the only copy of acknowledged writes.",
+    ({ hasDiverged }) => Number(hasDiverged === true),
   ),
   perReplica(
     "gauge",

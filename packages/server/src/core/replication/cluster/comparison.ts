@@ -1,6 +1,6 @@
 /** What the cluster map records about the comparison of replicas. */
 
-import type { GroupId } from "../../base/index.ts";
+import { type GroupId, META_GROUP } from "../../base/index.ts";
 
 /** The map keeps this many mismatches. A further one replaces the oldest. */
 const MISMATCHES_MAX = 32;
@@ -9,8 +9,9 @@ const MISMATCHES_MAX = 32;
  * - `rebuilt`: a majority agreed, and the other replicas were told to discard their rows.
  * - `undecided`: no majority agreed, so nothing was changed.
  * - `transient`: the difference was gone at the recheck, for example because a client had overwritten the key.
+ * - `split`: the log of the named node contradicts that of its group. Its replica has stopped, and keeps its rows.
  */
-export const MISMATCH_OUTCOMES = ["rebuilt", "undecided", "transient"] as const;
+export const MISMATCH_OUTCOMES = ["rebuilt", "undecided", "transient", "split"] as const;
 
 /** A difference between the replicas of a shard. The names of these fields are public. */
 export interface MismatchStatus {
@@ -54,14 +55,16 @@ export const requestCheck =
   (nowMs: number): ChangeComparison =>
   (record) => ({ ...record, request: Math.max(record.request + 1, Math.floor(nowMs)) });
 
-/** Each check finds an undecided mismatch again, so it is listed only once, with the file that is deleted last. */
+/** A split or an undecided mismatch is found repeatedly, but listed only once, with the file that is deleted last. */
 export const addMismatch =
   (found: Omit<Mismatch, "id">): ChangeComparison =>
   (record, id) => {
     const identityOf = ({ group, outcome, nodes, rows }: typeof found): string =>
       JSON.stringify([group, outcome, nodes, rows]);
     const { mismatches } = record;
-    const known = mismatches.find((one) => one.outcome === "undecided" && identityOf(one) === identityOf(found));
+    const known = mismatches.find(
+      (one) => (one.outcome === "undecided" || one.outcome === "split") && identityOf(one) === identityOf(found),
+    );
     if (known === undefined) return { ...record, mismatches: withinLimit([...mismatches, { id, ...found }]) };
     if (known.file === found.file) return record;
     return { ...record, mismatches: mismatches.map((one) => (one === known ? { ...one, file: found.file } : one)) };
@@ -89,6 +92,8 @@ export function describeMismatch(mismatch: Omit<MismatchStatus, "id">): string {
 }
 
 function describeOutcome({ group, outcome, nodes, isCorruption }: Omit<MismatchStatus, "id">): string {
+  if (outcome === "split")
+    return `the history of ${group === META_GROUP ? "the meta group" : `shard ${group}`} has split: the replica on ${nodes.join(", ")} has stopped, and keeps writes that the others lack`;
   const what = `shard ${group} had ${isCorruption ? "corrupt" : "differing"} rows on ${nodes.join(", ")}`;
   if (outcome === "rebuilt") return `${what}, so it is rebuilt there from the majority`;
   if (outcome === "undecided") return `${what}; no majority of its replicas agreed, so nothing was changed`;

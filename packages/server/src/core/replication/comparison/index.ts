@@ -8,6 +8,7 @@
  *
  * Invariants
  * - Only rows that were pinned at the same log position are compared.
+ * - A replica whose history contradicts the leader's stops instead of answering, so it is never rebuilt.
  * - A replica that does not answer is not checked. It never counts as equal.
  * - A replica discards its rows only if a majority of all voters agrees against it in a recheck, it has saved the rows
  *   that differ, and the cluster map lists the mismatch.

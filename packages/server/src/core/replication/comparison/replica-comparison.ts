@@ -12,6 +12,7 @@ import { CheckSchedule } from "./check-schedule.ts";
 import { COMPARISON_LIMITS, type ComparisonLimits } from "./limits.ts";
 import { PinnedRange } from "./pinned-range.ts";
 import { ReadThrottle } from "./read-throttle.ts";
+import { SplitReports } from "./split-reports.ts";
 import type { ComparisonCounts, ComparisonDependencies, ComparisonServices } from "./types.ts";
 
 interface ReceivedRequest extends ComparisonMessage<ComparisonRequest> {
@@ -23,6 +24,7 @@ export class ReplicaComparison {
   readonly counts: ComparisonCounts = { rows: 0, differences: 0 };
   readonly #services: ComparisonServices;
   readonly #schedule: CheckSchedule;
+  readonly #splits: SplitReports;
   readonly #throttle: ReadThrottle;
   /** A replica keeps only its latest range, so a delayed request about an earlier one has no effect. */
   readonly #pinned: Map<GroupId, PinnedRange> = new Map();
@@ -39,10 +41,14 @@ export class ReplicaComparison {
         this.#isDue = true;
         deps.env.requestIteration();
       },
-      send: (to, message) =>
-        to === deps.self ? this.receive(to, message) : deps.links.send(to, encodeComparison(message)),
+      send: (to, message) => {
+        if (to === deps.self) return this.receive(to, message);
+        const bytes = encodeComparison(message);
+        deps.links.send(to, message.body.kind === "hash" ? deps.history.attach(message.group, bytes) : bytes);
+      },
     };
     this.#schedule = new CheckSchedule(this.#services);
+    this.#splits = new SplitReports(deps);
     this.#throttle = new ReadThrottle(deps);
   }
 
@@ -62,6 +68,7 @@ export class ReplicaComparison {
   }
 
   tick(): void {
+    this.#splits.tick();
     this.#isDue = true;
   }
 

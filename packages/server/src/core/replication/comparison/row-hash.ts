@@ -39,6 +39,7 @@ const COMPARED_BYTES: ReadonlyMap<string, number> = new Map([
   ["kept", 0],
   ["forced", 0],
   ["size", 0],
+  ["terms", 0],
   // The Raft membership follows, whose lists have no defined order.
   ["applied", 25],
   // Stored replies are left out. Their encoding is not unique, and two releases may have worded an error differently.

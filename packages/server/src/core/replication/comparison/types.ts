@@ -19,6 +19,12 @@ export interface ComparisonDependencies {
   readonly links: Pick<PeerLinks, "send">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** See `HistoryGuard`. */
+  readonly history: {
+    readonly isExchanged: boolean;
+    readonly diverged: readonly Replica[];
+    attach(group: GroupId, message: Uint8Array): Uint8Array;
+  };
   readonly eligibility: { readonly diskFull: boolean };
   readonly recovery: { readonly refusal: Reply | undefined };
   readonly hints: { isUp(node: NodeId): boolean; isVoteOnly(node: NodeId, group: GroupId): boolean };

@@ -10,6 +10,7 @@ export {
 } from "./comparison.ts";
 export { encodeDataSizes, type ShardSize } from "./data-sizes.ts";
 export * from "./forward.ts";
+export { encodeHistory, encodeHistoryRequest, type HistoryReport } from "./history.ts";
 export * from "./key-changes.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";

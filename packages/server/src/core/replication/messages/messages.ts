@@ -25,6 +25,7 @@ import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { type ComparisonMessage, decodeComparison } from "./comparison.ts";
 import { decodeDataSizes, type ShardSize } from "./data-sizes.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
+import { decodeHistory, type HistoryReport } from "./history.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
@@ -112,6 +113,8 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
   | { readonly tag: typeof MessageTag.comparison; readonly comparison: ComparisonMessage }
   | { readonly tag: typeof MessageTag.dataSizes; readonly sizes: readonly ShardSize[] }
+  | { readonly tag: typeof MessageTag.history; readonly history: HistoryReport; readonly message: Uint8Array }
+  | { readonly tag: typeof MessageTag.historyRequest; readonly group: GroupId }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -153,6 +156,13 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, comparison: decodeComparison(input) };
     case MessageTag.dataSizes:
       return { tag, sizes: decodeDataSizes(input.take(input.remaining)) };
+    case MessageTag.history: {
+      const [history, message] = [decodeHistory(input), input.take(input.remaining)];
+      if (message[0] === MessageTag.history) throw new RangeError("a history within a history");
+      return { tag, history, message };
+    }
+    case MessageTag.historyRequest:
+      return { tag, group: groupId(input.u32()) };
     case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:

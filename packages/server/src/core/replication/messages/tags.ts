@@ -16,6 +16,8 @@ export const MessageTag = {
   replyPull: 40,
   replyPiece: 41,
   busy: 50,
+  history: 55,
+  historyRequest: 56,
   stopReports: 70,
   query: 90,
   queryReply: 91,

@@ -7,7 +7,7 @@
  *   `Applier` applies the committed entry to the state machine, which produces the reply.
  * - A read waits in `ReadIndexQueue` until it is safe to serve. `ReadServer` then runs it on the state machine.
  *
- * `SnapshotTransfers` sends and receives Raft snapshots.
+ * `SnapshotTransfers` sends and receives Raft snapshots. `LogHistory` summarizes the log, to detect a split.
  *
  * Invariants
  * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
@@ -49,6 +49,7 @@ export {
 } from "./cluster-snapshot-pins.ts";
 export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
+export { decodeTerms, encodeTerms, type HistorySummary, LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { PendingRead } from "./pending-read.ts";
 export { ReadLease } from "./read-lease.ts";
@@ -57,5 +58,6 @@ export { type HostingNode, Replica } from "./replica.ts";
 export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
+export { offersSnapshot } from "./transfer-codec.ts";
 export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";
 export { type ReplicaView } from "./types.ts";

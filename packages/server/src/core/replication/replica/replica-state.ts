@@ -1,4 +1,4 @@
-import type { Index, SherdError } from "../../base/index.ts";
+import { type Index, rulesAt, type SherdError } from "../../base/index.ts";
 import {
   type AppliedState,
   type LeaderJob,
@@ -9,11 +9,13 @@ import {
 import type { Keyspace, KeyspaceOwner } from "../../storage/store/index.ts";
 import { Applier, type ApplyingReplica } from "./applier.ts";
 import { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
+import type { LogHistory } from "./log-history.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
 import type { NodeServices } from "./types.ts";
 
 /** What the state reports to its replica. */
 export interface StateEvents {
+  readonly history: Pick<LogHistory, "save">;
   /** A flush has frozen the memtable at this applied position, so an engine snapshot may be opened exactly there. */
   onFrozen(applied: AppliedState): void;
   /** `releasable` has advanced. */
@@ -119,6 +121,8 @@ export class ReplicaState implements KeyspaceOwner {
 
   onFreeze(): void {
     this.stateMachine.saveSystemRows();
+    if (this.keyspace.corruption === undefined && rulesAt(this.stateMachine.level).comparesHistories)
+      this.#replica.history.save(this.keyspace);
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;
     this.#replica.onFrozen(this.stateMachine.applied);
     if (this.clusterSnapshots.awaitsFlush) this.#replica.wake();

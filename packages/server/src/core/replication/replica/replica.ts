@@ -11,10 +11,11 @@ import {
 } from "../../base/index.ts";
 import { recordEvent } from "../../env/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
-import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../../raft/index.ts";
+import { type ConfState, type DropReason, type Entry, type GroupStart, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
+import { LogHistory } from "./log-history.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
@@ -42,6 +43,7 @@ export class Replica implements ReplicaView, StateEvents {
   readonly transfers: SnapshotTransfers;
   readonly lease: ReadLease;
   readonly failures: FailureTracker;
+  readonly history: LogHistory;
   /** The size of the committed entries that have arrived since the replica stopped at a command. They stay in memory. */
   backlogBytes = 0;
   role: Role = Role.follower;
@@ -77,6 +79,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.failures = failures;
     this.group = keyspace.group;
     this.id = keyspace.replica;
+    this.history = new LogHistory(node.env);
     this.lease = new ReadLease(node, this);
     this.requests = new ReplicaRequests(node, this, this.lease);
     this.transfers = new SnapshotTransfers(node, this);
@@ -270,9 +273,16 @@ export class Replica implements ReplicaView, StateEvents {
 
   onReady(ready: Ready): void {
     const { applier } = this.#state;
-    if (ready.hardState !== undefined) this.committed = ready.hardState.commit;
-    if (ready.snapshot !== undefined) applier.discardForSnapshot();
+    if (ready.snapshot !== undefined) {
+      applier.discardForSnapshot();
+      this.history.load(this.transfers.acceptedRows, ready.snapshot);
+    }
+    if (ready.hardState !== undefined) {
+      this.committed = ready.hardState.commit;
+      this.history.committed = this.committed;
+    }
     for (const entry of ready.entries) {
+      this.history.append(entry);
       this.failures.onAppended(entry);
       applier.prefetch(entry);
     }
@@ -322,6 +332,7 @@ export class Replica implements ReplicaView, StateEvents {
     if (proposals.inLogCount > 0) coverageProbe("replica: snapshot hides the outcome of a proposal");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, keyspace);
+    this.history.onKeyspaceReplaced();
     this.requests.onStateReplaced();
     this.#state.attach();
     if (keyspace.corruption !== undefined) this.#becomeVoteOnly(keyspace.corruption);
@@ -331,7 +342,10 @@ export class Replica implements ReplicaView, StateEvents {
   // --- Corruption and stopping
 
   /** The Raft core has opened the group. */
-  opened(): void {
+  opened({ entries, hardState }: GroupStart): void {
+    this.history.load(this.keyspace, this.stateMachine.applied);
+    for (const entry of entries) this.history.append(entry);
+    this.history.committed = hardState.commit;
     if (this.corruption !== undefined) this.#becomeVoteOnly(this.corruption);
   }
 

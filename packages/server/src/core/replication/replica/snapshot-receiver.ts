@@ -1,5 +1,5 @@
 import { coverageProbe, type Index, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
-import type { IncomingSnapshot } from "../../storage/store/index.ts";
+import type { IncomingSnapshot, Keyspace } from "../../storage/store/index.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
@@ -118,6 +118,10 @@ export class SnapshotReceiver {
    */
   get isHandedToRaft(): boolean {
     return this.#phase === "stepped" || this.#phase === "installing";
+  }
+
+  get keyspace(): Keyspace | undefined {
+    return this.#incoming?.keyspace;
   }
 
   get installing(): boolean {

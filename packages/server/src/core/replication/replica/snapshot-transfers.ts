@@ -1,4 +1,4 @@
-import { coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
+import { assert, coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
@@ -169,6 +169,13 @@ export class SnapshotTransfers {
 
   get installing(): boolean {
     return this.#receiver?.installing === true;
+  }
+
+  /** The rows of the snapshot that a Ready carries. */
+  get acceptedRows(): Keyspace {
+    const keyspace = this.#receiver?.keyspace;
+    assert(keyspace !== undefined, "the Raft core accepts a snapshot only after its rows have arrived");
+    return keyspace;
   }
 
   /** Call this when a Ready carries the snapshot. `done` is called when its rows are durable and in use. */

@@ -36,6 +36,10 @@ const TYPES = [
   "alive",
 ] as const;
 
+/** Whether the encoded message begins a transfer, or tells the receiver to replace its rows. */
+export const offersSnapshot = (bytes: Uint8Array): boolean =>
+  bytes[0] === TYPES.indexOf("ask") || bytes[0] === TYPES.indexOf("install");
+
 export function encodeTransfer(message: TransferMessage): Uint8Array {
   const out = new ByteWriter(64);
   out.u8(TYPES.indexOf(message.type));

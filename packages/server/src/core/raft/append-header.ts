@@ -1,0 +1,24 @@
+import { type Term, term } from "../base/index.ts";
+import type { OutMessage } from "./types.ts";
+
+/** `MessageType::MsgAppend` in eraftpb.proto. */
+const MSG_APPEND = 3;
+/** The fields 1 to 5 of `Message` are varints, and are encoded first. Field 5 is `log_term`. */
+const LOG_TERM_KEY = 5 << 3;
+
+/** Returns the term of the entry that precedes the entries of an append, or undefined for any other message. */
+export function previousTermOf(message: OutMessage): Term | undefined {
+  if (message.type !== MSG_APPEND) return undefined;
+  const bytes = message.parts?.[0] ?? message.bytes;
+  for (let at = 0; at < bytes.length && (bytes[at] as number) <= LOG_TERM_KEY; at += 1) {
+    const key = bytes[at];
+    let value = 0;
+    for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {
+      at += 1;
+      byte = bytes[at] as number;
+      value += (byte & 0x7f) * scale;
+    }
+    if (key === LOG_TERM_KEY) return term(value);
+  }
+  return term(0);
+}

@@ -1,0 +1,129 @@
+/**
+ * A summary of a replica's log that outlives the log's truncation. Two summaries show whether their logs have split,
+ * even if one replica lags far behind, or if both logs have the same indexes and terms (docs/inside/nodes.md).
+ */
+
+import { ByteReader, ByteWriter, type Index, index, type Term, term } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import type { AppliedPosition } from "../../execution/state-machine/index.ts";
+import { type Entry, EntryKind } from "../../raft/index.ts";
+import type { Keyspace } from "../../storage/store/index.ts";
+
+const ROW = "terms";
+/** Older terms are forgotten. A term takes 18 bytes, and 4 more each time that its length doubles. */
+export const HISTORY_TERMS_MAX = 512;
+
+/** The entries of one term. */
+export interface TermRecord {
+  readonly term: Term;
+  readonly first: Index;
+  /** The record begins somewhere within the term, and has no checksums. */
+  readonly isPartial: boolean;
+  /** The checksums of the entries at `first` + 1, 2, 4, 8 and so on. The entry at `first` is the leader's no-op. */
+  readonly checksums: readonly number[];
+}
+
+export interface HistorySummary {
+  readonly committed: Index;
+  /** The last terms of the log, oldest first. They include entries that are not committed. */
+  readonly terms: readonly TermRecord[];
+}
+
+export function encodeTerms(out: ByteWriter, terms: readonly TermRecord[]): void {
+  out.u16(terms.length);
+  for (const record of terms) {
+    out.u64(record.term);
+    out.u64(record.first);
+    out.u8(record.isPartial ? 1 : 0);
+    out.u8(record.checksums.length);
+    for (const checksum of record.checksums) out.u32(checksum);
+  }
+}
+
+export function decodeTerms(input: ByteReader): TermRecord[] {
+  const length = input.u16();
+  if (length > HISTORY_TERMS_MAX) throw new RangeError(`a history of ${length} terms`);
+  return Array.from({ length }, () => ({
+    term: term(input.u64()),
+    first: index(input.u64()),
+    isPartial: input.u8() === 1,
+    checksums: Array.from({ length: input.u8() }, () => input.u32()),
+  }));
+}
+
+const termAt = ({ terms }: HistorySummary, at: number): Term | undefined =>
+  terms.findLast(({ first }) => first <= at)?.term;
+
+/** A leader never changes its entries, so two records of a term differ only if the term has had two leaders. */
+const haveDifferentLeaders = (one: TermRecord, other: TermRecord): boolean =>
+  !one.isPartial &&
+  !other.isPartial &&
+  (one.first !== other.first || one.checksums.some((checksum, at) => checksum !== (other.checksums[at] ?? checksum)));
+
+/** Follows the log of one replica. `load` must be called first. */
+export class LogHistory implements HistorySummary {
+  committed: Index = index(0);
+  terms: readonly TermRecord[] = [];
+  readonly #env: Pick<Env, "checksum">;
+  #last = 0;
+  #saved: readonly TermRecord[] | undefined;
+
+  constructor(env: Pick<Env, "checksum">) {
+    this.#env = env;
+  }
+
+  /** Continues from rows that are at `applied`. If they have no history, it begins there. */
+  load(keyspace: Pick<Keyspace, "system">, applied: AppliedPosition): void {
+    const row = keyspace.system(ROW);
+    this.terms = row === undefined ? [] : decodeTerms(new ByteReader(row));
+    this.#truncateAfter(applied.index);
+    if (this.terms.at(-1)?.term !== applied.term)
+      this.terms = [{ term: applied.term, first: applied.index, isPartial: true, checksums: [] }];
+    this.committed = applied.index;
+  }
+
+  /** The entry replaces any entries from its index on. */
+  append(entry: Entry): void {
+    if (entry.index <= this.#last) this.#truncateAfter(entry.index - 1);
+    this.#last = entry.index;
+    const record = this.terms.at(-1);
+    if (record?.term !== entry.term) {
+      const next = { term: entry.term, first: entry.index, isPartial: record === undefined, checksums: [] };
+      this.terms = [...this.terms.slice(1 - HISTORY_TERMS_MAX), next];
+    } else if (!record.isPartial && entry.index === record.first + 2 ** record.checksums.length) {
+      // A recovery from a lost quorum turns configuration changes into empty entries, whose checksum is 0.
+      const checksum = entry.kind === EntryKind.normal ? this.#env.checksum(entry.data) : 0;
+      this.terms = this.terms.with(-1, { ...record, checksums: [...record.checksums, checksum] });
+    }
+  }
+
+  /** Call this for every flush, so that the stored history covers the stored rows. */
+  save(keyspace: Pick<Keyspace, "putSystem">): void {
+    if (this.#saved === this.terms) return;
+    const out = new ByteWriter(256);
+    encodeTerms(out, this.terms);
+    keyspace.putSystem(ROW, out.copy());
+    this.#saved = this.terms;
+  }
+
+  /** Makes the next `save` write the row, because it gets another keyspace. */
+  onKeyspaceReplaced(): void {
+    this.#saved = undefined;
+  }
+
+  /** True if Raft cannot have produced both logs. A summary that is old, or from a deposed leader, is never enough. */
+  contradicts(other: HistorySummary): boolean {
+    const committed = Math.min(this.committed, other.committed);
+    const [ownTerm, otherTerm] = [termAt(this, committed), termAt(other, committed)];
+    if (ownTerm !== undefined && otherTerm !== undefined && ownTerm !== otherTerm) return true;
+    const records = new Map(other.terms.map((record) => [record.term, record]));
+    return this.terms.some((record) => haveDifferentLeaders(record, records.get(record.term) ?? record));
+  }
+
+  #truncateAfter(last: number): void {
+    this.#last = last;
+    this.terms = this.terms
+      .filter(({ first }) => first <= last)
+      .map((record) => ({ ...record, checksums: record.checksums.filter((_, at) => record.first + 2 ** at <= last) }));
+  }
+}
