@@ -48,7 +48,7 @@ test("a copy from an earlier run is refused however often it is started", async 
   }
 });
 
-test("after a copy has formed a quorum with a lagging node, the status says so, and the lost writes are exported", async () => {
+test("after a copy has formed a quorum with a lagging node, the status says so, both sides are saved, and either can be chosen", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
   const intact = (await cluster.leaders()).get(1) as string;
   const [restored, lagging] = cluster.names.filter((name) => name !== intact) as [string, string];
@@ -73,15 +73,40 @@ test("after a copy has formed a quorum with a lagging node, the status says so, 
   const status = sherd("status", "--http-port", String(cluster.node(lagging).httpPort));
   expect(status.stdout).toMatch(/SHERD_REPLICA_DIVERGED.*sherd export FILE --data/);
   expect(status.status).toBe(1);
+  const http = ["--http-port", String(cluster.node(lagging).httpPort)];
+  const resp = ["--port", String(cluster.node(lagging).respPort)];
+  await eventually("the listed split", WAIT_MS, async () =>
+    (await cluster.status()).comparison?.mismatches.find(({ group, outcome }) => group === 1 && outcome === "split"),
+  );
+  const listed = sherd("cluster", "verify", "--list", ...http);
+  expect(listed.stdout).toContain(`SPLIT: a replica on ${intact}`);
+  expect(listed.stdout).toContain(`the history of shard 1 has split: the replica on ${intact}`);
+  expect(listed.status).toBe(1);
+  const metrics = await fetch(`http://127.0.0.1:${cluster.node(intact).httpPort}/metrics`);
+  expect(await metrics.text()).toMatch(/^sherd_replica_diverged\{.*shard="1".*\} 1$/m);
+  const exported = (name: string, ...source: string[]): string[] | undefined => {
+    const file = join(cluster.data, name);
+    expect(sherd("export", file, ...source)).toMatchObject({ status: 0 });
+    return readFileSync(file, "utf8")
+      .match(/lost-\d|later/g)
+      ?.sort();
+  };
+  expect(exported("running.jsonl", ...resp)).toEqual(["later"]);
   await cluster.kill(restored);
   const plan = sherd("cluster", "recover", "--lost", restored, "--http-port", String(cluster.node(lagging).httpPort));
   expect(plan.stdout).toContain(`WARNING: ${intact} has a diverged replica of shard 1`);
+  await cluster.start(restored);
   await cluster.kill(intact);
-  const file = join(cluster.data, "saved.jsonl");
-  expect(sherd("export", file, "--data", cluster.dataOf(intact))).toMatchObject({ status: 0 });
-  expect(
-    readFileSync(file, "utf8")
-      .match(/lost-\d|later/g)
-      ?.sort(),
-  ).toEqual(keys);
-});
+  expect(exported("stopped.jsonl", "--data", cluster.dataOf(intact))).toEqual(keys);
+
+  expect(sherd("cluster", "replace", intact, ...http)).toMatchObject({ status: 0 });
+  renameSync(cluster.dataOf(intact), join(cluster.data, "diverged"));
+  await cluster.start(intact);
+  expect(exported("chosen-running.jsonl", ...resp)).toEqual(["later"]);
+  const connection = await RespConnection.open({ host: "127.0.0.1", port: cluster.node(lagging).respPort });
+  expect(await connection.call(["DEL", "later"]).finally(() => connection.close())).toBe(1);
+  expect(sherd("import", join(cluster.data, "stopped.jsonl"), "--replace", ...resp)).toMatchObject({ status: 0 });
+  expect(exported("chosen-stopped.jsonl", ...resp)).toEqual(keys);
+  expect(sherd("cluster", "verify", "--acknowledge", ...http)).toMatchObject({ status: 0 });
+  expect(sherd("cluster", "verify", "--list", ...http)).toMatchObject({ status: 0, stdout: "No mismatches.\n" });
+}, 180_000);

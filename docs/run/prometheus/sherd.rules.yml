@@ -15,7 +15,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has stopped
-          description: The replica's data is corrupt, or it cannot apply a log entry. Run `sherd status` for details.
+          description: The replica's data is corrupt, its history has split, or it cannot apply a log entry. Run `sherd status` for details.
+      - alert: SherdHistorySplit
+        expr: sherd_replica_diverged == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has writes that its group lacks
+          description: Keep this node's directory, which may have their only copy. Save both sides, and choose one (docs/run/verify.md).
       - alert: SherdCommandFails
         expr: sherd_replica_failed_command == 1
         labels: { severity: critical }

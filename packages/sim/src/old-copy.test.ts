@@ -10,9 +10,10 @@ test.each(OLD_COPY_SITUATIONS.map(({ what }, at) => [what, at] as const))("an ol
   expect(runSeed({ ...RUN, seed: BigInt(at) }).violation).toBeUndefined();
 });
 
-// This is a known limit (docs/run/operations.md, Volume snapshots): the logs agree in every index and term.
-test("only the comparison notices a split within one term that another election has followed", () => {
-  expect(runSeed({ ...RUN, seed: 1149466698n }).violation?.invariant).toBe("the comparison finds equal replicas");
+test("a split that indexes and terms hide is found, and both sides are kept", () => {
+  const runs = [1149466698n, 10n, 25n].map((seed) => runSeed({ ...RUN, seed }));
+  expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+  expect(runs.some(({ coverage }) => coverage.of("old copy: indexes and terms hide the split") > 0)).toBe(true);
 });
 
 test.each(oldCopyBugs)("the run fails when $what", (bug) => {

@@ -58,7 +58,9 @@ const PLAIN_SITUATIONS: readonly Situation[] = [
 /** A seed selects the situation whose position is its remainder. */
 export const OLD_COPY_SITUATIONS: readonly Situation[] = [
   ...PLAIN_SITUATIONS,
-  ...PLAIN_SITUATIONS.map(({ what, play }): Situation => ({ what: `${what}, before the upgrade`, play, isBeforeUpgrade: true })),
+  ...PLAIN_SITUATIONS.map(
+    ({ what, play }): Situation => ({ what: `${what}, before the upgrade`, play, isBeforeUpgrade: true }),
+  ),
   { what: "an election follows the second leader of a term", play: (run) => run.splitAndElect() },
   { what: "two histories were mixed before the upgrade", play: (run) => run.splitAndElect(), isBeforeUpgrade: true },
   { what: "the leader offers a snapshot", play: (run) => run.splitAndTruncate(), hasShortLog: true },
@@ -76,7 +78,8 @@ export function playOldCopy(world: World, options: Options): number {
 
 const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
 const listsSplit = ({ node }: SimHost): boolean =>
-  node !== undefined && comparisonOf(node.map).mismatches.some(({ group, outcome }) => group === SHARD && outcome === "split");
+  node !== undefined &&
+  comparisonOf(node.map).mismatches.some(({ group, outcome }) => group === SHARD && outcome === "split");
 const reportsSplit = ({ node }: SimHost): boolean =>
   node?.inspect().problems.some(({ kind, text }) => kind === "replica-diverged" && text.includes("shard 1")) === true;
 
@@ -92,7 +95,11 @@ class OldCopyRun {
   readonly #world: World;
   readonly #random: Random;
 
-  constructor(world: World, { engine = "memory", sabotage }: Options, { isBeforeUpgrade, nodes = 3, hasShortLog }: Situation) {
+  constructor(
+    world: World,
+    { engine = "memory", sabotage }: Options,
+    { isBeforeUpgrade, nodes = 3, hasShortLog }: Situation,
+  ) {
     this.#world = world;
     this.#random = world.random.stream(OLD_COPY);
     this.cluster = new Cluster(world, {
@@ -154,15 +161,27 @@ class OldCopyRun {
     this.#rejoin(side);
   }
 
+  /** After the restart, only the stored history knows of the split. A new leader would first try an append. */
   splitAndTruncate(): void {
-    const side = this.#fork("later", 0);
-    const hasEntries = ({ node }: SimHost): boolean =>
-      node !== undefined && node.components.log.first(SHARD) <= side.replica.committed + LOST_WRITES_MAX;
-    this.#await("the log is truncated", () => {
-      this.#write(1);
-      return !this.cluster.hosts.some(hasEntries);
-    });
+    const side = this.#fork("later", 2 * LOST_WRITES_MAX);
+    this.#truncateLog();
+    for (const host of [...this.#followers(), this.#leader()]) {
+      host.process?.crash("power");
+      host.start();
+    }
+    this.#truncateLog();
     this.#rejoin(side);
+  }
+
+  #truncateLog(): void {
+    this.#write(1);
+    const { committed } = replicaOn(this.#leader()) as Replica;
+    this.#await("the log is truncated", () => {
+      this.#write(1, 0, 8 * KIB);
+      return this.cluster.hosts.every(
+        ({ node }) => node === undefined || node.components.host.log.first(SHARD) > committed,
+      );
+    });
   }
 
   /** No leader ever sends a message to the intact replica, because it is no longer a member. */
@@ -171,7 +190,12 @@ class OldCopyRun {
     const { intact, replica } = side;
     const knowsRemoval = ({ node }: SimHost): boolean =>
       node !== undefined && isRemoved(node.map, intact.info.id, SHARD, replica.id);
-    this.#onLeader((node) => node.changeMembers((draft) => replaceAfter(draft, REPLACE_AFTER_MS), () => {}));
+    this.#onLeader((node) =>
+      node.changeMembers(
+        (draft) => replaceAfter(draft, REPLACE_AFTER_MS),
+        () => {},
+      ),
+    );
     this.#runFor(REPLACE_AFTER_MS);
     this.#await("a dead node is replaced", () => this.cluster.hosts.some(knowsRemoval));
     if (restarts) {
@@ -207,14 +231,17 @@ class OldCopyRun {
   #rejoin({ intact, replica, acknowledged }: IntactSide): void {
     const { hosts } = this.cluster;
     const leader = this.#leader();
-    const { log, history } = (leader.node as Node).components;
+    const { host, history } = (leader.node as Node).components;
     // The intact replica may not have recorded the commit of its last entry.
-    const termThere = log.term(SHARD, index(replica.committed - 1));
-    const isHidden = termThere === replica.term && (replicaOn(leader) as Replica).term > replica.term;
+    const termThere = host.log.term(SHARD, index(replica.committed - 1));
+    const hasHidingLeader = (): boolean =>
+      termThere === replica.term && hosts.map(replicaOn).some((one) => one?.leads === true && one.term > replica.term);
+    intact.start();
+    this.#await("a split is reported", () => hosts.some(reportsSplit) || hasHidingLeader());
+    const isHidden = hasHidingLeader();
     if (isHidden) this.#world.coverage.count("old copy: indexes and terms hide the split");
     // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
     const mayMix = isHidden && !history.isExchanged;
-    intact.start();
     if (mayMix) this.#upgradeAndCompare();
     // If the intact node has the highest term, it leads, and the other two stop.
     this.#await("a split is reported", () => hosts.some(reportsSplit));
@@ -245,11 +272,11 @@ class OldCopyRun {
     process?.run(() => action(node as Node));
   }
 
-  #write(count: number, pauseMs = 0): void {
+  #write(count: number, pauseMs = 0, valueBytes = 0): void {
     const { recorder } = this.cluster;
     for (let written = 0; written < count; written += 1) {
       const [leader, key] = [this.#leader(), `key${recorder.operations}`];
-      const operation = recorder.begin(OLD_COPY, key, { kind: "set", keys: [key], valueBytes: 0 });
+      const operation = recorder.begin(OLD_COPY, key, { kind: "set", keys: [key], valueBytes });
       let outcome: string | undefined;
       leader.process?.run(() =>
         call(leader, operation, false, (reply) => {

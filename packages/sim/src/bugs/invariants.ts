@@ -77,6 +77,7 @@ export const INVARIANTS = [
   "the cluster recovers after the faults",
   "the cluster works after a recovery",
   "the comparison finds equal replicas",
+  "two histories are not mixed",
   "the coordinator uses only shards of its own format level",
   "the minority stops serving",
   "the Raft core and the store have the same configuration",

@@ -4,6 +4,7 @@ import type { Sabotage } from "../node/index.ts";
 import { OLD_COPY } from "../old-copy.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
+import { historyBugs } from "./history-bugs.ts";
 
 const ignoring = (kind: LogFinding["kind"]): Sabotage =>
   patched(HistoryGuard, ({ onFinding }) => ({
@@ -14,6 +15,7 @@ const ignoring = (kind: LogFinding["kind"]): Sabotage =>
 
 /** Bugs in the handling of a node that was restored from an old copy. */
 export const oldCopyBugs: readonly Bug[] = [
+  ...historyBugs,
   {
     name: "old-copy-accepted",
     what: "a node goes on although a heartbeat shows that it has lost acknowledged entries",
@@ -33,7 +35,7 @@ export const oldCopyBugs: readonly Bug[] = [
     what: "entries with the same index and term are assumed to be equal after a vote was forgotten",
     make: () => ignoring("compare"),
     profile: OLD_COPY,
-    breaks: "the comparison finds equal replicas",
+    breaks: "a split is reported",
   },
   {
     name: "split-forgotten",

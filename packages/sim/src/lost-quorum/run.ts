@@ -13,6 +13,7 @@ import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import { Launcher } from "../faults/index.ts";
+import { withoutHistory } from "../network/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import { Operator } from "../operator.ts";
 import { shardOf } from "../plan.ts";
@@ -339,7 +340,8 @@ function dropRaftMessages({ node }: SimHost, isDropped: (group: GroupId) => bool
   const { peerEvents } = node.components;
   const onMessage = peerEvents.onMessage.bind(peerEvents);
   peerEvents.onMessage = (from, bytes) => {
-    const message = bytes[0] === MessageTag.raft ? decodeMessage(bytes) : undefined;
+    const inner = withoutHistory(bytes);
+    const message = inner[0] === MessageTag.raft ? decodeMessage(inner) : undefined;
     if (message?.tag !== MessageTag.raft || !isDropped(message.group)) onMessage(from, bytes);
   };
 }

@@ -14,6 +14,5 @@
  * - No callback runs synchronously inside a call from the process.
  * - A process never receives data that was sent to an earlier process of its node.
  */
-export { faultyLinks } from "./messages.ts";
+export { faultyLinks, withoutHistory } from "./messages.ts";
 export { type NetworkOptions, SimNetwork } from "./network.ts";
-export { withoutHistory } from "./messages.ts";

@@ -1,6 +1,7 @@
 import { concatBytes } from "sherd/core/base";
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.ts";
+import { withoutHistory } from "../network/index.ts";
 import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { drawProfile } from "../profile.ts";
 import { Scenario } from "../testing/scenario.ts";
@@ -49,13 +50,14 @@ test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate 
   let bare = 0;
   const links: NonNullable<Sabotage["links"]> = (real) =>
     replaceMethods(real, {
-      send(to, message) {
+      send(to, sent) {
+        const message = withoutHistory(sent);
         if (message[0] === TRANSFER && message[PART_AT] === INSTALL) {
           const group = message.subarray(1, 5);
           real.send(to, concatBytes([new Uint8Array([RAFT]), group, message.subarray(SNAPSHOT_AT)]));
           bare += 1;
         }
-        real.send(to, message);
+        real.send(to, sent);
       },
     });
   const scenario = new Scenario(2n, { links }, SMALL_LOG);

@@ -172,6 +172,8 @@ export const COVERAGE_PROBES = [
   "eviction: expiry index sampled",
   "eviction: key has changed",
   "eviction: key is unavailable",
+  "history: removed replica compared",
+  "history: split found",
   "failed command: replica stopped",
   "failed command: rows discarded",
   "failed command: skip refused after fencing",

@@ -89,6 +89,7 @@ export interface NodeComponents {
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
+  readonly history: HistoryGuard;
   readonly comparison: ReplicaComparison;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;

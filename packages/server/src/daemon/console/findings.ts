@@ -111,10 +111,12 @@ function nodeFindings({ nodes, ok, comparison }: ClusterStatus): Finding[] {
 function mismatchFindings({ comparison }: ClusterStatus): Finding[] {
   const distinct = new Map(comparison?.mismatches.map((one) => [describeMismatch(one), one.outcome]));
   return [...distinct].map(([what, outcome]) => ({
-    severity: outcome === "undecided" ? "critical" : "warning",
+    severity: outcome === "undecided" || outcome === "split" ? "critical" : "warning",
     text: `A check of the replicas found that ${what}.`,
     advice:
-      "The cause is a bug or bad hardware. `sherd cluster verify --list` shows the keys, and `--acknowledge` removes this message.",
+      outcome === "split"
+        ? "Keep that node's directory. Save both sides, and choose one (docs/run/verify.md)."
+        : "The cause is a bug or bad hardware. `sherd cluster verify --list` shows the keys, and `--acknowledge` removes this message.",
   }));
 }
 
