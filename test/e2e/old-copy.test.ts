@@ -53,6 +53,11 @@ test("after a copy has formed a quorum with a lagging node, the status says so, 
   const intact = (await cluster.leaders()).get(1) as string;
   const [restored, lagging] = cluster.names.filter((name) => name !== intact) as [string, string];
   await cluster.kill(lagging);
+  // If the copy forgot an election of the meta group, that group could split too, and nothing could be listed.
+  await eventually("new leaders", WAIT_MS, async () => {
+    const { ok, groups, coordinator } = await cluster.status();
+    return (ok && [...groups, coordinator].every((one) => (one?.leader ?? lagging) !== lagging)) || undefined;
+  });
   process.kill(cluster.process(restored).pid, "SIGSTOP");
   const restore = copyDirectory(cluster, restored);
   process.kill(cluster.process(restored).pid, "SIGCONT");
