@@ -25,7 +25,8 @@ export class SnapshotRows {
       const raw = { key: input.take(keyBytes), value: input.take(valueBytes), isValid: true };
       const [name, number] = classOfRaw(raw) === RowClass.system ? latin1(nameOfRaw(raw)).split(":") : [];
       if (name === "size") this.#sizeRows.set(Number(number), contentOfRaw(raw));
-      else this.#hash.update(Uint8Array.of(database)).update(raw.key).update(raw.value);
+      // The history of the log includes uncommitted entries, and begins where each replica was upgraded.
+      else if (name !== "terms") this.#hash.update(Uint8Array.of(database)).update(raw.key).update(raw.value);
       const { slot = 0, row } = decodeRawRow(raw);
       if (row === undefined) continue;
       const bytes = logicalBytesOf(nameOfRaw(raw).length, row.payload.length);
