@@ -201,6 +201,7 @@ export { RowLookups } from "./row-lookups.ts";
 export { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
+export { decodeTerms, encodeTerms, HISTORY_TERMS_MAX, type HistorySummary, type TermRecord } from "./term-records.ts";
 export {
   NO_CHANGES,
   ScriptAction,

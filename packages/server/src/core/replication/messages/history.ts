@@ -10,7 +10,7 @@ import {
   type Term,
   term,
 } from "../../base/index.ts";
-import { decodeTerms, encodeTerms, type HistorySummary } from "../replica/index.ts";
+import { decodeTerms, encodeTerms, type HistorySummary } from "../../execution/state-machine/index.ts";
 import { MessageTag } from "./tags.ts";
 
 /** The history of the sender's replica. */

@@ -49,7 +49,7 @@ export {
 } from "./cluster-snapshot-pins.ts";
 export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.ts";
 export type { HotKey } from "./hot-keys.ts";
-export { decodeTerms, encodeTerms, type HistorySummary, LogHistory } from "./log-history.ts";
+export { LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { PendingRead } from "./pending-read.ts";
 export { ReadLease } from "./read-lease.ts";

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32, index, term, utf8Bytes } from "../../base/index.ts";
+import { HISTORY_TERMS_MAX } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
-import { HISTORY_TERMS_MAX, LogHistory } from "./log-history.ts";
+import { LogHistory } from "./log-history.ts";
 
 const entriesOf = (terms: readonly number[], leader = "a"): Entry[] =>
   terms.map((one, at) => ({ index: index(at + 2), term: term(one), kind: EntryKind.normal, data: utf8Bytes(leader) }));
