@@ -67,3 +67,28 @@ test("sparse values keep their stored size in exports, backups and copies", asyn
   await succeeds(...copy);
   expect(await target.run("STRLEN short", "BITCOUNT short")).toEqual([1_000_001, 4]);
 });
+
+test("a user who may not run scripts or SETRANGE can import a short sparse string", async () => {
+  const [{ run, at }, file] = [await start(), join(newDirectory(), "keys.jsonl")];
+  await run("SETRANGE short 900000 x");
+  await succeeds("export", file, ...at);
+  for (const rule of ["-setrange", "-eval"]) {
+    await run("FLUSHALL", `ACL SETUSER default +@all ${rule}`);
+    await succeeds("import", file, ...at);
+    expect(await run("STRLEN short", "BITCOUNT short")).toEqual([900_001, 4]);
+  }
+});
+
+test("values with thousands of holes stay within the limits of a script", async () => {
+  const [{ run, at }, file] = [await start(), join(newDirectory(), "keys.jsonl")];
+  const numbers = Array.from({ length: 2_100 }, (_, number) => number + 1);
+  const items = numbers.slice(0, 300);
+  await run("BF.RESERVE seen 0.01 100000000", ...items.map((item) => `BF.ADD seen ${item}`));
+  await run(...numbers.map((n) => `SETBIT long ${n * 2 ** 19 - 1} 1`));
+  await run(...numbers.map((n) => `SETBIT short ${n * 30_000} 1`));
+  await succeeds("export", file, ...at);
+  await run("FLUSHALL");
+  await succeeds("import", file, ...at);
+  expect(await run("BITCOUNT long", "BITCOUNT short")).toEqual([numbers.length, numbers.length]);
+  expect(await run(...items.map((item) => `BF.EXISTS seen ${item}`))).toEqual(items.map(() => 1));
+});

@@ -2,9 +2,11 @@ import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError } from "../../core/base/index.ts";
 import { compare } from "./compare.ts";
 import { restoreCommand, setCommand, sparseSetCommand } from "./create-command.ts";
+import { IN_FLIGHT_BYTES_MAX } from "./limits.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { type Command, textOf, type Word } from "./replies.ts";
+import { WeightedSemaphore } from "./semaphore.ts";
 import { ShardBatches } from "./shard-batches.ts";
 import { keyInSlot } from "./slot-keys.ts";
 import { smallValueOf } from "./small-values.ts";
@@ -12,7 +14,7 @@ import { Source } from "./source.ts";
 import { type Outcome, storeStaged } from "./staging.ts";
 import type { Call, Store } from "./store.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
-import { ChunkedValue } from "./value.ts";
+import { ChunkedValue, firstPart } from "./value.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 /**
@@ -23,6 +25,9 @@ import { WriteQueue } from "./write-queue.ts";
  * - `replace`: it gets the record's value and expiry time.
  */
 export type Existing = "compare" | "skip" | "replace";
+
+/** How the releases of Redis and sherd refuse a command that is disabled or not allowed, also within a script. */
+const FORBIDDEN = /NOPERM|no permissions|can't run this command|unknown (\w+ )?command/i;
 
 export interface Written {
   stored: number;
@@ -46,6 +51,8 @@ export class Writer implements Sink {
   /** Each database has its own connections, and a reader for comparing existing keys. */
   readonly #databases: Map<number, Promise<Database>> = new Map();
   readonly #queue: WriteQueue = new WriteQueue((batch) => this.#writeBatch(batch));
+  /** The queue's budget does not count holes, so this one limits the strings whose holes are filled in. */
+  readonly #expanded: WeightedSemaphore = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
   /** RESTORE creates a collection several times faster than a script does. Only sherd validates its payload fully. */
   #usesRestore: boolean;
   /** Returns the time up to which keys and fields are skipped as expired. */
@@ -165,13 +172,14 @@ export class Writer implements Sink {
   async #writeTogether(reader: Reader, calls: readonly RecordCall[]): Promise<void> {
     const { store } = reader.source;
     await store.callEach(calls);
-    const [existing, refused]: [Sent[], DataRecord[]] = [[], []];
+    const [existing, refused, forbidden]: [Sent[], DataRecord[], DataRecord[]] = [[], [], []];
     for (const call of calls) {
       const { record, result } = call;
       if (result === "OK") this.written.stored += 1;
       else if (result === null || (result instanceof RespError && result.kind === "BUSYKEY")) existing.push(call);
       // The user may not run the script for a sparse string, or it exceeds the limits of an older release.
-      else if (result instanceof RespError && call.command[0] === "EVAL") refused.push(record);
+      else if (result instanceof RespError && call.command[0] === "EVAL")
+        (FORBIDDEN.test(result.message) ? forbidden : refused).push(record);
       else if (result instanceof RespError && record.value instanceof ChunkedValue) {
         // The user or the cluster lacks RESTORE, or only this value does not suit it, such as a set with a member
         // twice.
@@ -179,7 +187,20 @@ export class Writer implements Sink {
         refused.push(record);
       } else throw store.failure("storing", record.key, result as RespValue);
     }
-    await awaitAll([this.#keep(reader, existing), ...refused.map((record) => this.#writeAlone(reader, record))]);
+    await awaitAll([
+      this.#keep(reader, existing),
+      ...refused.map((record) => this.#writeAlone(reader, record)),
+      ...forbidden.map((record) => this.#writeWithZeros(reader, record)),
+    ]);
+  }
+
+  /** Stores a short sparse string with SET, because staging would need a script too. */
+  #writeWithZeros(reader: Reader, record: DataRecord): Promise<void> {
+    const { value } = record;
+    if (!(value instanceof ChunkedValue)) return this.#writeAlone(reader, record);
+    return this.#expanded.run(value.bytes, () =>
+      this.#writeAlone(reader, { ...record, value: Buffer.concat(Array.from(value.items(), firstPart)) }),
+    );
   }
 
   async #writeAlone(reader: Reader, record: DataRecord, isRetry = false): Promise<void> {
