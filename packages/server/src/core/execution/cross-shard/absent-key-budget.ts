@@ -1,11 +1,7 @@
 import { type ErrorReply, err } from "../commands/index.ts";
 
-/** Looking up this many keys blocks the node for about a second, and takes about 100 MB. */
-const ABSENT_KEYS_MAX = 250_000;
-
-export const TOO_MANY_ABSENT_KEYS: ErrorReply = err(
-  `the script looked up more than ${ABSENT_KEYS_MAX} keys in a row that do not exist; nothing was done. Give its loop an upper bound, or do its work in several calls.`,
-);
+/** This is as many keys as one command can name. Looking them up blocks the node for a few seconds. */
+const ABSENT_KEYS_MAX = 1_100_000;
 
 /**
  * Ends a script that searches for a key which does not exist. Such a search would otherwise fill the batch's memory, and
@@ -14,14 +10,25 @@ export const TOO_MANY_ABSENT_KEYS: ErrorReply = err(
  * Only computed names can exhaust the budget: it grows by one key for each byte from which a script can take a name.
  */
 export class AbsentKeyBudget {
+  readonly #keysMax: number;
   #keysLeft = 0;
+
+  constructor(keysMax: number = ABSENT_KEYS_MAX) {
+    this.#keysMax = keysMax;
+  }
+
+  get error(): ErrorReply {
+    return err(
+      `the script looked up more than ${this.#keysMax} keys in a row that do not exist; nothing was done. Give its loop an upper bound, or do its work in several calls.`,
+    );
+  }
 
   get isExhausted(): boolean {
     return this.#keysLeft < 0;
   }
 
   beginRequest(args: readonly Uint8Array[]): void {
-    this.#keysLeft = ABSENT_KEYS_MAX;
+    this.#keysLeft = this.#keysMax;
     for (const { length } of args) this.#keysLeft += length;
   }
 
@@ -31,6 +38,6 @@ export class AbsentKeyBudget {
 
   /** Records that the request has found or written a further key, of which it can have read `readBytes`. */
   renew(readBytes: number): void {
-    this.#keysLeft = Math.max(this.#keysLeft, ABSENT_KEYS_MAX) + readBytes;
+    this.#keysLeft = Math.max(this.#keysLeft, this.#keysMax) + readBytes;
   }
 }

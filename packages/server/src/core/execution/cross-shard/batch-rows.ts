@@ -29,7 +29,8 @@ export const TEMPORARY_ROW: Row = newRow(RowKind.string, 0, 0, EMPTY_BYTES);
 
 /**
  * The share of the batch's memory that a script may take in one pass. The node can shrink its row cache to make room
- * only between passes, and this much fits into the reserve of its memory budget.
+ * only between passes, and this much fits into the reserve of its memory budget. A pass also at most doubles the
+ * cache, because adding a key blocks the node for longer than looking it up again.
  */
 const PASS_CACHE_SHARE = 1 / 4;
 
@@ -77,22 +78,21 @@ export class BatchRows implements CommandKeyspace {
   readonly #disputedKeys: Set<CachedKey> = new Set();
   /** The disputes for which both rows have already been fetched again. */
   readonly #checkedPairs: Set<string> = new Set();
-  #cacheBytesBeforePass = 0;
+  #passBytesMax = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
   beginPass(): void {
-    this.#cacheBytesBeforePass = this.#deps.cache.bytes;
+    const { cache, cacheBytesMax } = this.#deps;
+    const growthBytes = Math.min(cacheBytesMax * PASS_CACHE_SHARE, cache.bytes);
+    this.#passBytesMax = cache.bytes + Math.max(growthBytes, REMOTE_ROW_CACHE_BYTES);
   }
 
   /** Whether the pass has added so many keys to the cache that a script should stop guessing until after the fetch. */
   get hasPassFilledCache(): boolean {
-    const { cache, cacheBytesMax } = this.#deps;
-    return (
-      cache.bytes - this.#cacheBytesBeforePass > Math.max(cacheBytesMax * PASS_CACHE_SHARE, REMOTE_ROW_CACHE_BYTES)
-    );
+    return this.#deps.cache.bytes > this.#passBytesMax;
   }
 
   /** Removes the keys from the read set that were first used by the request `index` or a later one. */

@@ -24,7 +24,6 @@ import {
 } from "../commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
 import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
-import { TOO_MANY_ABSENT_KEYS } from "./absent-key-budget.ts";
 import { BatchContext } from "./batch-context.ts";
 import { BatchLibraries, type LibraryCache } from "./batch-libraries.ts";
 import { BatchRows } from "./batch-rows.ts";
@@ -77,6 +76,8 @@ export interface BatchDependencies {
   readonly libraryCache: LibraryCache;
   /** The size to which `cache` may grow during a batch. */
   readonly cacheBytesMax: number;
+  /** Defaults to the production limit of `AbsentKeyBudget`. */
+  readonly absentKeysMax?: number | undefined;
   /** The format level of the coordinator's group. A batch follows the rules of the level at which it began. */
   currentLevel(): Level;
   readonly dataSize?: { readonly isFull: boolean } | undefined;
@@ -122,7 +123,7 @@ export class CrossShardBatch {
   thrown: { readonly index: number; readonly reply: ErrorReply } | undefined;
   readonly #deps: BatchDependencies;
   readonly #undo: UndoLog = new UndoLog();
-  readonly #running: RunningRequest = new RunningRequest();
+  readonly #running: RunningRequest;
   readonly #scriptRunner: ShardScripts;
   readonly #savepoints: Savepoint[] = [];
   /** For each request, the number of passes that have had to start at it because it had guessed wrongly. */
@@ -136,6 +137,7 @@ export class CrossShardBatch {
   #replyBytes = 0;
 
   constructor(deps: BatchDependencies, requests: readonly BatchRequest[], timeMs: number, attempt: number) {
+    this.#running = new RunningRequest(deps.absentKeysMax);
     const shared = { ...deps, attempt, running: this.#running, undo: this.#undo };
     this.#deps = deps;
     this.requests = [...requests];
@@ -291,7 +293,7 @@ export class CrossShardBatch {
     if (running.hasTooManyAbsentKeys) {
       // A limit's error needs no validation, so the shards do not have to log and lock all those keys.
       this.rows.forgetUsesFrom(index);
-      return this.#undoAndReply(TOO_MANY_ABSENT_KEYS, true);
+      return this.#undoAndReply(running.absentKeys.error, true);
     }
     if (running.hasMissed) {
       running.isPassSpeculative = true;

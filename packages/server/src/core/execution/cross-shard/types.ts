@@ -85,9 +85,13 @@ export class RunningRequest {
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;
   readonly writtenShards: Set<GroupId> = new Set();
-  readonly absentKeys: AbsentKeyBudget = new AbsentKeyBudget();
+  readonly absentKeys: AbsentKeyBudget;
   /** Whether a script has exhausted `absentKeys`, and the shards have confirmed that those keys do not exist. */
   hasTooManyAbsentKeys = false;
+
+  constructor(absentKeysMax: number | undefined) {
+    this.absentKeys = new AbsentKeyBudget(absentKeysMax);
+  }
 
   begin(index: number, homeShard: GroupId, version: number): void {
     this.index = index;

@@ -101,6 +101,7 @@ export class BatchLoop {
       textCache: new ScriptTextCache(),
       libraryCache: {},
       cacheBytesMax: REMOTE_ROW_CACHE_BYTES + deps.batchBytesMax,
+      absentKeysMax: deps.absentKeysMax,
       currentLevel: () => replica.stateMachine.level,
       dataSize: deps.dataSize,
       limits: deps.commandLimits,

@@ -1,15 +1,11 @@
 import { expect, test, vi } from "vitest";
-import { latin1 } from "../../base/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { BatchFetches } from "../../execution/cross-shard/index.ts";
-import { LuaRuntimes } from "../../execution/scripting/index.ts";
-import { readModule } from "../../execution/scripting/testing/lua.ts";
 import { FETCH, FETCH_CODEC } from "../../execution/state-machine/index.ts";
 import { parse, TestCluster } from "./testing/cluster.ts";
 
 const MIB = 1024 * 1024;
-const lua = new LuaRuntimes(readModule, latin1);
-const clusterWith = (batchBytesMax: number) => new TestCluster(3, undefined, batchBytesMax, undefined, lua);
+const clusterWith = (batchBytesMax: number) => new TestCluster(3, undefined, batchBytesMax, undefined, 2_500);
 
 test("a search for a key that does not exist ends long before it fills a large memory budget", () => {
   const cluster = clusterWith(256 * MIB);
@@ -22,27 +18,27 @@ test("a search for a key that does not exist ends long before it fills a large m
   ])
     cluster.submit(parse(job)!, (reply) => replies.push(shown(reply)));
   cluster.runUntilIdle();
-  expect(replies).toEqual(["1", expect.stringContaining("250000 keys in a row that do not exist"), "2"]);
+  expect(replies).toEqual(["1", expect.stringContaining("2500 keys in a row that do not exist"), "2"]);
   expect(cluster.direct("get counter")).toBe("(nil)");
 });
 
 test.each([
-  ["finds a key on the way", "set k200000 x", ""],
-  ["writes a key on the way", "del other", "if i == 200000 then redis.call('set', 'other', 1) end"],
+  ["finds a key on the way", "set k2000 x", ""],
+  ["writes a key on the way", "del other", "if i == 2000 then redis.call('set', 'other', 1) end"],
   [
     "can take the names from a value",
-    `set names ${"n".repeat(20_000)}`,
+    `set names ${"n".repeat(2_000)}`,
     "if i == 1 then redis.call('get', 'names') end",
   ],
 ])("a script may look up more absent keys if it %s", (_, setup, step) => {
   const cluster = clusterWith(1024 * MIB);
   cluster.direct(setup);
-  const text = `for i = 1, 260000 do redis.call('exists', 'k' .. i) ${step} end return 1`;
+  const text = `for i = 1, 4000 do redis.call('exists', 'k' .. i) ${step} end return 1`;
   expect(cluster.run(["eval", text, "0"])).toBe("1");
 });
 
 test("a script takes the batch's memory in steps, between which the node can make room", () => {
-  const cluster = clusterWith(96 * MIB);
+  const cluster = new TestCluster(3, undefined, 96 * MIB);
   const beginRound = vi.spyOn(BatchFetches.prototype, "beginRound");
   const keysByRound = new Map<number, number>();
   for (const shard of cluster.shards) {
@@ -54,9 +50,13 @@ test("a script takes the batch's memory in steps, between which the node can mak
       return read(spec, slot, args);
     };
   }
-  const reply = cluster.run(["eval", "for i = 1, 200000 do redis.call('exists', 'k' .. i) end return 1", "0"]);
+  const reply = cluster.run([
+    "eval",
+    "local name = ('k'):rep(2000) for i = 1, 30000 do redis.call('exists', i .. name) end return 1",
+    "0",
+  ]);
   beginRound.mockRestore();
   expect(reply).toBe("1");
   expect(keysByRound.size).toBeGreaterThan(0);
-  expect(Math.max(...keysByRound.values()) * 384).toBeLessThan(32 * MIB);
+  expect(Math.max(...keysByRound.values()) * 2_384).toBeLessThan(32 * MIB);
 });

@@ -32,6 +32,8 @@ export interface CoordinatorDependencies {
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;
+  /** Defaults to the production limit of `AbsentKeyBudget`. */
+  readonly absentKeysMax?: number | undefined;
   /** Defaults to the production limits. */
   readonly moveLimits?: MoveLimits | undefined;
   /** See `FetchPolicy.isEager`. */

@@ -22,7 +22,6 @@ import {
   validateCommand,
 } from "../../../execution/commands/index.ts";
 import { shown } from "../../../execution/commands/testing/rows.ts";
-import type { LuaRuntimes } from "../../../execution/scripting/index.ts";
 import { testLua } from "../../../execution/scripting/testing/lua.ts";
 import {
   COMMAND_LIMITS,
@@ -103,7 +102,7 @@ export class TestCluster {
     seedOf: (shard: number) => number = () => 1,
     batchBytesMax: number = 2 ** 28,
     level: Level = LEVEL_NEWEST,
-    lua: LuaRuntimes = testLua,
+    absentKeysMax?: number,
   ) {
     const groups = Array.from({ length: count }, (_, at) => groupId(at + 1));
     const firstOwnerOf = (at: Slot): GroupId => groupId(1 + Math.floor((hashSlotOf(at) * count) / SLOT_COUNT));
@@ -148,7 +147,7 @@ export class TestCluster {
         reroute: (_: GroupId, items: PendingRequest[]) => this.#rerouted.unshift(...items),
         retry: () => undefined,
       }),
-      scripts: () => ({ lua, onEffect: () => undefined, events: this.events }),
+      scripts: () => ({ lua: testLua, onEffect: () => undefined, events: this.events }),
       proposeEdit: (edit: MapEdit, complete: () => void) => {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();
@@ -159,6 +158,7 @@ export class TestCluster {
       },
       commandLimits: COMMAND_LIMITS,
       batchBytesMax,
+      absentKeysMax,
       moveLimits: this.moveLimits,
       warnings: { log: () => undefined },
     } as unknown as CoordinatorDependencies);
