@@ -33,6 +33,7 @@
  * RESP.
  */
 
+export { TIME_WITHDRAWN } from "../archive/index.ts";
 export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
 export type { HotKey, Request } from "../replication/replica/index.ts";

@@ -1,4 +1,3 @@
-import { TIME_WITHDRAWN } from "../../archive/index.ts";
 import { type GroupId, groupId, type Index, index, latin1, META_GROUP, rulesAt, SherdError } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
 import {
@@ -14,7 +13,7 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../execution/commands/index.ts";
-import type { NodeApi } from "../../node/index.ts";
+import { type NodeApi, TIME_WITHDRAWN } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import type { Caller } from "./sources.ts";
 
