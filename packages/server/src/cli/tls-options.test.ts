@@ -1,13 +1,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { RespConnection } from "@sherd/client";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { FakeServer } from "../../../client/src/testing/fake-server.ts";
-import { TLS_CHECK_MS } from "../platform/tls/index.ts";
 import { TestAuthority } from "../platform/tls/testing/authority.ts";
 import { clientTls } from "./tls-options.ts";
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval"] }));
-afterEach(() => void vi.useRealTimers().restoreAllMocks());
+afterEach(() => void vi.restoreAllMocks());
 
 test("a running command connects with the renewed certificate and CA", async () => {
   const [before, after] = [await TestAuthority.create("before"), await TestAuthority.create("after")];
@@ -23,7 +21,6 @@ test("a running command connects with the renewed certificate and CA", async () 
 
   await after.replace(files, "client");
   writeFileSync(files.ca, after.text);
-  vi.advanceTimersByTime(TLS_CHECK_MS);
   const connection = await RespConnection.open(address);
   expect(await connection.call(["PING"])).toBe("PONG");
   connection.destroy();
@@ -36,11 +33,12 @@ test("files that are only partly renewed are reported once, and the earlier ones
   const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
 
   writeFileSync(files.cert, renewed.cert);
-  vi.advanceTimersByTime(3 * TLS_CHECK_MS);
-  expect(tls?.cert?.toString().trim()).toBe(earlier.trim());
+  for (let connection = 0; connection < 3; connection += 1) {
+    expect(tls?.cert?.toString().trim()).toBe(earlier.trim());
+    await Promise.resolve();
+  }
   expect(write.mock.calls).toEqual([[expect.stringContaining(files.cert)]]);
 
   writeFileSync(files.key, renewed.key);
-  vi.advanceTimersByTime(TLS_CHECK_MS);
   expect(tls?.cert?.toString().trim()).toBe(renewed.cert.trim());
 });

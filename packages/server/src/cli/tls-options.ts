@@ -2,7 +2,7 @@ import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { pemOf, TLS_CHECK_MS } from "../platform/tls/index.ts";
+import { pemOf } from "../platform/tls/index.ts";
 import { userPath } from "../platform/user-path.ts";
 import { type Side, sidePrefix } from "./credentials.ts";
 
@@ -42,25 +42,26 @@ export function clientTls(options: TlsOptions, side?: Side): ClientTls | undefin
     const detail = `${certOption} and ${keyOption} must be used together.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
-  const paths = JSON.stringify([ca, cert, key]);
-  const files = watchedFiles.get(paths) ?? watch(options);
-  watchedFiles.set(paths, files);
-  return files;
-}
-
-/** A command that polls asks for the same files again and again. */
-const watchedFiles = new Map<string, ClientTls>();
-
-/** Reads the files, and reads them again at intervals, so that every command outlives its certificates. */
-function watch(options: TlsOptions): ClientTls {
   const files = readAll(options);
   // A pipe, such as `--key <(...)`, can be read only once.
-  const { ca, cert, key } = options;
-  if (![ca, cert, key].every((file) => file === undefined || statSync(userPath(file)).isFile())) return files;
+  const areRegular = [ca, cert, key].every((file) => file === undefined || statSync(userPath(file)).isFile());
+  return areRegular ? reloading(options, files) : files;
+}
+
+/** Returns fields that read the files again for each connection, so that every command outlives its certificates. */
+function reloading(options: TlsOptions, initial: ClientTls): ClientTls {
+  let files = initial;
+  let isCurrent = false;
   let lastFailure: string | undefined;
-  setInterval(() => {
+  const current = (): ClientTls => {
+    if (isCurrent) return files;
+    // A connection reads its fields in one synchronous run, and they must belong together.
+    isCurrent = true;
+    queueMicrotask(() => {
+      isCurrent = false;
+    });
     try {
-      Object.assign(files, readAll(options));
+      files = readAll(options);
       lastFailure = undefined;
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
@@ -68,8 +69,12 @@ function watch(options: TlsOptions): ClientTls {
         process.stderr.write(`The earlier certificates stay in use. ${error.message}\n`);
       lastFailure = error.message;
     }
-  }, TLS_CHECK_MS).unref();
-  return files;
+    return files;
+  };
+  const fields: ClientTls = {};
+  for (const name of Object.keys(initial) as (keyof ClientTls)[])
+    Object.defineProperty(fields, name, { enumerable: true, get: () => current()[name] });
+  return fields;
 }
 
 function readAll({ ca, cert, key }: TlsOptions): ClientTls {
