@@ -4,7 +4,7 @@ import {
   groupId,
   LEVEL_2,
   LEVEL_3,
-  LEVEL_4,
+  LEVEL_NEWEST,
   latin1Bytes,
   META_GROUP,
   observeCoverage,
@@ -120,22 +120,22 @@ describe("the coordinator's shard", () => {
       expect(client.ask("mset a 1 b 2 c 3")).toBe("OK");
       expect(scenario.world.nowMs - sentMs).toBeLessThan(500);
     }
-    expect(new Set(levels())).toEqual(new Set([LEVEL_4]));
-    expect(client.ask("sherd.snapshot open")).toMatch(/^\["[\d-]+" \d+ 4 /);
+    expect(new Set(levels())).toEqual(new Set([LEVEL_NEWEST]));
+    expect(client.ask("sherd.snapshot open")).toMatch(new RegExp(`^\\["[\\d-]+" \\d+ ${LEVEL_NEWEST} `));
   });
 
   test("is followed to a new level by a shard whose queue of reads is full", () => {
     const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: LEVEL_3, createdLevel: LEVEL_3 });
     const { hosts } = scenario.cluster;
     const { requests, stateMachine } = scenario.leader().node!.replicaOf(scenario.group)!;
-    vi.spyOn(requests, "hasRoomForReads", "get").mockImplementation(() => stateMachine.level === LEVEL_4);
+    vi.spyOn(requests, "hasRoomForReads", "get").mockImplementation(() => stateMachine.level === LEVEL_NEWEST);
     expect(new RollingUpgrade(scenario.world, hosts, false).ask(hosts[0]!, [])).toBe(true);
     scenario.runFor(2_000);
     expect(new Client(scenario, 0).ask("mset a 1 b 2 c 3")).toBe("OK");
   });
 
   test.each([
-    [LEVEL_2, LEVEL_4],
+    [LEVEL_2, LEVEL_NEWEST],
     [LEVEL_3, LEVEL_3],
   ])("works after a recovery from a lost quorum at level %i, which ends at level %i", (before, after) => {
     const scenario = new Scenario(
@@ -167,7 +167,7 @@ describe("the coordinator's shard", () => {
     expect(survivor.node!.inspect().levels.directoryLevel).toBe(after);
     expect(new RollingUpgrade(scenario.world, [survivor], false).ask(survivor, lost)).toBe(true);
     scenario.runFor(2_000);
-    expect(levels()).toEqual(new Set([LEVEL_4]));
+    expect(levels()).toEqual(new Set([LEVEL_NEWEST]));
   });
 
   test("is added when an upgrade is finished, also with a node down, and leaves atomic commands off", () => {
