@@ -46,6 +46,12 @@ const SMALL_ROUNDS_MS_MAX = 5_000;
 /** The timeout otherwise. It is half of the time for which the queued requests can wait. */
 const LARGE_ROUNDS_MS_MAX: number = COORDINATED_MS_MAX / 2;
 
+/**
+ * The pause after a pass that has blocked the node for at least this long. A client's request takes several iterations,
+ * and would otherwise wait for several passes. The node also needs a few ticks to shrink its row cache.
+ */
+const COOLDOWN_MS = 250;
+
 /** A batch with this many keys lets the node do other work between the steps that visit all of them. */
 const MANY_KEYS = 4_096;
 
@@ -105,6 +111,7 @@ export class BatchAttempt {
   readonly #shardsHeardFrom: Set<GroupId> = new Set();
   /** Whether the first log time that some shard reported was ahead of the coordinator's clock. */
   #isClockBehind = false;
+  #cooldownsMs = 0;
 
   constructor(
     deps: BatchDependencies,
@@ -138,7 +145,7 @@ export class BatchAttempt {
     let smallRounds = 0;
     do {
       const bytesBefore = cache.bytes;
-      yield* this.#runPass();
+      const blockedMs = yield* this.#runPass();
       if (batch.thrown !== undefined) return "threw";
       if (this.rounds === 0 && this.#maySkipFetch()) return yield* this.#prepare(true);
       this.rounds += 1;
@@ -151,6 +158,7 @@ export class BatchAttempt {
       if (!batch.isComplete && this.rounds >= BATCH_ROUNDS_MAX) batch.dropInvalidRequests();
       if (cache.bytes - bytesBefore < SMALL_ROUND_BYTES_MAX) smallRounds += 1;
       if (!batch.isComplete && this.#isTooSlow(smallRounds)) return "tooSlow";
+      if (!batch.isComplete && blockedMs >= COOLDOWN_MS) yield* this.#coolDown();
     } while (!batch.isComplete);
     return yield* this.#prepare(false);
   }
@@ -169,7 +177,7 @@ export class BatchAttempt {
     const msMax = smallRounds >= ROUNDS_BEFORE_TIMEOUT ? SMALL_ROUNDS_MS_MAX : LARGE_ROUNDS_MS_MAX;
     return (
       this.rounds >= ROUNDS_BEFORE_TIMEOUT &&
-      this.#elapsedMs >= msMax + (this.#options.busyNodes?.timeoutExtensionMs ?? 0)
+      this.#elapsedMs >= msMax + this.#cooldownsMs + (this.#options.busyNodes?.timeoutExtensionMs ?? 0)
     );
   }
 
@@ -179,11 +187,24 @@ export class BatchAttempt {
     });
   }
 
-  *#runPass(): Task<void> {
+  *#coolDown(): Task<void> {
+    const untilMs = this.#elapsedMs + COOLDOWN_MS;
+    this.#cooldownsMs += COOLDOWN_MS;
+    yield () => this.#elapsedMs >= untilMs;
+  }
+
+  /** Returns the time since the pass has last yielded, for which it has blocked the node. */
+  *#runPass(): Task<number> {
     const fromMs = this.#elapsedMs;
-    for (const _ of this.batch.runPass(this.#options.passMs)) yield () => true;
-    this.runningMs += this.#elapsedMs - fromMs;
+    let resumedMs = fromMs;
+    for (const _ of this.batch.runPass(this.#options.passMs)) {
+      yield () => true;
+      resumedMs = this.#elapsedMs;
+    }
+    const untilMs = this.#elapsedMs;
+    this.runningMs += untilMs - fromMs;
     yield* this.yieldIfLarge();
+    return untilMs - resumedMs;
   }
 
   /**

@@ -52,8 +52,9 @@ test("a script takes the batch's memory in steps, between which the node can mak
   }
   const reply = cluster.run([
     "eval",
-    "local name = ('k'):rep(2000) for i = 1, 30000 do redis.call('exists', i .. name) end return 1",
+    "local names = {} for i = 1, 2000 do names[i] = i .. ARGV[1] end for db = 0, 15 do redis.call('select', db) for i = 1, 2000 do redis.call('exists', names[i]) end end return 1",
     "0",
+    "k".repeat(2_000),
   ]);
   beginRound.mockRestore();
   expect(reply).toBe("1");
