@@ -1,7 +1,7 @@
 /**
  * JSON documents as canonical text (docs/formats/values.md). No tree of objects is ever built: a value is an offset
  * into the text, a read is a slice, and a write is a list of edits. `path/` has JSONPath, and `regex/` the regular
- * expressions of its filters (docs/use/json-paths.md).
+ * expressions of its filters (docs/use/json.md).
  *
  * Invariants:
  * - Only `canonicalJson` validates JSON. Every other function expects canonical text, and the offset of a value in it.
