@@ -35,7 +35,7 @@ test("one wrong clock expires nothing, and TTLs work again after all clocks were
   await until("MSETEX 2 a v b v EX 3600", 1);
   for (const line of ["SELECT 1", "SHERD.EXPIRY SUSPEND 1", "SET migrated v EX 3600", "SELECT 0"])
     await until(line, "OK");
-  setClocks([...(await cluster.leaders()).values()].slice(0, 1), 1);
+  setClocks([await cluster.leaderOf(1)], 1);
   await reports("ahead of the cluster's time");
   await until("MSET {a}x 1 {b}x 1", "OK");
   expect(await call("EXISTS a b")).toBe(2);

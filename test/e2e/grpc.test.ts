@@ -30,7 +30,7 @@ function connect(address: string): Call {
 test("a call made while the leader of its shard is gone is answered by the next leader, not failed", async () => {
   const cluster = await TestCluster.create();
   await Promise.all(cluster.names.map((name) => cluster.start(name, "--grpc-deadline-ms", String(DEADLINE_MS))));
-  const victim = [...(await cluster.leaders()).values()][0] as string;
+  const victim = await cluster.leaderOf(1);
   const survivor = cluster.names.find((name) => name !== victim) as string;
   const call = connect(`127.0.0.1:${cluster.node(survivor).grpcPort}`);
   const keys = keysOfShards(cluster.file, 2).map(({ key }) => key);

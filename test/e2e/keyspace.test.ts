@@ -167,7 +167,7 @@ test("a scan continues through other nodes when its shard's leader is lost; a fl
   const nodes = await connect("respPort", cluster);
   const keys = Array.from({ length: 500 }, (_, n) => `{tag}${n}`);
   await Promise.all(keys.map((key) => nodes[0]?.value(["SET", key, "v"])));
-  const leader = [...(await cluster.leaders()).values()][0] as string;
+  const leader = await cluster.leaderOf(1);
   const [one, other] = nodes.filter((_, at) => cluster.file.nodes[at]?.name !== leader) as [Asker, Asker];
   const [cursor, first] = (await one.value(["SCAN", "0", "COUNT", "50"])) as [Uint8Array, Uint8Array[]];
   expect(first).toHaveLength(50);

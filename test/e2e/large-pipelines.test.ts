@@ -43,7 +43,7 @@ test.each([
   ["the leader's cluster port", true, "clusterPort"],
   ["a node that forwards", false, "respPort"],
 ] as const)("a pipeline that is written whole before it is read is answered through %s", async (_, leads, port) => {
-  const [leader] = (await cluster.leaders()).values();
+  const leader = await cluster.leaderOf(1);
   const node = cluster.node(cluster.names.find((name) => (name === leader) === leads) as string);
   await writeThenRead(connect({ host: node.host, port: node[port] }));
 });

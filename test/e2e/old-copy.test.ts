@@ -50,7 +50,7 @@ test("a copy from an earlier run is refused however often it is started", async 
 
 test("after a copy has formed a quorum with a lagging node, the status says so, both sides are saved, and either can be chosen", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
-  const intact = (await cluster.leaders()).get(1) as string;
+  const intact = await cluster.leaderOf(1);
   const [restored, lagging] = cluster.names.filter((name) => name !== intact) as [string, string];
   await cluster.kill(lagging);
   // If the copy forgot an election of the meta group, that group could split too, and nothing could be listed.

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { ClusterConnections, RespConnection } from "@sherd/client";
-import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
+import { type ClusterSpec, eventually, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
 import { expect, onTestFinished } from "vitest";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
@@ -10,6 +10,7 @@ import { Forwarders, type ReplyTimeout } from "./forwarders.ts";
 import { startNewCluster } from "./setup-retry.ts";
 
 const LOG_TAIL_CHARACTERS = 6_000;
+const ELECTION_MS_MAX = 30_000;
 
 export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" | "runner"> {
   /** The parent of the data directories. The default is inside the cluster's temporary directory. */
@@ -89,6 +90,11 @@ export class TestCluster extends ProcessCluster {
       if (group.slots.length > 0 && group.leader !== undefined) leaders.set(group.group, group.leader);
     }
     return leaders;
+  }
+
+  /** Returns the leader of a shard. It waits for one, because a busy host can cause an election at any time. */
+  leaderOf(shard: number): Promise<string> {
+    return eventually(`a leader of shard ${shard}`, ELECTION_MS_MAX, async () => (await this.leaders()).get(shard));
   }
 
   /** Returns a client that follows redirections. It is closed when the test finishes. */

@@ -13,7 +13,7 @@ test("values of hundreds of megabytes, asked for at once through a node that doe
   const cluster = await TestCluster.start({ shards: 3, fixedLeaders: true });
   // A unit test checks that Raft messages are not queued after large replies. Here the leader may change, because of
   // rebalancing or a stalled host, and the reads must then find the new leader.
-  const leader = (await cluster.leaders()).get(1) as string;
+  const leader = await cluster.leaderOf(1);
   const through = cluster.file.nodes.find(({ name }) => name !== leader) as (typeof cluster.file.nodes)[number];
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };
   const clients = Array.from({ length: 10 }, () => {

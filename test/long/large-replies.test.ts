@@ -20,7 +20,7 @@ async function start(memory = 4_096): Promise<{ cluster: TestCluster; leader: No
     args: () => ["--memory-mib", String(memory)],
     fixedLeaders: true,
   });
-  const leader = cluster.node((await cluster.leaders()).get(1) as string);
+  const leader = cluster.node(await cluster.leaderOf(1));
   return { cluster, leader, follower: cluster.file.nodes.find((node) => node !== leader) as NodeSpec };
 }
 

@@ -40,7 +40,7 @@ class Sender {
 }
 
 async function sendersOf(cluster: TestCluster): Promise<Record<"leader" | "follower", Sender>> {
-  const leader = (await cluster.leaders()).get(1) as string;
+  const leader = await cluster.leaderOf(1);
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };
   const open = async (name: string): Promise<Sender> => {
     const { host, respPort: port } = cluster.node(name);
@@ -157,8 +157,7 @@ test("a large write takes effect once although its shard's leader is killed", as
   const part = Buffer.alloc(48 * MIB, "part");
   const key = "k".repeat(16 * KIB);
   for (const [round, delayMs] of [100, 400, 1_000].entries()) {
-    await expect.poll(async () => (await cluster.leaders()).has(1), { timeout: 60_000 }).toBe(true);
-    const leader = (await cluster.leaders()).get(1) as string;
+    const leader = await cluster.leaderOf(1);
     const { follower } = await sendersOf(cluster);
     const appended = follower.call(["APPEND", key, part]);
     await new Promise((resolve) => setTimeout(resolve, delayMs));
