@@ -1,13 +1,14 @@
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { ClusterConnections, RespConnection } from "@sherd/client";
-import { type ClusterSpec, eventually, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
+import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
 import { expect, onTestFinished } from "vitest";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import { Forwarders, type ReplyTimeout } from "./forwarders.ts";
 import { startNewCluster } from "./setup-retry.ts";
+import { eventually } from "./wait.ts";
 
 const LOG_TAIL_CHARACTERS = 6_000;
 const ELECTION_MS_MAX = 30_000;
