@@ -184,3 +184,16 @@ test("a backup whose checksum cannot be written stays until a later backup repla
   expect((await removeIncomplete(directory, await backUpKeys(2, 0))).removed).toEqual([]);
   expect((await removeIncomplete(directory, await backUpKeys(3, 1))).removed).toEqual([path + UNVERIFIED]);
 });
+
+test.each([
+  ["first", ""],
+  ["second", TEXT],
+])("an unverified backup whose %s section has a newer version is not corrupt", async (_which, before) => {
+  const path = join(directory, backupName(Date.UTC(2026, 0, 1), "none")) + UNVERIFIED;
+  writeFileSync(path, before + TEXT.replace('"version":1', '"version":99'));
+  utimesSync(path, 0, 0);
+  const lines: string[] = [];
+  await resumeUnfinished(directory, (line) => void lines.push(line));
+  expect(lines).toEqual([expect.stringContaining("version is 99")]);
+  expect(readdirSync(directory)).toEqual([basename(path)]);
+});

@@ -8,6 +8,7 @@ import { isObjectUrl } from "../objects/index.ts";
 import { COMPRESSIONS, type Compression } from "./compression.ts";
 import { keepingOnFailure, namingFile } from "./file-errors.ts";
 import { exists, filesAt } from "./files/index.ts";
+import { NewerVersion } from "./line.ts";
 import { checkExport, clusterOfExport, type ExportSummary } from "./read-file.ts";
 import { INCOMPLETE } from "./write-file.ts";
 
@@ -99,13 +100,14 @@ export async function acceptBackup(
   });
 }
 
-/** A file that merely cannot be read now stays, because it may be the newest copy of the data. */
+/** A file that merely cannot be read now, or by this release, stays, because it may be the newest copy of the data. */
 function removingIfCorrupt(path: string, check: () => Promise<unknown>): Promise<void> {
   return namingFile(path, async () => {
     try {
       await check();
     } catch (error) {
-      if (error instanceof SherdError && CORRUPTION.includes(error.code)) await filesAt(path).remove([path]);
+      if (error instanceof SherdError && CORRUPTION.includes(error.code) && !(error.cause instanceof NewerVersion))
+        await filesAt(path).remove([path]);
       throw error;
     }
   });

@@ -33,6 +33,9 @@ export const VERSION = {
 /** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
 export const LINE_BYTES_MAX: number = 2 * (ELEMENT_BYTES_MAX + UNSPLIT_STRING_BYTES_MAX);
 
+/** A later release has written the section, which may well be intact. */
+export class NewerVersion extends InvalidLine {}
+
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface KeyLine {
@@ -145,9 +148,8 @@ function parseHeader({ format, version, database = 0, cluster, snapshotAt, expir
   if (typeof version === "string")
     throw new InvalidLine(`"version" is ${quoted(version)}, but must be a number without quotes`);
   if (!isCount(version) || version < VERSION.plain || version > VERSION.sparse) {
-    throw new InvalidLine(
-      `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.sparse}`,
-    );
+    const message = `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.sparse}`;
+    throw isCount(version) && version > VERSION.sparse ? new NewerVersion(message) : new InvalidLine(message);
   }
   if (!isCount(database) || database >= DATABASES) {
     throw new InvalidLine(`"database" is ${quoted(database)}, but must be 0 to ${DATABASES - 1}`);

@@ -90,7 +90,7 @@ async function readLines(
         last = lines.number;
         // An unfinished last line is reported as truncation below.
         if (!lines.isCut || !(parser.isInSection || parser.expectsSection))
-          throw new SherdError("SHERD_EXPORT_LINE", `${name}:${last}: ${error.message}.`);
+          throw new SherdError("SHERD_EXPORT_LINE", `${name}:${last}: ${error.message}.`, { cause: error });
       }
     }
     if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
