@@ -8,8 +8,11 @@ import { sentence } from "./target/types.ts";
 
 type Setting = readonly [name: string, value: string];
 
+const CEILING = "max-data-size";
+const NO_CEILING: Setting = [CEILING, "0"];
+
 /** These are set after the keys, which they could otherwise refuse or evict during the restore. */
-const isLimit = ([name]: Setting): boolean => name === "max-data-size" || name === "maxmemory-policy";
+const isLimit = ([name]: Setting): boolean => name === CEILING || name === "maxmemory-policy";
 
 const describe = (settings: readonly Setting[]): string =>
   settings.map(([name, value]) => `${name} ${value || '""'}`).join(", ");
@@ -25,9 +28,9 @@ export function describeArchivedSettings(settings: ClusterSettings): string {
   return found.length === 0 ? "" : `The backup also has settings, which --settings restores: ${describe(found)}\n`;
 }
 
-/** Sets what can be set before the keys are stored. The returned function sets the rest. */
+/** Sets what can be set before the keys are stored, and lifts the ceiling. The returned function sets the rest. */
 export async function beginSettings(
-  store: Store,
+  store: Pick<Store, "call" | "name">,
   settings: ClusterSettings,
   print: (text: string) => void,
 ): Promise<() => Promise<void>> {
@@ -46,13 +49,13 @@ export async function beginSettings(
   const current = [...fieldsOf(await config(["GET", "*"], early))].map(
     ([name, value]): Setting => [name, textOf(value)],
   );
+  const lifted = current.some(([name, value]) => name === CEILING && value !== "0") ? [NO_CEILING] : [];
   // A release that lacks a setting behaves as with its default.
-  const changes = differing(settings, [...formatClusterSettings(clusterSettingsOf({})), ...current]);
-  if (changes.length === 0) print("The cluster already has the settings of the backup.\n");
-  await set(
-    changes.filter((one) => !isLimit(one)),
-    early,
-  );
+  const changes = differing(settings, [...formatClusterSettings(clusterSettingsOf({})), ...current, ...lifted]);
+  if (changes.length + lifted.length === 0) print("The cluster already has the settings of the backup.\n");
+  await set([...changes.filter((one) => !isLimit(one)), ...lifted], early);
+  if (lifted.length > 0)
+    print(`The cluster has no ceiling while the keys load. If the restore fails, set ${CEILING} again.\n`);
   return () =>
     set(
       changes.filter(isLimit),
