@@ -1,4 +1,5 @@
-import { META_GROUP, type ReplicaId } from "sherd/core/base";
+import { doubtsAbout, hasOutlivedSource, originOf } from "sherd/core/archive";
+import { index, META_GROUP, type ReplicaId, term } from "sherd/core/base";
 import { encodeConfChange } from "sherd/core/raft";
 import {
   admitNode,
@@ -224,4 +225,22 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   // If the nodes forgot that, they would form a second cluster with the same ids, which the checkers detect.
   for (const host of beside) host.changed = false;
   expect(beginAnew).toThrow("at most one leader per term");
+});
+
+test("the replacement of a node never casts doubt on a base that was copied from it", () => {
+  const scenario = new Scenario(31n, undefined, {}, 1);
+  const { cluster, group } = scenario;
+  const [first, lost, third] = cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = cluster.spares as [SimHost];
+  const maps = [first.node!.map];
+  first.node!.components.map.onChange((map) => void maps.push(map));
+  const origin = originOf(first.node!.map, group, lost.info.id);
+  const base = { groups: [{ group, index: index(1), term: term(1), bytes: 0, checksum: 0, origin }] };
+  lost.process?.crash("power");
+  scenario.waitUntil("silence", () => first.node?.isUp(lost.info.id) === false);
+  scenario.changeMembers(first, (draft) => replaceNode(draft, lost.name, () => false));
+  join(scenario, spare, lost.name);
+  scenario.waitUntil("three whole replicas", () => isFullyReplicated([first, spare, third], 3));
+  expect(maps.flatMap((map) => doubtsAbout(base, map))).toEqual([]);
+  expect(hasOutlivedSource(base, maps.at(-1)!)).toBe(true);
 });
