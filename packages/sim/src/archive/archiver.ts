@@ -38,7 +38,8 @@ const ROUND_PAUSE_MS = [1, 400] as const;
 const GROUP_PAUSES_MS = [0, 0, 20, 150] as const;
 const READ_BYTES = [300, 4_000, 1_000_000] as const;
 const DOWN_MS = [10, 1_500] as const;
-/** The first two apply to each read, and the last to each round. */
+/** The first three apply to each read, and the last to each round. */
+const DEFER_PROBABILITY = 0.3;
 const CRASH_PROBABILITY = 0.01;
 const FULL_SEGMENT_PROBABILITY = 0.1;
 const NEW_BASE_PROBABILITY = 0.3;
@@ -91,10 +92,11 @@ export class Archiver {
   *#round(): Task {
     const copied = this.#base?.isCopied === true ? this.#base : undefined;
     const map = yield* this.#nodes.map();
-    if (map === undefined || !this.#rounds.begin(map) || !(yield* this.#readLogs(map))) return;
+    if (map === undefined || !this.#rounds.begin(map) || !(yield* this.#readLogs(map, copied === undefined))) return;
     const laterMap = yield* this.#nodes.map();
     if (laterMap === undefined || !this.#rounds.end(laterMap)) return;
-    this.#store(map);
+    if (this.#rounds.completedMap !== map) this.#note("deferred a round");
+    this.#store(this.#rounds.completedMap ?? this.#timeline.segments.at(-1)?.map ?? map);
     const { bases, segments } = this.#timeline;
     const fromMs = this.#rounds.baseUsableFromMs();
     if (copied !== undefined && fromMs !== undefined) {
@@ -107,7 +109,7 @@ export class Archiver {
   }
 
   /** Returns false if the round must be abandoned. */
-  *#readLogs(map: ClusterMap): Task<boolean> {
+  *#readLogs(map: ClusterMap, mayDefer: boolean): Task<boolean> {
     const random = this.#random;
     for (let pending = this.#rounds.pending(); pending.length > 0; pending = this.#rounds.pending()) {
       const { group, from } = random.pick(pending);
@@ -122,6 +124,7 @@ export class Archiver {
         yield* this.#sleep(random.between(...DOWN_MS));
         return false;
       }
+      if (mayDefer && random.chance(DEFER_PROBABILITY)) this.#rounds.defer();
       yield* this.#sleep(random.pick(GROUP_PAUSES_MS));
     }
     return true;

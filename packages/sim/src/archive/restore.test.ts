@@ -12,6 +12,7 @@ test("restores from an archive have the writes of their time", { timeout: 240_00
     engine: "memory",
   });
   expect(violation).toBeUndefined();
+  expect(coverage.of("archiver: deferred a round")).toBeGreaterThan(0);
   expect(coverage.of("archive: restored to a time")).toBeGreaterThan(5);
   expect(coverage.of("archive: restored before a marker")).toBeGreaterThan(0);
 });

@@ -169,6 +169,32 @@ test("while the store is down, one segment is held and the lease keeps the rest"
   await expectIntact();
 });
 
+test("an archiver that the writes outrun advances in small steps, and says that it is behind", async () => {
+  let readsLeft = 0;
+  cluster.isBusy = false;
+  start({
+    intervalMs: 1,
+    onCluster(call) {
+      if (call !== "readLog" || readsLeft === 0) return;
+      readsLeft -= 1;
+      cluster.nowMs += 1_000;
+      for (let entry = 0; entry < 3; entry += 1) cluster.append(1);
+      // Each read takes longer than an interval.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
+    },
+  });
+  await archived();
+  expect(count("behind the cluster")).toBe(0);
+  readsLeft = 150;
+  const times = new Set<number>();
+  await until(() => times.add(cluster.restorableToMs).size > 0 && readsLeft === 0);
+  expect(times.size).toBeGreaterThan(15);
+  expect([count("behind the cluster"), count("has caught up")]).toEqual([1, 0]);
+  await archived();
+  expect([count("behind the cluster"), count("has caught up")]).toEqual([1, 1]);
+  await expectIntact();
+});
+
 test("an idle cluster changes only the head, and keeps its only base beyond the window", async () => {
   cluster.isBusy = false;
   start({ keepMs: 10 });
@@ -502,6 +528,8 @@ const NODES = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40)));
 test.each([
   ["a repair of the source", [{ outcome: "rebuilt", nodes: NODES.slice(0, 1) }], 1, 2],
   ["a transient mismatch of the source", [{ outcome: "transient", nodes: NODES.slice(0, 1) }], 1, 2],
+  ["a split of the source", [{ outcome: "split", nodes: NODES.slice(0, 1) }], 1, 2],
+  ["a split of another replica", [{ outcome: "split", nodes: NODES.slice(1, 2) }], 1, 2],
   ["a repair that was acknowledged unseen", [], 4, 2],
   ["a repair of another replica", [{ outcome: "rebuilt", nodes: NODES.slice(1, 2) }], 1, 0],
 ] as const)("doubtful bases after %s", async (_what, mismatches, replicaOfA, doubtful) => {

@@ -7,6 +7,7 @@ import { BaseCopy, bytesOfBase, isBaseDue } from "./base-copy.ts";
 import { markDoubts } from "./doubtful-spans.ts";
 import { essential, optional } from "./failures.ts";
 import { asDamage } from "./frames.ts";
+import { LagReporter } from "./lag-reporter.ts";
 import { NewestBase } from "./newest-base.ts";
 import { applyRetention, type RetentionInput, readBase } from "./retention.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -54,6 +55,7 @@ export class TimelineFollower {
   readonly #tasks: Tasks;
   readonly #rounds: Rounds;
   readonly #writer: SegmentWriter;
+  readonly #lag: LagReporter;
   readonly #doneAtMs: Map<Job, number> = new Map();
   readonly #damagedBases: Set<string> = new Set();
   readonly #running: Set<Job> = new Set();
@@ -70,6 +72,7 @@ export class TimelineFollower {
     this.#options = options;
     this.#needsBase = options.newBase === true;
     this.#tasks = new Tasks(options);
+    this.#lag = new LagReporter(options.notify);
     this.#rounds = new Rounds(last?.state);
     this.#writer = new SegmentWriter(timeline, last, this.#tasks, cluster.seed);
   }
@@ -87,11 +90,15 @@ export class TimelineFollower {
       this.#newestBase = await tasks.retry(essential("read the archive"), () => NewestBase.of(this.#timeline));
       tasks.start(async () => {
         const renew = () => this.#renewLease(this.#reportedTimeMs());
-        for (;;) await tasks.pause().then(() => tasks.once(optional("renew the lease"), renew));
+        for (;;) {
+          await tasks.pause();
+          this.#lag.check(this.#writer.last?.state.restorableToMs ?? 0);
+          await tasks.once(optional("renew the lease"), renew);
+        }
       });
       for (let stopAtMs: number | undefined; ; ) {
         const [startedMs, isStopping] = [performance.now(), stop.aborted];
-        const map = await tasks.retry(essential("read the cluster's logs"), () => this.#readLogs());
+        const map = await tasks.retry(essential("read the cluster's logs"), () => this.#readLogs(isStopping));
         if (map !== undefined) {
           await this.#store(map, isStopping);
           if (!isStopping) this.#maintain(map);
@@ -111,30 +118,41 @@ export class TimelineFollower {
     }
   }
 
-  /** The second round makes the time of the first one restorable. Returns the latest map if both are complete. */
-  async #readLogs(): Promise<ClusterMap | undefined> {
-    const map = await this.#round(await this.#cluster.map());
-    return map && this.#round(map);
+  /** The second round makes the time of the first one restorable. Returns the latest map if both have ended. */
+  async #readLogs(isStopping: boolean): Promise<ClusterMap | undefined> {
+    const map = await this.#round(await this.#cluster.map(), isStopping);
+    return map && this.#round(map, isStopping);
   }
 
-  /** Returns the map for the next round if this one is complete. */
-  async #round(map: ClusterMap): Promise<ClusterMap | undefined> {
+  /** Returns the map for the next round if this one has ended. */
+  async #round(map: ClusterMap, isStopping: boolean): Promise<ClusterMap | undefined> {
     const rounds = this.#rounds;
     const copied = this.#copy?.state === "copied" ? this.#copy : undefined;
+    // A stop and a new base both take their time from the ends of the logs.
+    const mustComplete = isStopping || (copied !== undefined && copied.fromMs === undefined);
+    const deferAtMs = performance.now() + this.#options.intervalMs;
     if (!rounds.begin(map)) return undefined;
     while (rounds.pending().length > 0) {
       this.#tasks.signal.throwIfAborted();
       if (this.#writer.isFull) await this.#writer.write(rounds.state);
       await runWorkers(rounds.pending(), READS_MAX, async ({ group, from }) => {
         if (this.#writer.isFull) return;
-        const run = rounds.accept(group, await this.#cluster.readLog(group, from, READ_BYTES));
+        const read = await this.#cluster.readLog(group, from, READ_BYTES);
+        if (typeof read === "object") this.#lag.onClusterTime(read.confirmedMs);
+        const run = rounds.accept(group, read);
         if (run !== undefined) this.#writer.add(run);
       });
+      if (!mustComplete && performance.now() >= deferAtMs) rounds.defer();
     }
     const next = await this.#cluster.map();
     if (!rounds.end(next)) return undefined;
     this.#newestBase?.review(next);
-    this.#writer.setMap(this.#options.users ? map : { ...map, users: undefined }, rounds.state.roundMs);
+    const { completedMap } = rounds;
+    if (completedMap !== undefined)
+      this.#writer.setMap(
+        this.#options.users ? completedMap : { ...completedMap, users: undefined },
+        rounds.state.roundMs,
+      );
     if (copied !== undefined) copied.fromMs ??= rounds.baseUsableFromMs();
     return next;
   }

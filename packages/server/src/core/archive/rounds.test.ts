@@ -59,6 +59,44 @@ test("a round ends although the log grows faster than it is read", () => {
   expect(roundAt(10, grow)).toEqual([5, 5, 5, 11]);
 });
 
+const deferredAt = (timeMs: number): number[] => roundAt(timeMs, () => rounds.defer());
+
+function append(entries: number): void {
+  for (let count = 0; count < entries; count += 1) logs.append(1, { timeMs: START_MS + 5 });
+}
+
+test("the time of a deferred round is restorable once the targets of the next one have been read", () => {
+  const steps = [10, 20, 30, 40, 50, 60].map((timeMs) => {
+    append(3);
+    return [...deferredAt(timeMs), rounds.restorableToMs - START_MS];
+  });
+  expect(steps).toEqual([
+    [5, 5, -START_MS],
+    [5, 11, 0],
+    [11, 11, 10],
+    [21, 21, 10],
+    [21, 31, 20],
+    [31, 31, 30],
+  ]);
+});
+
+test("a deferred round does not count for a shard that it has not seen", () => {
+  append(5);
+  for (const timeMs of [10, 20]) deferredAt(timeMs);
+  changeMap({ shards: [...logs.map.shards, shard(3)] });
+  for (let count = 0; count < 3; count += 1) logs.append(3, { timeMs: START_MS + 5 });
+  deferredAt(30);
+  expect(rounds.restorableToMs).toBe(0);
+});
+
+test("the first round that sees a shard without slots is not deferred", () => {
+  changeMap({ slotlessShards: [shard(3)] });
+  for (const read of [5, 2]) {
+    append(5);
+    expect(deferredAt(10)).toHaveLength(read);
+  }
+});
+
 const recovery = { number: 1, version: 1, term: 9, lost: [], forced: [], recreated: [], isRunning: false, emptied: [] };
 const lastRemoval = { lastGroup: 3, lastReplica: 0, membershipVersion: 0 };
 

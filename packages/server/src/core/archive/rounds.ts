@@ -1,6 +1,6 @@
 import { assert, type GroupId, groupId, type Index, index, type Term, u64At } from "../base/index.ts";
 import { BOOTSTRAP, type Entry } from "../raft/index.ts";
-import { type ClusterMap, layoutOf, originalIdOf } from "../replication/cluster/index.ts";
+import { type ClusterMap, coordinatorOf, layoutOf, originalIdOf } from "../replication/cluster/index.ts";
 import { hasCommands } from "./operation-reader.ts";
 import type { LogRead, LogRun } from "./types.ts";
 
@@ -8,6 +8,8 @@ import type { LogRead, LogRun } from "./types.ts";
 const TIME_STEP_BACK_MS_MAX = 5_000;
 /** Where an entry has its timestamp (docs/formats/entry.md). */
 const TIMESTAMP_OFFSET = 1;
+/** A further deferred round replaces the newest one, so the time then advances in larger steps. */
+const DEFERRED_ROUNDS_MAX = 256;
 
 /** The last archived entry of a group. */
 export interface LogPosition {
@@ -41,6 +43,12 @@ interface History {
 
 type Confirmation = Pick<LogRead, "confirmedIndex" | "confirmedMs">;
 
+interface Round {
+  readonly map: ClusterMap;
+  /** Each group's first confirmation in the round. Aiming at it lets the round end although the log keeps growing. */
+  readonly targets: Map<GroupId, Confirmation>;
+}
+
 const historyOf = (map: ClusterMap): History => ({
   cluster: originalIdOf(map),
   recovery: map.recovery?.number ?? 0,
@@ -72,6 +80,7 @@ export function extendedTo(state: RoundsState, toMs: number): RoundsState {
 /**
  * Follows the logs of one timeline, and decides which times are restorable (docs/inside/archive.md). In a round, the
  * caller calls `begin`, passes the results of the `pending` reads to `accept` until none is left, and calls `end`.
+ * A round is complete once it has ended and the logs have been read up to its targets.
  */
 export class Rounds {
   /** Why the timeline cannot continue. The times that were restorable before remain so. */
@@ -83,9 +92,11 @@ export class Rounds {
   #roundMs: number;
   #restorableToMs: number;
   #hasCompletedRound: boolean;
-  /** The groups that the round must still read, each with its first confirmation in this round. */
-  readonly #pending: Map<GroupId, Confirmation | undefined> = new Map();
-  #roundMap: ClusterMap | undefined;
+  /** The groups that the round must still read. */
+  readonly #pending: Set<GroupId> = new Set();
+  #round: Round | undefined;
+  /** The rounds that have ended but are not complete, oldest first. They all have the current groups. */
+  #deferred: Round[] = [];
   #completedMap: ClusterMap | undefined;
 
   constructor(stored?: RoundsState) {
@@ -115,13 +126,18 @@ export class Rounds {
     return this.#restorableToMs;
   }
 
+  /** The map of the last round that this instance has completed. */
+  get completedMap(): ClusterMap | undefined {
+    return this.#completedMap;
+  }
+
   get groups(): GroupId[] {
     return [...this.#positions.keys()];
   }
 
   /**
-   * Abandons an incomplete round, and begins one if it can. The map must have been requested after the last read of the
-   * previous round had returned.
+   * Abandons a round that has not ended, and begins one if it can. The map must have been requested after the last read
+   * of the previous round had returned.
    */
   begin(map: ClusterMap): boolean {
     this.#abandon();
@@ -132,14 +148,14 @@ export class Rounds {
     else this.#positions.clear();
     if (this.broken !== undefined) return false;
     this.#lastGroup = lastGroup;
-    this.#roundMap = map;
-    for (const group of groups) this.#pending.set(group, undefined);
+    this.#round = { map, targets: new Map() };
+    for (const group of groups) this.#pending.add(group);
     return true;
   }
 
   /** The group that has waited longest comes first. A read from index 0 asks where the log ends. */
   pending(): { readonly group: GroupId; readonly from: Index }[] {
-    return Array.from(this.#pending.keys(), (group) => ({
+    return Array.from(this.#pending, (group) => ({
       group,
       from: index((this.#positions.get(group)?.index ?? -1) + 1),
     }));
@@ -147,7 +163,7 @@ export class Rounds {
 
   /** Returns the entries to store, if there are any. */
   accept(group: GroupId, read: LogRead | "dropped" | "removed"): LogRun | undefined {
-    if (!this.#pending.has(group)) return undefined;
+    if (this.#round === undefined || !this.#pending.has(group)) return undefined;
     if (read === "removed") return this.#abandon();
     if (read === "dropped") return this.#break(`shard ${group} no longer has the entries that the archive needs next`);
     const { confirmedIndex, confirmedMs, previousTerm, entries } = read;
@@ -162,34 +178,64 @@ export class Rounds {
       return this.#break(`the log of shard ${group} differs from the archived one`);
     if (confirmedMs > 0 && Math.max(position.timeMs, position.confirmedMs) - confirmedMs > TIME_STEP_BACK_MS_MAX)
       return this.#break(`the time of shard ${group} has gone back`);
-    // The round aims at its first confirmation, so that it ends although the log keeps growing.
-    const target = this.#pending.get(group) ?? { confirmedIndex, confirmedMs };
+    const target = this.#round.targets.get(group) ?? { confirmedIndex, confirmedMs };
+    this.#round.targets.set(group, target);
+    const [first, last] = [position.index, position.index + entries.length];
+    const passed = [...this.#deferred, this.#round]
+      .flatMap(({ targets }) => targets.get(group) ?? [])
+      .filter((one) => first <= one.confirmedIndex && one.confirmedIndex <= last);
     const timesMs: number[] = [];
     for (const entry of entries) {
       assert(entry.index === position.index + 1, "archived entries are consecutive");
-      position = confirmed(position, target);
+      position = passed.reduce(confirmed, position);
       position = { ...position, index: entry.index, term: entry.term, timeMs: this.timeOf(position, entry) };
       timesMs.push(position.timeMs);
     }
-    this.#positions.set(group, confirmed(position, target));
+    this.#positions.set(group, passed.reduce(confirmed, position));
     this.#pending.delete(group);
-    if (position.index < target.confirmedIndex) this.#pending.set(group, target);
+    if (position.index < target.confirmedIndex) this.#pending.add(group);
     return entries.length > 0 ? { group, entries, timesMs } : undefined;
   }
 
   /**
-   * Returns whether the round is complete. The map must have been requested after its last read had returned, because a
+   * Leaves the pending reads to later rounds, if it can. Without this, rounds grow with the backlog, and the time stands
+   * still for as long. No read may be in flight.
+   */
+  defer(): void {
+    const round = this.#round;
+    if (round === undefined || [...this.#pending].some((group) => !round.targets.has(group))) return;
+    // A shard without slots may be removed soon, which needs a complete round that has seen it so.
+    const mayWait = (group: GroupId): boolean =>
+      group === coordinatorOf(round.map) || isSlotless(this.#completedMap, group);
+    if ((round.map.slotlessShards ?? []).every(({ group }) => mayWait(group))) this.#pending.clear();
+  }
+
+  /**
+   * Returns whether the round has ended. The map must have been requested after its last read had returned, because a
    * recovery during the round may have removed entries on which the previous round depends.
    */
   end(map: ClusterMap): boolean {
-    if (!this.#continuesIn(map) || this.#roundMap === undefined || this.#pending.size > 0) return false;
-    const roundMs = Math.min(...Array.from(this.#positions.values(), ({ confirmedMs }) => confirmedMs));
+    if (!this.#continuesIn(map) || this.#round === undefined || this.#pending.size > 0) return false;
+    const ended = [...this.#deferred.slice(0, DEFERRED_ROUNDS_MAX - 1), this.#round];
+    const complete = ended.splice(0, ended.findLastIndex((round) => this.#hasRead(round)) + 1);
+    for (const round of complete.filter((one) => this.#hasRead(one))) this.#complete(round);
+    this.#deferred = ended;
+    this.#round = undefined;
+    return true;
+  }
+
+  #hasRead({ targets }: Round): boolean {
+    return [...targets].every(([group, target]) => (this.#positions.get(group)?.index ?? 0) >= target.confirmedIndex);
+  }
+
+  #complete(round: Round): void {
+    // The positions may have the confirmations of rounds after a deferred one.
+    const confirmations = [...(round === this.#round ? this.#positions : round.targets).values()];
+    const roundMs = Math.max(this.#roundMs, Math.min(...confirmations.map(({ confirmedMs }) => confirmedMs)));
     this.#restorableToMs = this.restorableAfter(this.#roundMs, roundMs);
     this.#roundMs = roundMs;
-    this.#completedMap = this.#roundMap;
-    this.#roundMap = undefined;
+    this.#completedMap = round.map;
     this.#hasCompletedRound = true;
-    return true;
   }
 
   /** See `LogRun.timesMs`. */
@@ -225,6 +271,7 @@ export class Rounds {
   }
 
   #updateGroups(map: ClusterMap, groups: readonly GroupId[], lastGroup: number): void {
+    if (lastGroup !== this.#lastGroup || groups.length !== this.#positions.size) this.#deferred = [];
     for (let id = this.#lastGroup + 1; id <= lastGroup; id += 1)
       this.#positions.set(groupId(id), { group: groupId(id), ...BOOTSTRAP, timeMs: 0, confirmedMs: this.#roundMs });
     for (const group of this.groups.filter((one) => !groups.includes(one))) {
@@ -236,7 +283,7 @@ export class Rounds {
   /** A slot that has passed through the shard since the last complete round has had at least two handovers. */
   #hasStayedEmpty(group: GroupId, map: ClusterMap): boolean {
     const earlier = this.#completedMap;
-    if (earlier?.slotlessShards?.some((shard) => shard.group === group) !== true) return false;
+    if (earlier === undefined || !isSlotless(earlier, group)) return false;
     const before = layoutOf(earlier);
     return layoutOf(map).every((now) =>
       before.every((old) => old.to < now.from || now.to < old.from || now.epoch <= old.epoch + 1),
@@ -245,7 +292,7 @@ export class Rounds {
 
   #abandon(): undefined {
     this.#pending.clear();
-    this.#roundMap = undefined;
+    this.#round = undefined;
   }
 
   #break(reason: string): undefined {
@@ -253,6 +300,9 @@ export class Rounds {
     this.#abandon();
   }
 }
+
+const isSlotless = (map: ClusterMap | undefined, group: GroupId): boolean =>
+  map?.slotlessShards?.some((shard) => shard.group === group) === true;
 
 function confirmed(position: LogPosition, { confirmedIndex, confirmedMs }: Confirmation): LogPosition {
   return position.index >= confirmedIndex && confirmedMs > position.confirmedMs
