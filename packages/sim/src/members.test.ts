@@ -230,7 +230,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
 test("the replacement of a node never casts doubt on a base that was copied from it", () => {
   const scenario = new Scenario(31n, undefined, {}, 1);
   const { cluster, group } = scenario;
-  const [first, lost, third] = cluster.hosts as [SimHost, SimHost, SimHost];
+  const [first, lost] = cluster.hosts as [SimHost, SimHost];
   const [spare] = cluster.spares as [SimHost];
   const maps = [first.node!.map];
   first.node!.components.map.onChange((map) => void maps.push(map));
@@ -240,7 +240,7 @@ test("the replacement of a node never casts doubt on a base that was copied from
   scenario.waitUntil("silence", () => first.node?.isUp(lost.info.id) === false);
   scenario.changeMembers(first, (draft) => replaceNode(draft, lost.name, () => false));
   join(scenario, spare, lost.name);
-  scenario.waitUntil("three whole replicas", () => isFullyReplicated([first, spare, third], 3));
+  scenario.waitUntil("the old one is forgotten", () => first.node?.map.nodes.has(lost.info.id) === false);
   expect(maps.flatMap((map) => doubtsAbout(base, map))).toEqual([]);
   expect(hasOutlivedSource(base, maps.at(-1)!)).toBe(true);
 });

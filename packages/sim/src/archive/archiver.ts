@@ -38,10 +38,10 @@ const ROUND_PAUSE_MS = [1, 400] as const;
 const GROUP_PAUSES_MS = [0, 0, 20, 150] as const;
 const READ_BYTES = [300, 4_000, 1_000_000] as const;
 const DOWN_MS = [10, 1_500] as const;
-/** The first three apply to each read, and the last to each round. */
-const DEFER_PROBABILITY = 0.3;
+/** The first two apply to each read, and the others to each round. */
 const CRASH_PROBABILITY = 0.01;
 const FULL_SEGMENT_PROBABILITY = 0.1;
+const SLOW_ROUND_PROBABILITY = 0.5;
 const NEW_BASE_PROBABILITY = 0.3;
 
 /** Does the I/O of `sherd backup --follow` for the production `Rounds`, with an object store in memory. */
@@ -111,9 +111,10 @@ export class Archiver {
   /** Returns false if the round must be abandoned. */
   *#readLogs(map: ClusterMap, mayDefer: boolean): Task<boolean> {
     const random = this.#random;
+    const isSlow = mayDefer && random.chance(SLOW_ROUND_PROBABILITY);
     for (let pending = this.#rounds.pending(); pending.length > 0; pending = this.#rounds.pending()) {
-      const { group, from } = random.pick(pending);
-      const read = yield* this.#nodes.readLog(group, from, random.pick(READ_BYTES));
+      const { group, from } = random.pick(isSlow ? pending.slice(0, 1) : pending);
+      const read = yield* this.#nodes.readLog(group, from, isSlow ? READ_BYTES[0] : random.pick(READ_BYTES));
       if (read === undefined) return false;
       const run = this.#rounds.accept(group, read);
       if (run !== undefined) this.#unstored.push(run);
@@ -124,7 +125,7 @@ export class Archiver {
         yield* this.#sleep(random.between(...DOWN_MS));
         return false;
       }
-      if (mayDefer && random.chance(DEFER_PROBABILITY)) this.#rounds.defer();
+      if (isSlow) this.#rounds.defer();
       yield* this.#sleep(random.pick(GROUP_PAUSES_MS));
     }
     return true;

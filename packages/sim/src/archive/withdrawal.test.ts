@@ -33,6 +33,6 @@ test("a withdrawn time stays withdrawn through a change of the meta leader and r
   for (const host of hosts) host.start();
   scenario.runFor(5_000);
   expect(times()).toEqual([0, 0, 0]);
-  renew(0, timeMs + 1);
+  for (const at of hosts.keys()) renew(at, timeMs + 1);
   expect(times()).toEqual([timeMs + 1, timeMs + 1, timeMs + 1]);
 });

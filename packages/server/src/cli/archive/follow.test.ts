@@ -403,6 +403,8 @@ test.each([1_024, 1_025])("the list says whether it omits any of %i flushes", as
   await archived();
   await stop();
   for (let done = 0; done < flushes; done += 1) flush();
+  // The limit applies to one segment.
+  cluster.entriesPerRead = flushes;
   start();
   await archived();
   const text = describeRestorable({ location: "", spans: await spans(), backups: [] });

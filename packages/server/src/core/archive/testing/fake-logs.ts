@@ -14,6 +14,7 @@ export const shard = (group: number, ...slots: ShardInfo["slots"]): ShardInfo =>
 /** The committed logs of a cluster that begins with two shards. Its time moves only when a test moves it. */
 export class FakeLogs {
   nowMs = 1_000_000;
+  entriesPerRead = 2;
   map: ClusterMap = {
     ...emptyMap(clusterId("a".repeat(40))),
     shards: [shard(1, { from: 0, to: 99 }), shard(2, { from: 100, to: SLOT_COUNT - 1 })],
@@ -37,10 +38,9 @@ export class FakeLogs {
     this.written.push({ group, timeMs, entry });
   }
 
-  /** Returns at most two entries. */
   read(group: GroupId, from: number): LogRead {
     const all = this.entriesOf(group);
-    const entries = from === 0 ? [] : all.slice(from - 2, from);
+    const entries = from === 0 ? [] : all.slice(from - 2, from - 2 + this.entriesPerRead);
     return { previousTerm: term(1), entries, confirmedIndex: index(all.length + 1), confirmedMs: this.nowMs };
   }
 }
