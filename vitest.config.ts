@@ -18,30 +18,13 @@ const alias = [
   { find: /^sherd$/, replacement: source("packages/server/src/index.ts") },
 ];
 
-/**
- * Tests of real processes that assert durations. They run one file at a time, so that they do not slow each other down.
- */
-const TIMED = ["test/e2e/{failover,peer-kill,start}.test.ts"];
-/** CI runs these files (`npm run slow`), but `npm test` does not, so that it stays under 10 minutes. */
-const SLOW_UNIT = [
-  "packages/sim/src/mismatch/situations.test.ts",
-  "packages/sim/src/**/{porcupine,power-loss,run,minimize,keyspace,stale-membership,snapshots,members,short-reads}.test.ts",
-  "packages/sim/src/{blocked-clients,corruption}.test.ts",
-  "packages/server/src/platform/leveldb/{compaction-policy,engine,reclaim,write-pacer}.test.ts",
-  "packages/server/src/core/{raft/hostile,raft/properties,replication/cluster/controller}.test.ts",
-  "packages/server/src/daemon/**/{host-agent,launcher,closing}.test.ts",
-  "packages/server/src/core/**/{cold-collections,cold-work,extreme-numbers,large-sizes}.test.ts",
-  "packages/server/src/core/execution/{commands/collections/differential,state-machine/values}.test.ts",
-];
-const SLOW_E2E = [
-  "test/e2e/{databases,deploy,export-import,grpc-sessions,hanging-disk,io-faults,keyspace,large-pipelines}.test.ts",
-  "test/e2e/{chaos-environment,clocks,migration,old-copy,operations,refusals,reshard,restart,tls,users,verify}.test.ts",
-  "test/compat/redis-tools.test.ts",
-  "test/e2e/{exceptions,restore}.test.ts",
-];
-/** Tests that take minutes or download packages. `npm run long` runs them. */
+// A file's name says its tier. `npm test` runs all files that are neither slow nor long.
+/** These tests of real processes assert durations. They run one file at a time, so that they do not slow each other down. */
+const TIMED = "**/*.timed.test.ts";
+/** `npm run slow` and CI run these files. */
+const SLOW = "**/*.slow.test.ts";
+/** These tests take minutes or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
-const LONG_TIMED = "test/long/kills.test.ts";
 /**
  * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
  */
@@ -98,13 +81,13 @@ export default defineConfig({
     expect: { poll: { timeout: 20_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
-      inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: SLOW_UNIT }),
-      inProcess("slow-unit", { include: SLOW_UNIT }),
-      onProcesses("slow-e2e", 1, { include: SLOW_E2E }),
-      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [...TIMED, ...SLOW_E2E, LONG] }),
-      onProcesses("e2e-timed", 2, { include: TIMED, maxWorkers: 1 }),
-      onProcesses("long", 3, { include: [LONG], exclude: [LONG_TIMED] }),
-      onProcesses("long-timed", 4, { include: [LONG_TIMED], maxWorkers: 1 }),
+      inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW] }),
+      inProcess("slow-unit", { include: [`packages/*/src/${SLOW}`] }),
+      onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`] }),
+      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG] }),
+      onProcesses("e2e-timed", 2, { include: [`test/e2e/${TIMED}`], maxWorkers: 1 }),
+      onProcesses("long", 3, { include: [LONG], exclude: [TIMED] }),
+      onProcesses("long-timed", 4, { include: [`test/long/${TIMED}`], maxWorkers: 1 }),
     ],
   },
 });

@@ -8,11 +8,9 @@ export interface Schedule {
   readonly run: (task: Task) => Promise<void>;
 }
 
-/** These suites assert durations, which hold only on a quiet machine. */
-const TIMED_SUITES = new Set(["kills"]);
-
 export const isSimulation = ({ kind }: Task): boolean => kind === "seed" || kind === "bug";
-const isTimed = ({ kind, name }: Task): boolean => kind === "suite" && TIMED_SUITES.has(name);
+/** A timed suite asserts durations, which hold only on a quiet machine. */
+const isTimed = ({ kind, name }: Task): boolean => kind === "suite" && name.endsWith(".timed");
 
 /**
  * Runs the simulations beside the tests of real processes, which often wait for elections and disks. The timed suites

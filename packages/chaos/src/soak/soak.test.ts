@@ -10,7 +10,7 @@ import { runTasks } from "./schedule.ts";
 import { Simulations } from "./simulations.ts";
 import { resultOf } from "./vitest-run.ts";
 
-const CATALOG = { suites: ["kills", "backup"], bugs: ["no-sync"] };
+const CATALOG = { suites: ["kills.timed", "backup"], bugs: ["no-sync"] };
 const LATER = { firstSeed: 900, seeds: 1 };
 const firstRound = () => planRound(undefined, CATALOG, { firstSeed: 100, seeds: 2 });
 const attempt = (status: Attempt["status"], revision = "a"): Attempt => ({
@@ -40,7 +40,7 @@ test("a saved round continues with its own seeds, and with the suites and bugs t
 test("a new round has fresh seeds, and keeps a seed that has failed", () => {
   const round = firstRound();
   for (const task of round.tasks) task.attempts.push(attempt(idOf(task) === "seed-101" ? "failed" : "passed"));
-  const expected = ["suite-kills", "suite-backup", "properties-900", "seed-900", "bug-no-sync", "seed-101"];
+  const expected = ["suite-kills.timed", "suite-backup", "properties-900", "seed-900", "bug-no-sync", "seed-101"];
   expect(pending(planRound(round, CATALOG, LATER))).toEqual(expected);
 });
 
@@ -69,7 +69,7 @@ test("a timed suite runs alone, and no task starts when the time is over", async
   await runTasks(firstRound().tasks, { jobs: 2, run, isOver: () => false });
   expect(started).toHaveLength(6);
   expect(Math.max(...started.map(([, others]) => others))).toBe(3);
-  expect(started.splice(0).at(-1)).toEqual(["suite-kills", 0]);
+  expect(started.splice(0).at(-1)).toEqual(["suite-kills.timed", 0]);
   await runTasks(firstRound().tasks, { jobs: 2, run, isOver: () => started.length === 3 });
   expect(started).toHaveLength(3);
 });
