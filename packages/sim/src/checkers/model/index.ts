@@ -4,7 +4,7 @@
  *
  * Invariants
  * - The model imports nothing from the product, so it cannot share a mistake that all replicas make.
- * - `workload/collection-requests.test.ts` compares it with `redis-server` on the simulated clients' requests.
+ * - `workload/collection-requests.slow.test.ts` compares it with `redis-server` on the simulated clients' requests.
  */
 export { type Argv, execute, type Request, show } from "./execute.ts";
 export { type Collection, Keyspace, type Kind, membersOf } from "./keyspace.ts";

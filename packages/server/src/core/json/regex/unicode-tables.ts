@@ -1,6 +1,6 @@
 /**
  * Properties of Unicode 17.0, as numbers in base 36. They decide what a write with a filter changes, so they are part of
- * the format level and must not follow later versions of Unicode. `regex.test.ts` checks them against a runtime of that
+ * the format level and must not follow later versions of Unicode. `regex.slow.test.ts` checks them against a runtime of that
  * version. A table of gaps has the distances between the code points at which membership changes.
  */
 
