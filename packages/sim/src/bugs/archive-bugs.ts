@@ -74,7 +74,7 @@ export const archiveBugs: readonly Bug[] = withProfile(ARCHIVE, [
     name: "base-lacks-copied-rows",
     what: "a base that is taken during a move lacks the keys that the destination does not own yet",
     make: () => baseLacksUnownedKeys,
-    breaks: "a restore has every earlier write",
+    breaks: ["a base and the logs give the next base", "a restore has every earlier write"],
   },
   {
     name: "cut-drops-earlier-batch",
