@@ -14,6 +14,8 @@ export interface FakeConnection {
   close(): void;
 }
 
+const TLS_HANDSHAKE_RECORD = 0x16;
+
 export class FakeServer {
   readonly port: number;
   /** Every command received, with its arguments joined by spaces. */
@@ -67,7 +69,11 @@ export class FakeServer {
       close: () => socket.destroy(),
     };
     const parser = new RespReplyParser();
+    let isTlsHandshake: boolean | undefined;
     socket.on("data", (chunk: Buffer) => {
+      // A client that probes for TLS gets no answer. Its random bytes would sometimes make the parser throw.
+      isTlsHandshake ??= chunk[0] === TLS_HANDSHAKE_RECORD;
+      if (isTlsHandshake) return;
       this.chunks += 1;
       for (const command of parser.push(chunk)) {
         const args = (command as readonly RespValue[]).map((arg) => decoder.decode(arg as Uint8Array));
