@@ -1,6 +1,6 @@
 import { type ErrorReply, err } from "../commands/index.ts";
 
-/** This is as many keys as one command can name. Looking them up blocks the node for a few seconds. */
+/** This is as many keys as one command can name. Looking them up takes about ten seconds in all. */
 const ABSENT_KEYS_MAX = 1_100_000;
 
 /**

@@ -29,8 +29,8 @@ export const TEMPORARY_ROW: Row = newRow(RowKind.string, 0, 0, EMPTY_BYTES);
 
 /**
  * The share of the batch's memory that a script may take in one pass. The node can shrink its row cache to make room
- * only between passes, and this much fits into the reserve of its memory budget. A pass also at most doubles the
- * cache, because adding a key blocks the node for longer than looking it up again.
+ * only between passes. A pass also at most doubles the cache, because adding a key blocks the node for longer than
+ * looking it up again.
  */
 const PASS_CACHE_SHARE = 1 / 4;
 
