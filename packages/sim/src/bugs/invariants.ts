@@ -4,6 +4,7 @@
  */
 export const INVARIANTS = [
   "a Bloom filter never forgets an item",
+  "a base and the logs give the next base",
   "a change of functions is atomic and durable",
   "a check does not start again",
   "a client cannot use a node's session",
