@@ -76,6 +76,13 @@ test("the row cache yields to clients and the engine, and takes the clients' mem
   expect(node.cacheBytes).toBe(full - 100 * MIB);
 });
 
+test("the rows that made room for another user are collected at once", () => {
+  const node = new Model(1_024);
+  node.otherBytes += 200 * MIB;
+  node.run(4, 0);
+  expect(node.garbageBytes).toBe(0);
+});
+
 test("a node that is over its budget keeps a small row cache, and does not collect on every tick", () => {
   const node = new Model(512);
   node.otherBytes = 1_024 * MIB;

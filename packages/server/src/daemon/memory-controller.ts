@@ -86,7 +86,9 @@ export class MemoryController implements BudgetUse {
     // A garbage collection is pointless unless the heap has grown since the last one.
     const isOver = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
     const hasReleased = this.#cachePeakBytes - rows.cacheBytes >= Math.max(RELEASED_BYTES_MIN, rows.cacheBytes);
-    this.#hasJustCollected = isOver || hasReleased;
+    // The rows that a lowered limit has evicted are garbage too, although the heap has not grown.
+    const hasEvicted = heapBytes > heapBytesMax && this.#cachePeakBytes - rows.cacheBytes >= this.#garbageBytes / 2;
+    this.#hasJustCollected = isOver || hasReleased || hasEvicted;
     if (!this.#hasJustCollected) return;
     this.#cachePeakBytes = rows.cacheBytes;
     this.forcedCollections += 1;
