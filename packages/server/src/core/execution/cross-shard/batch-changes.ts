@@ -140,9 +140,9 @@ function pagesOf({ rows }: CrossShardBatch, { slot }: CachedKey, row: Row | null
 }
 
 export function setVersions(cachedKeys: readonly CachedKey[], versionOf: (slot: Slot) => number): void {
-  for (const cachedKey of cachedKeys) {
-    const { row } = cachedKey;
-    if (row?.version === UNREPORTED_VERSION)
-      cachedKey.row = newRow(row.kind, row.expiresAtMs, versionOf(cachedKey.slot), row.payload);
+  for (const { slot, value } of cachedKeys) {
+    if (value?.row.version !== UNREPORTED_VERSION) continue;
+    const { row } = value;
+    value.row = newRow(row.kind, row.expiresAtMs, versionOf(slot), row.payload);
   }
 }

@@ -230,8 +230,7 @@ export class BatchRows implements CommandKeyspace {
     if (owner === undefined) return null;
     const cached = owner.pages?.get(number);
     if (cached !== undefined) return cached;
-    owner.wantedPages ??= new Set();
-    owner.wantedPages.add(number);
+    owner.wantedPages = (owner.wantedPages ?? new Set<number>()).add(number);
     return this.#miss();
   }
 

@@ -18,6 +18,17 @@ function mapKeyIn(slot: Slot, name: string): string {
 export const valueIdOf = (row: Row | RowMetadata | null): number =>
   row === null || row.kind === RowKind.string || !hasPayload(row) ? 0 : idOf(row.payload);
 
+interface CachedValue {
+  /** The row as the shard stores it. A long string may be cached without its payload. */
+  row: Row | RowMetadata;
+  /** The cached pages, as of `row.version`. Null means that the page does not exist. */
+  pages: Map<number, Uint8Array | null> | undefined;
+  /** The size of the row and its pages. */
+  bytes: number;
+  /** The numbers of the pages that the running batch must fetch. */
+  wantedPages: Set<number> | undefined;
+}
+
 /**
  * The coordinator's copy of one key's row, which may be stale. A new `CachedKey` guesses that the key does not exist.
  * The shard confirms or corrects the copy before a batch that has used it can commit.
@@ -27,14 +38,8 @@ export class CachedKey {
   readonly name: string;
   readonly slot: Slot;
   readonly group: GroupId;
-  /**
-   * The row as the shard stores it, or null if the key does not exist. A long string may be cached without its value.
-   */
-  row: Row | RowMetadata | null = null;
-  /** The cached pages of the value, as of `row.version`. Null means that the page does not exist. */
-  pages: Map<number, Uint8Array | null> | undefined;
-  /** The size of the row and its pages. */
-  bytes = 0;
+  /** Undefined if the key does not exist. A script can look up a million such keys, so they take little memory. */
+  value: CachedValue | undefined;
   /** True until the shard has reported the key's row, or a batch has committed one. */
   isGuess = true;
   /** The value of the cache's counter when the key last moved to the end of the LRU order. */
@@ -48,8 +53,6 @@ export class CachedKey {
   confirmedInAttempt = -1;
   /** Whether a request needs the value, and not only the type, version and expiry time. */
   needsValue = false;
-  /** The numbers of the pages that must be fetched. */
-  wantedPages: Set<number> | undefined;
 
   constructor(name: string, slot: Slot, group: GroupId) {
     this.name = name;
@@ -72,6 +75,26 @@ export class CachedKey {
   /** The memory that the key takes even if it does not exist. */
   get keyBytes(): number {
     return KEY_OVERHEAD_BYTES + this.name.length;
+  }
+
+  get row(): Row | RowMetadata | null {
+    return this.value?.row ?? null;
+  }
+
+  get pages(): CachedValue["pages"] {
+    return this.value?.pages;
+  }
+
+  get bytes(): number {
+    return this.value?.bytes ?? 0;
+  }
+
+  get wantedPages(): Set<number> | undefined {
+    return this.value?.wantedPages;
+  }
+
+  set wantedPages(numbers: Set<number> | undefined) {
+    if (this.value !== undefined) this.value.wantedPages = numbers;
   }
 
   get version(): number {
@@ -126,18 +149,18 @@ export class RemoteRowCache {
   setRow(cachedKey: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
     let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
     for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
-    this.bytes += bytes - cachedKey.bytes;
-    cachedKey.bytes = bytes;
-    cachedKey.row = row;
-    cachedKey.pages = pages;
+    this.bytes -= cachedKey.bytes;
+    cachedKey.value = row === null ? undefined : { row, pages, bytes, wantedPages: cachedKey.wantedPages };
+    this.bytes += cachedKey.bytes;
     cachedKey.isGuess = false;
   }
 
-  addPage(cachedKey: CachedKey, number: number, page: Uint8Array | null): void {
-    cachedKey.pages ??= new Map();
-    const added = (page?.length ?? 0) - (cachedKey.pages.get(number)?.length ?? 0);
-    cachedKey.pages.set(number, page);
-    cachedKey.bytes += added;
+  addPage({ value }: CachedKey, number: number, page: Uint8Array | null): void {
+    if (value === undefined) return;
+    value.pages ??= new Map();
+    const added = (page?.length ?? 0) - (value.pages.get(number)?.length ?? 0);
+    value.pages.set(number, page);
+    value.bytes += added;
     this.bytes += added;
   }
 

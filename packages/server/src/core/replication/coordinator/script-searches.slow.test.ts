@@ -1,6 +1,6 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { shown } from "../../execution/commands/testing/rows.ts";
-import { BatchFetches } from "../../execution/cross-shard/index.ts";
+import { BatchFetches, CrossShardBatch } from "../../execution/cross-shard/index.ts";
 import { FETCH, FETCH_CODEC } from "../../execution/state-machine/index.ts";
 import { parse, TestCluster } from "./testing/cluster.ts";
 
@@ -60,4 +60,25 @@ test("a script takes the batch's memory in steps, between which the node can mak
   expect(reply).toBe("1");
   expect(keysByRound.size).toBeGreaterThan(0);
   expect(Math.max(...keysByRound.values()) * 2_384).toBeLessThan(32 * MIB);
+});
+
+test("after a pass that has blocked the node, the next pass waits", () => {
+  const cluster = clusterWith(256 * MIB);
+  cluster.direct("set pointer target");
+  cluster.direct("set target found");
+  const { runPass } = CrossShardBatch.prototype;
+  const passes = vi.spyOn(CrossShardBatch.prototype, "runPass");
+  onTestFinished(() => passes.mockRestore());
+  passes.mockImplementationOnce(function* (this: CrossShardBatch, passMs) {
+    yield* runPass.call(this, passMs);
+    cluster.clock.nowMs += 1_000;
+  });
+  const replies: string[] = [];
+  const job = ["eval", "return redis.call('get', redis.call('get', 'pointer') or '')", "0"];
+  cluster.submit(parse(job)!, (reply) => replies.push(shown(reply)));
+  cluster.runUntilIdle();
+  expect(passes).toHaveBeenCalledTimes(1);
+  cluster.clock.nowMs += 250;
+  cluster.runUntilIdle();
+  expect(replies).toEqual([expect.stringContaining("found")]);
 });
