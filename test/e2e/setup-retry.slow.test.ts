@@ -1,5 +1,7 @@
 import { once } from "node:events";
+import { appendFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import ClosingLineReporter from "../../scripts/closing-line-reporter.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -43,4 +45,27 @@ test("a node that exits for another reason fails the setup, although a second st
   const args = ["--no-such-option"];
   const cluster = await TestCluster.create({ ...SMALL, args: () => args.splice(0) });
   await expect(startNewCluster(cluster, LIMITS)).rejects.toThrow("before it was ready");
+});
+
+/** The first node becomes ready and `event` happens. Then the attempt ends as if another node's port were taken. */
+function startWith(cluster: TestCluster, event: () => unknown): Promise<void> {
+  vi.spyOn(cluster, "startAll").mockImplementationOnce(async () => {
+    await cluster.start("node-1");
+    await event();
+    throw new Error("SHERD_ADDRESS_IN_USE");
+  });
+  return startNewCluster(cluster, LIMITS);
+}
+
+test("a retry does not hide a node that has ended after it was ready", async () => {
+  const cluster = await TestCluster.create(SMALL);
+  await expect(startWith(cluster, () => cluster.kill("node-1"))).rejects.toThrow("node-1 ended (SIGKILL)");
+});
+
+test("a retry does not erase a logged exception", async () => {
+  const cluster = await TestCluster.create(SMALL);
+  const log = join(cluster.dataOf("node-1"), "logs", "node.log");
+  const logException = (): void => appendFileSync(log, '{"code":"SHERD_INTERNAL_ERROR"}\n');
+  await expect(startWith(cluster, logException)).rejects.toThrow("logged an exception");
+  rmSync(log);
 });

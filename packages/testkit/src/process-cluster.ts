@@ -199,11 +199,16 @@ export class ProcessCluster {
   /** Rejects if a node has gone on after an exception that no `FaultyBuild` has planted, so that no test hides a bug. */
   async dispose(): Promise<void> {
     await this.killRunning();
-    const exception = this.names
-      .flatMap((name) => this.log(name).split("\n"))
-      .find((line) => line.includes('"code":"SHERD_INTERNAL_ERROR"') && !line.includes("planted mistake"));
+    const exception = this.loggedException();
     if (this.#options.directory === undefined) rmSync(this.directory, { recursive: true, force: true });
     if (exception !== undefined) throw new Error(`a command threw an exception: ${exception}`);
+  }
+
+  /** Returns the log line of an exception that no `FaultyBuild` has planted, if a node has one. */
+  loggedException(): string | undefined {
+    return this.names
+      .flatMap((name) => this.log(name).split("\n"))
+      .find((line) => line.includes('"code":"SHERD_INTERNAL_ERROR"') && !line.includes("planted mistake"));
   }
 
   #parentOf(name: string): string {
