@@ -1,4 +1,4 @@
-import { bugByName, settingOf } from "./bugs/index.ts";
+import { bugByName, hooksOf, settingOf, withoutBug } from "./bugs/index.ts";
 import type { Job, Outcome } from "./jobs.ts";
 import { optionsOfRegression, regressionByName } from "./regressions/runs.ts";
 import { failureReport } from "./report.ts";
@@ -15,7 +15,7 @@ export function optionsOf(job: Job): RunOptions {
     steps: job.steps,
     nodes: job.nodes,
     shards: job.shards,
-    ...(bug && { ...settingOf(bug), sabotage: bug.make() }),
+    ...(bug && { ...settingOf(bug), sabotage: hooksOf(job.withoutBug === true ? withoutBug(bug) : bug) }),
     ...(job.profile !== undefined && { profile: job.profile }),
     ...(job.engine !== undefined && { engine: job.engine }),
     ...(regression && optionsOfRegression(regression, BigInt(job.seed))),
@@ -29,6 +29,7 @@ export function commandOf(job: Job): string {
   if (job.profile !== undefined) argv.push("--profile", job.profile);
   if (job.engine !== undefined) argv.push("--engine", job.engine);
   if (job.bug !== undefined) argv.push("--bug", job.bug);
+  if (job.withoutBug === true) argv.push("--without-bug");
   if (job.regression !== undefined) argv.push("--regression", job.regression);
   if (job.onlyFaults !== undefined) argv.push("--faults", job.onlyFaults.length === 0 ? "none" : job.onlyFaults.join());
   return argv.join(" ");

@@ -12,6 +12,8 @@ export interface Job {
   readonly profile: string | undefined;
   readonly engine: EngineKind | undefined;
   readonly bug: string | undefined;
+  /** The run has the options of `bug`, but not the bug itself. */
+  readonly withoutBug?: boolean;
   /** The name of a regression run, whose own options replace those of the job. */
   readonly regression?: string | undefined;
   readonly onlyFaults: readonly number[] | undefined;

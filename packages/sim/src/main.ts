@@ -31,6 +31,7 @@ Options:
   --faults N,N,...  Inject only the faults with these ordinals, or "none".
   --minimize        Shrink a failing run to the fewest faults that cause the same violation.
   --bug NAME        Inject a deliberate bug. "all" searches for a seed that finds each bug.
+  --without-bug     With --bug NAME, use the options of the bug's runs, but do not inject it.
   --regression NAME Use the options of a regression run.
   --update-seeds X  Search for seeds and cache them. X is "all", "bugs", "regressions", or names separated by commas.
   --verbose         Print every event of a single run.
@@ -62,6 +63,7 @@ const readOptions = () =>
       faults: { type: "string" },
       minimize: { type: "boolean", default: false },
       bug: { type: "string" },
+      "without-bug": { type: "boolean", default: false },
       regression: { type: "string" },
       "update-seeds": { type: "string" },
       verbose: { type: "boolean", default: false },
@@ -222,6 +224,7 @@ function readJob(): Job {
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {
     throw new RangeError(`Unknown bug "${bug}".`);
   }
+  if (values["without-bug"] && (bug ?? "all") === "all") throw new RangeError("--without-bug needs --bug NAME.");
   if (regression !== undefined && regressionByName(regression) === undefined)
     throw new RangeError(`Unknown regression run "${regression}".`);
   if (regression !== undefined && bug !== undefined) throw new RangeError("Give either --bug or --regression.");
@@ -234,6 +237,7 @@ function readJob(): Job {
     profile,
     engine,
     bug,
+    withoutBug: values["without-bug"],
     regression,
     onlyFaults: faults === undefined ? undefined : faults === "none" ? [] : faults.split(",").map(Number),
   };

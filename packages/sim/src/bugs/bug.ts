@@ -11,6 +11,8 @@ export interface Bug {
   readonly what: string;
   /** Creates the bug's hooks and state for one run. */
   readonly make: () => Sabotage;
+  /** Creates hooks that lead a run to the rare case that exposes the bug. The run without the bug has them too. */
+  readonly timing?: () => Sabotage;
   /** A key of `PROFILES`, which supplies the faults that expose the bug. */
   readonly profile: string;
   /** Defaults to the in-memory engine. */
@@ -46,6 +48,25 @@ export const settingOf = ({
   startsNew: startsNew === true,
   scenario,
 });
+
+/** Returns the hooks of one run with the bug. */
+export function hooksOf(bug: Bug): Sabotage {
+  const [timing, own] = [bug.timing?.() ?? {}, bug.make()];
+  const shared = Object.keys(timing).find((hook) => hook !== "patch" && hook in own);
+  if (shared !== undefined) throw new TypeError(`The bug "${bug.name}" and its timing both have the hook "${shared}".`);
+  return {
+    ...timing,
+    ...own,
+    patch() {
+      const undos = [timing.patch?.(), own.patch?.()];
+      return () => {
+        for (const undo of undos.toReversed()) undo?.();
+      };
+    },
+  };
+}
+
+export const withoutBug = (bug: Bug): Bug => ({ ...bug, make: () => ({}) });
 
 export const withProfile = (profile: string, bugs: readonly Omit<Bug, "profile">[]): readonly Bug[] =>
   bugs.map((bug) => ({ ...bug, profile }));

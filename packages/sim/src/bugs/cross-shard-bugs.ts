@@ -22,7 +22,11 @@ export const patched = <Instance extends object>(
   patch() {
     const original = Object.getOwnPropertyDescriptors(prototype);
     Object.assign(prototype, change(Object.create(null, original) as Instance));
-    return () => Object.defineProperties(prototype, original);
+    return () => {
+      // An override of an inherited method would otherwise stay for all later runs.
+      for (const name of Object.keys(prototype)) Reflect.deleteProperty(prototype, name);
+      Object.defineProperties(prototype, original);
+    };
   },
 });
 

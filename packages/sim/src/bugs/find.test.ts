@@ -4,8 +4,9 @@ import { expect, test } from "vitest";
 import { regressions } from "../regressions/runs.ts";
 import { Violation } from "../world/index.ts";
 import { bugByName, bugs } from "./bugs.ts";
+import { patched } from "./cross-shard-bugs.ts";
 import { isExpected } from "./expectation.ts";
-import { findBug } from "./find.ts";
+import { findBug, goalOfBug } from "./find.ts";
 import { INVARIANTS } from "./invariants.ts";
 
 const BUG = bugByName("messages-early")!;
@@ -20,7 +21,27 @@ test("a bug whose hook throws a TypeError does not count as found", () => {
   const log = (): never => {
     throw new TypeError("append is not a function");
   };
-  expect(findBug({ ...BUG, make: () => ({ log }) }).failure).toMatch(/^not found.*TypeError: append is not/);
+  const goal = goalOfBug({ ...BUG, make: () => ({ log }) });
+  expect(goal.missOf(goal.run(1n))).toMatch(/violated instead.*TypeError: append is not/);
+});
+
+test.each(["linearizability", "replicas catch up"])(
+  "a violation of %s without the bug ends the search",
+  (invariant) => {
+    const store = (): never => {
+      throw new Violation(invariant, "in every run");
+    };
+    const { failure } = findBug({ ...BUG, name: "innocent", breaks: "linearizability", timing: () => ({ store }) });
+    expect(failure).toContain(`seed 1: without the bug, ${invariant}`);
+  },
+);
+
+test("a patch of an inherited method ends with its run", () => {
+  class Names extends Set<string> {}
+  const restore = patched(Names, () => ({ has: () => true })).patch!();
+  expect(new Names().has("x")).toBe(true);
+  restore();
+  expect(new Names().has("x")).toBe(false);
 });
 
 test("only the named invariant, assertion or error counts", () => {

@@ -5,6 +5,6 @@
  * - Production code is unaware of these bugs: each one wraps an interface from outside.
  * - Each bug represents a class of bugs that Raft-based stores have had.
  */
-export { type Bug, settingOf } from "./bug.ts";
+export { type Bug, hooksOf, settingOf, withoutBug } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
-export { BUG_STEPS, findBug, goalOfBug, runWithoutBug } from "./find.ts";
+export { BUG_STEPS, findBug, goalOfBug } from "./find.ts";

@@ -1,4 +1,4 @@
-import { concatBytes, withMultiSlotFlag } from "sherd/core/base";
+import { type CoverageProbe, concatBytes, META_GROUP, withMultiSlotFlag } from "sherd/core/base";
 import {
   Opcode,
   PageGarbage,
@@ -7,8 +7,12 @@ import {
   SlotMoveFeature,
   SlotOwnership,
 } from "sherd/core/execution/state-machine";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import { SlotExport } from "sherd/core/replication/replica";
+import { withoutHistory } from "../network/index.ts";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import { nodeInfo } from "../plan.ts";
+import { PROBE_PREFIX } from "../run.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -33,6 +37,27 @@ const currentMapAsked: Sabotage = {
     return node;
   },
 };
+
+const LATE_NODE = nodeInfo(3).id;
+const HANDED_OVER: CoverageProbe = "move: slots handed over";
+/** The source and the destination report a handover on both other nodes. */
+const REPORTS_PER_HANDOVER = 4;
+const LATE_MS_MAX = 20_000;
+
+/** One node gets only the meta group's log until the first move, so that it applies earlier entries with a later map. */
+function shardsBehindMap(): Sabotage {
+  return {
+    links: (links, { world }) =>
+      replaceMethods(links, {
+        send(to, bytes) {
+          const hasMoved = world.coverage.of(PROBE_PREFIX + HANDED_OVER) >= REPORTS_PER_HANDOVER;
+          const isLate = to === LATE_NODE && !hasMoved && world.nowMs < LATE_MS_MAX;
+          const message = isLate ? decodeMessage(withoutHistory(bytes)) : undefined;
+          if (message?.tag !== MessageTag.raft || message.group === META_GROUP) links.send(to, bytes);
+        },
+      }),
+  };
+}
 
 /** A shard opens a client's session although the handover of its slot has already copied the sessions. */
 export const sessionOpenedAtOldOwner: Sabotage = patched(SessionFeature, ({ before }) => ({
@@ -89,6 +114,7 @@ export const moveBugs: readonly Bug[] = [
     name: "move-asks-current-map",
     what: "a replica takes its first slots from the current map, also when it replays entries from before a move",
     make: () => currentMapAsked,
+    timing: shardsBehindMap,
     ...MOVES,
     breaks: "replicas apply entries identically",
   },

@@ -15,8 +15,8 @@ import { patched } from "./cross-shard-bugs.ts";
 
 const DELAY_MS = 40;
 
-/** Adds what makes such a bug likely to show: no batch fetches needlessly, and a slow link delays a message. */
-export function provoked(bug: Sabotage, delayed?: "finish" | "prepare"): Sabotage {
+/** The timing that makes such a bug likely to show: no batch fetches needlessly, and a slow link delays a message. */
+export function provoked(delayed?: "finish" | "prepare"): Sabotage {
   const trusting = patched(FetchPolicy, ({ trusts }) => ({
     trusts(batch, nowMs) {
       this.isEager = true;
@@ -24,12 +24,7 @@ export function provoked(bug: Sabotage, delayed?: "finish" | "prepare"): Sabotag
     },
   }));
   return {
-    patch() {
-      const undos = [bug.patch?.(), trusting.patch?.()];
-      return () => {
-        for (const undo of undos) undo?.();
-      };
-    },
+    ...trusting,
     node(node, { world, process }) {
       const { routing } = node.components;
       const route = routing.route.bind(routing);
@@ -82,21 +77,24 @@ export const overlapBugs: readonly Bug[] = [
   {
     name: "unfetched-rows-trusted",
     what: "a shard does not validate the rows of a batch that has skipped its fetch",
-    make: () => provoked(readsUnchecked()),
+    make: readsUnchecked,
+    timing: () => provoked(),
     ...QUIET,
     breaks: "strict serializability",
   },
   {
     name: "previous-batch-trusted",
     what: "a prepare accepts a row that the previous batch has written, although a later write has changed it",
-    make: () => provoked(unreportedUnchecked(), "prepare"),
+    make: unreportedUnchecked,
+    timing: () => provoked("prepare"),
     ...QUIET,
     breaks: "strict serializability",
   },
   {
     name: "prepare-overtakes-finish",
     what: "a prepare that arrives before the previous finish takes over the locks, so a committed batch is lost",
-    make: () => provoked(earlierBatchDiscarded(), "finish"),
+    make: earlierBatchDiscarded,
+    timing: () => provoked("finish"),
     ...QUIET,
     breaks: "strict serializability",
   },

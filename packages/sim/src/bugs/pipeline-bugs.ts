@@ -144,7 +144,8 @@ export const pipelineBugs: readonly Bug[] = [
   {
     name: "local-mget-ignores-locks",
     what: "a node reads an MGET's keys in one event although a prepared batch changes some of them",
-    make: () => provoked(localReadIgnoresLocks(), "finish"),
+    make: localReadIgnoresLocks,
+    timing: () => provoked("finish"),
     ...PIPELINES,
     breaks: "strict serializability",
   },

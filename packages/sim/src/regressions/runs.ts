@@ -1,7 +1,7 @@
 import type { CoverageProbe } from "sherd/core/base";
 import { FIRST_BACKPRESSURE_SEED, type Sabotage } from "../node/index.ts";
 import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
-import type { Goal } from "../seeds/index.ts";
+import { type Goal, problemOf } from "../seeds/index.ts";
 import { frequentTransfers, lateCoordinator, lateReplica, upgradeDuringSnapshot } from "./timings.ts";
 
 /** A case in which sherd or a checker was once wrong. Its seed is searched for. */
@@ -84,9 +84,9 @@ export const goalOfRegression = (regression: Regression): Goal => ({
   name: regression.name,
   firstSeed: FIRST_BACKPRESSURE_SEED,
   run: (seed) => runSeed(optionsOfRegression(regression, seed)),
-  failureOf({ violation, undecided, seed }) {
-    const failure = violation?.message ?? (undecided > 0 ? "a history is too complex to check" : undefined);
-    return failure && `${failure}\nRepeat: npm run sim -- --regression ${regression.name} --seed ${seed}`;
+  failureOf(result) {
+    const failure = problemOf(result);
+    return failure && `${failure}\nRepeat: npm run sim -- --regression ${regression.name} --seed ${result.seed}`;
   },
   missOf({ coverage }) {
     const missed = regression.reaches.find((name) => coverage.of(name) === 0);

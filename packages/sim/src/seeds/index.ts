@@ -6,5 +6,5 @@
  * - The cache only says where a search begins. Every result comes from a run.
  * - Only `npm run sim -- --update-seeds` writes the cache.
  */
-export { type Goal, type Search, search } from "./search.ts";
+export { type Goal, problemOf, type Search, search } from "./search.ts";
 export { updateSeeds } from "./update.ts";

@@ -21,6 +21,10 @@ export interface Search {
   readonly failure: string | undefined;
 }
 
+/** Returns why a run has not passed, or undefined if it has. */
+export const problemOf = ({ violation, undecided }: RunResult): string | undefined =>
+  violation?.message ?? (undecided > 0 ? "a history is too complex to check" : undefined);
+
 /** Runs consecutive seeds, from the cached one on, until one reaches the goal or fails. */
 export function search(goal: Goal, seeds: ReadonlyMap<string, number> = readSeeds()): Search {
   const cached = BigInt(seeds.get(goal.name) ?? 0);
