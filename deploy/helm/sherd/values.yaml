@@ -1,4 +1,4 @@
-# docs/run/kubernetes.md explains these values.
+# docs/run/kubernetes.md explains how to install and operate the chart.
 
 image:
   # Build deploy/Dockerfile, and push the image to your registry.
