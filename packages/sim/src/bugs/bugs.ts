@@ -63,6 +63,7 @@ import {
 } from "./store-bugs.ts";
 import { throwingRequestBugs } from "./throwing-request-bugs.ts";
 import {
+  costlyReads,
   transactionHalfDone,
   transactionLimitsReset,
   transactionSeenEarly,
@@ -347,8 +348,9 @@ export const bugs: readonly Bug[] = [
     name: "transaction-limits-reset",
     what: "some processes reset a transaction's used-up limits between its time slices",
     make: () => transactionLimitsReset,
+    timing: () => costlyReads,
     profile: "tight",
-    commandNames: ["mset"],
+    commandNames: ["getset"],
     breaks: "replicas apply entries identically",
   },
   {

@@ -1,8 +1,9 @@
 import { ByteReader, bytesEqual, concatBytes } from "sherd/core/base";
 import { ABORTED, type CommandContext, type CommandSpec, runHandler } from "sherd/core/execution/commands";
-import { SlicedTransaction } from "sherd/core/execution/state-machine";
+import { RowLookups, SlicedTransaction } from "sherd/core/execution/state-machine";
 import { abortCommand } from "sherd/core/storage/btree";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
+import { patched } from "./cross-shard-bugs.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -54,6 +55,14 @@ export const transactionSeenEarly: Sabotage = {
     return reply === ABORTED ? abortCommand() : reply;
   }),
 };
+
+/** Reading a key of the fuzzing clients costs most of a tight limit of work, so their transactions often exceed it. */
+export const costlyReads: Sabotage = patched(RowLookups, ({ get }) => ({
+  get(slot, key) {
+    if (this.latin1(key).startsWith("{any:")) this.charge(24 * 1024);
+    return get.call(this, slot, key);
+  },
+}));
 
 /** Some processes reset a transaction's used-up limits between its time slices. */
 export const transactionLimitsReset: Sabotage = {
