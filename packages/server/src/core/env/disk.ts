@@ -51,3 +51,19 @@ export interface DiskFile {
   read(position: number, length: number, done: (bytes: Uint8Array) => void): void;
   close(): void;
 }
+
+export const DISK_OPERATION_KINDS = [
+  "WAL write",
+  "WAL read",
+  "store read",
+  "store write",
+  "store sync",
+  "file system call",
+] as const;
+export type DiskOperationKind = (typeof DISK_OPERATION_KINDS)[number];
+
+/** A disk operation in flight. Its id differs from those of all other recent operations of the node. */
+export interface DiskOperation {
+  readonly id: number;
+  readonly kind: DiskOperationKind;
+}

@@ -13,7 +13,7 @@
 
 export type { ApplyMarker, ApplyPosition } from "./apply-marker.ts";
 export type { Clock } from "./clock.ts";
-export type { Disk, DiskFile } from "./disk.ts";
+export { DISK_OPERATION_KINDS, type Disk, type DiskFile, type DiskOperation, type DiskOperationKind } from "./disk.ts";
 export type {
   Corruption,
   Engine,

@@ -12,6 +12,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { type DiskOperations } from "../disk-operations.ts";
 import type { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 
@@ -51,6 +52,24 @@ export function diskFiles(diskWorker: DiskWorker): Files {
       mkdirSync(path, { recursive: true });
     },
     list: (path) => readdirSync(path),
+  };
+}
+
+/** Makes each call that blocks this thread a disk operation. The disk worker tracks its own. */
+export function trackedFiles(files: Files, operations: DiskOperations): Files {
+  const syncHere = operations.tracked("store sync", files.sync.bind(files));
+  return {
+    open: operations.tracked("file system call", files.open.bind(files)),
+    read: operations.tracked("store read", files.read.bind(files)),
+    write: operations.tracked("store write", files.write.bind(files)),
+    sync: (file, created, serve) =>
+      serve === undefined ? syncHere(file, created, serve) : files.sync(file, created, serve),
+    close: operations.tracked("file system call", files.close.bind(files)),
+    size: operations.tracked("file system call", files.size.bind(files)),
+    remove: (path) => files.remove(path),
+    rename: operations.tracked("store sync", files.rename.bind(files)),
+    makeDirectory: operations.tracked("file system call", files.makeDirectory.bind(files)),
+    list: operations.tracked("file system call", files.list.bind(files)),
   };
 }
 

@@ -2,8 +2,9 @@
 import { close, fdatasync, fsync, open, unlink } from "node:fs";
 import { promisify } from "node:util";
 import { parentPort, workerData } from "node:worker_threads";
-import type { DiskWorkerJob } from "./disk-worker.ts";
-import { finish, finishAll, type SharedState } from "./wake.ts";
+import { DiskOperations } from "../disk-operations.ts";
+import type { DiskWorkerData, DiskWorkerJob } from "./disk-worker.ts";
+import { finish, finishAll } from "./wake.ts";
 
 const sync = promisify(fdatasync);
 const syncAll = promisify(fsync);
@@ -11,7 +12,8 @@ const openFile = promisify(open);
 const closeFile = promisify(close);
 const removeFile = promisify(unlink);
 
-const shared = workerData as SharedState;
+const { shared, operationTable } = workerData as DiskWorkerData;
+const operations = new DiskOperations(operationTable, "disk worker");
 const port = parentPort as NonNullable<typeof parentPort>;
 const running = new Set<Promise<void>>();
 
@@ -26,13 +28,13 @@ async function syncWithName(file: number, directory: string | undefined): Promis
 async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> {
   switch (job.kind) {
     case "sync":
-      return syncWithName(job.file, job.directory).then(
+      return operations.track("store sync", syncWithName(job.file, job.directory)).then(
         () => finish(shared, job.resultIndex, 0),
         (error: NodeJS.ErrnoException) => finish(shared, job.resultIndex, error.errno as number),
       );
     case "remove":
       // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
-      return removeFile(job.path).catch(() => undefined);
+      return operations.track("file system call", removeFile(job.path)).catch(() => undefined);
   }
 }
 

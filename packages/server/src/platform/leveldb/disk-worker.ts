@@ -1,7 +1,13 @@
 import { getSystemErrorName } from "node:util";
 import type { Worker } from "node:worker_threads";
+import { type OperationTable } from "../disk-operations.ts";
 import { startThread } from "../thread.ts";
 import { Results, type SharedState, type Sleeper } from "./wake.ts";
+
+export interface DiskWorkerData {
+  readonly shared: SharedState;
+  readonly operationTable: OperationTable;
+}
 
 /** A job for `disk-worker-thread.ts`. */
 export type DiskWorkerJob =
@@ -24,10 +30,10 @@ export class DiskWorker {
   readonly #results: Results;
   readonly #sleeper: Sleeper;
 
-  constructor(sleeper: Sleeper) {
+  constructor(sleeper: Sleeper, operationTable: OperationTable) {
     this.#sleeper = sleeper;
     this.#results = new Results(sleeper.shared);
-    const workerData: SharedState = sleeper.shared;
+    const workerData: DiskWorkerData = { shared: sleeper.shared, operationTable };
     this.#thread = startThread(new URL("disk-worker-thread.js", import.meta.url), { workerData });
   }
 

@@ -4,8 +4,9 @@ import { dirname, join } from "node:path";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
+import { newOperationTable, type OperationTable } from "../disk-operations.ts";
 import { startThread } from "../thread.ts";
-import { awaitBlockingReply } from "./blocking-replies.ts";
+import { BlockingReplies } from "./blocking-replies.ts";
 import { type DatabaseOptions, failureCodeOf } from "./database.ts";
 import { syncDirectory } from "./disk-files.ts";
 import { LevelEngine, type Transport } from "./engine.ts";
@@ -17,6 +18,8 @@ import { memoryBytesIn, newSharedState, wake } from "./wake.ts";
 export interface LevelEngineOptions {
   /** The directory of the database. It is created if it does not exist, but its parent must be durable already. */
   readonly path: string;
+  /** Where the engine's threads publish their disk operations. */
+  readonly operationTable?: OperationTable;
   /** Blocks of tables that LevelDB keeps in memory. Default 32 MiB. */
   readonly blockCacheBytes?: number;
   /**
@@ -113,6 +116,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     port: port2,
     blocking: { ...blocking, port: blockingPort2 },
     shared,
+    operationTable: given.operationTable ?? newOperationTable(),
     startPauseMs: given.startPauseMs ?? START_PAUSE_MS,
     reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
   };
@@ -126,12 +130,13 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
   thread.once("exit", () => {
     hasEnded = true;
   });
+  const blockingReplies = new BlockingReplies(blocking);
   const transport: Transport = {
     send: (request) => {
       port.postMessage(request);
       wake(shared);
     },
-    awaitReply: (id, keepWaiting) => awaitBlockingReply(blocking, id, keepWaiting),
+    awaitReply: (id, keepWaiting) => blockingReplies.await(id, keepWaiting),
     sizeBytes: (done) => void measure(env, given.path, done),
     end: (done) => {
       if (hasEnded) done();

@@ -2,10 +2,11 @@
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
+import { DiskOperations, type OperationTable } from "../disk-operations.ts";
 import { type BlockingChannel, postBlockingReply } from "./blocking-replies.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
-import { diskFiles, freeBytesIn } from "./disk-files.ts";
+import { diskFiles, freeBytesIn, trackedFiles } from "./disk-files.ts";
 import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 import { REWRITE_FREE_BYTES_MIN } from "./full-compaction.ts";
@@ -19,14 +20,18 @@ export interface ThreadData {
   readonly port: MessagePort;
   readonly blocking: BlockingChannel;
   readonly shared: SharedState;
+  readonly operationTable: OperationTable;
   /** See `LevelEngineOptions`. */
   readonly startPauseMs: number;
   readonly reclaimAfterMs: number;
 }
 
-const { module, options, port, blocking, shared, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
+const { module, options, port, blocking, shared, operationTable, startPauseMs, reclaimAfterMs } =
+  workerData as ThreadData;
 const sleeper = new Sleeper(shared);
-const diskWorker = new DiskWorker(sleeper);
+const diskWorker = new DiskWorker(sleeper, operationTable);
+const operations = new DiskOperations(operationTable, "engine");
+const measureFreeBytes = operations.tracked("file system call", () => freeBytesIn(options.path));
 
 /** Background work does not yield before this time. */
 let busyUntilMs = 0;
@@ -94,7 +99,7 @@ function run(running: Service): void {
   let checkDiskAtMs = 0;
   while (true) {
     if (performance.now() >= checkDiskAtMs) {
-      const freeBytes = freeBytesIn(options.path);
+      const freeBytes = measureFreeBytes();
       running.setCompactionPolicy(compactionPolicyFor(freeBytes));
       running.setFreeBytes(freeBytes);
       checkDiskAtMs = performance.now() + DISK_CHECK_MS;
@@ -104,7 +109,7 @@ function run(running: Service): void {
     const { hasWork, canReclaim } = running;
     const leftMs = (hasWork ? pausedUntilMs : Math.max(pausedUntilMs, reclaimAtMs)) - performance.now();
     if (hasWork && (leftMs <= 0 || running.isWorkAwaited || running.isCompacting)) running.work();
-    else if (running.isCompacting) running.compact(freeBytesIn(options.path));
+    else if (running.isCompacting) running.compact(measureFreeBytes());
     else if (canReclaim && leftMs <= 0) reclaim(running);
     else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : IDLE_DISK_CHECK_MS);
   }
@@ -112,12 +117,12 @@ function run(running: Service): void {
 
 /** A step uses at most half of the free disk space, because the node's log and other programs keep writing. */
 function reclaim(running: Service): void {
-  const freeBytes = freeBytesIn(options.path);
+  const freeBytes = measureFreeBytes();
   if (freeBytes >= REWRITE_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);
   else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 
-const disk = diskFiles(diskWorker);
+const disk = trackedFiles(diskFiles(diskWorker), operations);
 const files: Files = {
   ...disk,
   // No request can arrive until the database is open, so this thread syncs by itself instead of waiting for the disk
