@@ -225,8 +225,8 @@ async function openNodeOn(
   },
 ): Promise<{ peers: Peers; node: Node }> {
   const { config, env, events } = parts;
-  const { nodeId, clusterId, directoryId, bootCounter, name, addresses, zone } = config;
-  const self: NodeInfo = { id: nodeId, name, addresses, bootCounter, directory: directoryId, zone };
+  const { nodeId, clusterId, directoryId, bootCounter, name, addresses, zone, machine } = config;
+  const self: NodeInfo = { id: nodeId, name, addresses, bootCounter, directory: directoryId, zone, machine };
   const identity = { nodeId, clusterId, directoryId, bootCounter, name, addresses };
   const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
   membershipMarker.onMap(parts.map);

@@ -60,12 +60,12 @@ export async function joinOrBootstrap(
 }
 
 async function ask(
-  { name, addresses, bootCounter, directoryId: directory, zone, seeds }: NodeConfig,
+  { name, addresses, bootCounter, directoryId: directory, zone, machine, seeds }: NodeConfig,
   { plan, token }: JoinState,
   env: Env,
   network: Pick<Network, "dial">,
 ): Promise<readonly JoinReply[]> {
-  const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory, zone };
+  const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory, zone, machine };
   const request = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
   let ticks: NodeJS.Timeout | undefined;
   try {

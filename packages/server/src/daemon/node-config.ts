@@ -26,6 +26,8 @@ interface GrpcSettings {
 export interface GivenSettings {
   /** Nodes of one zone may fail together. */
   readonly zone?: string | undefined;
+  /** Nodes of one machine fail together. */
+  readonly machine?: string | undefined;
   /** Undefined if no port uses TLS. */
   readonly tls?: TlsSettings;
   /** Allows unprotected ports on a non-loopback address, which otherwise fails with SHERD_INSECURE. */

@@ -14,6 +14,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     join: joinFrom(values),
     name: values.name as string,
     zone: values.zone,
+    machine: values.machine,
     data: values.data as string,
     addresses: addressesFrom(values),
     listenHost: values.listen,

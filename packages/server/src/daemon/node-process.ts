@@ -19,6 +19,7 @@ import {
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
+import { checkMachine } from "./machine-name.ts";
 import { membershipMarkerPath } from "./membership-marker.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
@@ -251,13 +252,14 @@ function exitCodeOf(error: unknown): number {
 }
 
 /**
- * Validates the hosts and the zone in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming
+ * Validates the hosts and labels in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming
  * the option.
  */
 export function checkNodeOptions(options: NodeOptions): void {
   if (options.addresses.host !== undefined) checkHost(options.addresses.host, "--host", "reach");
   if (options.listenHost !== undefined) checkHost(options.listenHost, "--listen", "listen");
   if (options.zone !== undefined) checkName(options.zone, "--zone");
+  if (options.machine !== undefined) checkMachine(options.machine, "--machine");
   const { seeds } = options;
   if (seeds.length > SEEDS_MAX) {
     throw new SherdError(

@@ -58,6 +58,7 @@ export const clusterMapSchema: z.ZodType<ClusterMap> = z
         bootCounter: count.transform(bootCounter),
         directory: hexId.transform(directoryId).optional(),
         zone: z.string().optional(),
+        machine: z.string().optional(),
       }),
     ),
     metaReplicas: replicas,

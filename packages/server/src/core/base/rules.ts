@@ -212,6 +212,9 @@ const FIRST_LEVELS = {
   // Level 5: split histories
   /** Replicas store and exchange summaries of their logs, and the cluster map lists the splits that these reveal. */
   comparesHistories: 5,
+  // Level 5: machines
+  /** Nodes announce their machines, also without a restart, and replicas move apart if they share one. */
+  hasMachines: 5,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

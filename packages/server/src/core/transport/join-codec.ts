@@ -17,13 +17,13 @@ export const encodeJoinReply = (reply: JoinReply): Uint8Array => utf8Bytes(JSON.
 
 export function readJoinRequest(body: Uint8Array): JoinRequest {
   const { info, plan, token } = fromJson(body) as Partial<JoinRequest>;
-  const { id, name, directory, bootCounter, addresses, zone } = (info ?? {}) as Partial<NodeInfo>;
+  const { id, name, directory, bootCounter, addresses, zone, machine } = (info ?? {}) as Partial<NodeInfo>;
   const ids: unknown[] = [id, directory, ...(plan === undefined ? [] : [plan?.cluster, plan?.node])];
   const isValid =
     ids.every((one) => typeof one === "string" && isHexId(one)) &&
     isText(name) &&
     isName(name) &&
-    (zone === undefined || isText(zone)) &&
+    [zone, machine].every((label) => label === undefined || isText(label)) &&
     Number.isSafeInteger(bootCounter) &&
     (bootCounter as number) >= 0 &&
     typeof addresses === "object" &&

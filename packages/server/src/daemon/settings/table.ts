@@ -14,6 +14,7 @@ export interface SettingValues {
   readonly cluster?: string;
   readonly name?: string;
   readonly zone?: string;
+  readonly machine?: string;
   readonly join?: readonly string[];
   readonly joinToken?: string;
   readonly stopWaitSeconds?: number;
@@ -162,6 +163,13 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     help: "the zone or rack of this node; the replicas of each shard are spread over as many zones as possible",
     commands: ["node"],
     defaultText: "none",
+  },
+  machine: {
+    type: "text",
+    group: "Cluster",
+    help: "the machine that this node runs on; with enough machines, none gets two replicas of a shard",
+    commands: ["node"],
+    defaultText: "assumed from the node's host",
   },
   join: {
     type: "sockets",

@@ -22,9 +22,11 @@ export function decodeAnnouncement(bytes: Uint8Array): NodeInfo | undefined {
 
 function isNodeInfo(plain: unknown): plain is NodeInfo {
   if (typeof plain !== "object" || plain === null) return false;
-  const { id, name, addresses, bootCounter, directory, zone } = plain as Partial<Record<keyof NodeInfo, unknown>>;
+  const { id, name, addresses, bootCounter, directory, zone, machine } = plain as Partial<
+    Record<keyof NodeInfo, unknown>
+  >;
   if (typeof id !== "string" || typeof name !== "string") return false;
-  if ([directory, zone].some((text) => text !== undefined && typeof text !== "string")) return false;
+  if ([directory, zone, machine].some((text) => text !== undefined && typeof text !== "string")) return false;
   return isCount(bootCounter, Number.MAX_SAFE_INTEGER) && isAddresses(addresses);
 }
 

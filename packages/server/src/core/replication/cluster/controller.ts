@@ -1,18 +1,17 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
+import {
+  countDeclaredMachines,
+  MAJORITY_MACHINES_MIN,
+  metaGroupSize,
+  metaReplicaCount,
+  stayingNodesOf,
+} from "./machines.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
-import { bestMove, plannedNodesOf, zonePeersOf } from "./placement.ts";
+import { bestLeaderChange, bestMove, plannedNodesOf, type ReplicaMove } from "./placement.ts";
+import { type SpreadOf, spreadsOf } from "./spread.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
-
-/** More replicas than this make the meta group slower and hardly safer. */
-const META_REPLICAS_MAX = 5;
-
-/** The count is odd, because a group of even size tolerates no more failures than one with a replica less. */
-export function metaReplicaCount(nodes: number): number {
-  const count = Math.min(nodes, META_REPLICAS_MAX);
-  return count % 2 === 0 ? Math.max(1, count - 1) : count;
-}
 
 /**
  * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
@@ -40,6 +39,8 @@ export interface Observations {
   readonly reports: ReadonlyMap<GroupId, GroupReport>;
   /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
   readonly corrupt: ReadonlySet<ReplicaId>;
+  /** True once the upgrade is finished and no node has changed its machine for a while. Repairs wait for that. */
+  readonly areMachinesStable?: boolean;
   isUp(node: NodeId): boolean;
   /** How long the node has been unreachable, or 0 if it is reachable. */
   unreachableMs(node: NodeId): number;
@@ -80,9 +81,10 @@ export interface Steps {
  */
 export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   const draft = new MembershipDraft(map);
+  const view = new ClusterView(draft, observed);
   if (map.membership === undefined) {
     // Leaders send reports only once the map has a membership, so create one.
-    if (observed.corrupt.size > 0 || hasCrowdedZone(draft)) draft.set({});
+    if (observed.corrupt.size > 0 || needsRepair(view)) draft.set({});
     return { map: draft.change, groups: [] };
   }
   const liveness = {
@@ -91,7 +93,6 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
     unreachableMs: (node: NodeId) => observed.unreachableMs(node),
   };
   if (reinstateReturnedNode(draft, liveness)) return { map: draft.change, groups: [] };
-  const view = new ClusterView(draft, observed);
   const groups: GroupStep[] = [];
   let isConverged = true;
   /** No group has a change in progress or ahead of it. A group may still lack a replica that no node can host. */
@@ -117,11 +118,12 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   return { map: draft.change, groups };
 }
 
-/** Returns true if moving a replica would spread its group over more zones. */
-function hasCrowdedZone({ map, placements }: MembershipDraft): boolean {
-  const nodes = [...map.nodes.values()];
-  if (nodes.every(({ zone }) => zone === undefined)) return false;
-  return (bestMove(map, placements, [...map.nodes.keys()])?.zoneGain ?? 0) > 0;
+/** Returns true if a group could be spread better, or if the meta group's size does not fit the declared machines. */
+function needsRepair(view: ClusterView): boolean {
+  const { map } = view.draft;
+  if (view.spreadOf(META_GROUP).isStrict && map.metaReplicas.length !== view.wantedReplicaCount(META_GROUP))
+    return true;
+  return (view.bestMove()?.gain ?? 0) > 0;
 }
 
 type Step =
@@ -133,18 +135,21 @@ class ClusterView {
   readonly draft: MembershipDraft;
   readonly observed: Observations;
   readonly staying: readonly NodeId[];
-  /** Number of replaced nodes whose successors have not joined yet. They count toward a group's wanted size. */
-  readonly vacancies: number;
+  /** The replaced nodes whose successors have not joined yet. They count toward a group's wanted size. */
+  readonly vacancies: readonly NodeId[];
+  readonly spreadOf: SpreadOf;
 
   constructor(draft: MembershipDraft, observed: Observations) {
     this.draft = draft;
     this.observed = observed;
-    const { leaving } = membershipOf(draft.map);
-    const gone = new Set(leaving.map(({ node }) => node));
-    this.staying = [...draft.map.nodes.keys()].filter((node) => !gone.has(node));
-    this.vacancies = leaving.filter(
-      ({ why, successor, elsewhere }) => why === "replaced" && successor === undefined && elsewhere === undefined,
-    ).length;
+    const { leaving, copies } = draft.membership;
+    this.staying = stayingNodesOf(draft.map);
+    this.spreadOf = spreadsOf(draft.map, copies);
+    this.vacancies = leaving
+      .filter(
+        ({ why, successor, elsewhere }) => why === "replaced" && successor === undefined && elsewhere === undefined,
+      )
+      .map(({ node }) => node);
   }
 
   stays({ node, leaves }: ReplicaInfo): boolean {
@@ -158,22 +163,57 @@ class ClusterView {
   }
 
   wantedReplicaCount(group: GroupId): number {
-    const nodes = Math.max(1, this.staying.length + this.vacancies);
-    return group === META_GROUP ? metaReplicaCount(nodes) : Math.min(this.draft.membership.copies, nodes);
+    const { map, membership } = this.draft;
+    const nodes = Math.max(1, this.staying.length + this.vacancies.length);
+    if (group !== META_GROUP) return Math.min(membership.copies, nodes);
+    if (this.observed.areMachinesStable === true || countDeclaredMachines(map) === 0) {
+      return metaGroupSize(map, [...this.staying, ...this.vacancies]);
+    }
+    // The number of machines may be about to change again, so the group keeps its size for now.
+    const size = plannedNodesOf({ replicas: map.metaReplicas }).length;
+    return metaReplicaCount(Math.min(nodes, Math.max(MAJORITY_MACHINES_MIN, size)));
   }
 
-  /** Orders nodes as hosts of the group, the best first: by the replicas in their zone, then by their own replicas. */
+  bestMove(): ReplicaMove | undefined {
+    return bestMove(this.draft.map, this.draft.placements, this.spreadOf, this.observed.areMachinesStable === true);
+  }
+
+  /** Orders nodes as hosts of the group, the best first: by zones and machines, then by their own replicas. */
   byFitness(group: GroupId): (left: NodeId, right: NodeId) => number {
     const { draft } = this;
     const hosts = plannedNodesOf({ replicas: draft.replicasOf(group) }).filter((node) => this.staying.includes(node));
-    const peersOf = (node: NodeId): number => zonePeersOf(draft.map, node, hosts);
-    return (left, right) => peersOf(left) - peersOf(right) || draft.plannedCountOf(left) - draft.plannedCountOf(right);
+    const crowding = (node: NodeId): number => this.spreadOf(group).crowding(node, hosts);
+    return (left, right) =>
+      crowding(left) - crowding(right) || draft.plannedCountOf(left) - draft.plannedCountOf(right);
+  }
+
+  /** False if the node's machine has another replica of the group that will remain, and may have only one. */
+  mayHost(group: GroupId, node: NodeId): boolean {
+    const remaining = this.draft
+      .replicasOf(group)
+      .filter((one) => this.stays(one) && !this.observed.corrupt.has(one.replica));
+    return this.spreadOf(group).allows(
+      node,
+      remaining.map((one) => one.node),
+    );
   }
 
   /** Returns the best reachable node for another replica of the group. */
   nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    return this.staying.filter((node) => !taken.has(node) && this.observed.isUp(node)).sort(this.byFitness(group))[0];
+    return this.staying
+      .filter((node) => !taken.has(node) && this.observed.isUp(node) && this.mayHost(group, node))
+      .sort(this.byFitness(group))[0];
+  }
+
+  /** Returns those of `voters` that are on the replica's machine, if that machine may have only one voter. */
+  conflictsOf(group: GroupId, replica: ReplicaId, voters: readonly ReplicaId[]): ReplicaId[] {
+    const members = this.draft.replicasOf(group);
+    const node = members.find((one) => one.replica === replica)?.node;
+    if (node === undefined) return [];
+    return members
+      .filter((one) => voters.includes(one.replica) && this.spreadOf(group).conflicts(node, one.node))
+      .map((one) => one.replica);
   }
 
   /**
@@ -219,11 +259,15 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
 
   const staying = report.voters.filter((voter) => stays.has(voter));
   const successors = staying.filter((voter) => !view.observed.corrupt.has(voter));
-  const others = report.voters.filter((voter) => !stays.has(voter));
-  // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
-  const leaving = others.find((voter) => !report.active.includes(voter)) ?? others[0];
   const learner = report.learners[0];
   if (learner !== undefined && !report.caughtUp.includes(learner)) return "wait";
+  const departing = departingVoters(view, report, staying);
+  // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
+  const leaving = departing.find((voter) => !report.active.includes(voter)) ?? departing[0];
+  if (leaving !== undefined && stays.has(leaving)) {
+    draft.markLeaving(group, leaving);
+    return "wait";
+  }
   const corrupt = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
   if (corrupt !== undefined && learner === undefined && view.mayRemoveWithoutReplacement(report, corrupt)) {
     return remove(report, corrupt, successors, undefined);
@@ -242,13 +286,45 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
   if (staying.length >= wanted) return unconfigured.length === 0 ? "converged" : "wait";
   if (unconfigured.length > 0) return "wait";
-  // The group has too few replicas.
+  return addReplica(view, group, configured);
+}
+
+/**
+ * Returns the voters of which the next configuration change removes one. Every promotion passes through here, so this
+ * is what keeps a second voter off a machine, whatever has happened since the learner's node was chosen: a learner can
+ * only replace the voter on its own machine, even one that was meant to stay.
+ */
+function departingVoters(
+  view: ClusterView,
+  { group, voters, learners }: GroupReport,
+  staying: readonly ReplicaId[],
+): ReplicaId[] {
+  const leaving = voters.filter((voter) => !staying.includes(voter));
+  const learner = learners[0];
+  if (learner !== undefined) {
+    const choices = [view.conflictsOf(group, learner, leaving), view.conflictsOf(group, learner, staying)];
+    return choices.find(({ length }) => length > 0) ?? leaving;
+  }
+  // A group that shrinks gives up no machine while another has two voters, which could then be a quorum.
+  const sharesMachine = (voter: ReplicaId): boolean => view.conflictsOf(group, voter, voters).length > 0;
+  return leaving.length > 0 && voters.some(sharesMachine) ? leaving.filter(sharesMachine) : leaving;
+}
+
+/** Plans another replica for a group that has too few. */
+function addReplica(view: ClusterView, group: GroupId, configured: ReadonlySet<ReplicaId>): "lacksNode" | "wait" {
+  const { draft } = view;
   const node = view.nodeFor(group);
   // If a replica was due to leave but its replacement is gone, keep the replica.
-  const kept = members.find(
-    (member) =>
-      configured.has(member.replica) && view.staying.includes(member.node) && member.leaves && !member.damaged,
-  );
+  const kept = draft
+    .replicasOf(group)
+    .find(
+      (member) =>
+        configured.has(member.replica) &&
+        view.staying.includes(member.node) &&
+        member.leaves &&
+        !member.damaged &&
+        view.mayHost(group, member.node),
+    );
   if (kept !== undefined) draft.cancelLeaving(group, kept.replica);
   else if (node !== undefined) draft.assignReplica(group, node);
   else return "lacksNode";
@@ -320,22 +396,9 @@ function removeDepartedNodes({ draft }: ClusterView): void {
 function balance(view: ClusterView): void {
   const { draft, staying, observed } = view;
   if (staying.length < 2 || !staying.every((node) => observed.isUp(node))) return;
-  const { placements } = draft;
-  const move = bestMove(draft.map, placements, staying);
+  const move = view.bestMove();
   // The group then has a replica too many, and `surplusOf` chooses the one that leaves.
   if (move !== undefined) return draft.assignReplica(move.group, move.to);
-  const preferred = new Map<NodeId | undefined, number>();
-  for (const { replicas } of placements) preferred.set(replicas[0]?.node, (preferred.get(replicas[0]?.node) ?? 0) + 1);
-  const leads = (node: NodeId): number => preferred.get(node) ?? 0;
-  const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));
-  for (const fewest of byLeads) {
-    const placement = placements.find(({ replicas }) => {
-      const first = replicas[0];
-      return (
-        first !== undefined && leads(first.node) - leads(fewest) > 1 && replicas.some(({ node }) => node === fewest)
-      );
-    });
-    const replica = placement?.replicas.find(({ node }) => node === fewest)?.replica;
-    if (placement !== undefined && replica !== undefined) return draft.preferAsLeader(placement.group, replica);
-  }
+  const leader = bestLeaderChange(draft.map, draft.placements);
+  if (leader !== undefined) draft.preferAsLeader(leader.group, leader.replica);
 }

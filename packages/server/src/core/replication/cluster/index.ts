@@ -4,6 +4,7 @@
  *
  * - `types.ts` defines the map, and `meta-state-machine.ts` applies the meta group's entries to it.
  * - `operator-commands.ts` and `join.ts` decide which nodes are members. `controller.ts` then plans how replicas move.
+ * - `placement.ts` chooses the nodes for replicas, by the rules in `spread.ts` and the machines in `machines.ts`.
  * - `reshard.ts` plans how slots move.
  * - `directory-levels.ts` has the format levels that are recorded in a node's data directory.
  *
@@ -14,6 +15,7 @@
  * - Changes are compare-and-set operations, so concurrent changes cannot lose an update. A change of users compares the
  *   version of the user list, a membership change that of the membership, and a new shard or setting that of the map.
  * - A replica leaves the map only when no Raft configuration of its group includes it.
+ * - With enough declared machines, a replica becomes a voter beside another on its machine only to replace that one.
  * - Group ids and replica ids are never reused.
  * - If a node announces its addresses twice, the higher boot counter wins, in whichever order the entries are applied.
  *
@@ -32,7 +34,7 @@ export {
   requestCheck,
   toMismatchStatus,
 } from "./comparison.ts";
-export { type GroupReport, type GroupStep, metaReplicaCount, nextSteps } from "./controller.ts";
+export { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
 export {
   DirectoryLevels,
   LEVEL_1_DIRECTORY,
@@ -50,6 +52,15 @@ export {
 } from "./join.ts";
 export { type Check, fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
+export {
+  countsMachines,
+  failureDomainOf,
+  type Machine,
+  machineOf,
+  metaGroupSize,
+  metaReplicaCount,
+  stayingNodesOf,
+} from "./machines.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
 export {
@@ -83,6 +94,7 @@ export {
   undrainNode,
 } from "./operator-commands.ts";
 export { OUTDATED } from "./outdated.ts";
+export { placeGroups } from "./placement.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
 export {
@@ -96,6 +108,7 @@ export {
 } from "./settings.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";
+export { Spread } from "./spread.ts";
 export type { CommandSkip } from "./types.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

@@ -15,7 +15,7 @@ import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
 import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
-import { zonePeersOf } from "./placement.ts";
+import { placeGroups } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
 import {
@@ -74,44 +74,15 @@ interface NewShard {
   readonly isCoordinator: boolean;
 }
 
-/**
- * Chooses the nodes for new shards: reachable nodes before others, then those in other zones, and then those with the
- * fewest replicas. The one that is the preferred leader of the fewest groups comes first. Returns undefined if a shard
- * would have no quorum.
- */
+/** Chooses the nodes for new shards. Returns undefined if a shard would have no quorum. */
 export function placeNewShards(
   map: ClusterMap,
   count: number,
   isUp: (node: NodeId) => boolean,
 ): NodeId[][] | undefined {
-  const { copies, leaving } = membershipOf(map);
-  const placements = placementsOf(map);
-  const loads = [...map.nodes.keys()]
-    .filter((node) => !leaving.some((one) => one.node === node))
-    .map((node) => ({
-      node,
-      down: Number(!isUp(node)),
-      replicas: placements.filter(({ replicas }) => replicas.some((one) => one.node === node)).length,
-      leads: placements.filter(({ replicas }) => replicas[0]?.node === node).length,
-    }));
-  const shards: NodeId[][] = [];
-  while (shards.length < count) {
-    const hosts: NodeId[] = [];
-    const peersOf = ({ node }: { readonly node: NodeId }): number => zonePeersOf(map, node, hosts);
-    const chosen: typeof loads = [];
-    while (chosen.length < Math.min(copies, loads.length)) {
-      loads.sort((a, b) => a.down - b.down || peersOf(a) - peersOf(b) || a.replicas - b.replicas || a.leads - b.leads);
-      const next = loads.find(({ node }) => !hosts.includes(node)) as (typeof loads)[number];
-      chosen.push(next);
-      hosts.push(next.node);
-    }
-    chosen.sort((a, b) => a.down - b.down || a.leads - b.leads);
-    if (chosen.filter(({ down }) => down === 0).length * 2 <= chosen.length) return undefined;
-    for (const load of chosen) load.replicas += 1;
-    (chosen[0] as (typeof loads)[number]).leads += 1;
-    shards.push(chosen.map(({ node }) => node));
-  }
-  return shards;
+  const sizes = new Array<number>(count).fill(membershipOf(map).copies);
+  const shards = placeGroups(map, sizes, placementsOf(map), isUp);
+  return shards.every((hosts) => hosts.filter((node) => isUp(node)).length * 2 > hosts.length) ? shards : undefined;
 }
 
 export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined =>

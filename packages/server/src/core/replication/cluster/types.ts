@@ -32,6 +32,8 @@ export interface NodeInfo {
   readonly directory: DirectoryId | undefined;
   /** Nodes of one zone may fail together. A node without a zone counts as a zone of its own. */
   readonly zone?: string | undefined;
+  /** The machine that the node has declared, which needs format level 5. `machineOf` also covers nodes without one. */
+  readonly machine?: string | undefined;
 }
 
 export interface ReplicaInfo {
