@@ -19,13 +19,15 @@ const sherdEvents = (cluster: TestCluster, ...flags: string[]) =>
     ...flags,
   ]);
 
+/** Returns the events that clients have caused. */
 async function eventsOf(cluster: TestCluster): Promise<Record<string, string>[]> {
-  const { out, err } = await sherdEvents(cluster, "--json");
+  const { out, err } = await sherdEvents(cluster, "--json", "--count", "2000");
   expect(err).toBe("");
   return out
     .trim()
     .split("\n")
-    .map((line) => JSON.parse(line) as Record<string, string>);
+    .map((line) => JSON.parse(line) as Record<string, string>)
+    .filter(({ address }) => address !== undefined);
 }
 
 async function sendByEveryRoute(cluster: TestCluster, name: string): Promise<void> {
@@ -92,6 +94,8 @@ test("commands are recorded once by every route and node, and survive a restart 
   expect(partial.out).toMatch(/^TIME.*\n\S+ +node-2 +- +flushdb +admin +\S+ +done +FLUSHDB SYNC \(database 0\)\n$/);
   await cluster.start("node-3");
   await expect.poll(() => eventsOf(cluster), { timeout: 30_000 }).toEqual(events);
+  expect((await sherdEvents(cluster)).out).toMatch(/node-3 has started.*node-3 is shutting down.*node-3 has started/s);
+  expect((await sherdEvents(cluster, "--kind", "leader")).out).toContain("has become the leader of");
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
   expect((await sherdEvents(cluster)).out).toContain("ACL SETUSER alice");
 

@@ -86,7 +86,7 @@ describe("on one cluster", () => {
     await enter(page, "Command", "swapdb 10 11");
     await expectText(page.getByRole("log"), "OK");
     await go(page, "Events");
-    const rows = card(page, "Events").locator("tbody tr");
+    const rows = card(page, "Events").locator("tbody tr").filter({ hasText: "127.0.0.1" });
     await expectText(rows.nth(0), /SWAPDB 10 11\s+done\s+default\s+127\.0\.0\.1:\d+\s+node-1/);
     await expectText(rows.nth(1), /SWAPDB 8 9\s+3 times since.*node-2/s);
     await expectText(rows.nth(2), "ACL SETUSER a<b>nn</b> >(redacted) ~app:* +@read");

@@ -29,7 +29,7 @@ import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { controlMemory, engineLimits, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
-import { EventFiles } from "./event-log/index.ts";
+import { EventFiles, recordStart, recordStop } from "./event-log/index.ts";
 import { checkExposure, exposureWarning } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
 import { BOOTSTRAPPED, checkNotOutdated, dataPaths, REMOVED } from "./identity.ts";
@@ -171,6 +171,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   });
   if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   const memory = controlMemory(config.budget, envOf("node", env), { engine, store, raft });
+  recordStart(env.eventLog, config.name, config.bootCounter);
+  cleanup.add("the event of the stop", () => recordStop(env.eventLog, config.name));
   return { config, env, scheduler, tls, disk, network, log, engine, store, raft, peers, node, memory };
 }
 

@@ -56,6 +56,7 @@ import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createProgressCommand } from "./replication-progress.ts";
 import { StatusCollector } from "./status/collector.ts";
+import { LeaderEvents } from "./status/leader-events.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCostEstimator } from "./write-cost-estimator.ts";
 
@@ -142,6 +143,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     admission,
     numbers,
     broadcast,
+    leaderEvents: new LeaderEvents({ name: self.name, env, map, replicas }),
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
     dataSize: new DataSize({ self: self.id, env, links, map, replicas }, options.countsOnlyWithCeiling),
     history: new HistoryGuard(options, { map, links, replicas }),
@@ -173,6 +175,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
   const onLeaderChange = (group: GroupId): void => {
+    base.leaderEvents.onLeaderChange(group);
     coordinator.checkLeadership();
     routing.retry(group);
     // Clients cannot authenticate until the map records this start of the node. Announce the start as soon as the meta

@@ -31,6 +31,10 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
     "Check the node's disk, and keep the other nodes running until the replica is rebuilt.",
   ],
   "catching-up": ["warning", "This ends by itself. Do not stop another node until then."],
+  "requests-stalled": [
+    "warning",
+    "Check the disks, CPU and network of the nodes with these replicas, starting with the leader. The Activity view shows slow commands and hot keys.",
+  ],
   behind: ["notice", "If the lag keeps growing, check the node's disk and CPU."],
   "node-unreachable": ["warning", "Check the network and the firewall between the nodes' peer ports."],
   "time-unknown": ["warning", "Synchronize the hosts' clocks, and start the nodes that are down."],

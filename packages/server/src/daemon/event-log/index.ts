@@ -8,3 +8,4 @@
  */
 export { EventCollector } from "./collector.ts";
 export { EventFiles } from "./files.ts";
+export { recordStart, recordStop } from "./restarts.ts";

@@ -116,6 +116,11 @@ export class AdmissionControl {
     this.#queue.remove(matches);
   }
 
+  /** Whether any waiting work matches. */
+  some(matches: (work: ScheduledWork) => boolean): boolean {
+    return this.#queue.some(matches);
+  }
+
   /**
    * Call once per event-loop iteration, after all other work. Runs one time slice, and more until the time budget is
    * used.

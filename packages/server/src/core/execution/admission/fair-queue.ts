@@ -75,6 +75,11 @@ export class FairQueue {
     this.#queue = this.#queue.filter(({ waiting }) => waiting.length > 0);
   }
 
+  /** Whether any waiting work matches. */
+  some(matches: (work: ScheduledWork) => boolean): boolean {
+    return this.#queue.some(({ waiting }) => waiting.some(({ work }) => matches(work)));
+  }
+
   /** Returns the position of the first client whose oldest work may start, or -1. */
   find(mayBegin: (queued: QueuedWork) => boolean): number {
     return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as QueuedWork));

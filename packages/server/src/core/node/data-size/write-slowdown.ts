@@ -1,4 +1,4 @@
-import { encodedBytesOf, TICK_MS } from "../../base/index.ts";
+import { encodedBytesOf, type Slot, TICK_MS } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { type CommandSpec, mayGrowData } from "../../execution/commands/index.ts";
 
@@ -11,6 +11,9 @@ interface Writer {
   credit: number;
   /** The cost of the command that waits, or 0. */
   needs: number;
+  /** The slot of that command, and for how long it has waited. */
+  slot: Slot | undefined;
+  waitedMs: number;
   isIdle: boolean;
 }
 
@@ -28,20 +31,28 @@ export class WriteSlowdown {
   readonly #writers: Map<ScheduledWork, Writer> = new Map();
 
   /** Returns false if the command must wait. The client is then resumed when it should try again. */
-  admits(client: ScheduledWork, spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+  admits(client: ScheduledWork, spec: CommandSpec, args: readonly Uint8Array[], slot?: Slot): boolean {
     if (!this.isActive || !mayGrowData(spec)) return true;
-    const writer = this.#writers.get(client) ?? { credit: 0, needs: 0, isIdle: false };
+    const writer = this.#writers.get(client) ?? { credit: 0, needs: 0, slot, waitedMs: 0, isIdle: false };
     this.#writers.set(client, writer);
     const cost = COMMAND_BYTES + encodedBytesOf(args);
     const isAdmitted = !this.isPaused && writer.credit >= cost;
     if (isAdmitted) writer.credit -= cost;
     else if (writer.needs === 0) this.delays += 1;
     writer.needs = isAdmitted ? 0 : cost;
+    writer.slot = slot;
+    if (isAdmitted) writer.waitedMs = 0;
     writer.isIdle = false;
     return isAdmitted;
   }
 
+  /** The slots of the commands that have been held back for at least `ms`. */
+  slotsWaitingFor(ms: number): Slot[] {
+    return [...this.#writers.values()].flatMap(({ slot, waitedMs }) => (waitedMs >= ms ? (slot ?? []) : []));
+  }
+
   tick(): void {
+    for (const writer of this.#writers.values()) writer.waitedMs = writer.needs === 0 ? 0 : writer.waitedMs + TICK_MS;
     if (this.isPaused || this.#writers.size === 0) return;
     const share = (SLOW_BYTES_PER_SECOND * TICK_MS) / 1_000 / this.#writers.size;
     for (const [client, writer] of this.#writers) {

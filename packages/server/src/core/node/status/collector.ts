@@ -34,6 +34,7 @@ import type { EventLoop } from "../event-loop.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
 import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
+import type { LeaderEvents } from "./leader-events.ts";
 import { LockTimer } from "./lock-timer.ts";
 import type {
   AtomicReadCounts,
@@ -47,7 +48,9 @@ import type {
   StatusModel,
 } from "./model.ts";
 import { MoveTimer } from "./move-timer.ts";
+import { overdueGroupsOf, type RequestQueues } from "./overdue-groups.ts";
 import { findProblems } from "./problems.ts";
+import { StallMonitor } from "./stall-monitor.ts";
 
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
 export type LatencySource = readonly [event: string, durations: DurationHistogram];
@@ -85,7 +88,8 @@ interface CollectorDependencies {
   readonly loop: EventLoop;
   readonly comparison: { readonly counts: ComparisonCounts };
   readonly coordinator: Pick<Coordinator, "counts" | "transfer">;
-  readonly env: Pick<Env, "monotonicMs" | "wallMs">;
+  readonly env: Pick<Env, "monotonicMs" | "wallMs" | "log" | "eventLog">;
+  readonly leaderEvents: LeaderEvents;
 }
 
 /** Builds the status model on demand from the node's components. Nothing here runs on the path of a request. */
@@ -101,9 +105,10 @@ export class StatusCollector {
   readonly #deps: CollectorDependencies;
   readonly #lockTimer: LockTimer;
   readonly #moveTimer: MoveTimer;
+  readonly #stalls: StallMonitor;
   #latencySources: readonly LatencySource[] | undefined;
 
-  constructor(self: NodeInfo, deps: CollectorDependencies) {
+  constructor(self: NodeInfo, deps: CollectorDependencies & RequestQueues) {
     this.#self = self;
     this.#deps = deps;
     this.#lockTimer = new LockTimer(deps.replicas);
@@ -112,9 +117,12 @@ export class StatusCollector {
       return group !== undefined && deps.replicas.get(group)?.leads === true;
     };
     this.#moveTimer = new MoveTimer({ ...deps, leadsCoordinator });
+    this.#stalls = new StallMonitor(deps, (nowMs) => overdueGroupsOf(deps, nowMs));
     deps.loop.onTick((nowMs) => {
       this.#moveTimer.tick(nowMs);
       this.#lockTimer.tick(nowMs);
+      this.#stalls.tick(nowMs);
+      deps.leaderEvents.tick(nowMs);
       return undefined;
     });
   }
@@ -156,6 +164,7 @@ export class StatusCollector {
       })),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
       leaderlessGroups: this.#leaderlessGroups(),
+      stalledGroups: this.#stalls.stalledGroups,
       stoppedShards: this.#deps.stoppedShards,
       awaitsCoordinator:
         coordinatorOf(map.current) === undefined &&

@@ -54,6 +54,8 @@ export interface NodeObservations {
   readonly replicas: readonly ReplicaState[];
   /** The groups whose leader is unknown or unreachable. Includes the meta group only if it has a replica here. */
   readonly leaderlessGroups: readonly GroupId[];
+  /** The groups whose requests keep waiting or timing out on this node. See `StallMonitor`. */
+  readonly stalledGroups: readonly GroupId[];
   /** The groups that no reachable replica can serve because of a failed command, each with the error for clients. */
   readonly stoppedShards?: ReadonlyMap<GroupId, { readonly text: string }>;
   /** True in a new cluster until the map has the coordinator's shard, which is added without an operator. */
@@ -233,6 +235,7 @@ export interface Problem {
     | "replica-mismatch"
     | "catching-up"
     | "behind"
+    | "requests-stalled"
     | "batch-stuck"
     | "move-stuck"
     | "expiry-suspended"

@@ -1,8 +1,9 @@
-import { describeDatabases, type GroupId, META_GROUP, NO_DATABASES, rulesAt } from "../../base/index.ts";
+import { describeDatabases, type GroupId, NO_DATABASES, rulesAt } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import { mismatchProblems } from "./checks.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
+import { describeGroups, listed } from "./names.ts";
 
 const MIB = 1024 * 1024;
 
@@ -18,9 +19,6 @@ const BATCH_STUCK_MS = 10_000;
 /** A move is stuck if it has stalled for longer than a few elections take, or has had to start again this often. */
 const MOVE_STUCK_MS = 30_000;
 const MOVE_FAILURES_MAX = 10;
-
-/** The maximum number of shards or nodes that one problem names. The rest are only counted. */
-const NAMED_MAX = 8;
 
 /** Derives a node's problems from its observed state, roughly in order of severity. */
 export function findProblems(node: NodeObservations): Problem[] {
@@ -62,6 +60,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
+  problems.push(...stallProblems(node));
   problems.push(...mismatchProblems(node.map));
   problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
@@ -118,6 +117,18 @@ function lagProblems(node: NodeObservations): Problem[] {
   const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
   if (lagging.length === 0) return [];
   return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` }];
+}
+
+/**
+ * A stall makes no node unready, or a load balancer would drop all nodes of an overloaded cluster. A group without a leader
+ * is reported as such. The text has no duration, so that the reports of several nodes are equal and are shown once.
+ */
+function stallProblems({ map, stalledGroups, leaderlessGroups, stoppedShards }: NodeObservations): Problem[] {
+  const explained = new Set([...leaderlessGroups, ...(stoppedShards?.keys() ?? [])]);
+  const stalled = stalledGroups.filter((group) => !explained.has(group));
+  if (stalled.length === 0) return [];
+  const text = `requests to ${describeGroups(map, stalled)} keep waiting or timing out`;
+  return [{ kind: "requests-stalled", unready: false, text }];
 }
 
 /** Only a shard's leader reports this. A follower that still has old locks is merely behind. */
@@ -219,20 +230,4 @@ function diskProblems({ full, freeBytes }: NodeObservations["disk"]): Problem[] 
   }
   if (freeBytes === undefined || freeBytes >= DISK_LOW_BYTES) return [];
   return [{ kind: "disk-low", unready: false, text: `the disk is nearly full${free}` }];
-}
-
-function listed(names: readonly string[]): string {
-  const more = names.length - NAMED_MAX;
-  return more > 0 ? `${names.slice(0, NAMED_MAX).join(", ")} and ${more} more` : names.join(", ");
-}
-
-/** Returns a phrase such as `shards 1, 2 and the cluster map`. Users do not know the other groups as shards. */
-function describeGroups(map: ClusterMap, groups: readonly GroupId[]): string {
-  const coordinator = coordinatorOf(map);
-  const numbers = groups.filter((group) => group !== META_GROUP && group !== coordinator).map(String);
-  return [
-    ...(numbers.length === 0 ? [] : [`${numbers.length === 1 ? "shard" : "shards"} ${listed(numbers)}`]),
-    ...(groups.some((group) => group === coordinator) ? ["the coordinator"] : []),
-    ...(groups.includes(META_GROUP) ? ["the cluster map"] : []),
-  ].join(" and ");
 }

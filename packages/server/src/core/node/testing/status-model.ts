@@ -18,6 +18,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     peers: [],
     replicas: [],
     leaderlessGroups: [],
+    stalledGroups: [],
     awaitsCoordinator: false,
     dataSize: { bytes: 0, isComplete: true, maxBytes: 0, policy: "noeviction", isFull: false, delayedWrites: 0 },
     disk: { full: false, freeBytes: undefined },

@@ -9,7 +9,7 @@ import {
   ScriptTextCache,
 } from "../../execution/cross-shard/index.ts";
 import { type BatchId, type Decision, type Decisions, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
-import type { PendingRequest, Replica } from "../replica/index.ts";
+import type { OverdueCheck, PendingRequest, Replica } from "../replica/index.ts";
 import { type AttemptOutcome, BatchAttempt } from "./batch-attempt.ts";
 import type { BatchLoopServices } from "./batch-loop-services.ts";
 import { ClusterSnapshotTaker } from "./cluster-snapshot-taker.ts";
@@ -125,6 +125,10 @@ export class BatchLoop {
     this.#tasks = [this.#runBatches(), this.mover.run(), this.#clusterSnapshots.run(), this.barrier.run()].map(
       (task) => new TaskRunner(env, task),
     );
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    return this.#queue.hasOverdue(check);
   }
 
   get hasRoom(): boolean {

@@ -1,7 +1,7 @@
 import { assert, type GroupId } from "../../base/index.ts";
 import { type BatchId, isClientCommand, REFUSE, SNAPSHOT_OPEN } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { OverdueCheck, Request } from "../replica/index.ts";
 import { BatchLoop } from "./batch-loop.ts";
 import { RecoveryRepair } from "./recovery-repair.ts";
 import { type TransferProgress } from "./slot-transfer.ts";
@@ -49,6 +49,10 @@ export class Coordinator {
   /** Whether `submit` may be called now. If not, the request has to wait in the router. */
   get canSubmit(): boolean {
     return this.#loop?.hasRoom === true && isStillLeader(this.#loop);
+  }
+
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return this.#loop?.hasOverdue(check) === true ? [this.#loop.replica.group] : [];
   }
 
   submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {

@@ -2,7 +2,7 @@ import { COORDINATED_MS_MAX, coverageProbe, utf8 } from "../../base/index.ts";
 import { errorReply, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import type { BatchRequest } from "../../execution/cross-shard/index.ts";
 import { type Decisions, REFUSE, type SessionHeader, type WriterId } from "../../execution/state-machine/index.ts";
-import type { PendingRequest, Request } from "../replica/index.ts";
+import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
 
 const MIB = 1024 * 1024;
 /** The maximum number and total size of the queued requests. Further requests wait in the router. */
@@ -76,6 +76,10 @@ export class RequestQueue {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    return check.matchesAny(this.#requests);
   }
 
   get hasRoom(): boolean {

@@ -14,6 +14,7 @@ import {
   Opcode,
   sessionHeaderAt,
 } from "../../execution/state-machine/index.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import { Proposal, rejectUnproposed } from "./proposal-builder.ts";
 import type { PendingRequest } from "./types.ts";
 
@@ -149,6 +150,10 @@ export class LargeWrites {
     while ((this.#waiting[0]?.arrivedMs ?? Number.POSITIVE_INFINITY) < arrivedBeforeMs - this.#limits.extraMs) {
       for (const { request } of this.#removeFirst(1)) rejectUnproposed(request, reply);
     }
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    return check.matchesAny(this.#waiting);
   }
 
   #removeFirst(count: number): LargeWrite[] {

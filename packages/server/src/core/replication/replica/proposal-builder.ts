@@ -8,6 +8,7 @@ import {
   sessionHeaderAt,
   type WriterId,
 } from "../../execution/state-machine/index.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import type { SlotLoad } from "./slot-load.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
@@ -108,6 +109,14 @@ export class Proposal implements ReplySink {
     if (this.#isCompleted) return;
     this.#isCompleted = true;
     for (const request of this.requests) rejectUnproposed(request, reply);
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    if (this.#isCompleted) return false;
+    return check.matchesEntry(
+      this.arrivedMs,
+      this.largeWrite === undefined ? this.requests : [this.largeWrite.request],
+    );
   }
 
   get isCompleted(): boolean {
@@ -245,6 +254,11 @@ export class ProposalBuilder {
     while (!this.empty && (this.#finished[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
       older.push(this.takeFirst(0));
     return older;
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    if (check.matchesEntry(this.#arrivedMs, this.#requests)) return true;
+    return this.#finished.some((proposal) => proposal.hasOverdue(check));
   }
 
   #finishProposal(logTimeMs: number): void {

@@ -13,6 +13,7 @@ import {
 import { type ErrorReply, estimatedCostOf, INDETERMINATE, noEffectError } from "../../execution/commands/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { LargeWrites } from "./large-writes.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import { type Clocks, type Proposal, ProposalBuilder } from "./proposal-builder.ts";
 import type { PendingRequest, Request } from "./types.ts";
 import { type AppliedLengthOf, ValueLengthBounds } from "./value-length-bounds.ts";
@@ -258,6 +259,11 @@ export class Proposals {
       coverageProbe("replica: write timed out");
       proposal.completeAll(INDETERMINATE);
     }
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    if (this.#builder.hasOverdue(check) || this.#largeWrites.hasOverdue(check)) return true;
+    return this.#applying?.hasOverdue(check) === true || this.#inLog.some((proposal) => proposal.hasOverdue(check));
   }
 
   /** Fails all proposed writes as INDETERMINATE, because this replica will not learn whether they are committed. */

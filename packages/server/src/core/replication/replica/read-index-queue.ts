@@ -1,5 +1,6 @@
 import type { Index } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import type { PendingRequest, Request } from "./types.ts";
 
 /** The ReadIndex rounds that one group may have in flight. */
@@ -119,6 +120,10 @@ export class ReadIndexQueue {
     const old = this.#rounds.filter((round) => round.arrivedMs < arrivedBeforeMs);
     if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.arrivedMs >= arrivedBeforeMs);
     return old.flatMap((round) => [...round.reads]);
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    return check.matchesAny(this.#waiting) || this.#rounds.some(({ reads }) => check.matchesAny(reads));
   }
 
   #roundsInFlight(): number {

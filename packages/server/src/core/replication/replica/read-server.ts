@@ -18,6 +18,7 @@ import { type Keyspace, PREFETCH_KEYS_MAX } from "../../storage/store/index.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { KeyReads } from "./key-reads.ts";
 import { LogTimeWaits, type Writer } from "./log-time-waits.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import { PendingRead, unpin } from "./pending-read.ts";
 import type { NodeServices, PendingRequest } from "./types.ts";
 
@@ -105,6 +106,21 @@ export class ReadServer {
   /** Whether reads are still waiting for a cross-shard batch that has finished. */
   get hasUnlockedReads(): boolean {
     return this.#locked.length > 0 && this.#locked[0]?.awaitedBatch !== this.#replica.stateMachine.lockingBatch;
+  }
+
+  /** A read that waits for log time is found through the entry that it waits for. */
+  hasOverdue(check: OverdueCheck): boolean {
+    if (this.size === 0) return false;
+    // After a change of leader, the sender of a forwarded read has sent it to the new leader.
+    const isAbandoned = ({ request }: PendingRequest): boolean =>
+      !this.#replica.leads && (request.returnToSender !== undefined || request.unwanted === true);
+    const isOverdue = ({ read }: PendingRead): boolean => check.matches(read) && !isAbandoned(read);
+    for (const pending of this.#awaitingCallback) if (isOverdue(pending)) return true;
+    if (this.#locked.some(isOverdue)) return true;
+    return (
+      this.#awaitingAdmission > 0 &&
+      this.#node.admission.some((work) => work instanceof PendingRead && work.owner === this && isOverdue(work))
+    );
   }
 
   get isExportingSlots(): boolean {

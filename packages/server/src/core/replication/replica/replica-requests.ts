@@ -2,6 +2,7 @@ import { coverageProbe, type Index, META_GROUP, REQUEST_MS_MAX, type Term } from
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
+import type { OverdueCheck } from "./overdue-check.ts";
 import type { Clocks } from "./proposal-builder.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadIndexQueue } from "./read-index-queue.ts";
@@ -92,6 +93,10 @@ export class ReplicaRequests {
   /** Whether the replica is sending the rows of slots that move to another shard, or did so within the last minute. */
   get isExportingSlots(): boolean {
     return this.#readServer.isExportingSlots;
+  }
+
+  hasOverdue(check: OverdueCheck): boolean {
+    return this.proposals.hasOverdue(check) || this.#readQueue.hasOverdue(check) || this.#readServer.hasOverdue(check);
   }
 
   get lockWaits(): Pick<ReadServer, "hasLockedReads" | "hasUnlockedReads"> {

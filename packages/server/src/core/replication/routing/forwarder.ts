@@ -1,6 +1,6 @@
 import type { GroupId, NodeId } from "../../base/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { OverdueCheck, Request } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import { IdempotentForwarder, type Requeue } from "./idempotent-forwarder.ts";
 import { InFlightLimit } from "./in-flight-limit.ts";
@@ -86,6 +86,10 @@ export class Forwarder {
   onLinkDown(node: NodeId): void {
     this.#sessions.onLinkDown(node);
     this.#idempotent.onLinkDown(node);
+  }
+
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return [...this.#sessions.overdueGroups(check), ...this.#idempotent.overdueGroups(check)];
   }
 
   tick(timeoutExtensionMs = 0): void {

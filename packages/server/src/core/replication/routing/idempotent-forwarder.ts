@@ -11,7 +11,7 @@ import { INDETERMINATE, noEffectError, type OutcomeKind, type Reply } from "../.
 import { isClientCommand, sessionHeaderAt } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, MAP_CONFLICT } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
-import type { PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
+import type { OverdueCheck, PendingRequest, Request, TermConfirmation } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import type { InFlightLimit } from "./in-flight-limit.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
@@ -111,6 +111,10 @@ export class IdempotentForwarder {
     }
     inGroup.items.add(item);
     this.#sendAttempt(item);
+  }
+
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return [...this.#groups].filter(([, { items }]) => check.matchesAny(items)).map(([group]) => group);
   }
 
   #isCoordinator(group: GroupId): boolean {

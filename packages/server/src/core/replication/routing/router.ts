@@ -28,7 +28,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, membersOf } from "../cluster/index.ts";
-import type { PendingRequest, Replica, Request } from "../replica/index.ts";
+import type { OverdueCheck, PendingRequest, Replica, Request } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardedRequest, Refusal } from "./forward-receiver.ts";
@@ -115,6 +115,10 @@ export class Router {
 
   get waiting(): number {
     return this.#waiting;
+  }
+
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return [...this.#queues].filter(([, queue]) => check.matchesAny(queue)).map(([group]) => group);
   }
 
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {

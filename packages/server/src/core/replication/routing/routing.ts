@@ -21,7 +21,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { isClientCommand, SESSION_ERROR } from "../../execution/state-machine/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
-import type { PendingRequest, Request } from "../replica/index.ts";
+import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardReceiver } from "./forward-receiver.ts";
@@ -132,6 +132,11 @@ export class Routing {
   /** The requests that have been forwarded and have no reply yet. */
   get forwarded(): number {
     return this.#forwarder.inFlight;
+  }
+
+  /** The groups with an overdue request that waits for a route or for another node's reply. They may be repeated. */
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return [...this.#router.overdueGroups(check), ...this.#forwarder.overdueGroups(check)];
   }
 
   get counts(): RoutingCounts {

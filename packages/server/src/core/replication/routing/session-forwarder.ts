@@ -15,7 +15,7 @@ import { INDETERMINATE, noEffectError, type Reply } from "../../execution/comman
 import { isClientCommand, Opcode, SESSION_ERROR, type SessionHeader } from "../../execution/state-machine/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import type { ForwardReply } from "../messages/index.ts";
-import type { Request } from "../replica/index.ts";
+import type { OverdueCheck, Request } from "../replica/index.ts";
 import type { Deliver, ForwardDependencies } from "./dependencies.ts";
 import type { InFlightLimit } from "./in-flight-limit.ts";
 import { COORDINATOR_QUEUE_MS, FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
@@ -192,6 +192,12 @@ export class SessionForwarder {
     // Many additions and deletions make V8 replace a Map's hash table. The old tables keep the writes in them alive
     // across minor garbage collections. Recreating the Map prevents that (docs/inside/speed.md).
     this.#attempts = new Map(this.#attempts);
+  }
+
+  overdueGroups(check: OverdueCheck): GroupId[] {
+    return this.#allSessions()
+      .filter(({ writes }) => writes.some((write) => !write.isCompleted && check.matches(write)))
+      .map(({ group }) => group);
   }
 
   #allSessions(): ForwardSession[] {

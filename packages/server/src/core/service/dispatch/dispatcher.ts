@@ -224,7 +224,8 @@ export class Dispatcher {
    */
   admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
     // A request that has a cost has passed the slowdown in an earlier call.
-    if (request.cost === 0 && !this.#node.slowdown.admits(waiter, request.spec, request.args)) return false;
+    if (request.cost === 0 && !this.#node.slowdown.admits(waiter, request.spec, request.args, request.slot))
+      return false;
     if (request.cost === 0) request.cost = this.#node.costOf(request);
     return request.cost === 0 || this.#node.admission.beginWrite(waiter, request.cost);
   }
