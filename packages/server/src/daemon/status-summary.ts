@@ -14,6 +14,7 @@ import {
   type ClusterMap,
   coordinatorOf,
   type MismatchStatus,
+  machineOf,
   type NodeAddresses,
   type ReplicaInfo,
   type SlotRange,
@@ -76,6 +77,9 @@ export interface NodeSummary {
   readonly name: string;
   readonly addresses: NodeAddresses;
   readonly zone?: string | undefined;
+  readonly machine: string;
+  /** The node has declared no machine, so `machine` is a guess from its advertised host. */
+  readonly isMachineAssumed: boolean;
   readonly state: "ready" | "not ready" | "unreachable";
   /** Set if the node is to host no replicas. `draining` becomes `drained` when it has none left. */
   readonly leaving: "draining" | "drained" | "removing" | "replacing" | undefined;
@@ -233,12 +237,15 @@ function summarizeNodes(
 ): NodeSummary[] {
   return [...map.nodes.values()].map((info): NodeSummary => {
     const reply = replies.get(info.id);
+    const machine = machineOf(map, info.id);
     const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
     return {
       id: info.id,
       name: info.name,
       addresses: info.addresses,
       zone: info.zone,
+      machine: machine.name,
+      isMachineAssumed: machine.isAssumed,
       state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
       leaving: leavingOf(map, info.id, replicas),
       replicas,
