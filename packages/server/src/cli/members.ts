@@ -2,12 +2,14 @@ import { ClientError, RespError } from "@sherd/client";
 import { type Command, InvalidArgumentError } from "commander";
 import { firstLevelOf, META_GROUP, rulesAt, SherdError } from "../core/base/index.ts";
 import { type ClusterStatus, type NodeSummary, needsUpgradeTo } from "../daemon/status-summary.ts";
+import { confirm } from "./confirm.ts";
 import { credentialsOf } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { listMachine } from "./machine-nodes.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { clientTls } from "./tls-options.ts";
 
-/** A subcommand that changes the membership of one node. */
+/** A subcommand that changes the membership of one node, or of all nodes of a machine. */
 interface NodeCommand {
   readonly name: string;
   readonly description: string;
@@ -15,6 +17,12 @@ interface NodeCommand {
   /** Returns the success message, which says what happens next and what the operator still has to do. */
   readonly done: (node: string) => string;
   readonly undo?: Pick<NodeCommand, "command" | "done">;
+}
+
+interface NodeOptions extends StatusOptions {
+  readonly machine?: string;
+  readonly yes?: true;
+  readonly undo?: true;
 }
 
 const FOLLOW = "`sherd status` shows the progress.";
@@ -44,16 +52,16 @@ const NODE_COMMANDS: readonly NodeCommand[] = [
 export function registerMembers(cluster: Command): void {
   for (const nodeCommand of NODE_COMMANDS) {
     const command = addStatusOptions(
-      cluster.command(nodeCommand.name).argument("<name>", "node name, as shown by `sherd status`"),
+      cluster.command(nodeCommand.name).argument("[name]", "node name, as shown by `sherd status`"),
     );
     if (nodeCommand.undo !== undefined) command.option("--undo", "let the node receive replicas again");
     command
       .description(nodeCommand.description)
-      .action((node: string, options: StatusOptions & { readonly undo?: true }) => {
-        const { command: word, done } =
-          options.undo === true && nodeCommand.undo !== undefined ? nodeCommand.undo : nodeCommand;
-        return runSubcommand(() => changeMembership(options, [word, node], () => done(node)));
-      });
+      .option("--machine <name>", "change all nodes of this machine, instead of one node")
+      .option("--yes", "do not ask if the machine is only assumed from its nodes' addresses")
+      .action((node: string | undefined, options: NodeOptions) =>
+        runSubcommand(() => changeNodes(nodeCommand, node, options)),
+      );
   }
   addStatusOptions(cluster.command("heal"))
     .description("configure the automatic replacement of replicas on nodes that stay down")
@@ -78,6 +86,23 @@ export function registerMembers(cluster: Command): void {
     );
 }
 
+async function changeNodes(change: NodeCommand, node: string | undefined, options: NodeOptions): Promise<ExitCode> {
+  const { command, done } = options.undo === true && change.undo !== undefined ? change.undo : change;
+  const { machine } = options;
+  if (node !== undefined && machine === undefined) return changeMembership(options, [command, node], () => done(node));
+  if (node !== undefined || machine === undefined) {
+    throw new SherdError("SHERD_CONFIG_INVALID", "Give either the name of a node or --machine.");
+  }
+  const nodes = listMachine(await clusterStatus(options), machine);
+  const mustAsk = options.yes !== true && nodes.some(({ isMachineAssumed }) => isMachineAssumed);
+  if (mustAsk && !(await confirm(machine))) {
+    process.stderr.write("Nothing was changed.\n");
+    return EXIT.no;
+  }
+  const message = done(`each node of ${machine}`).replace(/^each/, "Each");
+  return changeMembership(options, [command, ...nodes.map(({ name }) => name)], () => message);
+}
+
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
 function parseDuration(text: string): number | "off" {
@@ -93,8 +118,8 @@ function parseDuration(text: string): number | "off" {
  * Explains that membership changes need format level 2. A node that is being replaced cannot be upgraded, so the advice
  * excludes it with `--without`.
  */
-function finishFirst([word, node]: readonly string[]): string {
-  const without = word === "REPLACE-NODE" ? ` --without ${node}` : "";
+function finishFirst([word, ...nodes]: readonly string[]): string {
+  const without = word === "REPLACE-NODE" ? nodes.map((node) => ` --without ${node}`).join("") : "";
   return `the cluster was created by an older version, and its upgrade has to be finished first: \`sherd cluster upgrade --finish${without}\``;
 }
 
@@ -135,6 +160,9 @@ export function describeRefusal(refusal: string, status: ClusterStatus, args: re
   if (refusal.startsWith("INDETERMINATE ")) {
     if (isReadOnly(args)) return `Nothing was changed: ${noQuorum(status)}`;
     return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
+  }
+  if (/^wrong number of arguments for 'cluster\|\w+-node'/.test(refusal)) {
+    return "Nothing was changed: some nodes run an older version of sherd. Upgrade them, or name one node at a time";
   }
   // A node that restarts without a quorum cannot load the ACL users, and replies LOADING to every command.
   const cannotLoad = refusal.startsWith("LOADING ") && mapLeader(status) === undefined;

@@ -7,6 +7,7 @@ import type { RecoveryOutcome, RecoveryStep } from "../core/replication/recovery
 import type { NodeSummary } from "../daemon/status-summary.ts";
 import { confirm } from "./confirm.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { expandMachines } from "./machine-nodes.ts";
 import { sendClusterCommand } from "./members.ts";
 import { describeOutcome, describePlan } from "./recover-text.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
@@ -31,7 +32,7 @@ const NOTICE_MS = 5_000;
 export function registerRecover(cluster: Command): void {
   addStatusOptions(cluster.command("recover"))
     .description("bring the cluster back after a shard has lost its quorum for good; writes may be lost")
-    .option("--lost <names>", "the nodes that will never return, separated by commas", parseNames)
+    .option("--lost <names>", "the nodes or machines that will never return, separated by commas", parseNames)
     .option("--yes", "carry out the plan without asking")
     .addOption(new Option("--cancel", "resume the nodes that an interrupted recovery has halted").conflicts("lost"))
     .option("--timeout <seconds>", "how long to wait for the nodes", parseSeconds, 300)
@@ -40,7 +41,7 @@ export function registerRecover(cluster: Command): void {
 
 function parseNames(text: string, earlier: readonly string[] = []): string[] {
   const names = text.split(",").map((name) => name.trim());
-  if (names.includes("")) throw new InvalidArgumentError("Expected the names of nodes, such as b,c.");
+  if (names.includes("")) throw new InvalidArgumentError("Expected the names of nodes or machines, such as b,c.");
   return [...earlier, ...names];
 }
 
@@ -50,15 +51,16 @@ export function parseSeconds(text: string): number {
 }
 
 async function recover(options: RecoverOptions): Promise<ExitCode> {
-  const lost = options.cancel === true ? "cancel" : options.lost;
-  if (lost === undefined) {
+  if (options.cancel !== true && options.lost === undefined) {
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
       "--lost must name the lost nodes, which `sherd status` shows as unreachable.",
     );
   }
   const { recoverCluster } = await import("../core/replication/recovery/index.ts");
-  const reachable = (await clusterStatus(options)).nodes.filter(({ state }) => state !== "unreachable");
+  const status = await clusterStatus(options);
+  const lost = options.lost === undefined ? "cancel" : expandMachines(status, options.lost);
+  const reachable = status.nodes.filter(({ state }) => state !== "unreachable");
   const operator = new Operator(options, reachable);
   const steps = recoverCluster({ reachable, lost, newId: clusterId(randomBytes(20).toString("hex")) });
   for (;;) {

@@ -1,7 +1,14 @@
-import { latin1, utf8, utf8Bytes } from "../../base/index.ts";
-import { AsyncReply, bulkText, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
+import { latin1, NODES_MAX, utf8, utf8Bytes } from "../../base/index.ts";
+import { AsyncReply, bulkText, err, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
 import type { ChangeMembers, NodeApi } from "../../node/index.ts";
-import { addToken, drainNode, replaceAfter, replaceNode, undrainNode } from "../../replication/cluster/index.ts";
+import {
+  addToken,
+  drainNode,
+  type MembershipDraft,
+  replaceAfter,
+  replaceNode,
+  undrainNode,
+} from "../../replication/cluster/index.ts";
 import type { AdminSources } from "./sources.ts";
 
 /** No node has a longer name, so an argument can be truncated to this length before it is looked up or quoted. */
@@ -19,6 +26,23 @@ function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): AsyncRepl
   return asyncReply;
 }
 
+/** Changes all of the named nodes, or none if one change is refused. */
+function changeNodes(
+  node: NodeApi,
+  args: readonly Uint8Array[],
+  changeNode: (draft: MembershipDraft, name: string) => string | undefined,
+): AsyncReply | Reply {
+  if (args.length > NODES_MAX) return err(`a cluster has at most ${NODES_MAX} nodes`);
+  const names = args.map(textOf);
+  return change(node, (draft) => {
+    for (const name of names) {
+      const refusal = changeNode(draft, name);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  });
+}
+
 function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {
   const token = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
     "",
@@ -32,17 +56,17 @@ function joinToken({ node, access, serverInfo }: AdminSources): AsyncReply {
 export function memberHandlers(sources: AdminSources): NodeHandlers<unknown> {
   const { node } = sources;
   return {
-    "cluster|drain-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "drained")),
-    "cluster|fill-node": ([name]) => change(node, (draft) => undrainNode(draft, textOf(name))),
+    "cluster|drain-node": (names) => changeNodes(node, names, (draft, name) => drainNode(draft, name, "drained")),
+    "cluster|fill-node": (names) => changeNodes(node, names, undrainNode),
     "cluster|join-token": () => joinToken(sources),
-    "cluster|remove-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "removed")),
+    "cluster|remove-node": (names) => changeNodes(node, names, (draft, name) => drainNode(draft, name, "removed")),
     "cluster|replace-after": ([seconds]) => {
       const text = textOf(seconds);
       if (text === "off") return change(node, (draft) => replaceAfter(draft, undefined));
       const ms = /^\d{1,9}$/.test(text) ? Number(text) * 1_000 : Number.NaN;
       return change(node, (draft) => replaceAfter(draft, ms));
     },
-    "cluster|replace-node": ([name]) =>
-      change(node, (draft) => replaceNode(draft, textOf(name), (id) => id === node.id || node.isUp(id))),
+    "cluster|replace-node": (names) =>
+      changeNodes(node, names, (draft, name) => replaceNode(draft, name, (id) => id === node.id || node.isUp(id))),
   };
 }
