@@ -84,7 +84,7 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await press(page, "Fill node-4");
   await confirm(page, "Fill");
   // The two numbers count the groups that the node leads and its replicas.
-  await nodes().toMatch(/node-4\s+ready\s+[\d.:]+\s+\d\s+[1-9]/);
+  await nodes().toMatch(/node-4\s+ready\s+[\d.:]+\s+\S+ \(assumed\)\s+\d\s+[1-9]/);
   await press(page, "Remove node-4");
   await expectText(page.getByRole("dialog"), "leaves the cluster for good");
   await confirm(page, "Remove");

@@ -10,6 +10,28 @@ groups:
         annotations:
           summary: Shard {{ $labels.shard }} has no leader
           description: The shard's keys cannot be read or written. A quorum of its replicas must be running and connected. If their nodes are lost for good, see `sherd cluster recover`.
+      - alert: SherdRequestsStalled
+        expr: max by (job, shard) (max_over_time(sherd_shard_stalled[1m])) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Requests to shard {{ $labels.shard }} keep waiting or timing out
+          description: Run `sherd status`, and check the disk, CPU and network of the shard's leader (docs/guide/runbook.md#requests-are-slow-or-stuck).
+      - alert: SherdQuorumInOnePlace
+        # The range bridges a change of leader.
+        expr: count by (job, domain) (max by (job, domain, shard) (max_over_time(sherd_shard_at_risk{cause="placement"}[2m])))
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A single {{ $labels.domain }} holds the quorum of {{ $value }} shards of {{ $labels.job }}
+          description: Its loss can lose acknowledged writes. `sherd status` names the shards (docs/guide/runbook.md#one-failure-would-cost-a-quorum).
+      - alert: SherdRedundancyLost
+        expr: count by (job, domain) (max by (job, domain, shard) (max_over_time(sherd_shard_at_risk{cause="outage"}[2m])))
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} shards of {{ $labels.job }} would not survive the loss of another {{ $labels.domain }}"
+          description: Start or replace the nodes that are down. `sherd status` names the shards (docs/guide/runbook.md#one-failure-would-cost-a-quorum).
       - alert: SherdReplicaStopped
         expr: sherd_raft_stopped == 1
         labels: { severity: critical }

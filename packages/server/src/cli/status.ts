@@ -74,7 +74,7 @@ const UPGRADE_WARNING = [
 const RECOVERY_ADVICE =
   "Start the unreachable nodes. If their data is lost for good, `sherd cluster recover --lost NAME,...` shows what survives.";
 
-export function formatStatus(status: ClusterStatus): string {
+function nodeTable(status: ClusterStatus): string[] {
   const hasZones = status.nodes.some(({ zone }) => zone !== undefined);
   const nodes = status.nodes.map((node) => [
     node.name,
@@ -87,7 +87,27 @@ export function formatStatus(status: ClusterStatus): string {
     `${node.addresses.clusterPort}`,
     `${node.addresses.grpcPort}`,
     `${node.addresses.httpPort}`,
+    node.isMachineAssumed ? `${node.machine} (assumed)` : node.machine,
   ]);
+  return table([
+    [
+      "NODE",
+      ...(hasZones ? ["ZONE"] : []),
+      "STATE",
+      "LEADS",
+      "REPLICAS",
+      "HOST",
+      "RESP",
+      "CLUSTER",
+      "GRPC",
+      "HTTP",
+      "MACHINE",
+    ],
+    ...nodes,
+  ]);
+}
+
+export function formatStatus(status: ClusterStatus): string {
   const hasUsage = status.groups.some(({ bytes }) => bytes !== undefined);
   const groups = allGroupsOf(status).map((group) => [
     group === status.coordinator ? "coordinator" : group.group === META_GROUP ? "meta" : `${group.group}`,
@@ -110,10 +130,7 @@ export function formatStatus(status: ClusterStatus): string {
   return [
     `cluster ${status.clusterId}, map version ${status.mapVersion}${levelOf(status)}`,
     "",
-    ...table([
-      ["NODE", ...(hasZones ? ["ZONE"] : []), "STATE", "LEADS", "REPLICAS", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"],
-      ...nodes,
-    ]),
+    ...nodeTable(status),
     ...(problems.length === 0 ? [] : ["", ...problems]),
     "",
     ...table([
@@ -122,6 +139,11 @@ export function formatStatus(status: ClusterStatus): string {
     ]),
     "",
     verdict,
+    ...describeStalls(status),
+    ...status.survival.map(({ text }) => text),
+    ...status.survival.flatMap(({ warning }) =>
+      warning === undefined ? [] : [`WARNING: ${warning.text}`, warning.advice],
+    ),
     ...divergedNodes(status).map(
       (name) => `WARNING: ${name} has committed writes that the leader lacks. Export its data before you replace it.`,
     ),
@@ -146,6 +168,11 @@ export function formatStatus(status: ClusterStatus): string {
 function levelOf({ groups }: ClusterStatus): string {
   const lowest = Math.min(...groups.map(({ level }) => level ?? LEVEL_NEWEST));
   return isOlderLevel(lowest) ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
+}
+
+function describeStalls({ nodes }: ClusterStatus): string[] {
+  if (!nodes.some(({ problems }) => problems.some(({ kind }) => kind === "requests-stalled"))) return [];
+  return ["WARNING: Requests are stalled. Check the disk, CPU and network of the leaders of the shards named above."];
 }
 
 function describeComparison({ lastCompleteAtMs, mismatches }: ComparisonSummary): string[] {

@@ -23,6 +23,7 @@ import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type Advice, adviceFor } from "./advice.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
+import { type LossSummary, summarizeSurvival } from "./survival.ts";
 
 /** The state of a cluster, as `sherd status` shows it. */
 export interface ClusterStatus {
@@ -47,6 +48,8 @@ export interface ClusterStatus {
   readonly restorableToMs?: number | undefined;
   /** Undefined until a node knows the size or a ceiling is set. */
   readonly dataSize?: NodeStatus["dataSize"] | undefined;
+  /** The loss of a node, of a machine and, if there are zones, of a zone. */
+  readonly survival: readonly LossSummary[];
   readonly advice: readonly Advice[];
 }
 
@@ -212,6 +215,7 @@ export function summarize(
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
     dataSize: dataSizeOf([...replies.values()]),
+    survival: summarizeSurvival(map, replies),
     advice: adviceFor(map, replies),
   };
 }

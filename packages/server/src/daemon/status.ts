@@ -47,6 +47,7 @@ const replySchema = z.looseObject({
       commit: integer,
       stopped: z.string().optional(),
       damaged: z.string().optional(),
+      voterSets: z.array(z.array(integer)).optional(),
     }),
   ),
   peers: z.array(z.looseObject({ node: z.string(), up: z.boolean() })).default([]),

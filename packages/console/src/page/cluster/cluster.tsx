@@ -24,6 +24,7 @@ const COLUMNS = [
   "Node",
   "State",
   "Address",
+  "Machine",
   ">Leads",
   ">Replicas",
   ">Clients",
@@ -41,7 +42,7 @@ function Nodes({ cluster }: Props) {
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
     <Card title="Nodes">
-      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
+      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10, 11]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
           const { id, name, state, leaving, addresses, zone } = member;
           const details = cluster.details[id];
@@ -54,6 +55,9 @@ function Nodes({ cluster }: Props) {
                 <Badge tone={TONES[state]}>{state}</Badge> {leaving && <Badge tone="notice">{leaving}</Badge>}
               </td>
               <td class="mono">{`${addresses.host}:${addresses.respPort}`}</td>
+              <td>
+                {member.machine} {member.isMachineAssumed && <span class="muted">(assumed)</span>}
+              </td>
               <td class="number">{count(member.leads)}</td>
               <td class="number">{count(member.replicas)}</td>
               <td class="number">{count(details?.clients)}</td>

@@ -37,6 +37,11 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
             </li>
           )}
         </ul>
+        <div class="survival muted">
+          {cluster.survival.map(({ text }) => (
+            <p>{text}</p>
+          ))}
+        </div>
       </section>
       {cluster.advice.map(({ text, command, manual }) => (
         <Card title="Advice">

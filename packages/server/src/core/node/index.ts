@@ -57,6 +57,7 @@ export { openNode } from "./open.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
+export { type DomainKind, FailureDomains, type GroupVoters, type QuorumRisk } from "./status/fault-tolerance.ts";
 export type {
   CheckStatus,
   GroupStatus,
@@ -68,6 +69,7 @@ export type {
   ShardUsage,
   StatusModel,
 } from "./status/model.ts";
+export { describeGroups, listed } from "./status/names.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";

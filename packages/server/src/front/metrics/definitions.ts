@@ -1,3 +1,4 @@
+import { AVAILABILITY } from "./availability.ts";
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
 import { CROSS_SHARD } from "./cross-shard.ts";
 import { MEMORY } from "./memory.ts";
@@ -16,6 +17,7 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...MEMORY,
   ...STORAGE,
   ...SHARDS,
+  ...AVAILABILITY,
   ...CROSS_SHARD,
   ...MOVES,
   ...TLS,

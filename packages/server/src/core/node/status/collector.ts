@@ -11,7 +11,7 @@ import {
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { ShardStateMachine } from "../../execution/state-machine/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
-import { allShardsOf, coordinatorOf, type NodeInfo } from "../../replication/cluster/index.ts";
+import { allShardsOf, coordinatorOf, type NodeInfo, placementsOf } from "../../replication/cluster/index.ts";
 import type { ComparisonCounts } from "../../replication/comparison/index.ts";
 import type { Coordinator } from "../../replication/coordinator/index.ts";
 import {
@@ -34,6 +34,7 @@ import type { EventLoop } from "../event-loop.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
 import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
+import { FailureDomains, voterSetsOf } from "./fault-tolerance.ts";
 import type { LeaderEvents } from "./leader-events.ts";
 import { LockTimer } from "./lock-timer.ts";
 import type {
@@ -195,6 +196,7 @@ export class StatusCollector {
       keysByDatabase: (scope, fromLeaders) => this.#keysByDatabase(scope, fromLeaders),
       averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
+      quorumRisks: () => this.#quorumRisks(),
       measureShards: (done) => this.#measureShards(done),
     };
   }
@@ -221,6 +223,7 @@ export class StatusCollector {
       hasDiverged: replica.hasDiverged,
       damaged: replica.corruption?.message,
       check: checkStatusOf(this.#deps.map.current, replica),
+      voterSets: voterSetsOf(stateMachine.applied.confState),
       isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
@@ -255,6 +258,22 @@ export class StatusCollector {
     return groups.filter((group) => {
       const leader = hints.leaderOf(group);
       return leader === undefined || !hints.isUp(leader.node);
+    });
+  }
+
+  #quorumRisks(): ReturnType<NodeObservations["quorumRisks"]> {
+    const { map, hints } = this.#deps;
+    const allDomains = FailureDomains.allOf(map.current);
+    return placementsOf(map.current).flatMap(({ group, replicas }) => {
+      const leader = this.#deps.replicas.get(group);
+      if (leader?.leads !== true) return [];
+      const voterSets = voterSetsOf(leader.stateMachine.applied.confState);
+      const isWorking = (node: NodeId): boolean => hints.isUp(node) && !hints.isVoteOnly(node, group);
+      return allDomains.map((domains) => ({
+        group,
+        domain: domains.kind,
+        risk: domains.riskOf({ replicas, voterSets, isWorking }),
+      }));
     });
   }
 

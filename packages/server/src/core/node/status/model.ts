@@ -19,6 +19,7 @@ import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
+import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
 
 /**
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
@@ -108,6 +109,12 @@ export interface NodeObservations {
   /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
   averageExpiryMs(): number | undefined;
   replicationOffsets(): ReplicationOffsets;
+  /** For each group that this node leads and each kind of failure domain, whether the group survives the loss of one. */
+  quorumRisks(): readonly {
+    readonly group: GroupId;
+    readonly domain: DomainKind;
+    readonly risk: QuorumRisk | undefined;
+  }[];
   /** Measures the shards that this node leads. This scans the memtable, and sends a request to the engine. */
   measureShards(done: (shards: readonly ShardUsage[]) => void): void;
 }
@@ -171,6 +178,8 @@ export interface GroupStatus {
   readonly failedCommand?: FailedCommand | undefined;
   /** Undefined for the meta group, for a vote-only replica, and below format level 4. */
   readonly check?: CheckStatus | undefined;
+  /** The voters in the replica's Raft configuration. A joint one has two sets. Nodes before 0.5.0 do not report this. */
+  readonly voterSets?: readonly (readonly ReplicaId[])[] | undefined;
 }
 
 /** The running or else the last comparison of a shard's replicas. The names of these fields are public. */

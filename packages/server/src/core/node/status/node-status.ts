@@ -89,6 +89,7 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
     stopped,
     damaged,
     check: state.check,
+    voterSets: state.voterSets,
     ...(state.failedCommand && { failedCommand: state.failedCommand }),
   };
 }

@@ -73,6 +73,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     keyspace: new KeyspaceStatistics(),
     keysLed: 0,
     measureShards: (done) => done([]),
+    quorumRisks: () => [],
     keysByDatabase: () => [],
     averageExpiryMs: () => undefined,
     replicationOffsets: () => ({ applied: 0, followers: new Map() }),

@@ -1,0 +1,125 @@
+/** What the cluster survives now, according to the nodes' reports. */
+import type { GroupId, NodeId } from "../core/base/index.ts";
+import {
+  type DomainKind,
+  describeGroups,
+  FailureDomains,
+  type GroupStatus,
+  type GroupVoters,
+  listed,
+  type QuorumRisk,
+} from "../core/node/index.ts";
+import { type ClusterMap, machineOf, placementsOf } from "../core/replication/cluster/index.ts";
+
+/** Whether every group keeps its quorum if any one node, machine or zone is lost now. */
+export interface LossSummary {
+  readonly domain: DomainKind;
+  readonly survives: boolean;
+  /** The groups that would not. */
+  readonly groups: readonly GroupRisk[];
+  /** The same for people. Its wording may change between releases. */
+  readonly text: string;
+  /** Set if the placement of replicas is a cause. */
+  readonly warning?: { readonly text: string; readonly advice: string } | undefined;
+}
+
+interface GroupRisk extends QuorumRisk {
+  readonly group: GroupId;
+}
+
+type ReplicaReport = Omit<GroupStatus, "level">;
+
+interface Report {
+  readonly groups: readonly ReplicaReport[];
+  readonly problems?: readonly { readonly kind: string }[] | undefined;
+}
+
+/** No replica of a node with such a problem can be counted on. */
+const DISABLING_PROBLEMS = ["stopping", "recovering", "disk-stuck"];
+
+/** A corrupt or stopped replica may still vote, but it cannot take over from a lost leader. */
+function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report): boolean {
+  const has = (wanted: string): boolean => problems.some(({ kind }) => kind === wanted);
+  // The console knows of such a node only that it is connected.
+  if (has("older-release")) return true;
+  if (replica === undefined || (replica.stopped ?? replica.damaged ?? replica.failedCommand) !== undefined)
+    return false;
+  return !DISABLING_PROBLEMS.some(has) && !(replica.behind > 0 && has("catching-up"));
+}
+
+function votersByGroup(
+  map: ClusterMap,
+  reports: ReadonlyMap<NodeId, Report>,
+): (GroupVoters & { readonly group: GroupId })[] {
+  const byNode = new Map(
+    [...reports].map(([node, { groups }]) => [node, new Map(groups.map((one) => [one.group, one]))]),
+  );
+  return placementsOf(map).map(({ group, replicas }) => {
+    const [newest] = replicas
+      .flatMap(({ node }) => byNode.get(node)?.get(group) ?? [])
+      .filter(({ voterSets = [] }) => voterSets.flat().some((id) => replicas.some(({ replica }) => replica === id)))
+      .sort((left, right) => right.applied - left.applied);
+    return {
+      group,
+      replicas,
+      // The map does not tell voters from learners, so it serves only if no replica reports its configuration.
+      voterSets: newest?.voterSets ?? [replicas.map(({ replica }) => replica)],
+      isWorking: (node) => {
+        const report = reports.get(node);
+        return report !== undefined && isWorking(byNode.get(node)?.get(group), report);
+      },
+    };
+  });
+}
+
+export function summarizeSurvival(map: ClusterMap, reports: ReadonlyMap<NodeId, Report>): LossSummary[] {
+  const voters = votersByGroup(map, reports);
+  return FailureDomains.allOf(map).map((domains) => {
+    const groups = voters.flatMap((one) => {
+      const risk = domains.riskOf(one);
+      return risk === undefined ? [] : [{ group: one.group, ...risk }];
+    });
+    const text = `Survives the loss of a ${domains.kind}: ${answerOf(map, domains, groups)}.`;
+    return {
+      domain: domains.kind,
+      survives: groups.length === 0,
+      groups,
+      text,
+      warning: warningOf(map, domains, groups),
+    };
+  });
+}
+
+const isGuessed = (map: ClusterMap, kind: DomainKind): boolean =>
+  kind === "machine" && [...map.nodes.keys()].some((node) => machineOf(map, node).isAssumed);
+
+const namesOf = (map: ClusterMap, risks: readonly GroupRisk[]): string =>
+  describeGroups(
+    map,
+    risks.map(({ group }) => group),
+  );
+
+function answerOf(map: ClusterMap, { kind, count }: FailureDomains, risks: readonly GroupRisk[]): string {
+  if (risks.length === 0) return isGuessed(map, kind) ? "yes, if the assumed machines are right" : "yes";
+  if (count === 1) return `no, the cluster has only one ${kind}`;
+  const needed = [...new Set(risks.flatMap(({ dependsOn }) => dependsOn))].sort();
+  return `no, the quorum of ${namesOf(map, risks)} depends on ${listed(needed)}`;
+}
+
+function warningOf(
+  map: ClusterMap,
+  { kind, count }: FailureDomains,
+  risks: readonly GroupRisk[],
+): LossSummary["warning"] {
+  const misplaced = risks.filter(({ cause }) => cause === "placement");
+  if (misplaced.length === 0) return undefined;
+  const remedy =
+    count < 3
+      ? `Add a node on a third ${kind}.`
+      : "The cluster spreads the replicas by itself while its nodes are running and no upgrade is unfinished.";
+  const doubt = " Machines are assumed from the nodes' hosts. If that is wrong, start each node with `--machine NAME`.";
+  return {
+    text: `A single ${kind} holds the quorum of ${namesOf(map, misplaced)}, so its loss can lose acknowledged writes.`,
+    advice: isGuessed(map, kind) ? remedy + doubt : remedy,
+  };
+}

@@ -1,0 +1,203 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import type { NewEvent } from "sherd/core/env";
+import { coordinatorOf } from "sherd/core/replication/cluster";
+import { expect, test } from "vitest";
+import { replaceMethods, type SimHost } from "./node/index.ts";
+import { ask } from "./testing/ask.ts";
+import { Scenario } from "./testing/scenario.ts";
+import { ClientConnection } from "./workload/connection.ts";
+
+/** The tags of forwarded requests and of Raft messages in `core/replication/messages`. */
+const FORWARD = 3;
+const RAFT = 1;
+
+/** Faults that leave leaders, links and disks looking healthy. */
+interface Faults {
+  dropsForwards: boolean;
+  /** While this is set, it collects the reads of the engine that are held back. */
+  fetches: (() => void)[] | undefined;
+  dropsReadRounds: boolean;
+  raftMessages: number;
+}
+
+/** Has two shards. The key `b` is in shard 1, and `a` in shard 2. */
+class StallScenario extends Scenario {
+  readonly faults: Faults;
+  readonly events: (NewEvent & { readonly host: SimHost })[] = [];
+
+  constructor() {
+    const faults: Faults = { dropsForwards: false, fetches: undefined, dropsReadRounds: false, raftMessages: 0 };
+    super(
+      1n,
+      {
+        links: (links) =>
+          replaceMethods(links, {
+            send(to, message, ...rest) {
+              if (message[0] === RAFT) faults.raftMessages += 1;
+              if (!faults.dropsForwards || message[0] !== FORWARD) links.send(to, message, ...rest);
+            },
+          }),
+        raft: (raft) =>
+          replaceMethods(raft, {
+            readIndex(...args) {
+              if (!faults.dropsReadRounds) raft.readIndex(...args);
+            },
+          }),
+        engine: (engine, { process }) =>
+          replaceMethods(engine, {
+            getMany(...args) {
+              if (faults.fetches === undefined) engine.getMany(...args);
+              else faults.fetches.push(() => process.run(() => engine.getMany(...args)));
+            },
+          }),
+      },
+      {},
+      0,
+      undefined,
+      { store: { cacheBytesMax: 64 * 1024 } },
+      2,
+    );
+    this.faults = faults;
+    for (const host of this.cluster.hosts)
+      Object.assign(host.node!.env, {
+        eventLog: { record: (event: NewEvent) => this.events.push({ ...event, host }) },
+      });
+    this.runFor(6_000);
+    this.events.length = 0;
+  }
+
+  follower(): SimHost {
+    return this.others(this.leader())[0]!;
+  }
+
+  /** Sends the command again after each reply, until the connection is closed. */
+  repeat(host: SimHost, command: string): ClientConnection {
+    const [name = "", ...args] = command.split(" ");
+    const send = (): void => connection.send(encodeCommand([name, ...args]));
+    const connection = ClientConnection.open(this.world, this.world.random.stream("clients"), host, false, {
+      onReply: () => void this.world.after(100, send),
+      onBroken: () => undefined,
+    })!;
+    send();
+    return connection;
+  }
+
+  /** Leaves `b` only on disk. */
+  writeColdKey(): void {
+    const value = "x".repeat(16 * 1024);
+    for (const keys of [["b"], Array.from({ length: 20 }, (_, at) => `{b}${at}`)]) {
+      ask(this, 0, ...keys.map((key) => ["SET", key, value]));
+      this.runFor(65_000);
+    }
+  }
+
+  stallEventsOf(host: SimHost): string[] {
+    return this.events.filter((event) => event.host === host && event.kind.includes("stall")).map(({ text }) => text);
+  }
+
+  /** Checks that the finding appears, outlasts the timeouts of requests, leaves all nodes ready, and ends with the fault. */
+  expectStall(host: SimHost, repair: () => void): void {
+    const text = "requests to shard 1 keep waiting or timing out";
+    for (const ms of [7_000, 4_000, 20_000]) {
+      this.runFor(ms);
+      expect(host.node?.status().problems).toEqual([{ kind: "requests-stalled", unready: false, text }]);
+      expect(this.cluster.hosts.map(({ node }) => node?.status().ready)).toEqual([true, true, true]);
+    }
+    repair();
+    this.runFor(22_000);
+    expect(this.cluster.hosts.flatMap(({ node }) => node?.status().problems)).toEqual([]);
+    expect(this.stallEventsOf(host)).toEqual([text, "requests to shard 1 no longer wait"]);
+  }
+}
+
+test.each(["GET b", "SET b 1"])("a node whose forwarded %s gets no reply reports the shard", (command) => {
+  const scenario = new StallScenario();
+  scenario.faults.dropsForwards = true;
+  scenario.repeat(scenario.follower(), command);
+  scenario.expectStall(scenario.follower(), () => {
+    scenario.faults.dropsForwards = false;
+  });
+});
+
+test.each(["GET b", "APPEND b 1"])("a leader whose %s waits for a row reports the shard", (command) => {
+  const scenario = new StallScenario();
+  scenario.writeColdKey();
+  const fetches: (() => void)[] = [];
+  scenario.faults.fetches = fetches;
+  scenario.repeat(scenario.leader(), command);
+  scenario.expectStall(scenario.leader(), () => {
+    scenario.faults.fetches = undefined;
+    for (const resume of fetches) resume();
+  });
+});
+
+test("a leader whose reads are never confirmed reports the shard", () => {
+  const scenario = new StallScenario();
+  scenario.faults.dropsReadRounds = true;
+  scenario.repeat(scenario.leader(), "GET b");
+  scenario.expectStall(scenario.leader(), () => {
+    scenario.faults.dropsReadRounds = false;
+  });
+});
+
+test("the coordinator reports itself and the shard that it waits for", () => {
+  const scenario = new StallScenario();
+  scenario.writeColdKey();
+  const host = scenario.cluster.hosts.find(({ node }) => node?.replicaOf(coordinatorOf(node.map)!)?.leads)!;
+  scenario.faults.fetches = [];
+  scenario.repeat(host, "COPY b a");
+  scenario.runFor(9_000);
+  expect(host.node?.status().problems.map(({ text }) => text)).toEqual([
+    "requests to shard 1 and the coordinator keep waiting or timing out",
+  ]);
+});
+
+test("requests that find no leader are stalled, and the status gives the more exact reason", () => {
+  const scenario = new StallScenario();
+  const host = scenario.follower();
+  for (const other of scenario.others(host)) other.process?.crash("process");
+  scenario.repeat(host, "GET b");
+  scenario.runFor(12_000);
+  expect(host.node?.inspect().stalledGroups).toEqual([scenario.group]);
+  expect(host.node?.status().problems.map(({ kind }) => kind)).toEqual(["no-leader", "node-unreachable"]);
+});
+
+test("blocking commands and CLIENT PAUSE are no stall", () => {
+  const scenario = new StallScenario();
+  for (const host of scenario.cluster.hosts)
+    for (const command of ["BLPOP b 0", "BLPOP a b 0", "XREAD BLOCK 0 STREAMS s $", "WAIT 9 0"])
+      scenario.repeat(host, command);
+  scenario.runFor(30_000);
+  expect(ask(scenario, 0, "CLIENT PAUSE 20000")).toContain("OK");
+  scenario.repeat(scenario.cluster.hosts[0]!, "SET k 1");
+  scenario.runFor(30_000);
+  expect(scenario.cluster.hosts.flatMap((host) => scenario.stallEventsOf(host))).toEqual([]);
+});
+
+test("an idle cluster is not probed", () => {
+  const scenario = new StallScenario();
+  scenario.runFor(8_000);
+  Object.assign(scenario.faults, { dropsForwards: true, raftMessages: 0 });
+  scenario.runFor(30_000);
+  expect([scenario.faults.raftMessages, scenario.events]).toEqual([0, []]);
+});
+
+test("a failover is no stall, and the new leader records it and knows that the shard is at risk", () => {
+  const scenario = new StallScenario();
+  const causes = () =>
+    scenario
+      .leader()
+      .node?.inspect()
+      .quorumRisks()
+      .filter(({ group }) => group === scenario.group)
+      .map(({ risk }) => risk?.cause);
+  expect(causes()).toEqual([undefined, undefined]);
+  scenario.repeat(scenario.follower(), "SET b 1");
+  scenario.leader().process?.crash("power");
+  scenario.runFor(15_000);
+  expect(new Set(scenario.events.map(({ kind }) => kind))).toEqual(new Set(["leader"]));
+  expect(scenario.events.filter(({ text }) => /leader of shards? 1/.test(text)).at(-1)?.host.name).toBe(
+    scenario.leader().name,
+  );
+  expect(causes()).toEqual(["outage", "outage"]);
+});
