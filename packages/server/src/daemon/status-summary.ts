@@ -199,9 +199,7 @@ export function summarize(
   ];
   const nodes = summarizeNodes(map, groups, leads, replies, noReplyReasons);
   const ok = groups.every((group) => group.leader !== undefined);
-  // Replicas cannot move at format level 1.
-  const rebalancing =
-    rulesAt(groups[0]?.level ?? LEVEL_NEWEST).changesMembership && hasPendingMoves(map, (node) => replies.has(node));
+  const rebalancing = hasPendingMoves(map, (node) => replies.has(node), rulesAt(groups[0]?.level ?? LEVEL_NEWEST));
   return {
     ok,
     clusterId: map.clusterId,

@@ -107,3 +107,49 @@ test.for(["leaving", "removed"])("a node waits while the corrupt replica of anot
   expect(stepOf(self)).toMatchObject({ text: expect.stringContaining("waits for node-3 ") as string });
   expect(stepOf(corrupt)).toBe("stop");
 });
+
+test("two machines that reboot at once take turns, in any order of their nodes' queries", () => {
+  const plan = bootstrapPlan(fileWith([1, 2, 3, 4, 5, 6]));
+  const infos = [...plan.nodes.values()].map((info, at) => ({ ...info, machine: `m${at % 3}` }));
+  const triple = (first: number) => infos.slice(first, first + 3).map(({ id }) => ({ node: id }) as ReplicaInfo);
+  const shards = plan.shards.map((shard) => ({ ...shard, replicas: triple(3) }));
+  const map = { ...plan, nodes: new Map(infos.map((info) => [info.id, info])), metaReplicas: triple(0), shards };
+  for (let seed = 1; seed <= 100; seed += 1) {
+    const random = new SeededRandom(seed, 0);
+    const nodes = infos.map(({ id, machine }) => ({
+      id,
+      machine,
+      status: statusOf(map, id),
+      state: (machine === "m2" ? "running" : ANNOUNCED) as "running" | Problem | "down",
+      replies: new Map<NodeId, NodeStatus | "down">(),
+    }));
+    for (let step = 0; nodes.some(({ state }) => state !== "running"); step += 1) {
+      if (step > 5_000) expect.fail(`the machines wait for each other with seed ${seed}`);
+      const node = nodes[random.below(nodes.length)]!;
+      const siblings = nodes.filter(({ machine }) => machine === node.machine);
+      if (siblings.every(({ state }) => state === "down") && random.below(10) === 0)
+        for (const one of siblings) one.state = "running";
+      if (typeof node.state === "string") continue;
+      const other = nodes.find((one) => one !== node && !node.replies.has(one.id));
+      if (other !== undefined) {
+        const { id, state, status } = other;
+        node.replies.set(id, state === "down" ? state : { ...status, problems: state === "running" ? [] : [state] });
+        continue;
+      }
+      const next = nextStopStep(node.id, node.state, map, node.replies);
+      node.replies.clear();
+      node.state = next === "stop" ? "down" : next;
+      expect(new Set(nodes.filter(({ state }) => state === "down").map(({ machine }) => machine)).size).toBeLessThan(2);
+    }
+  }
+  // A machine that has begun goes on, even if its name is the later one.
+  const [first, begun, , , waiting] = infos.map(({ id }) => id);
+  const self = infos[3]!.id;
+  const peers = new Map<NodeId, NodeStatus | "down">(
+    infos.filter(({ id }) => id !== self).map(({ id }) => [id, statusOf(map, id)]),
+  );
+  peers.set(begun!, "down");
+  for (const id of [first!, waiting!])
+    peers.set(id, { ...statusOf(map, id), problems: [{ ...ANNOUNCED, kind: "stop-delayed" }] });
+  expect(nextStopStep(self, ANNOUNCED, map, peers)).toMatchObject({ kind: "stop-delayed" });
+});

@@ -4,11 +4,21 @@
  * Several nodes may be told to stop at once. As in Dekker's algorithm, a node first announces its stop in its status, and
  * only then reads the status of the others. Of two such nodes at least one sees the other's announcement, and the one with
  * the higher id withdraws. The queries use the links between nodes, so they need no password, DNS or quorum.
+ *
+ * The nodes of a machine that reboots return only after all of them have stopped. Declared machines therefore take turns
+ * as a whole, in the order of their names. Otherwise two could each stop half of their nodes, and wait for each other.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { META_GROUP, type NodeId } from "../core/base/index.ts";
 import type { Node, NodeStatus, Problem } from "../core/node/index.ts";
-import { type ClusterMap, membershipOf, metaReplicaCount, placementsOf } from "../core/replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  failureDomainOf,
+  membershipOf,
+  metaGroupSize,
+  placementsOf,
+  stayingNodesOf,
+} from "../core/replication/cluster/index.ts";
 import { askPeer, type NoReplyReason } from "./ask-peer.ts";
 import { STOP_POLL_MS } from "./limits.ts";
 
@@ -31,13 +41,13 @@ function awaitedNodes(
   peers: PeerStatuses,
   goesFirst: (node: NodeId) => boolean,
 ): NodeId[] {
-  const { copies, leaving } = membershipOf(map);
-  const staying = [...map.nodes.keys()].filter((node) => !leaving.some((one) => one.node === node));
+  const { copies } = membershipOf(map);
+  const staying = stayingNodesOf(map);
   const awaited = placementsOf(map).flatMap(({ group, replicas }) => {
     const others = replicas.map(({ node }) => node).filter((node) => node !== self);
     // While replicas move, the map lists old and new ones, and a Raft configuration may have only some of them.
     const voters = replicas.filter(({ leaves }) => leaves !== true).length;
-    const wanted = group === META_GROUP ? metaReplicaCount(staying.length) : Math.min(copies, staying.length);
+    const wanted = group === META_GROUP ? metaGroupSize(map) : Math.min(copies, staying.length);
     // A corrupt replica may leave before it is replaced. Its group tolerates a failure again after the rebuild.
     const failuresMax = Math.max(Math.floor((voters - 1) / 2), wanted >= 3 ? 1 : 0);
     const running = 1 + others.filter((node) => peers.get(node) !== "down").length;
@@ -54,7 +64,32 @@ function awaitedNodes(
     });
     return missing.length < failuresMax ? [] : missing;
   });
-  return [...new Set(awaited)];
+  return [...new Set([...awaited, ...nodesWithTurn(self, map, peers, goesFirst)])];
+}
+
+/** Returns the nodes of other machines that must stop before those of this machine do. */
+function nodesWithTurn(
+  self: NodeId,
+  map: ClusterMap,
+  peers: PeerStatuses,
+  goesFirst: (node: NodeId) => boolean,
+): NodeId[] {
+  const machines = new Map<string, NodeId[]>();
+  for (const node of stayingNodesOf(map)) {
+    const machine = failureDomainOf(map, node);
+    machines.set(machine, [...(machines.get(machine) ?? []), node]);
+  }
+  const own = machines.get(failureDomainOf(map, self)) ?? [];
+  const shows = (node: NodeId, ...kinds: readonly Problem["kind"][]): boolean =>
+    reports(peers.get(node) ?? "down", ...kinds);
+  const hasBegun = (nodes: readonly NodeId[]): boolean =>
+    nodes.some((node) => peers.get(node) === "down" || shows(node, "stopping"));
+  return [...machines.values()].flatMap((nodes) => {
+    // A machine with one node is never half stopped.
+    if (nodes === own || own.length <= 1 || nodes.length <= 1) return [];
+    if (hasBegun(nodes) && !hasBegun(own)) return nodes.filter((node) => shows(node, "stop-announced", "stop-delayed"));
+    return nodes.filter((node) => shows(node, "stop-announced") && goesFirst(node));
+  });
 }
 
 /**
@@ -67,7 +102,8 @@ export function nextStopStep(self: NodeId, shown: Problem, map: ClusterMap, peer
   );
   if (isClusterStopping) return "stop";
   if (shown === ANNOUNCED && awaitedNodes(self, map, peers, () => true).length === 0) return "stop";
-  const awaited = awaitedNodes(self, map, peers, (node) => node < self);
+  const rankOf = (node: NodeId): string => `${failureDomainOf(map, node)} ${node}`;
+  const awaited = awaitedNodes(self, map, peers, (node) => rankOf(node) < rankOf(self));
   if (awaited.length === 0) return ANNOUNCED;
   const names = awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ");
   const text = `the node was told to stop, but waits for ${names} to be ready, because a quorum would be lost`;

@@ -92,3 +92,17 @@ test("three nodes start only together, however long that takes", () => {
   barrier.check();
   expect(started).toEqual([]);
 });
+
+test("the nodes of one large machine cannot bootstrap without the other machines", () => {
+  const infos = "a a a a a a a b c"
+    .split(" ")
+    .map((machine, at) => ({ id: nodeId(at.toString(16).repeat(40)), machine }) as NodeInfo);
+  const current = { ...mapOf(), nodes: new Map(infos.map((info) => [info.id, info])) };
+  const made = deps();
+  const barrier = new BootstrapBarrier(infos[0]!.id, { current }, made.env, () => {});
+  barrier.wait(() => {});
+  for (const { id, machine } of infos.slice(1)) if (machine === "a") barrier.onHandshake(id);
+  made.nowMs += GRACE_PERIOD_MS;
+  barrier.check();
+  expect(barrier.isOpen).toBe(false);
+});

@@ -1,6 +1,11 @@
 import type { NodeId } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { type CurrentMap, handshakesNeeded } from "../replication/cluster/index.ts";
+import {
+  type CurrentMap,
+  countFailureDomains,
+  countsMachines,
+  handshakesNeeded,
+} from "../replication/cluster/index.ts";
 
 /**
  * How long the barrier waits for the remaining nodes once enough have connected. A reachable node connects in this
@@ -82,12 +87,21 @@ export class BootstrapBarrier {
     for (const start of waiting) start();
   }
 
+  #hasEnoughHandshakes(): boolean {
+    const map = this.#map.current;
+    const nodes = [...map.nodes.keys()];
+    const peers = nodes.filter((node) => this.#handshaken.has(node));
+    if (peers.length < handshakesNeeded(nodes.length)) return false;
+    if (!countsMachines(map)) return true;
+    // The nodes of one machine are wiped together, so they cannot confirm each other, however many they are.
+    return countFailureDomains(map, [this.#self, ...peers]) - 1 >= handshakesNeeded(countFailureDomains(map, nodes));
+  }
+
   #mayOpen(): boolean {
     const { missingNodes } = this;
     if (missingNodes.length === 0) return true;
     const { nodes } = this.#map.current;
-    if ([...nodes.keys()].filter((node) => this.#handshaken.has(node)).length < handshakesNeeded(nodes.size))
-      return false;
+    if (!this.#hasEnoughHandshakes()) return false;
     const nowMs = this.#env.monotonicMs();
     this.#enoughSinceMs ??= nowMs;
     if (nowMs - this.#enoughSinceMs < GRACE_PERIOD_MS) return false;

@@ -17,6 +17,7 @@ import { Coordinator } from "../replication/coordinator/index.ts";
 import {
   BusyNodes,
   CatchUp,
+  ClockVotes,
   ClusterClock,
   ExecutionLoad,
   LeaderEligibility,
@@ -125,7 +126,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
-  const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)));
+  const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)), new ClockVotes(map));
   return {
     self: self.id,
     name: self.name,
@@ -203,7 +204,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
   const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
-  const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, routing });
+  const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const membership = new MembershipController({ ...base, hints, upgrade, propose });
   const cluster = {

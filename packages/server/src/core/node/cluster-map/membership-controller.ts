@@ -24,6 +24,7 @@ import { encodeMembers, type MembersMessage } from "../../replication/messages/i
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import { MachineStability } from "./machine-stability.ts";
 
 /** Reports older than this are ignored. Leaders report at least twice in this time. */
 const REPORT_MS_MAX = 2_000;
@@ -73,9 +74,11 @@ export class MembershipController {
   /** When this node became the meta group's leader. */
   #leadsSinceMs: number | undefined;
   #proposing = false;
+  readonly #machines: MachineStability;
 
   constructor(deps: ControllerDependencies) {
     this.#deps = deps;
+    this.#machines = new MachineStability(deps.map.current);
   }
 
   /**
@@ -85,6 +88,7 @@ export class MembershipController {
   tick(): void {
     const { self, env, hints, links, map } = this.#deps;
     this.#trackUnreachable(map.current);
+    this.#machines.update(map.current, this.#deps.upgrade.levels, env.monotonicMs());
     const metaLeader = hints.reachableLeader(META_GROUP);
     const reports = map.current.membership === undefined ? [] : this.#ownReports();
     const corrupt = this.#corruptReplicas();
@@ -142,7 +146,14 @@ export class MembershipController {
     const corrupt = new Set(this.#corruptReportedAtMs.keys());
     const unreachableMs = (node: NodeId): number =>
       env.monotonicMs() - (this.#unreachableSinceMs.get(node) ?? env.monotonicMs());
-    const steps = nextSteps(map, { reports, corrupt, isUp: (node) => hints.isUp(node), unreachableMs });
+    const areMachinesStable = this.#machines.isStable;
+    const steps = nextSteps(map, {
+      reports,
+      corrupt,
+      areMachinesStable,
+      isUp: (node) => hints.isUp(node),
+      unreachableMs,
+    });
     for (const step of steps.groups) {
       const node = nodeOf(map, step.group, reports.get(step.group)?.leader ?? NO_REPLICA);
       if (node === self) this.#execute(step);

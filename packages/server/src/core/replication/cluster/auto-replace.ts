@@ -1,6 +1,8 @@
 import type { NodeId, ReplicaId } from "../../base/index.ts";
+import { countFailureDomains } from "./machines.ts";
 import { placementsOf } from "./membership.ts";
 import type { MembershipDraft } from "./membership-draft.ts";
+import { Spread } from "./spread.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
 /** The observations used to decide whether a node is dead. */
@@ -27,15 +29,17 @@ export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness
 
 /**
  * Automatic replacement: moves the replicas of a node that has been unreachable for `Membership.replaceAfterMs` to
- * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when no replica is moving or
- * able to move, so that one node is replaced at a time.
+ * other nodes, provided that enough nodes and machines remain for all replicas of a shard. Call only when no replica is
+ * moving or able to move, so that one node is replaced at a time.
  */
 export function replaceDeadNode(draft: MembershipDraft, { active, isUp, unreachableMs }: Liveness): void {
   const { replaceAfterMs, leaving, copies } = draft.membership;
   if (replaceAfterMs === undefined) return;
   const reasons = new Map(leaving.map((one) => [one.node, one]));
   const nodes = [...draft.map.nodes.keys()];
-  if (nodes.filter((node) => isUp(node) && !reasons.has(node)).length < copies) return;
+  const usable = nodes.filter((node) => isUp(node) && !reasons.has(node));
+  if ((new Spread(draft.map, copies).isStrict ? countFailureDomains(draft.map, usable) : usable.length) < copies)
+    return;
   const dead = nodes.find((node) => {
     const reason = reasons.get(node);
     // A node that the operator declared lost is eligible too, as long as it has no successor.

@@ -53,8 +53,10 @@ export {
 export { type Check, fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 export { firstLayoutOf, joinRanges, layoutOf } from "./layout.ts";
 export {
+  countFailureDomains,
   countsMachines,
   failureDomainOf,
+  MAJORITY_MACHINES_MIN,
   type Machine,
   machineOf,
   metaGroupSize,

@@ -1,4 +1,13 @@
-import { type ClusterId, isHexId, nodeId, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
+import {
+  type ClusterId,
+  isHexId,
+  NEWEST_RULES,
+  nodeId,
+  type Rules,
+  SherdError,
+  utf8,
+  utf8Bytes,
+} from "../../base/index.ts";
 import { invalidPartOf } from "./map-check.ts";
 import { cancelReplacement } from "./membership.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
@@ -94,11 +103,23 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   };
 }
 
-/** Returns the map updated with the node's announcement, or the same map if the announcement is not newer. */
-export function announceNode(map: ClusterMap, info: NodeInfo, version: number): ClusterMap {
+/**
+ * Returns the map updated with the node's announcement, or the same map if the announcement is not newer. A process
+ * that has announced itself without a machine may add one later.
+ */
+export function announceNode(
+  map: ClusterMap,
+  info: NodeInfo,
+  version: number,
+  rules: Rules = NEWEST_RULES,
+): ClusterMap {
   const known = map.nodes.get(info.id);
   // An unknown node cannot join by announcing itself. Joining needs the operator's consent and a membership entry.
-  if (known === undefined || known.bootCounter >= info.bootCounter) return map;
+  if (known === undefined || known.bootCounter > info.bootCounter) return map;
+  if (known.bootCounter === info.bootCounter) {
+    if (!rules.hasMachines || known.machine !== undefined || info.machine === undefined) return map;
+    return { ...map, version, nodes: new Map(map.nodes).set(info.id, { ...known, machine: info.machine }) };
+  }
   const nodes = new Map(map.nodes);
   nodes.set(info.id, { ...info, name: known.name });
   const { membership } = map;

@@ -1,4 +1,4 @@
-import { type Level, SherdError } from "../../base/index.ts";
+import { type Level, rulesAt, SherdError } from "../../base/index.ts";
 import { type CommandSpec, OK, type Reply } from "../../execution/commands/index.ts";
 import {
   decodeLevel,
@@ -75,7 +75,7 @@ export class MetaStateMachine extends KeylessStateMachine {
     for (let position = 0; decoder.next(); position += 1) {
       const { opcode, args } = decoder.command;
       let reply: Reply = OK;
-      if (opcode === Opcode.announce) map = announceNode(map, parseNode(args[0]), entry.index);
+      if (opcode === Opcode.announce) map = announceNode(map, parseNode(args[0]), entry.index, rulesAt(this.level));
       else if (opcode === Opcode.users) {
         const changed = changeUsers(map, parseUsers(args[0]), entry.index);
         reply = usersReply(map, changed);

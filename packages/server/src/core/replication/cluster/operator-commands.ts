@@ -1,6 +1,8 @@
 import type { NodeId } from "../../base/index.ts";
+import { countDeclaredMachines, countedNodesOf, countFailureDomains, stayingNodesOf } from "./machines.ts";
 import type { MembershipDraft } from "./membership-draft.ts";
-import type { JoinToken, NodeInfo } from "./types.ts";
+import { Spread } from "./spread.ts";
+import type { ClusterMap, JoinToken, NodeInfo } from "./types.ts";
 
 /**
  * While shards have a replica on every node, each joining node raises the replication factor, up to this limit. More
@@ -58,10 +60,17 @@ export function drainNode(draft: MembershipDraft, name: string, why: "removed" |
   const { leaving, copies } = draft.membership;
   const already = leaving.find((one) => one.node === node.id)?.why;
   if (already === why) return undefined;
-  const gone = new Set(leaving.map((one) => one.node)).add(node.id);
-  const left = [...draft.map.nodes.keys()].filter((one) => !gone.has(one)).length;
+  const others = stayingNodesOf({ nodes: draft.map.nodes, membership: draft.membership }).filter(
+    (id) => id !== node.id,
+  );
+  const left = others.length;
   if (left < copies) {
     return `without ${name}, only ${left} nodes would remain for ${copies} replicas of each shard: add another node first (\`sherd node --join\`)`;
+  }
+  const spread = new Spread(draft.map, copies);
+  const machines = countFailureDomains(draft.map, others);
+  if (spread.isStrict && machines < copies && !others.some((other) => spread.conflicts(node.id, other))) {
+    return `without ${name}, only ${machines} machines would remain for ${copies} replicas of each shard: add a node on another machine first (\`sherd node --join\`)`;
   }
   draft.setLeaving(node.id, { why });
   return undefined;
@@ -111,6 +120,9 @@ export function admitNode(draft: MembershipDraft, info: NodeInfo, credentials: J
     if (leaving?.why !== "replaced") {
       return `the cluster knows ${info.name} with another directory. If that directory is permanently lost, run \`sherd cluster replace ${info.name}\``;
     }
+    if (leavesTooFewMachines(draft, holder, info)) {
+      return `with ${info.name} on the machine ${info.machine}, too few machines would remain for ${membership.copies} replicas of each shard: start it on a machine that has no other node`;
+    }
     draft.putNode({ ...holder, name: `${holder.name} (replaced)` });
     draft.putNode(info);
     draft.setLeaving(holder.id, { why: "replaced", successor: info.id });
@@ -126,8 +138,32 @@ export function admitNode(draft: MembershipDraft, info: NodeInfo, credentials: J
       ? "a new node needs a token: `sherd cluster token` creates one"
       : "the token is not valid or has expired: `sherd cluster token` creates a new one";
   }
-  const { copies } = membership;
+  if (raisesCopies(draft, info)) draft.set({ copies: membership.copies + 1 });
   draft.putNode(info);
-  if (copies === map.nodes.size && copies < COPIES_GROWN_MAX) draft.set({ copies: copies + 1 });
   return undefined;
 }
+
+/** True if the successor would take the last node off a machine that the shards need, to one that they already use. */
+function leavesTooFewMachines(
+  { map, membership: { copies } }: MembershipDraft,
+  lost: NodeInfo,
+  successor: NodeInfo,
+): boolean {
+  const others = countedNodesOf(map).filter((node) => node !== lost.id);
+  return (
+    new Spread(map, copies).isStrict &&
+    countFailureDomains(map, others) < copies &&
+    sharesMachine(map, successor, others)
+  );
+}
+
+/** See COPIES_GROWN_MAX. Once shards have one replica on each of several machines, only a further machine adds one. */
+function raisesCopies({ map, membership: { copies } }: MembershipDraft, info: NodeInfo): boolean {
+  if (copies >= COPIES_GROWN_MAX) return false;
+  if (countDeclaredMachines(map) <= 1) return copies === map.nodes.size;
+  const nodes = [...map.nodes.keys()];
+  return copies === countFailureDomains(map, nodes) && !sharesMachine(map, info, nodes);
+}
+
+const sharesMachine = (map: ClusterMap, { machine }: NodeInfo, nodes: readonly NodeId[]): boolean =>
+  machine !== undefined && nodes.some((node) => map.nodes.get(node)?.machine === machine);

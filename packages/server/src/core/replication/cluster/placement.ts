@@ -44,8 +44,6 @@ const leadersOf = (placements: readonly Placement[]): NodeId[] =>
  * Chooses the nodes for new groups of the given sizes, each with its preferred leader first. Reachable nodes come before
  * others, unless that would put two voters on a declared machine. A group is smaller than requested if too few nodes may
  * host it. The order of `map.nodes` breaks ties.
- *
- * Initial nodes compute their bootstrap plan with this function, so its results for new clusters must never change.
  */
 export function placeGroups(
   map: Topology,
@@ -60,13 +58,15 @@ export function placeGroups(
   );
   const leads = new Counts(map, leadersOf(existing));
   const upFirst = (a: NodeId, b: NodeId): number => Number(isUp(b)) - Number(isUp(a));
-  return sizes.map((size) => {
+  return sizes.map((size, at) => {
     const spread = new Spread(map, size);
     const hosts: NodeId[] = [];
     while (hosts.length < size) {
       const crowding = new Map(nodes.map((node) => [node, spread.crowding(node, hosts)]));
       const byCrowding = (a: NodeId, b: NodeId): number => (crowding.get(a) ?? 0) - (crowding.get(b) ?? 0);
-      nodes.sort((a, b) => upFirst(a, b) || byCrowding(a, b) || replicas.compare(a, b) || leads.compare(a, b));
+      // Followers go to the nodes that lead the most, which leaves the others to lead the groups that come next.
+      const sign = hosts.length > 0 && nodes.length > size && at < sizes.length - 1 ? -1 : 1;
+      nodes.sort((a, b) => upFirst(a, b) || byCrowding(a, b) || replicas.compare(a, b) || sign * leads.compare(a, b));
       const next = nodes.find((node) => !hosts.includes(node) && spread.allows(node, hosts));
       if (next === undefined) break;
       hosts.push(next);

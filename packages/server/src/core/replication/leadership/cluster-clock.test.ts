@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
-import { type NodeId, nodeId } from "../../base/index.ts";
+import { clusterId, type NodeId, nodeId } from "../../base/index.ts";
+import { emptyMap, type NodeInfo } from "../cluster/index.ts";
+import { ClockVotes } from "./clock-votes.ts";
 import { ClusterClock } from "./cluster-clock.ts";
 
 const DAY_MS = 86_400_000;
@@ -13,6 +15,7 @@ class View {
   errors: (number | undefined)[];
   readonly logged: string[] = [];
   readonly clock: ClusterClock;
+  readonly map = { current: emptyMap(clusterId("c".repeat(40))) };
 
   constructor(...errors: (number | undefined)[]) {
     this.errors = errors;
@@ -21,7 +24,7 @@ class View {
       wallMs: () => START_MS + this.nowMs + this.errors[0]!,
       log: (_: string, message: string) => void this.logged.push(message),
     };
-    this.clock = new ClusterClock(node(0), env, () => errors.map((_, at) => node(at)));
+    this.clock = new ClusterClock(node(0), env, () => errors.map((_, at) => node(at)), new ClockVotes(this.map));
     this.hear();
   }
 
@@ -115,3 +118,19 @@ test("a node that starts on an overloaded host learns the time from delayed hint
   view.hear(3_000);
   expect(view.errorMs).toBe(0);
 });
+
+test.for([
+  ["a a a b c", [DAY_MS, DAY_MS, DAY_MS, 0, 0], 0],
+  ["b c a a a", [0, 0, DAY_MS, DAY_MS, DAY_MS], 0],
+  ["a a a b c", [0, 0, 0, DAY_MS, DAY_MS], DAY_MS],
+  // Two machines could never outvote each other, so their nodes vote.
+  ["b b a a a", [0, 0, DAY_MS, DAY_MS, DAY_MS], DAY_MS],
+] as const)(
+  "on the machines %s with clocks that are off by %j, the time is off by %i",
+  ([machines, errors, expected]) => {
+    const view = new View(0, 0, 0, 0, 0);
+    const nodes = new Map(machines.split(" ").map((machine, at) => [node(at), { machine } as NodeInfo]));
+    view.map.current = { ...view.map.current, nodes };
+    expect(view.run(5_000, [...errors]).at(-1)).toBe(expected);
+  },
+);

@@ -1,5 +1,7 @@
 import type { GroupId, NodeId } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
+import { MAJORITY_MACHINES_MIN } from "../cluster/index.ts";
+import type { ClockVotes } from "./clock-votes.ts";
 
 /** A node follows corrections of its wall clock up to this size. A larger step needs a majority. */
 const STEP_MS_MAX = 1_000;
@@ -63,6 +65,7 @@ export class ClusterClock implements Clock {
   readonly #self: NodeId;
   readonly #env: ClockEnv;
   readonly #voters: () => readonly NodeId[];
+  readonly #votes: ClockVotes;
   readonly #samples: Map<NodeId, Sample> = new Map();
   readonly #startedMs: number;
   #baseMs: number | undefined;
@@ -82,10 +85,11 @@ export class ClusterClock implements Clock {
    * A majority is counted among the connected nodes and `voters`, which count even while they are down. `voters` is
    * empty while the node does not know its cluster.
    */
-  constructor(self: NodeId, env: ClockEnv, voters: () => readonly NodeId[]) {
+  constructor(self: NodeId, env: ClockEnv, voters: () => readonly NodeId[], votes: ClockVotes) {
     this.#self = self;
     this.#env = env;
     this.#voters = voters;
+    this.#votes = votes;
     this.#startedMs = env.monotonicMs();
     this.#compareClocks(this.#startedMs);
   }
@@ -209,24 +213,34 @@ export class ClusterClock implements Clock {
     const ownMs = this.#env.wallMs() - nowMs;
     const voters = this.#voters();
     if (voters.length === 0) return ownMs;
-    const absent = voters.filter((node) => node !== this.#self && !this.#samples.has(node)).length;
-    const majority = ((1 + this.#samples.size + absent) >> 1) + 1;
+    const votes = new Set([this.#self, ...this.#samples.keys()].map((node) => this.#votes.voteOf(node)));
+    const heard = votes.size;
+    for (const node of voters) votes.add(this.#votes.voteOf(node));
+    // One machine is no majority even if it still has all voters of the meta group.
+    const majority = (Math.max(votes.size, this.#votes.areByMachine() ? MAJORITY_MACHINES_MIN : 0) >> 1) + 1;
     this.#isAlone = majority === 1;
-    this.#majorityHeardMs = 1 + this.#samples.size >= majority ? (this.#majorityHeardMs ?? nowMs) : undefined;
+    this.#majorityHeardMs = heard >= majority ? (this.#majorityHeardMs ?? nowMs) : undefined;
     this.#follow(ownMs, nowMs);
-    const bases = [ownMs];
-    for (const { baseMs, heardMs, steadySinceMs, isDelayed } of this.#samples.values()) {
-      if (nowMs - heardMs > SAMPLE_AGE_MS_MAX) continue;
-      if (areClose(baseMs, ownMs) || (!isDelayed && heardMs - steadySinceMs >= STEADY_MS)) bases.push(baseMs);
-      // A node that starts on an overloaded host may get only delayed hints.
-      else if (!this.isKnown && Math.abs(baseMs - ownMs) <= CLOCK_OFFSET_MS_MAX) bases.push(ownMs);
-    }
+    const bases = this.#votedBases(ownMs, nowMs);
     const agreement = closestAgreement(bases, majority);
     this.#isConfirmed = agreement !== undefined;
     if (agreement !== undefined) this.#adopt(agreement, ownMs, nowMs);
     // If a majority disagrees, this host's clocks may have stood still since the last agreement.
     else if (bases.length >= majority || nowMs - this.#agreedMs > AGREEMENT_AGE_MS_MAX) this.#agreement = undefined;
     return ownMs;
+  }
+
+  /** Returns one base for each vote that has a usable sample. */
+  #votedBases(ownMs: number, nowMs: number): number[] {
+    const bases = new Map([[this.#votes.voteOf(this.#self), ownMs]]);
+    for (const [node, { baseMs, heardMs, steadySinceMs, isDelayed }] of this.#samples) {
+      const vote = this.#votes.voteOf(node);
+      if (nowMs - heardMs > SAMPLE_AGE_MS_MAX || bases.has(vote)) continue;
+      if (areClose(baseMs, ownMs) || (!isDelayed && heardMs - steadySinceMs >= STEADY_MS)) bases.set(vote, baseMs);
+      // A node that starts on an overloaded host may get only delayed hints.
+      else if (!this.isKnown && Math.abs(baseMs - ownMs) <= CLOCK_OFFSET_MS_MAX) bases.set(vote, ownMs);
+    }
+    return [...bases.values()];
   }
 
   #adopt(agreement: Agreement, ownMs: number, nowMs: number): void {

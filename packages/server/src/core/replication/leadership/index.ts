@@ -11,6 +11,7 @@
 
 export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";
 export { CatchUp } from "./catch-up.ts";
+export { ClockVotes } from "./clock-votes.ts";
 export { type ClockState, ClusterClock } from "./cluster-clock.ts";
 export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";

@@ -1,0 +1,36 @@
+import { LEVEL_1, type NodeId, rulesAt } from "../../base/index.ts";
+import { type ClusterMap, machineOf, type RecordedLevels } from "../../replication/cluster/index.ts";
+
+/**
+ * Replicas move apart only when no node has changed its machine for this long. Pods change machines one after another
+ * and keep their volumes, so a repair after each change would copy data in vain.
+ */
+export const MACHINES_STABLE_MS = 30_000;
+
+/** Tracks when a node has last changed its machine. Every node does, so that a new leader of the meta group knows. */
+export class MachineStability {
+  isStable = false;
+  #map: ClusterMap;
+  #changedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(map: ClusterMap) {
+    this.#map = map;
+  }
+
+  update(map: ClusterMap, { minPeerLevel, createdLevel = LEVEL_1 }: RecordedLevels, nowMs: number): void {
+    const { hasMachines } = rulesAt(minPeerLevel);
+    // Nodes declare their machines just after an upgrade is finished.
+    const isUpgrading = !hasMachines && !rulesAt(createdLevel).hasMachines;
+    if (isUpgrading || (map.nodes !== this.#map.nodes && hasChangedMachine(this.#map, map))) this.#changedAtMs = nowMs;
+    this.#map = map;
+    this.isStable = hasMachines && nowMs - this.#changedAtMs >= MACHINES_STABLE_MS;
+  }
+}
+
+function hasChangedMachine(before: ClusterMap, after: ClusterMap): boolean {
+  const differs = (node: NodeId): boolean => {
+    const [old, current] = [machineOf(before, node), machineOf(after, node)];
+    return old.name !== current.name || old.isAssumed !== current.isAssumed;
+  };
+  return [...after.nodes.keys()].some((node) => before.nodes.has(node) && differs(node));
+}
