@@ -1,21 +1,23 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { REPLICAS_PER_GROUP_MAX, SLOT_COUNT } from "../core/base/index.ts";
+import { REPLICAS_PER_GROUP_MAX } from "../core/base/index.ts";
 import { type AgentAddress, shardsStoppedBy } from "../daemon/agent/index.ts";
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../daemon/cluster-file.ts";
-import { REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../daemon/local-cluster.ts";
+import type { HostLayout } from "../daemon/host-layout.ts";
+import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
 import { ClusterCreation } from "./agent/create-cluster.ts";
 import { type AgentClient, agentClient, machinesOption } from "./agent/options.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
+import { addLayoutOptions, defaultShards, shardsOption } from "./layout-options.ts";
 import { integerIn, parsePort } from "./options.ts";
 import { countOf, formatNumber } from "./output.ts";
 import { table } from "./text-table.ts";
 import { addTlsOptions, type TlsOptions } from "./tls-options.ts";
 
-interface CreateOptions extends TlsOptions, Partial<Record<PortName, number>> {
+interface CreateOptions extends TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
-  readonly shards: number;
+  readonly shards?: number;
   readonly replicas: number;
 }
 
@@ -29,13 +31,14 @@ export function registerCreate(cluster: Command): void {
       "name of the cluster, and of its directory in each host's storage directory",
       parseName,
     )
-    .option("--shards <number>", "number of shards", integerIn(1, SLOT_COUNT), SHARDS_DEFAULT)
+    .addOption(shardsOption())
     .option(
       "--replicas <number>",
       "number of replicas per shard, placed on different hosts if there are enough",
       integerIn(1, REPLICAS_PER_GROUP_MAX),
       REPLICAS_DEFAULT,
     );
+  addLayoutOptions(command, "--machines");
   for (const which of PORT_NAMES) {
     const flag = `--${which.replace("Port", "-port")} <number>`;
     command.option(
@@ -54,10 +57,19 @@ export function parseName(text: string): string {
 }
 
 async function create(options: CreateOptions, request: AgentClient): Promise<ExitCode> {
-  const { machines, storageLoc: location, shards, replicas } = options;
+  const { machines, storageLoc: location, replicas, nodesPerHost, zones } = options;
+  const shards = options.shards ?? defaultShards(options, machines.length, replicas);
   const ports = { ...DEFAULT_PORTS };
   for (const which of PORT_NAMES) Object.assign(ports, options[which] !== undefined && { [which]: options[which] });
-  const creation = await ClusterCreation.plan(request, { machines, location, shards, replicas, ports });
+  const creation = await ClusterCreation.plan(request, {
+    machines,
+    location,
+    shards,
+    replicas,
+    ports,
+    nodesPerHost,
+    zones,
+  });
   process.stdout.write(describePlan(location, creation.file, machines.length));
   let interrupted = false;
   const stop = (): void => {

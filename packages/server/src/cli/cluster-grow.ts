@@ -1,39 +1,45 @@
 import type { Command } from "commander";
-import { SherdError } from "../core/base/index.ts";
+import { META_GROUP, SherdError } from "../core/base/index.ts";
+import type { HostLayout } from "../daemon/host-layout.ts";
 import { socketText } from "../daemon/ports.ts";
+import { allGroupsOf } from "../daemon/status-summary.ts";
 import { grow, type RunningCluster } from "./agent/grow-cluster.ts";
 import { type FoundNode, labelOf } from "./agent/nodes.ts";
 import { type AgentOptions, addAgentOptions, agentClient } from "./agent/options.ts";
 import { parseName } from "./cluster-create.ts";
 import { addCredentialOptions, type CredentialOptions } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { addLayoutOptions } from "./layout-options.ts";
 import { sendClusterCommand } from "./members.ts";
 import { clusterStatus } from "./status.ts";
 
-interface GrowOptions extends AgentOptions, CredentialOptions {
+interface GrowOptions extends AgentOptions, CredentialOptions, HostLayout {
   readonly storageLoc: string;
 }
 
 /** Registers `sherd cluster grow`. */
 export function registerGrow(cluster: Command): void {
-  addCredentialOptions(addAgentOptions(cluster.command("grow")))
+  addCredentialOptions(addAgentOptions(addLayoutOptions(cluster.command("grow"), "--machines")))
     .description(
-      "add a node to a running cluster on each new or replaced host; --machines must also list a host that has one",
+      "add nodes to a running cluster, on new, replaced or existing hosts; --machines must list a host that has one",
     )
     .requiredOption("--storage-loc <name>", "name that the cluster was created with", parseName)
     .action((options: GrowOptions) => runSubcommand(() => run(options)));
 }
 
 async function run(options: GrowOptions): Promise<ExitCode> {
-  const { machines, storageLoc: location } = options;
+  const { machines, storageLoc: location, nodesPerHost = 1, zones } = options;
   const added = await grow(agentClient(options), {
     machines,
     location,
+    nodesPerHost,
+    zones,
     cluster: (node) => askNode(node, options),
     warn: (text) => void process.stderr.write(`WARNING: ${text}\n`),
   });
+  const wanted = nodesPerHost === 1 ? "a node" : `${nodesPerHost} nodes`;
   const names = added.map(labelOf).join(", ");
-  process.stdout.write(`${names === "" ? "Every host already has a node." : `Added and ready: ${names}`}\n`);
+  process.stdout.write(`${names === "" ? `Every host already has ${wanted}.` : `Added and ready: ${names}`}\n`);
   return EXIT.ok;
 }
 
@@ -41,9 +47,10 @@ async function askNode({ report }: FoundNode, options: GrowOptions): Promise<Run
   const { name, addresses } = report;
   const { host, httpPort, peerPort } = addresses;
   const asked = { ...options, host, httpPort };
-  const { nodes } = await clusterStatus(asked);
+  const status = await clusterStatus(asked);
   const reply = await sendClusterCommand({ name, addresses }, asked, ["JOIN-TOKEN"]);
   if ("refusal" in reply) throw new SherdError("SHERD_OPERATION_FAILED", `${name}: ${reply.refusal}.`);
   const joining = { join: socketText(host, peerPort), token: reply.text };
-  return { members: nodes, joining };
+  const meta = allGroupsOf(status).find(({ group }) => group === META_GROUP);
+  return { members: status.nodes, joining, level: meta?.level };
 }

@@ -1,49 +1,75 @@
 import { randomBytes } from "node:crypto";
-import { type Command, InvalidArgumentError } from "commander";
-import { REPLICAS_PER_GROUP_MAX, SLOT_COUNT } from "../core/base/index.ts";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { REPLICAS_PER_GROUP_MAX, SherdError } from "../core/base/index.ts";
+import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile } from "../daemon/cluster-file.ts";
+import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../daemon/host-layout.ts";
+import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
+import { userPath } from "../platform/user-path.ts";
 import { EXIT, runSubcommand } from "./exit.ts";
+import { addLayoutOptions, defaultShards, shardsOption } from "./layout-options.ts";
 import { integerIn } from "./options.ts";
 
-interface PlanOptions {
-  readonly nodes: readonly { readonly name: string; readonly host: string }[];
-  readonly shards: number;
+interface PlanOptions extends HostLayout {
+  readonly nodes?: readonly NamedHost[];
+  readonly extend?: string;
+  readonly shards?: number;
   readonly replicas?: number;
 }
 
-const REPLICAS = 3;
-
 export function register(program: Command): void {
-  program
+  const command = program
     .command("plan")
-    .description("print a cluster file; copy it to every host, then run `sherd node` on each")
-    .requiredOption(
+    .description("print a cluster file; copy it to every host, then run `sherd node` for each node")
+    .option(
       "--nodes <name=host,...>",
-      "the nodes, such as a=10.0.0.1,b=10.0.0.2,c=10.0.0.3; nodes on the same host get consecutive ports",
+      "the nodes, such as a=10.0.0.1,b=10.0.0.2,c=10.0.0.3; nodes on the same host get consecutive ports; with --nodes-per-host, a stands for a-1, a-2 and so on",
       parseNodes,
-    )
-    .option("--shards <number>", "number of shards", integerIn(1, SLOT_COUNT), 5)
+    );
+  addLayoutOptions(command, "their first mention")
+    .addOption(shardsOption())
     .option(
       "--replicas <number>",
       "number of replicas per shard (default: 3, or the number of nodes if that is lower)",
       integerIn(1, REPLICAS_PER_GROUP_MAX),
     )
+    .addOption(
+      new Option("--extend <path>", "start from the file of a running cluster, and add nodes that join it").conflicts([
+        "shards",
+        "replicas",
+      ]),
+    )
     .action((options: PlanOptions) =>
       runSubcommand(async () => {
-        const { checkClusterFile, DEFAULT_PORTS, formatClusterFile, portsFrom } = await import("../daemon/index.ts");
-        const { shards } = options;
-        const nodes = options.nodes.map(({ name, host }, at) => {
-          const before = options.nodes.slice(0, at).filter((other) => other.host === host).length;
-          return { name, host, ...portsFrom(DEFAULT_PORTS, before) };
-        });
-        const replicas = options.replicas ?? Math.min(REPLICAS, nodes.length);
-        const file = { cluster: randomBytes(20).toString("hex"), shards, replicas, nodes };
-        process.stdout.write(formatClusterFile(checkClusterFile(file, "The cluster")));
+        const { extend } = options;
+        const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
+        process.stdout.write(formatClusterFile(file));
         return EXIT.ok;
       }),
     );
 }
 
-function parseNodes(text: string): { name: string; host: string }[] {
+function newFile(options: PlanOptions): ClusterFile {
+  if (options.nodes === undefined) {
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      "`sherd plan` needs --nodes for a new cluster, or --extend for a running one.",
+    );
+  }
+  const nodes = layOutNodes([], options.nodes, options);
+  const replicas = options.replicas ?? Math.min(REPLICAS_DEFAULT, nodes.length);
+  const shards = options.shards ?? defaultShards(options, options.nodes.length, replicas);
+  return withAssignment(
+    checkClusterFile({ cluster: randomBytes(20).toString("hex"), shards, replicas, nodes }, "The cluster"),
+  );
+}
+
+function extended(file: ClusterFile, options: PlanOptions): ClusterFile {
+  const all = layOutNodes(file.nodes, options.nodes ?? [], options);
+  const nodes = all.map((node, at) => (at < file.nodes.length ? node : { ...node, joined: true }));
+  return checkClusterFile({ ...file, nodes }, "The cluster");
+}
+
+function parseNodes(text: string): NamedHost[] {
   return text.split(",").map((part) => {
     const [name, host, ...rest] = part.trim().split("=");
     if (!name || !host || rest.length > 0)

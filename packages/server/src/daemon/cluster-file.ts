@@ -16,6 +16,7 @@ import {
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
 import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
 import { readTextFile } from "../platform/text-file.ts";
+import { checkMachine, machineSchema } from "./machine-name.ts";
 import { YamlText } from "./yaml-text.ts";
 
 /** The default ports of a node in a cluster file. `sherd start` uses them for its first node. */
@@ -30,20 +31,41 @@ export const DEFAULT_PORTS = {
 export type PortName = keyof typeof DEFAULT_PORTS;
 export const PORT_NAMES: readonly PortName[] = ["respPort", "clusterPort", "grpcPort", "peerPort", "httpPort"];
 
-/** A node in the cluster file: its name and addresses. */
-export interface ClusterFileNode extends NodeAddresses {
+/** The failure domains of a node. The settings of the same names override those in a cluster file. */
+export interface Labels {
+  readonly machine?: string | undefined;
+  readonly zone?: string | undefined;
+}
+
+/** A node in the cluster file. */
+export interface ClusterFileNode extends NodeAddresses, Labels {
   readonly name: string;
   /** True if the node joined later and took no part in the bootstrap. */
   readonly joined?: true | undefined;
 }
 
-/** The file that all nodes of a cluster start from. Only the addresses may change after the bootstrap. */
+/**
+ * The names of the nodes on which each group starts, with its preferred leader first. The file has the result of the
+ * placement, so that the bootstrap depends neither on labels, which change, nor on a release's placement function.
+ */
+export interface Assignment {
+  readonly meta: readonly string[];
+  /** If there are more shards than lists, the lists repeat. */
+  readonly shards: readonly (readonly string[])[];
+}
+
+/** Keeps the file of a cluster with many shards small enough for a request to a host agent. */
+export const ASSIGNED_SHARDS_MAX = 1_024;
+
+/** The file that all nodes of a cluster start from. Only addresses and labels may change after the bootstrap. */
 export interface ClusterFile {
   /** 40 lower-case hex digits, chosen at random when the file is created. */
   readonly cluster: string;
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly ClusterFileNode[];
+  /** Without it, the replicas are dealt out to the nodes in the order of their names. */
+  readonly assignment?: Assignment | undefined;
   /** True if the cluster is already bootstrapped. A node with an empty directory then waits to be admitted. */
   readonly begun?: true | undefined;
 }
@@ -70,6 +92,8 @@ export const hostSchema: z.ZodType<string> = listenSchema.refine(
 export const nodeSchema: z.ZodType<ClusterFileNode> = z.strictObject({
   name: nameSchema,
   host: hostSchema,
+  machine: machineSchema.optional(),
+  zone: nameSchema.optional(),
   respPort: port.default(DEFAULT_PORTS.respPort),
   clusterPort: port.default(DEFAULT_PORTS.clusterPort),
   grpcPort: port.default(DEFAULT_PORTS.grpcPort),
@@ -78,16 +102,23 @@ export const nodeSchema: z.ZodType<ClusterFileNode> = z.strictObject({
   joined: z.literal(true).optional(),
 });
 
+const groupSchema = z.array(nameSchema).min(1).max(REPLICAS_PER_GROUP_MAX);
+
+type AddProblem = (path: (string | number)[], message: string) => void;
+
 export const clusterFileSchema: z.ZodType<ClusterFile> = z
   .strictObject({
     cluster: z.string().refine(isHexId, "40 lower-case hex digits"),
     shards: z.int().min(1).max(SLOT_COUNT),
     replicas: z.int().min(1).max(REPLICAS_PER_GROUP_MAX),
     nodes: z.array(nodeSchema).min(1).max(NODES_MAX),
+    assignment: z
+      .strictObject({ meta: groupSchema, shards: z.array(groupSchema).min(1).max(ASSIGNED_SHARDS_MAX) })
+      .optional(),
     begun: z.literal(true).optional(),
   })
   .superRefine((file, context) => {
-    const addProblem = (path: (string | number)[], message: string): void => {
+    const addProblem: AddProblem = (path, message) => {
       context.addIssue({ code: "custom", path, message });
     };
     if (file.replicas > file.nodes.length) {
@@ -97,7 +128,7 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
       );
     }
     // The meta group can add one replica to each node.
-    const groupsPerNode = Math.ceil((file.shards * file.replicas) / file.nodes.length) + 1;
+    const groupsPerNode = shardsPerNodeOf(file) + 1;
     if (groupsPerNode > GROUPS_PER_NODE_MAX) {
       addProblem(["shards"], `a node would hold ${groupsPerNode} replicas, but the limit is ${GROUPS_PER_NODE_MAX}`);
     }
@@ -113,7 +144,48 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
         sockets.set(socket, `${which} of ${node.name}`);
       }
     }
+    checkZones(file, addProblem);
+    checkAssignment(file, addProblem);
   });
+
+/** Returns the number of shards on the node that starts with the most. */
+function shardsPerNodeOf({ shards, replicas, nodes, assignment }: ClusterFile): number {
+  if (assignment === undefined) return Math.ceil((shards * replicas) / nodes.length);
+  const counts = new Map<string, number>();
+  for (const [at, names] of assignment.shards.entries()) {
+    const uses = Math.ceil((shards - at) / assignment.shards.length);
+    for (const name of names) counts.set(name, (counts.get(name) ?? 0) + uses);
+  }
+  return Math.max(...counts.values());
+}
+
+/** Placement considers zones first, so a machine in two zones could get two replicas of a shard. */
+function checkZones({ nodes }: ClusterFile, addProblem: AddProblem): void {
+  for (const [at, { name, machine, zone }] of nodes.entries()) {
+    const first = nodes.find((node) => machine !== undefined && node.machine === machine);
+    if (first === undefined || first.zone === zone) continue;
+    addProblem(["nodes", at], `${first.name} and ${name} are on the machine ${machine}, so they need the same zone`);
+  }
+}
+
+/** Reports only the first problem, because one edit of the file usually affects many groups. */
+function checkAssignment(file: ClusterFile, addProblem: AddProblem): void {
+  if (file.assignment === undefined) return;
+  const known = new Set(originalNodesOf(file).map(({ name }) => name));
+  const { meta, shards } = file.assignment;
+  for (const [at, names] of [meta, ...shards].entries()) {
+    const refuse = (why: string): void =>
+      addProblem(
+        at === 0 ? ["assignment", "meta"] : ["assignment", "shards", at - 1],
+        `${why} (undo the edit, or run \`sherd plan\` again for a new cluster)`,
+      );
+    const unknown = names.find((name) => !known.has(name));
+    if (unknown !== undefined) return refuse(`${unknown} is not one of the initial nodes`);
+    if (new Set(names).size < names.length) return refuse("a node is listed twice");
+    if (at > 0 && names.length !== file.replicas)
+      return refuse(`the list must have one node for each of ${file.replicas} replicas`);
+  }
+}
 
 /** Formats a path within the file, such as `nodes[1].respPort`. */
 function formatPath(path: readonly PropertyKey[]): string {
@@ -149,6 +221,12 @@ export function checkHost(text: string, option: string, use: "reach" | "listen")
 /** Validates a name given in `option`. Throws SHERD_CONFIG_INVALID. */
 export function checkName(text: string, option: string): void {
   checkOption(nameSchema, text, option);
+}
+
+/** Validates the settings `zone` and `machine`. Throws SHERD_CONFIG_INVALID. */
+export function checkLabels({ zone, machine }: Labels): void {
+  if (zone !== undefined) checkName(zone, "--zone");
+  if (machine !== undefined) checkMachine(machine, "--machine");
 }
 
 function checkOption(schema: z.ZodType<string>, text: string, option: string): void {
@@ -187,7 +265,13 @@ export function readClusterFile(path: string): ClusterFile {
 export function formatClusterFile(file: ClusterFile): string {
   const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
   const begun = file.begun === true ? '  "begun": true,\n' : "";
-  return `{\n  "cluster": "${file.cluster}",\n${begun}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]\n}\n`;
+  return `{\n  "cluster": "${file.cluster}",\n${begun}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
+}
+
+function formatAssignment({ assignment }: ClusterFile): string {
+  if (assignment === undefined) return "";
+  const shards = assignment.shards.map((names) => `      ${JSON.stringify(names)}`).join(",\n");
+  return `,\n  "assignment": {\n    "meta": ${JSON.stringify(assignment.meta)},\n    "shards": [\n${shards}\n    ]\n  }`;
 }
 
 export function nodeOfFile(file: ClusterFile, wanted: string, from: string): ClusterFileNode {
@@ -198,7 +282,7 @@ export function nodeOfFile(file: ClusterFile, wanted: string, from: string): Clu
 }
 
 export function addressesOf(node: ClusterFileNode): NodeAddresses {
-  const { name: _, joined: _joined, ...addresses } = node;
+  const { name: _, joined: _joined, machine: _machine, zone: _zone, ...addresses } = node;
   return addresses;
 }
 
@@ -217,12 +301,13 @@ export const nodeIdOf = (file: Pick<ClusterFile, "cluster">, nodeName: string): 
 
 /**
  * Returns the cluster id that nodes compare in their handshake. It covers every input of the bootstrap plan, but no
- * addresses. Nodes whose files differ in the number of shards or the list of nodes therefore reject each other, instead
+ * addresses or labels. Nodes whose files differ in the shards, nodes or assignment therefore reject each other, instead
  * of electing leaders in groups whose membership they disagree on.
  */
 export function clusterIdOf(file: ClusterFile): ClusterId {
   const names = originalNodesOf(file)
     .map((node) => node.name)
     .sort();
-  return clusterId(hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names])));
+  const assigned = file.assignment === undefined ? [] : [file.assignment.meta, file.assignment.shards];
+  return clusterId(hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names, ...assigned])));
 }

@@ -1,4 +1,5 @@
-import { MEMORY_BUDGET_BYTES_MIN } from "../core/base/index.ts";
+import { totalmem } from "node:os";
+import { MEMORY_BUDGET_BYTES_MIN, type MemoryBudget, memoryBudget } from "../core/base/index.ts";
 import { type AvailableMemory, availableMemory } from "../platform/memory.ts";
 
 const MIB = 1024 * 1024;
@@ -18,4 +19,14 @@ export function defaultMemoryMib(
 ): number {
   const shareMib = (bytes * (isLimit ? CONTAINER_LIMIT_FRACTION : HOST_MEMORY_FRACTION)) / nodes / MIB;
   return Math.floor(Math.max(shareMib, MEMORY_BUDGET_BYTES_MIN / MIB + 1.5 * (cacheMib ?? 0)));
+}
+
+/**
+ * Returns the default budget of one of `nodes` nodes that are started separately. They divide the host's memory, but the
+ * limit of a container or service is taken to be the node's own.
+ */
+export function defaultBudgetOnMachine(nodes: number, cacheMib: number | undefined): MemoryBudget {
+  const shareMib = defaultMemoryMib(nodes, cacheMib, { bytes: totalmem(), isLimit: false });
+  const totalMib = Math.min(shareMib, defaultMemoryMib(1, cacheMib));
+  return memoryBudget(totalMib * MIB, cacheMib === undefined ? undefined : cacheMib * MIB);
 }

@@ -6,8 +6,8 @@
  * from core, platform and front. No other file here knows the internals of a node.
  *
  * Invariants
- * - The bootstrap plan is a function of the cluster file without its addresses. Nodes whose files would give different
- *   plans have different cluster ids, so they never form a group together.
+ * - The bootstrap plan is a function of the cluster file without its addresses and labels. Nodes whose files would give
+ *   different plans have different cluster ids, so they never form a group together.
  * - A data directory is used by one process at a time, and only by the node and cluster that it was created for. Its
  *   boot counter is durable before the node contacts any peer, and no value is used twice.
  * - Nothing is written to a directory that is rejected.

@@ -20,6 +20,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     listenHost: values.listen,
     seeds: values.seeds ?? [],
     budget: budgetFrom(values),
+    defaultBudget: values.memoryMib === undefined ? { cacheMib: values.cacheMib } : undefined,
     grpc: {
       deadlineMs: values.grpcDeadlineMs,
       inflightMax: values.maxInflight,

@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
 import {
@@ -145,6 +145,17 @@ test("the options override a node's addresses in the file, and the other nodes b
   expect(config?.bootCounter).toBe(1);
   const runFile = JSON.parse(readFileSync(join(root, "a", "run.json"), "utf8"));
   expect(runFile).toMatchObject({ pid: process.pid, addresses: config?.addresses });
+});
+
+test("labels come from the file unless they are set, and the nodes of a machine divide only the default budget", async () => {
+  const nodes = ["a", "b"].map((name, at) => ({ name, host: `127.0.0.${at + 1}`, machine: "m", zone: "z" }));
+  writeFileSync(join(root, "cluster.json"), JSON.stringify({ cluster: "e".repeat(40), shards: 1, replicas: 1, nodes }));
+  await run({ defaultBudget: { cacheMib: undefined } });
+  expect(config).toMatchObject({ machine: "m", zone: "z" });
+  expect(config?.budget).not.toBe(LARGE_MEMORY_BUDGET);
+  expect(config?.budget.totalBytes).toBeLessThanOrEqual(totalmem() / 4);
+  await run({ name: "b", machine: "n", zone: "y" });
+  expect(config).toMatchObject({ machine: "n", zone: "y", budget: LARGE_MEMORY_BUDGET });
 });
 
 test.each<[string, Partial<NodeOptions>, RegExp]>([

@@ -8,7 +8,7 @@ import {
   type ClusterFile,
   type ClusterFileNode,
   checkHost,
-  checkName,
+  checkLabels,
   clusterIdOf,
   DEFAULT_PORTS,
   joinTokenOf,
@@ -17,9 +17,9 @@ import {
   readClusterFile,
 } from "./cluster-file.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
+import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
-import { checkMachine } from "./machine-name.ts";
 import { membershipMarkerPath } from "./membership-marker.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
@@ -44,6 +44,8 @@ export interface NodeOptions extends GivenSettings {
   readonly listenHost: string | undefined;
   readonly seeds: readonly string[];
   readonly budget: MemoryBudget;
+  /** Set if `budget` is the default, which the nodes of one machine in the cluster file then divide. */
+  readonly defaultBudget?: { readonly cacheMib: number | undefined } | undefined;
   readonly users?: UserSettings;
   /** How long the node may delay its stop after a signal, to preserve a quorum. The default is 0. */
   readonly stopWaitMs?: number;
@@ -149,6 +151,7 @@ async function run(
   for (const warning of warnings) log.process.warn(warning);
   const config: NodeConfig = {
     ...given,
+    ...defaultsFromFile(options, planned, file),
     nodeId: identity.node,
     clusterId: identity.plan.clusterId,
     ...(file !== undefined && { proof: joinTokenOf(file.cluster) }),
@@ -168,6 +171,21 @@ async function run(
       lifecycle.restart(() => serve(configForRestart(config, directory), startNode, lifecycle, Date.now())),
   };
   await serve(config, startNode, lifecycle, startedAtMs);
+}
+
+function defaultsFromFile(
+  { machine, zone, budget, defaultBudget }: NodeOptions,
+  planned: ClusterFileNode,
+  file: ClusterFile | undefined,
+): Pick<NodeConfig, "machine" | "zone" | "budget"> {
+  const sharing =
+    file?.nodes.filter((node) => node.machine !== undefined && node.machine === planned.machine).length ?? 0;
+  return {
+    machine: machine ?? planned.machine,
+    zone: zone ?? planned.zone,
+    budget:
+      defaultBudget !== undefined && sharing > 1 ? defaultBudgetOnMachine(sharing, defaultBudget.cacheMib) : budget,
+  };
 }
 
 /** The node may have joined its cluster since the first start, which has changed its ids. */
@@ -258,8 +276,7 @@ function exitCodeOf(error: unknown): number {
 export function checkNodeOptions(options: NodeOptions): void {
   if (options.addresses.host !== undefined) checkHost(options.addresses.host, "--host", "reach");
   if (options.listenHost !== undefined) checkHost(options.listenHost, "--listen", "listen");
-  if (options.zone !== undefined) checkName(options.zone, "--zone");
-  if (options.machine !== undefined) checkMachine(options.machine, "--machine");
+  checkLabels(options);
   const { seeds } = options;
   if (seeds.length > SEEDS_MAX) {
     throw new SherdError(

@@ -30,25 +30,14 @@ interface Load {
  * each group is its preferred leader.
  */
 export function bootstrapPlan(file: ClusterFile): ClusterMap {
-  const sorted = [...originalNodesOf(file)].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const nodes = new Map<NodeId, NodeInfo>();
-  const loads: Load[] = [];
-  for (const node of sorted) {
-    const id = nodeIdOf(file, node.name);
-    assert(!nodes.has(id), "distinct names have distinct node ids");
-    nodes.set(id, {
-      id,
-      name: node.name,
-      addresses: addressesOf(node),
-      bootCounter: bootCounter(0),
-      directory: undefined,
-    });
-    loads.push({ node: id, replicas: 0, leads: 0 });
-  }
+  const { assignment } = file;
+  // A file without an assignment may belong to a cluster whose older nodes have a plan without labels.
+  const nodes = initialNodesOf(file, assignment !== undefined);
+  const loads = [...nodes.keys()].map((node): Load => ({ node, replicas: 0, leads: 0 }));
 
   let lastReplica = 0;
-  const members = (count: number): ReplicaInfo[] =>
-    place(loads, count).map((node) => {
+  const members = (assigned: readonly string[] | undefined, count: number): ReplicaInfo[] =>
+    (assigned?.map((name) => nodeIdOf(file, name)) ?? place(loads, count)).map((node) => {
       lastReplica += 1;
       return { replica: replicaId(lastReplica), node };
     });
@@ -57,12 +46,30 @@ export function bootstrapPlan(file: ClusterFile): ClusterMap {
   const shards: ShardInfo[] = ranges.map((range, at) => ({
     group: shardGroup(at),
     slots: [range],
-    replicas: members(file.replicas),
+    replicas: members(assignment?.shards[at % assignment.shards.length], file.replicas),
     epoch: 1,
   }));
   // The meta group is placed last, so that its leader is on the node that leads the fewest shards.
-  const metaReplicas = members(metaReplicaCount(sorted.length));
+  const metaReplicas = members(assignment?.meta, metaReplicaCount(nodes.size));
   return { clusterId: clusterIdOf(file), version: 0, nodes, metaReplicas, shards };
+}
+
+/** Returns the nodes that bootstrap the cluster, sorted by name. */
+export function initialNodesOf(file: ClusterFile, hasLabels: boolean): Map<NodeId, NodeInfo> {
+  const nodes = new Map<NodeId, NodeInfo>();
+  for (const node of [...originalNodesOf(file)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const id = nodeIdOf(file, node.name);
+    assert(!nodes.has(id), "distinct names have distinct node ids");
+    nodes.set(id, {
+      id,
+      name: node.name,
+      addresses: addressesOf(node),
+      bootCounter: bootCounter(0),
+      directory: undefined,
+      ...(hasLabels && { zone: node.zone, machine: node.machine }),
+    });
+  }
+  return nodes;
 }
 
 const shardGroup = (at: number): GroupId => groupId(META_GROUP + 1 + at);
@@ -83,6 +90,8 @@ export function slotRanges(shards: number): SlotRange[] {
  * Chooses the nodes for one group. The leader goes to the node that leads the fewest groups. Followers go to the nodes
  * with the fewest replicas, preferring those that lead the most, so that the others stay available as leaders.
  * Remaining ties are broken by name. Both counts then differ between nodes by at most one.
+ *
+ * This rule is part of the meaning of every cluster file without an assignment, so it must never change.
  */
 function place(loads: readonly Load[], count: number): NodeId[] {
   const leader = [...loads].sort((a, b) => a.leads - b.leads || a.replicas - b.replicas)[0];

@@ -93,7 +93,7 @@ async function list(request: AgentClient, machines: readonly AgentAddress[], jso
 }
 
 function asTable(nodes: readonly FoundNode[]): string[] {
-  const sorted = [...nodes].sort((a, b) => (labelOf(a) < labelOf(b) ? -1 : 1));
+  const sorted = [...nodes].sort((a, b) => labelOf(a).localeCompare(labelOf(b), "en", { numeric: true }));
   const rows = sorted.map((found) => {
     const { pid, addresses, removed } = found.report;
     const state = removed === true ? "removed" : found.report.state;
@@ -138,7 +138,10 @@ async function restart(
   nodes: readonly FoundNode[],
   options: AgentOptions & CredentialOptions,
 ): Promise<ExitCode> {
-  for (const found of startable(nodes)) {
+  // On each host, the nodes that are not ready go first, because they would prevent the restart of the others.
+  const rank = ({ machine, report }: FoundNode): number =>
+    2 * options.machines.indexOf(machine) + Number(report.state === "ready");
+  for (const found of [...startable(nodes)].sort((a, b) => rank(a) - rank(b))) {
     await checkRestart(found, await findNodes(request, options.machines, [found.location]), options);
     await request(found.machine, "stop", nodeRefOf(found));
     const code = await start(request, [found]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { AgentAddress } from "../../daemon/agent/index.ts";
+import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts";
 import { FakeAgents } from "../testing/fake-agents.ts";
 import { ClusterCreation } from "./create-cluster.ts";
 
@@ -84,4 +84,30 @@ test("creating a cluster again with one more host points to grow, and not to del
   const again = ClusterCreation.plan(fakes.request, fakes.creationRequest());
   await expect(again).rejects.toThrow("sherd cluster grow");
   await expect(again).rejects.not.toThrow("--delete-data");
+});
+
+test("several nodes per host get the labels of their host, and no host has a quorum", async () => {
+  const fakes = new FakeAgents(HOSTS);
+  fakes.labels.set("10.0.0.2", { machine: "db2", zone: "y" });
+  const plan = (zones: string[]) =>
+    ClusterCreation.plan(fakes.request, fakes.creationRequest({ nodesPerHost: 4, shards: 18, zones }));
+  const { file } = await plan(["x", "y", "z"]);
+  expect(file.nodes).toHaveLength(12);
+  expect([...new Set(file.nodes.map(({ machine, zone }) => `${machine} ${zone}`))]).toEqual([
+    "10.0.0.1 x",
+    "db2 y",
+    "10.0.0.3 z",
+  ]);
+  expect(shardsStoppedBy(file).size).toBe(0);
+  await expect(plan(["x", "z", "y"])).rejects.toThrow("10.0.0.2:7940 is in the zone y");
+});
+
+test("an agent of 0.4.0 gets a file that it can read, or the command is refused", async () => {
+  const fakes = new FakeAgents(HOSTS);
+  fakes.labels.delete("10.0.0.3");
+  const { file } = await ClusterCreation.plan(fakes.request, fakes.creationRequest({ replicas: 5 }));
+  expect(JSON.stringify(file)).not.toMatch(/machine|zone|assignment/);
+  await expect(ClusterCreation.plan(fakes.request, fakes.creationRequest({ nodesPerHost: 2 }))).rejects.toThrow(
+    "need 0.5.0",
+  );
 });

@@ -9,11 +9,12 @@ import {
   placeNodes,
 } from "../../daemon/agent/index.ts";
 import { type ClusterFile, checkClusterFile, type PortName } from "../../daemon/cluster-file.ts";
-import { checkHosts, takenPorts } from "./host-checks.ts";
+import { type HostLayout, withAssignment } from "../../daemon/host-layout.ts";
+import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
 import { type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
-export interface CreationRequest {
+export interface CreationRequest extends HostLayout {
   readonly machines: readonly AgentAddress[];
   /** The name of the cluster's directory on each host. */
   readonly location: string;
@@ -40,16 +41,30 @@ export class ClusterCreation {
     const { machines, location } = desired;
     const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
     await checkHosts(machines, reports);
-    const candidates = machines.map(({ host }, at) => ({ host, taken: takenPorts(reports[at] as HostReport) }));
-    const placed = placeNodes(candidates, desired.replicas, desired.ports);
+    checkLayout(machines, reports, desired);
+    // All hosts get the same file, and an agent before 0.5.0 rejects one with labels.
+    const hasLabels = reports.every(({ labels }) => labels !== undefined);
+    const candidates = machines.map(({ host }, at) => {
+      const report = reports[at] as HostReport;
+      const labels = { machine: report.labels?.machine ?? host, zone: report.labels?.zone ?? desired.zones?.[at] };
+      return { host, taken: takenPorts(report), labels: hasLabels ? labels : undefined };
+    });
+    const placed = placeNodes(candidates, desired.replicas, desired.ports, desired.nodesPerHost);
     const { shards, replicas } = desired;
     const nodes = placed.map(({ node }) => node);
     const file = { cluster: randomBytes(20).toString("hex"), shards, replicas, nodes };
-    const fresh = checkClusterFile(file, "The cluster");
+    const fresh = withAssignment(checkClusterFile(file, "The cluster"));
     for (const [at, machine] of machines.entries()) {
       const there = reports[at]?.clusters.find((cluster) => cluster.location === location);
       if (there === undefined) continue;
       if (there.file !== undefined && isSameShape(there.file, fresh)) {
+        for (const [index, { node, hostIndex }] of placed.entries()) {
+          checkSameZone(
+            desired.zones?.[hostIndex],
+            there.file.nodes[index]?.zone ?? "(none)",
+            `${location}/${node.name}`,
+          );
+        }
         return new ClusterCreation(request, desired, placed, there.file);
       }
       throw new SherdError("SHERD_LOCATION_TAKEN", `${formatAgentAddress(machine)} has ${describeOther(there)}.`);

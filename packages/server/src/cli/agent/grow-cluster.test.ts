@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { LEVEL_1, LEVEL_NEWEST } from "../../core/base/index.ts";
 import type { AgentAddress } from "../../daemon/agent/index.ts";
 import { DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
 import { FakeAgents } from "../testing/fake-agents.ts";
@@ -22,6 +23,7 @@ async function three(...further: Member[]): Promise<{ fakes: FakeAgents; growing
   const members = [...[1, 2, 3, 7].map((n) => member(`node-${n}`, `10.0.0.${n}`, "ready")), ...further];
   const cluster: GrowRequest["cluster"] = async ({ report: { addresses } }) => ({
     members,
+    level: LEVEL_NEWEST,
     joining: { join: `${addresses.host}:${addresses.peerPort}`, token: "secret" },
   });
   return { fakes, growing: { machines: fakes.machines, location: "demo", cluster, warn: vi.fn() } };
@@ -65,4 +67,43 @@ test("a host at the address of a node that is being replaced gets that node's na
     ["10.0.0.5", "node-8", 6379],
   ]);
   expect(growing.warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("sherd cluster remove node-5"));
+});
+
+test("existing and new hosts are filled up, and an interrupted attempt's names are not used again", async () => {
+  const { fakes, growing } = await three();
+  const wanted = { ...growing, machines: fakes.machines.slice(2, 4), nodesPerHost: 3, zones: ["x", "y"] };
+  fakes.refusing = "node-10";
+  await expect(grow(fakes.request, wanted)).rejects.toThrow("taken");
+  fakes.refusing = undefined;
+  expect(await grow(fakes.request, wanted)).toHaveLength(5);
+  expect(fakes.joined.map(({ name, host, respPort, zone }) => `${name} ${host}:${respPort} ${zone}`)).toEqual([
+    "node-8 10.0.0.3:6380 x",
+    "node-9 10.0.0.3:6381 x",
+    "node-10 10.0.0.4:6379 y",
+    "node-11 10.0.0.4:6380 y",
+    "node-12 10.0.0.4:6381 y",
+  ]);
+  expect(await grow(fakes.request, wanted)).toEqual([]);
+});
+
+test("a replaced host gets all its nodes and its zone back, also after an interruption", async () => {
+  const lost = ["node-4", "node-5", "node-6"].map((name) => ({
+    ...member(name, "10.0.0.4", "unreachable", "replacing"),
+    zone: "x",
+  }));
+  const { fakes, growing } = await three(...lost);
+  const wanted = { ...growing, machines: fakes.machines.slice(0, 4) };
+  fakes.refusing = "node-6";
+  await expect(grow(fakes.request, wanted)).rejects.toThrow("taken");
+  fakes.refusing = undefined;
+  await grow(fakes.request, wanted);
+  expect(fakes.joined).toMatchObject(lost.map(({ name, zone }) => ({ name, zone })));
+});
+
+test("no host gets a second node before the upgrade is finished, or beyond the limit", async () => {
+  const { fakes, growing } = await three();
+  const cluster: GrowRequest["cluster"] = async (node) => ({ ...(await growing.cluster(node)), level: LEVEL_1 });
+  await expect(grow(fakes.request, { ...growing, cluster, nodesPerHost: 2 })).rejects.toThrow("Finish the upgrade");
+  await expect(grow(fakes.request, { ...growing, nodesPerHost: 60 })).rejects.toThrow("the limit is 256");
+  expect(fakes.joined).toEqual([]);
 });

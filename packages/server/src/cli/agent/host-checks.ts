@@ -2,6 +2,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport } from "../../daemon/agent/index.ts";
 import { PORT_NAMES } from "../../daemon/cluster-file.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
+import { checkZoneCount, type HostLayout } from "../../daemon/host-layout.ts";
 
 /** Returns the ports of all nodes on the host, including stopped nodes. */
 export const takenPorts = ({ clusters }: HostReport): Set<number> =>
@@ -13,6 +14,32 @@ export const takenPorts = ({ clusters }: HostReport): Set<number> =>
 export async function checkHosts(machines: readonly AgentAddress[], reports: readonly HostReport[]): Promise<void> {
   checkDistinct(machines, reports);
   await checkReach(machines);
+}
+
+/** Throws unless the agents can run their nodes as `layout` asks. */
+export function checkLayout(
+  machines: readonly AgentAddress[],
+  reports: readonly HostReport[],
+  layout: HostLayout,
+): void {
+  const { nodesPerHost = 1, zones } = layout;
+  checkZoneCount(zones, machines.length);
+  for (const [at, { labels, version }] of reports.entries()) {
+    const where = formatAgentAddress(machines[at] as AgentAddress);
+    if (labels === undefined && (nodesPerHost > 1 || zones !== undefined)) {
+      const detail = `${where}: the host agent has version ${version}, but --nodes-per-host and --zones need 0.5.0 or newer.`;
+      throw new SherdError("SHERD_MACHINE_REFUSED", detail, {
+        advice: "Upgrade sherd on that host, and restart its agent.",
+      });
+    }
+    checkSameZone(zones?.[at], labels?.zone, `the host agent ${where}`);
+  }
+}
+
+/** Throws SHERD_CONFIG_INVALID if `--zones` contradicts the zone that an agent or a node already has. */
+export function checkSameZone(wanted: string | undefined, actual: string | undefined, owner: string): void {
+  if (wanted === undefined || actual === undefined || wanted === actual) return;
+  throw new SherdError("SHERD_CONFIG_INVALID", `--zones says ${wanted}, but ${owner} is in the zone ${actual}.`);
 }
 
 /** Rejects two addresses of the same host, which would otherwise count as independent failure domains. */

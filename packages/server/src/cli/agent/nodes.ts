@@ -20,6 +20,7 @@ export interface FoundNode {
 }
 
 export const labelOf = ({ location, report }: FoundNode): string => `${location}/${report.name}`;
+export const agentOf = ({ machine }: FoundNode): string => formatAgentAddress(machine);
 export const nodeRefOf = ({ location, report }: FoundNode): { location: string; name: string } => ({
   location,
   name: report.name,

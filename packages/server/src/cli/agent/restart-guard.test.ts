@@ -99,3 +99,20 @@ test("the status is read if only the agents use TLS, unless that would expose a 
   await expect(checkRestart(node, hosted, { tls: true })).rejects.toThrow("could lose a quorum");
   await expect(checkRestart(node, hosted, { tls: true, password: "secret" })).rejects.toThrow("does not use TLS");
 });
+
+/** Returns the first node of the scene, and a node in the same state that has joined on its host. */
+async function twoOnOneHost(scene: Scene): Promise<[FoundNode, FoundNode]> {
+  const machines = [{ host: "127.0.0.1", port: (await start(scene)).agent }];
+  const [node] = (await findNodes(agentClient({}), machines, ["demo"])) as [FoundNode];
+  return [node, { ...node, report: { ...node.report, name: "node-4" } }];
+}
+
+test("without the password, a second node on the same host does not stand in for a host that is down", async () => {
+  const hosted = await twoOnOneHost({ nodes: ["up", "up", "down"], hasPassword: true });
+  await expect(checkRestart(hosted[0], hosted, {})).rejects.toThrow("node-3 on 127.0.0.1 did not report being ready");
+});
+
+test("the nodes of one host can be restarted if they all hang", async () => {
+  const hosted = await twoOnOneHost({ nodes: ["down", "up", "up"], first: "hangs" });
+  await expect(checkRestart(hosted[0], hosted, {})).resolves.toBeUndefined();
+});

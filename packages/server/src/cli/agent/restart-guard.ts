@@ -8,7 +8,7 @@ import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/
 import { type CredentialOptions, credentialsOf } from "../credentials.ts";
 import { clusterStatus } from "../status.ts";
 import { clientTls, type TlsOptions } from "../tls-options.ts";
-import { describe, type FoundNode, labelOf } from "./nodes.ts";
+import { agentOf, describe, type FoundNode, labelOf } from "./nodes.ts";
 
 type Access = TlsOptions & CredentialOptions;
 
@@ -26,11 +26,14 @@ const ACCESS = "Give this command the same password and certificates as `sherd s
 export async function checkRestart(node: FoundNode, hosted: readonly FoundNode[], access: Access): Promise<void> {
   const { name } = node.report;
   const listed = hosted.filter(({ report }) => report.removed !== true);
-  const away = listed.find(({ report }) => report.state !== "ready" && report.name !== name);
-  if (away !== undefined) throw refusal(node, `another node is not ready: ${describe(away)}`);
   const state = listed.find(({ report }) => report.name === name)?.report.state;
   // In any other state the node does not vote, so no quorum depends on it.
-  if (state !== "ready" && state !== "starting") return;
+  const votes = state === "ready" || state === "starting";
+  // The nodes of a host often fail together, and must not prevent each other's restart then.
+  const others = listed.filter((other) => (votes ? other.report.name !== name : agentOf(other) !== agentOf(node)));
+  const away = others.find(({ report }) => report.state !== "ready");
+  if (away !== undefined) throw refusal(node, `another node is not ready: ${describe(away)}`);
+  if (!votes) return;
   const untilMs = performance.now() + SETTLE_MS_MAX;
   for (;;) {
     let status: ClusterStatus;
@@ -86,8 +89,8 @@ const describeNeeded = ({ name, addresses, state }: NodeSummary): string =>
   `${name} on ${addresses.host} ${state === "ready" ? "has a corrupt replica" : `is ${state}`}`;
 
 /**
- * Uses the cluster file and `/readyz`, which need no password. The file has only the initial nodes, so a listed node that
- * joined later may stand in for one of them.
+ * Uses the cluster file and `/readyz`, which need no password. The file has only the initial nodes, so a listed host that
+ * joined later may stand in for one of their hosts. Further nodes on an initial host stand in for nothing.
  */
 async function checkWithoutStatus(
   node: FoundNode,
@@ -99,10 +102,13 @@ async function checkWithoutStatus(
   const initial = hosted.find(({ file }) => file !== undefined)?.file?.nodes ?? [];
   const unlisted = initial.filter(({ name }) => !hosted.some(({ report }) => report.name === name));
   const answers = await Promise.all(unlisted.map((one) => reportsReady(one, access)));
-  const silent = unlisted.filter((_, at) => answers[at] !== true).map(({ name, host }) => `${name} on ${host}`);
+  const silent = unlisted.filter((_, at) => answers[at] !== true);
+  const isInitial = ({ report }: FoundNode): boolean => initial.some(({ name }) => name === report.name);
+  const hostsGained = new Set(listed.map(agentOf)).size - new Set(hosted.filter(isInitial).map(agentOf)).size;
   const unknown = `The cluster's status could not be read: ${cause}`;
-  if (silent.length > 0 && listed.length + unlisted.length - silent.length < initial.length) {
-    throw refusal(node, `${silent.join(", ")} did not report being ready. ${unknown}`, ACCESS);
+  if (silent.length > 0 && new Set(silent.map(({ host }) => host)).size > hostsGained) {
+    const names = silent.map(({ name, host }) => `${name} on ${host}`);
+    throw refusal(node, `${names.join(", ")} did not report being ready. ${unknown}`, ACCESS);
   }
   process.stderr.write(
     `WARNING: ${labelOf(node)} is restarted, although a node outside --machines may be down. ${unknown} ${ACCESS}\n`,

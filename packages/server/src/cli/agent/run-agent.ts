@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { SherdError } from "../../core/base/index.ts";
 import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
-import { checkHost } from "../../daemon/cluster-file.ts";
+import { checkHost, checkLabels } from "../../daemon/cluster-file.ts";
 import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
 import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
@@ -29,6 +29,7 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   const { host, port } = options;
   const { values } = resolved;
   checkHost(host, "--host", "listen");
+  checkLabels(values);
   const { peers } = tlsSettings(values);
   await checkAgentExposure(host, peers !== undefined || values.insecure === true);
   const tls = await NodeTls.open({ peers }, tlsLog);
@@ -38,11 +39,14 @@ export async function runAgent(options: RunAgentOptions, resolved: Resolved): Pr
   const machine = await HostAgent.open({
     storage: userPath(options.storage),
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
-    environment: (nodes, token) => ({
+    labels: { machine: values.machine, zone: values.zone },
+    environment: (nodes, token, labels) => ({
       // The default comes first, so that an explicit setting overrides it.
       [variableName("memoryMib")]: String(defaultMemoryMib(nodes, values.cacheMib)),
       ...nodeEnvironment(resolved, process.env),
       [variableName("joinToken")]: token,
+      [variableName("machine")]: labels.machine,
+      [variableName("zone")]: labels.zone,
     }),
     checkSettings: (newClusterHost) => checkSharedSettings(values, { newClusterHost, warn: print }),
     print,

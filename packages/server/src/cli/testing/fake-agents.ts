@@ -1,7 +1,13 @@
 import { expect } from "vitest";
 import { SherdError } from "../../core/base/index.ts";
 import type { AgentAddress, AgentCalls, NodeReport, NodeState } from "../../daemon/agent/index.ts";
-import { type ClusterFile, DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
+import {
+  addressesOf,
+  type ClusterFile,
+  type ClusterFileNode,
+  DEFAULT_PORTS,
+  type Labels,
+} from "../../daemon/cluster-file.ts";
 import type { CreationRequest } from "../agent/create-cluster.ts";
 import type { AgentClient } from "../agent/options.ts";
 
@@ -14,12 +20,16 @@ interface Part {
 export class FakeAgents {
   readonly machines: readonly AgentAddress[];
   readonly parts = new Map<string, Map<string, Part>>();
+  /** The settings of the agents. A host without an entry has an agent of 0.4.0. */
+  readonly labels: Map<string, Labels> = new Map();
+  readonly joined: ClusterFileNode[] = [];
   refusing: string | undefined;
   started: Partial<NodeReport> = { state: "ready", begun: true };
 
   constructor(hosts: readonly string[]) {
     this.machines = hosts.map((host) => ({ host, port: 7940 }));
     for (const host of hosts) this.parts.set(host, new Map());
+    for (const host of hosts) this.labels.set(host, {});
   }
 
   readonly #calls: {
@@ -28,6 +38,7 @@ export class FakeAgents {
     list: (host) => ({
       id: host,
       version: "",
+      labels: this.labels.get(host),
       clusters: [...(this.parts.get(host) ?? [])].map(([location, { file, nodes }]) => ({
         location,
         file,
@@ -40,15 +51,25 @@ export class FakeAgents {
       if (part.has(location)) return { made: false };
       const stopped = { state: "stopped", begun: false, failures: 0 } as const;
       const own = file.nodes.filter(({ name }) => nodes.includes(name));
-      const reports = own.map(({ name, ...addresses }) => [name, { name, addresses, ...stopped }] as const);
+      const reports = own.map(
+        (node) => [node.name, { name: node.name, addresses: addressesOf(node), ...stopped }] as const,
+      );
       part.set(location, { file, nodes: new Map(reports) });
       return { made: true };
     },
-    join: (host, { location, node: { name, ...addresses } }) => {
+    join: (host, { location, node }) => {
+      if (node.name === this.refusing) throw new SherdError("SHERD_ADDRESS_IN_USE", `${host}: taken.`);
+      this.joined.push(node);
       const parts = this.parts.get(host) as Map<string, Part>;
       const part = parts.get(location) ?? { file: undefined, nodes: new Map() };
       parts.set(location, part);
-      part.nodes.set(name, { name, addresses, state: "stopped", begun: false, failures: 0 });
+      part.nodes.set(node.name, {
+        name: node.name,
+        addresses: addressesOf(node),
+        state: "stopped",
+        begun: false,
+        failures: 0,
+      });
       return { made: true };
     },
     readdress: (host, { location, nodes }) => {

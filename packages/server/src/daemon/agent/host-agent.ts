@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { SherdError } from "../../core/base/index.ts";
 import { type DirectoryLock, lockDirectory } from "../../platform/disk/index.ts";
-import { type ClusterFileNode, formatClusterFile } from "../cluster-file.ts";
+import { type ClusterFileNode, formatClusterFile, type Labels } from "../cluster-file.ts";
 import { usingDirectory } from "../data-directory.ts";
 import { ensureDirectory } from "../durable-file.ts";
 import { dataPaths } from "../identity.ts";
@@ -28,8 +28,10 @@ export interface HostAgentOptions {
   readonly storage: string;
   /** The program and leading arguments that run a node. The agent appends the options of `sherd node`. */
   readonly nodeCommand: readonly [program: string, ...args: string[]];
-  /** Returns a node's environment, given the number of nodes on this host and the node's join token. */
-  readonly environment: (nodes: number, token: string | undefined) => NodeJS.ProcessEnv;
+  /** Returns a node's environment, given the number of nodes on this host, and the node's join token and labels. */
+  readonly environment: (nodes: number, token: string | undefined, labels: Labels) => NodeJS.ProcessEnv;
+  /** The agent's settings, which apply to all its nodes. */
+  readonly labels?: Labels;
   /** Throws if a node that advertises `host` would reject the agent's settings. */
   readonly checkSettings: (host: string) => Promise<void>;
   /** Prints one line of the agent's output. */
@@ -81,7 +83,7 @@ export class HostAgent {
       file: location.file,
       nodes: [...nodes.values()].map((node) => node.report()),
     }));
-    return { id: this.#id, version: VERSION, clusters };
+    return { id: this.#id, version: VERSION, labels: this.#options.labels ?? {}, clusters };
   }
 
   async add({ location: name, file, nodes }: AgentCalls["add"]["request"]): Promise<{ made: boolean }> {
@@ -231,7 +233,7 @@ export class HostAgent {
   }
 
   #hostNode({ location, nodes }: Hosted, node: ClusterFileNode): void {
-    const { nodeCommand, environment, print, limits } = this.#options;
+    const { nodeCommand, environment, print, limits, labels } = this.#options;
     const { name } = node;
     const hosted = new HostedNode({
       label: `${location.name}/${name}`,
@@ -239,7 +241,7 @@ export class HostAgent {
       directory: join(location.data, name),
       output: location.outputOf(name),
       command: () => [...nodeCommand, ...location.settingsOf(name).args, "--supervised", "--patient"],
-      environment: () => environment(this.#all().length, location.settingsOf(name).token),
+      environment: () => environment(this.#all().length, location.settingsOf(name).token, location.labels(labels)),
       print,
       limits,
     });

@@ -7,6 +7,7 @@ import {
   type ClusterFileNode,
   describeIssues,
   formatClusterFile,
+  type Labels,
   nodeSchema,
   readClusterFile,
 } from "../cluster-file.ts";
@@ -126,6 +127,15 @@ export class Location {
     return [...this.#placed.values()].map(({ node }) => node);
   }
 
+  /** Returns the labels that all nodes here share. `settings` override them. The machine's name follows a new address. */
+  labels(settings: Labels = {}): Labels {
+    const { nodes } = this;
+    return {
+      machine: settings.machine ?? nodes.map(({ host }) => host).sort()[0],
+      zone: settings.zone ?? nodes.find(({ zone }) => zone !== undefined)?.zone,
+    };
+  }
+
   /** Returns the file for a node's standard error, which has the messages that miss the diagnostic log. */
   outputOf(node: string): string {
     return join(this.#path, `${node}.err`);
@@ -172,7 +182,8 @@ export class Location {
     const file = this.#file && { ...this.#file, nodes: this.#file.nodes.map(moved) };
     if (file !== undefined) writeFileDurably(join(this.#path, CLUSTER_FILE), formatClusterFile(file));
     const placed = [...this.#placed.values()].map(({ node, joining, ...rest }): NodeEntry => {
-      const other = nodes.find(({ name }) => name !== node.name);
+      // If this host's nodes knew only each other's new addresses, they would not find the rest of the cluster.
+      const other = nodes.find(({ name }) => !this.#placed.has(name)) ?? nodes.find(({ name }) => name !== node.name);
       const join = other && socketText(other.host, other.peerPort);
       return { ...rest, node: moved(node), ...(joining && { joining: { ...joining, join: join ?? joining.join } }) };
     });

@@ -1,5 +1,5 @@
-import { type ClusterFile, type ClusterFileNode, PORT_NAMES, type PortName } from "../cluster-file.ts";
-import { portsFrom } from "../local-cluster.ts";
+import type { ClusterFile, ClusterFileNode, Labels, PortName } from "../cluster-file.ts";
+import { takePorts } from "../host-layout.ts";
 import { bootstrapPlan } from "../plan.ts";
 
 /** A host that can receive nodes of a new cluster. */
@@ -8,6 +8,7 @@ export interface CandidateHost {
   readonly host: string;
   /** The ports that other nodes on the host use. */
   readonly taken: ReadonlySet<number>;
+  readonly labels?: Labels | undefined;
 }
 
 /** A node, and the index of the host that it is placed on. */
@@ -17,33 +18,23 @@ export interface PlacedNode {
 }
 
 /**
- * Places one node on each host. If there are fewer hosts than replicas, places one node per replica, round robin. A
- * host thus holds two replicas of a shard only if there are too few hosts, and then as few as possible. `ports` are
+ * Places `nodesPerHost` nodes on each host, round robin, and more if there would be fewer nodes than replicas. `ports` are
  * those of the first node on a host. Further nodes get the next higher ports that are not taken.
  */
 export function placeNodes(
   candidates: readonly CandidateHost[],
   replicas: number,
   ports: Readonly<Record<PortName, number>>,
+  nodesPerHost = 1,
 ): PlacedNode[] {
   const taken = new Map(candidates.map(({ host }) => [host, new Set<number>()]));
   for (const candidate of candidates) for (const port of candidate.taken) taken.get(candidate.host)?.add(port);
-  return Array.from({ length: Math.max(candidates.length, replicas) }, (_, at) => {
+  return Array.from({ length: Math.max(candidates.length * nodesPerHost, replicas) }, (_, at) => {
     const hostIndex = at % candidates.length;
-    const { host } = candidates[hostIndex] as CandidateHost;
-    const free = freePorts(ports, taken.get(host) as Set<number>);
-    return { node: { name: `node-${at + 1}`, host, ...free }, hostIndex };
+    const { host, labels } = candidates[hostIndex] as CandidateHost;
+    const free = takePorts(ports, taken.get(host) as Set<number>);
+    return { node: { name: `node-${at + 1}`, host, ...labels, ...free }, hostIndex };
   });
-}
-
-function freePorts(ports: Readonly<Record<PortName, number>>, taken: Set<number>): Record<PortName, number> {
-  for (let step = 0; ; step += 1) {
-    const moved = portsFrom(ports, step);
-    const wanted = PORT_NAMES.map((which) => moved[which]);
-    if (wanted.some((port) => taken.has(port))) continue;
-    for (const port of wanted) taken.add(port);
-    return moved;
-  }
 }
 
 /**
@@ -52,10 +43,11 @@ function freePorts(ports: Readonly<Record<PortName, number>>, taken: Set<number>
  */
 export function shardsStoppedBy(file: ClusterFile): Map<string, number> {
   const { nodes, shards } = bootstrapPlan(file);
+  const machines = new Map(file.nodes.map(({ name, machine, host }) => [name, machine ?? host]));
   const stopped = new Map<string, number>();
-  for (const host of new Set(file.nodes.map((node) => node.host))) {
+  for (const host of new Set(machines.values())) {
     const without = shards.filter(({ replicas }) => {
-      const left = replicas.filter(({ node }) => nodes.get(node)?.addresses.host !== host);
+      const left = replicas.filter(({ node }) => machines.get(nodes.get(node)?.name ?? "") !== host);
       return 2 * left.length <= replicas.length;
     });
     if (without.length > 0) stopped.set(host, without.length);

@@ -1,14 +1,21 @@
 import { z } from "zod";
 import { NODES_MAX } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
-import { type ClusterFile, type ClusterFileNode, clusterFileSchema, nameSchema, nodeSchema } from "../cluster-file.ts";
+import {
+  type ClusterFile,
+  type ClusterFileNode,
+  clusterFileSchema,
+  type Labels,
+  nameSchema,
+  nodeSchema,
+} from "../cluster-file.ts";
 import { socketSchema } from "../settings/index.ts";
 import type { Joining } from "./location.ts";
 
 /** The default port of the host agent. */
 export const AGENT_PORT_DEFAULT = 7_940;
 
-/** The maximum request size. The file of the largest possible cluster takes a fifth of it. */
+/** The maximum request size. It fits the file of a cluster with the most nodes and shards. */
 export const REQUEST_BYTES_MAX: number = 256 * 1_024;
 /** The maximum reply size. It fits the report of a host with the maximum number of nodes. */
 export const REPLY_BYTES_MAX: number = 16 * 1_024 * 1_024;
@@ -85,6 +92,11 @@ export interface HostReport {
   /** A random id chosen at every start of the agent. It reveals when two addresses lead to the same agent. */
   readonly id: string;
   readonly version: string;
+  /**
+   * The agent's own settings. Agents before 0.5.0 omit this field. They declare no machine, and reject labels and
+   * assignments in requests.
+   */
+  readonly labels?: Labels;
   readonly clusters: readonly HostedCluster[];
 }
 

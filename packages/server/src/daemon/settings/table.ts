@@ -161,15 +161,15 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     type: "text",
     group: "Cluster",
     help: "the zone or rack of this node; the replicas of each shard are spread over as many zones as possible",
-    commands: ["node"],
-    defaultText: "none",
+    commands: ["node", "machine"],
+    defaultText: "from the cluster file, or else none",
   },
   machine: {
     type: "text",
     group: "Cluster",
     help: "the machine that this node runs on; with enough machines, none gets two replicas of a shard",
-    commands: ["node"],
-    defaultText: "assumed from the node's host",
+    commands: ["node", "machine"],
+    defaultText: "from the cluster file, or else the node's host",
   },
   join: {
     type: "sockets",
@@ -283,7 +283,8 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     unit: "MiB",
     min: MEMORY_BUDGET_BYTES_MIN / 1024 / 1024,
     max: 16_777_216,
-    defaultText: "three quarters of the container's memory limit, or else half of the host's memory",
+    defaultText:
+      "three quarters of the container's memory limit, or else half of the host's memory, divided among the machine's nodes in the cluster file",
     startDefaultText:
       "three quarters of the container's memory limit or else half of the host's memory, divided among the nodes",
   },
