@@ -177,7 +177,15 @@ test("ports, paths and limits are those of the program", () => {
   expect(service.ulimits.nofile).toBeGreaterThan(2 * CONNECTIONS_MAX);
 });
 
-test.for(["sherd.service", "sherd-machine.service", "sherd-backup.service", "sherd-archive.service"])(
+test("the template unit differs from the plain one only in the node's name", () => {
+  expect(Object.fromEntries(unitOf("sherd@.service"))).toEqual({
+    ...Object.fromEntries(unit),
+    Description: expect.stringContaining("%i"),
+    ExecStart: `${unit.get("ExecStart")} --name %i`,
+  });
+});
+
+test.for(["sherd.service", "sherd@.service", "sherd-machine.service", "sherd-backup.service", "sherd-archive.service"])(
   "systemd knows every word of %s",
   (name, { skip }) => {
     const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));

@@ -97,6 +97,7 @@ export class Kubelet {
   #variablesOf({ env = [] }: Container, { name, address, zone }: PodOptions): Record<string, string> {
     const fields: Files = {
       "metadata.name": name,
+      "spec.nodeName": `host-of-${name}`,
       "status.podIP": this.addressOf(address),
       "metadata.labels['topology.kubernetes.io/zone']": zone ?? "",
     };

@@ -68,6 +68,10 @@ spec:
                 fieldRef:
                   fieldPath: status.podIP
             {{- end }}
+            - name: SHERD_MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             # Kubernetes 1.35 and newer copy this label from the host. Without it the node has no zone.
             - name: SHERD_ZONE
               valueFrom:
