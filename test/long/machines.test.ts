@@ -3,13 +3,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
+import { freePortRange, freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { HostReport, NodeReport } from "../../packages/server/src/daemon/agent/index.ts";
 import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
 import { lockHolder } from "../../packages/server/src/platform/disk/index.ts";
 import { Forwarders } from "../harness/forwarders.ts";
+import { replaceMachine, waitUntilSpread } from "../harness/hosts.ts";
 import { Load } from "../harness/load.ts";
+import { UniqueWrites } from "../harness/unique-writes.ts";
 import { eventually } from "../harness/wait.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"] as const;
@@ -47,7 +49,7 @@ class Machines {
 
   async startDaemon(at: number): Promise<void> {
     const place = ["--storage", this.#storageOf(at), "--host", `${this.#hosts[at]}`, "--port", `${this.#port}`];
-    const daemon = new SherdProcess(["machine", ...place]);
+    const daemon = new SherdProcess(["machine", ...place], ["env", `SHERD_ZONE=zone-${at + 1}`]);
     this.#daemons[at] = daemon;
     await eventually(
       `the daemon of ${this.#hosts[at]}`,
@@ -62,13 +64,15 @@ class Machines {
 
   /** Simulates the permanent loss of a host with all its data. */
   async lose(at: number): Promise<void> {
-    const { pid } = await this.node(at);
+    const nodes = (await this.reports())[at]?.clusters[0]?.nodes ?? [];
     await this.killDaemon(at);
-    process.kill(pid as number, "SIGKILL");
-    await eventually("the node's end", 60_000, async () => {
-      const holder = await lockHolder(join(this.#storageOf(at), "demo", "data", `node-${at + 1}`));
-      return holder === undefined || undefined;
-    });
+    for (const { pid } of nodes) process.kill(pid as number, "SIGKILL");
+    for (const { name } of nodes) {
+      await eventually("the node's end", 60_000, async () => {
+        const holder = await lockHolder(join(this.#storageOf(at), "demo", "data", name));
+        return holder === undefined || undefined;
+      });
+    }
     rmSync(this.#storageOf(at), { recursive: true });
   }
 
@@ -109,10 +113,15 @@ class Machines {
 /** Creates a cluster on the first three hosts, and writes to it until the test ends. */
 async function loaded(
   machines: Machines,
+  ...layout: string[]
 ): Promise<{ load: Load; file: ClusterFile; create(): Promise<void>; end(): Promise<void> }> {
-  const ports = await freePorts(5);
-  const flags = ["resp", "cluster", "grpc", "peer", "http"].flatMap((which, at) => [`--${which}-port`, `${ports[at]}`]);
-  const shape = ["--shards", `${SHARDS.length}`, "--replicas", "3", "--storage-loc", "demo"];
+  // Each kind of port has room for three nodes per host.
+  const first = await freePortRange(15);
+  const flags = ["resp", "cluster", "grpc", "peer", "http"].flatMap((which, at) => [
+    `--${which}-port`,
+    `${first + 3 * at}`,
+  ]);
+  const shape = ["--shards", `${SHARDS.length}`, "--replicas", "3", "--storage-loc", "demo", ...layout];
   const create = async (): Promise<void> => {
     const made = await sherd("cluster", "create", "--machines", machines.addresses(3), ...shape, ...flags);
     expect(made).toMatchObject({ code: 0, output: expect.stringContaining("tolerates the failure of any one host.") });
@@ -125,9 +134,11 @@ async function loaded(
   const load = new Load({ file, connect: () => connections, forwarders: () => new Forwarders(() => file.nodes) });
   onTestFinished(() => load.abandon());
   load.start();
+  const writes = new UniqueWrites(connections);
   await load.everyShardWrites(SHARDS);
   const end = async (): Promise<void> => {
     await load.stop();
+    await writes.stopAndVerify();
     await load.verify(connections);
     expect(load.violations).toEqual([]);
   };
@@ -208,5 +219,33 @@ test("under load, a fourth machine joins, lost ones are replaced, and one is rem
   await machines.ask("remove", "demo/node-4", "--delete-data");
   expect((await machines.reports())[3]?.clusters).toEqual([]);
   await load.everyShardWrites(SHARDS);
+  await end();
+}, 600_000);
+
+test("hosts go from two nodes to three, one host is restarted, and one is lost and replaced", async () => {
+  const machines = await Machines.start(3);
+  const { load, file, end } = await loaded(machines, "--nodes-per-host", "2");
+  const [first] = file.nodes as [ClusterFileNode];
+  const grow = (...flags: string[]) =>
+    sherd("cluster", "grow", "--machines", machines.addresses(), "--storage-loc", "demo", ...flags);
+  expect(await grow("--nodes-per-host", "3")).toEqual({
+    code: 0,
+    output: expect.stringContaining("ready: demo/node-7, demo/node-8, demo/node-9"),
+  });
+  await waitUntilSpread(first, 9);
+  expect(await machines.restartFirst()).toEqual({
+    code: 0,
+    output: "demo/node-1: ready\ndemo/node-4: ready\ndemo/node-7: ready\n",
+  });
+
+  await machines.lose(1);
+  await load.everyShardWrites(SHARDS);
+  expect(await machines.restartFirst()).toEqual({ code: 2, output: expect.stringContaining("could lose a quorum") });
+  await machines.startDaemon(1);
+  await replaceMachine(HOSTS[1], first);
+  expect(await grow()).toMatchObject({ code: 0 });
+  const { nodes } = await waitUntilSpread(first, 9);
+  const replaced = nodes.filter(({ zone }) => zone === "zone-2").map(({ name }) => name);
+  expect(replaced.sort()).toEqual(["node-2", "node-5", "node-8"]);
   await end();
 }, 600_000);
