@@ -86,3 +86,11 @@ test("a cluster on one host gets a statement and no warning", () => {
   expect(formatStatus(status)).not.toContain("WARNING");
   expect(findingsOf(status)).toEqual([]);
 });
+
+test("running nodes that cannot elect a leader do not count as surviving a loss", () => {
+  const { survival } = statusOn("abc", { change: ({ group }) => (group === 2 ? { leader: undefined } : {}) });
+  expect(survival[0]).toMatchObject({
+    survives: false,
+    text: expect.stringContaining("already no working quorum for shard 2."),
+  });
+});

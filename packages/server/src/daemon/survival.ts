@@ -44,6 +44,8 @@ function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report
   if (has("older-release")) return true;
   if (replica === undefined || (replica.stopped ?? replica.damaged ?? replica.failedCommand) !== undefined)
     return false;
+  // A replica without a leader may be cut off, and nothing shows that its group can elect one.
+  if (replica.leader === undefined) return false;
   return !DISABLING_PROBLEMS.some(has) && !(replica.behind > 0 && has("catching-up"));
 }
 
@@ -72,14 +74,26 @@ function votersByGroup(
   });
 }
 
+const hasWorkingQuorum = (group: GroupVoters): boolean =>
+  group.voterSets.every(
+    (set) =>
+      2 * group.replicas.filter(({ replica, node }) => set.includes(replica) && group.isWorking(node)).length >
+      set.length,
+  );
+
 export function summarizeSurvival(map: ClusterMap, reports: ReadonlyMap<NodeId, Report>): LossSummary[] {
   const voters = votersByGroup(map, reports);
+  const down = voters.filter((one) => !hasWorkingQuorum(one)).map(({ group }) => group);
   return FailureDomains.allOf(map).map((domains) => {
     const groups = voters.flatMap((one) => {
       const risk = domains.riskOf(one);
       return risk === undefined ? [] : [{ group: one.group, ...risk }];
     });
-    const text = `Survives the loss of a ${domains.kind}: ${answerOf(map, domains, groups)}.`;
+    const answer =
+      down.length > 0
+        ? `no, there is already no working quorum for ${describeGroups(map, down)}`
+        : answerOf(map, domains, groups);
+    const text = `Survives the loss of a ${domains.kind}: ${answer}.`;
     return {
       domain: domains.kind,
       survives: groups.length === 0,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TICK_MS } from "../../base/index.ts";
+import { slot, TICK_MS } from "../../base/index.ts";
 import { commandsByOpcode } from "../../execution/commands/index.ts";
 import { SLOW_BYTES_PER_SECOND, WriteSlowdown } from "./write-slowdown.ts";
 
@@ -28,4 +28,16 @@ test("slowed writers share a bounded rate, deletes pass, and all continue when e
   slowdown.isActive = false;
   slowdown.runIteration();
   expect([small.sent, large.sent]).toEqual([10_000, 10_000]);
+});
+
+test("a command that is held back for long is reported by its slot until it is admitted", () => {
+  const slowdown = Object.assign(new WriteSlowdown(), { isActive: true, isPaused: true });
+  const set = commandsByOpcode.find(({ name }) => name === "set")!;
+  const writer = { client: 1, runTimeSlice: (): boolean => slowdown.admits(writer, set, [], slot(7)) };
+  writer.runTimeSlice();
+  for (let ms = 0; ms < 1_000; ms += TICK_MS) slowdown.tick();
+  expect([slowdown.slotsWaitingFor(1_000), slowdown.slotsWaitingFor(2_000)]).toEqual([[7], []]);
+  slowdown.isPaused = false;
+  slowdown.tick();
+  expect(slowdown.slotsWaitingFor(1_000)).toEqual([]);
 });
