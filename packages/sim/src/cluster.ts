@@ -39,6 +39,10 @@ export interface ClusterOptions {
   readonly shards: number;
   /** The replicas of each shard. Defaults to `nodes`. */
   readonly copies?: number;
+  /** Replaces the bootstrap plan that follows from the numbers above. */
+  readonly plan?: ClusterMap;
+  /** The machines that the nodes declare, and then those of the spares. */
+  readonly machines?: readonly string[];
   /** Replaces the checkers that compare the replicas. */
   readonly watch?: (name: string) => NodeWatcher;
   /** The number of hosts that are not yet members. Defaults to 0. */
@@ -76,9 +80,12 @@ export class Cluster {
 
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
-    this.plan = makePlan(options.nodes, options.shards, options.copies);
-    const planned = [...this.plan.nodes.values()];
-    const spares = Array.from({ length: options.spares ?? 0 }, (_, at) => nodeInfo(options.nodes + at + 1));
+    this.plan = options.plan ?? makePlan(options.nodes, options.shards, options.copies);
+    const declared = (info: NodeInfo, at: number): NodeInfo => ({ ...info, machine: options.machines?.[at] });
+    const planned = [...this.plan.nodes.values()].map(declared);
+    const spares = Array.from({ length: options.spares ?? 0 }, (_, at) =>
+      declared(nodeInfo(options.nodes + at + 1), options.nodes + at),
+    );
     this.network = new SimNetwork(
       world,
       [...planned, ...spares].map(({ id }) => id),

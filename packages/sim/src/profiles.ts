@@ -247,6 +247,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
   },
+  machines: {
+    what: "nodes share machines, which crash, are cut off, are lost, are replaced or have a wrong clock as a whole",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.2,
+  },
   "old-copy": {
     what: "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
     faults: [],
@@ -352,7 +359,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {
-  const names = Object.keys(PROFILES);
+  const names = Object.keys(PROFILES).filter((name) => name !== "machines");
   const count = BigInt(names.length);
   return names[Number((seed + count - 1n) % count)] as string;
 }

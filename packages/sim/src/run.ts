@@ -19,6 +19,7 @@ import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts"
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
+import { MACHINES, playMachines } from "./machines/index.ts";
 import { COPIES, Members } from "./members.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
@@ -118,6 +119,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
+    if (options.profile === MACHINES) return runScripted(options, playMachines);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);
     if (options.profile === FAILED_COMMANDS) return runScripted(options, playFailedCommands);

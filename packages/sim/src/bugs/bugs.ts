@@ -28,6 +28,7 @@ import {
   truncatedBeforeSstable,
   voteForgotten,
 } from "./log-bugs.ts";
+import { machineBugs } from "./machine-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
 import { modelBugs } from "./model-bugs.ts";
 import { moveBugs } from "./move-bugs.ts";
@@ -454,6 +455,7 @@ export const bugs: readonly Bug[] = [
   ...pipelineBugs,
   ...moveBugs,
   ...clockBugs,
+  ...machineBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...memberBugs,

@@ -75,6 +75,10 @@ class Appender {
     this.#isRunning = false;
   }
 
+  disconnectUnlessAt(hosts: readonly SimHost[]): void {
+    if (!hosts.some((host) => host === this.#requester.host)) this.#requester.close();
+  }
+
   #keyOf(tag: string): string {
     return listKeyOf(tag, this.#tags);
   }
@@ -167,6 +171,12 @@ export class Appenders {
   /** New connections go to these hosts. */
   use(hosts: readonly SimHost[]): void {
     this.#target.hosts = hosts;
+  }
+
+  /** Like `use`, but also closes the connections to other hosts. */
+  moveTo(hosts: readonly SimHost[]): void {
+    this.use(hosts);
+    for (const client of this.#all) client.disconnectUnlessAt(hosts);
   }
 
   start(): void {

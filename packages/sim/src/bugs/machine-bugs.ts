@@ -1,0 +1,46 @@
+import { Spread } from "sherd/core/replication/cluster";
+import { ClockVotes } from "sherd/core/replication/leadership";
+import { MACHINES } from "../machines/index.ts";
+import type { Sabotage } from "../node/index.ts";
+import { type Bug, withProfile } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const announcesOnce: Sabotage = {
+  node(node) {
+    const { mapChanges, map } = node.components;
+    const retry = mapChanges.retry.bind(mapChanges);
+    mapChanges.retry = () => {
+      if (!map.isCurrent) retry();
+    };
+    return node;
+  },
+};
+
+export const machineBugs: readonly Bug[] = withProfile(MACHINES, [
+  {
+    name: "clock-vote-per-node",
+    what: "every node votes on the time, so one large machine is a majority",
+    make: () => patched(ClockVotes, () => ({ areByMachine: () => false })),
+    breaks: "one machine cannot set the time",
+  },
+  {
+    name: "dead-machine-replaced-by-live-ones",
+    what: "the replicas of a dead machine move to machines that have a voter already",
+    make: () => patched(Spread, () => ({ conflicts: () => false })),
+    breaks: "no machine gets a second voter",
+  },
+  {
+    name: "new-shard-avoids-dead-machine",
+    what: "a new shard gets two voters on one machine while another is down",
+    make: () => patched(Spread, () => ({ allows: () => true })),
+    // This is the first reshard in which any two machines have nodes for all replicas.
+    firstSeed: 9n,
+    breaks: "no machine gets a second voter",
+  },
+  {
+    name: "machine-announced-only-at-start",
+    what: "running nodes do not declare their machines after an upgrade, so nothing is repaired",
+    make: () => announcesOnce,
+    breaks: "replicas converge to the planned placement",
+  },
+]);

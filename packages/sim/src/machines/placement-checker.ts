@@ -1,0 +1,70 @@
+import type { GroupId, ReplicaId } from "sherd/core/base";
+import { type ClusterMap, membersOf, placementsOf } from "sherd/core/replication/cluster";
+import type { SimHost } from "../node/index.ts";
+import { Violation } from "../world/index.ts";
+
+/** Checks the voters in the groups' Raft configurations against the machines on which the nodes really run. */
+export class PlacementChecker {
+  /** The newest map that any node has had. */
+  map: ClusterMap;
+  readonly #hosts: readonly SimHost[];
+  readonly #machines = new Map<ReplicaId, string | undefined>();
+  readonly #latest = new Map<GroupId, { readonly index: number; readonly voters: readonly ReplicaId[] }>();
+
+  constructor(hosts: readonly SimHost[], plan: ClusterMap) {
+    this.#hosts = hosts;
+    this.map = plan;
+    this.#learn(plan);
+  }
+
+  get areMachinesDeclared(): boolean {
+    return [...this.map.nodes.values()].every(({ machine }) => machine !== undefined);
+  }
+
+  /** Every group has three voters on three machines, and those are all its replicas. */
+  get isSpread(): boolean {
+    return placementsOf(this.map).every(({ group, replicas }) => {
+      const voters = this.#latest.get(group)?.voters ?? [];
+      return replicas.length === 3 && new Set(voters.map((voter) => this.#machines.get(voter))).size === 3;
+    });
+  }
+
+  describe(): string {
+    return [...this.#latest].map(([group, { voters }]) => this.#describe(group, voters)).join("; ");
+  }
+
+  check(): void {
+    const nodes = this.#hosts.flatMap(({ node }) => node ?? []);
+    for (const { map } of nodes) if (map.version > this.map.version) this.#learn(map);
+    for (const { group, stateMachine } of nodes.flatMap((node) => [...node.replicas()])) {
+      const { index, confState } = stateMachine.applied;
+      const before = this.#latest.get(group);
+      if (index <= (before?.index ?? 0)) continue;
+      this.#latest.set(group, { index, voters: confState.voters });
+      if (this.areMachinesDeclared) this.#checkChange(group, before?.voters ?? [], confState.voters);
+    }
+  }
+
+  #checkChange(group: GroupId, before: readonly ReplicaId[], after: readonly ReplicaId[]): void {
+    // A leader that moves within its machine may vote beside its successor until it has handed the leadership over.
+    const staying = after.filter(
+      (voter) => !membersOf(this.map, group).some(({ replica, leaves }) => replica === voter && leaves),
+    );
+    for (const added of after.filter((voter) => !before.includes(voter))) {
+      const count = (voters: readonly ReplicaId[]): number =>
+        voters.filter((voter) => this.#machines.get(voter) === this.#machines.get(added)).length;
+      if (count(staying) > Math.max(1, count(before)))
+        throw new Violation("no machine gets a second voter", this.#describe(group, after));
+    }
+  }
+
+  #learn(map: ClusterMap): void {
+    this.map = map;
+    for (const { replica, node } of placementsOf(map).flatMap(({ replicas }) => replicas))
+      this.#machines.set(replica, this.#hosts.find(({ info }) => info.id === node)?.info.machine);
+  }
+
+  #describe(group: GroupId, voters: readonly ReplicaId[]): string {
+    return `group ${group} has voters on ${voters.map((voter) => this.#machines.get(voter)).join()}`;
+  }
+}

@@ -1,0 +1,312 @@
+import { firstLevelOf, LEVEL_NEWEST, type NodeId, replicaId } from "sherd/core/base";
+import type { ChangeMembers } from "sherd/core/node";
+import {
+  admitNode,
+  type ClusterMap,
+  drainNode,
+  emptyMap,
+  metaGroupSize,
+  NEW_DIRECTORY,
+  placeGroups,
+  replaceAfter,
+  replaceNode,
+} from "sherd/core/replication/cluster";
+import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
+import { Cluster } from "../cluster.ts";
+import type { EngineKind } from "../engine/index.ts";
+import { Appenders } from "../lost-quorum/index.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import { Operator } from "../operator.ts";
+import { makePlan } from "../plan.ts";
+import { drawProfile } from "../profile.ts";
+import { compareReplicas } from "../replica-states.ts";
+import { RollingUpgrade } from "../upgrade.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { PlacementChecker } from "./placement-checker.ts";
+
+export const MACHINES = "machines";
+
+/** Consecutive seeds play these in turn, from seed 1 on. */
+export const SITUATIONS = ["clock", "loss", "reshard", "upgrade", "long outage", "removal"] as const;
+/** Each letter is the machine of one node. The layout changes after every round of situations. */
+const LAYOUTS = ["aaabc", "aaabbbccc", "aabbcc", "aabbcd"] as const;
+const NEW_MACHINE = "z";
+const OLD_LEVEL = firstLevelOf("hasMachines") - 1;
+const SHARDS = 2;
+const COPIES = 3;
+const KIB = 1024;
+const DAY_MS = 86_400_000;
+const REPLACE_AFTER_MS = 10_000;
+/** This is long enough for the controller to make a move, or for nodes to follow a majority of the clocks. */
+const REACTION_MS = 6_000;
+const LIVENESS_MS = 90_000;
+const POLL_MS = 50;
+const SERVED_WRITES = 2;
+const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
+
+interface Options {
+  readonly engine?: EngineKind | undefined;
+  readonly sabotage?: Sabotage;
+}
+
+/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
+export const playMachines = (world: World, options: Options): number => new Run(world, options).play();
+
+/** A plan without machines, which puts each group on consecutive nodes. */
+function oldPlan(machines: readonly string[]): ClusterMap {
+  const plan = makePlan(machines.length, SHARDS, COPIES);
+  return { ...plan, metaReplicas: plan.metaReplicas.slice(0, metaGroupSize(plan)) };
+}
+
+function newPlan(machines: readonly string[]): ClusterMap {
+  const plan = oldPlan(machines);
+  const nodes = new Map([...plan.nodes].map(([id, info], at) => [id, { ...info, machine: machines[at] }]));
+  const groups = placeGroups({ nodes }, [...plan.shards.map(() => COPIES), metaGroupSize({ nodes })]);
+  const replicasOf = (at: number) =>
+    (groups[at] as NodeId[]).map((node, rank) => ({ node, replica: replicaId(at * COPIES + rank + 1) }));
+  const shards = plan.shards.map((shard, at) => ({ ...shard, replicas: replicasOf(at) }));
+  return { ...plan, nodes, shards, metaReplicas: replicasOf(SHARDS) };
+}
+
+class Run {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #situation: (typeof SITUATIONS)[number];
+  readonly #cluster: Cluster;
+  readonly #placement: PlacementChecker;
+  readonly #clients: Appenders;
+  readonly #operator: Operator;
+  /** The members that are neither lost nor removed. */
+  #hosts: readonly SimHost[];
+
+  constructor(world: World, { engine, sabotage }: Options) {
+    const runs = SITUATIONS.length * LAYOUTS.length;
+    const turn = Number((world.seed + BigInt(runs - 1)) % BigInt(runs));
+    const machines = (LAYOUTS[Math.floor(turn / SITUATIONS.length)] as string).split("");
+    const spares = [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
+    const profile = drawProfile(world.random.stream("profile"), MACHINES);
+    this.#world = world;
+    this.#random = world.random.stream(MACHINES);
+    this.#situation = SITUATIONS[turn % SITUATIONS.length] as (typeof SITUATIONS)[number];
+    const isOld = this.#situation === "upgrade";
+    this.#cluster = new Cluster(world, {
+      nodes: machines.length,
+      shards: SHARDS,
+      spares: spares.length,
+      plan: isOld ? oldPlan(machines) : newPlan(machines),
+      machines: [...machines, ...spares],
+      newDirectoryLevels: isOld ? RollingUpgrade.createdAt(OLD_LEVEL) : NEW_DIRECTORY,
+      sabotage,
+      comparison: COMPARISON_LIMITS,
+      engine: engine ?? profile.engine,
+      network: profile.network,
+      sizes: {
+        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
+        store: { cacheBytesMax: 1024 * KIB },
+      },
+      diskWriteMs: [0.1, 2],
+      engineMs: [0.02, 2],
+    });
+    this.#hosts = this.#cluster.hosts;
+    const all = [...this.#hosts, ...this.#cluster.spares];
+    for (const host of all) {
+      host.setClockRate(1);
+      if (isOld) host.releaseLevel = OLD_LEVEL;
+    }
+    this.#placement = new PlacementChecker(all, this.#cluster.plan);
+    this.#clients = new Appenders(world, this.#hosts);
+    this.#operator = new Operator(world, this.#random, () => this.#hosts);
+  }
+
+  play(): number {
+    this.#cluster.start();
+    this.#awaitReady();
+    this.#serve(this.#hosts);
+    this.#world.coverage.count(`machines: ${this.#situation}`);
+    this.#situations[this.#situation]();
+    this.#awaitSpread();
+    this.#outage(this.#pickMachine());
+    this.#awaitSpread();
+    // Whatever has happened, the other machines must have everything.
+    this.#lose(this.#pickMachine());
+    const nothingLost = {
+      atMs: 0,
+      keptUntilMs: () => Number.POSITIVE_INFINITY,
+      areShardsComplete: true,
+      isCoordinatorComplete: true,
+    };
+    this.#clients.check(nothingLost, (what, isReached) => this.#until(what, isReached));
+    compareReplicas(this.#hosts, (what, isRead) => this.#until(what, isRead));
+    return this.#clients.operations;
+  }
+
+  readonly #situations: Readonly<Record<(typeof SITUATIONS)[number], () => void>> = {
+    clock: () => this.#setLargestClockAhead(),
+    loss: () => {
+      const lost = this.#pickMachine();
+      this.#lose(lost);
+      for (const { name } of lost) this.#order(`replace ${name}`, (draft) => replaceNode(draft, name, () => false));
+      this.#runFor(REACTION_MS);
+      for (const [at, { name }] of lost.entries()) this.#join(this.#cluster.spares[at] as SimHost, name);
+      this.#awaitDeparture(lost);
+    },
+    reshard: () => this.#outage(this.#pickMachine(), (others) => this.#addShard(this.#random.pick(others))),
+    upgrade: () => this.#upgrade(),
+    "long outage": () => {
+      this.#order("heal automatically", (draft) => replaceAfter(draft, REPLACE_AFTER_MS));
+      this.#outage(this.#pickMachine(), () => this.#runFor(REPLACE_AFTER_MS + REACTION_MS));
+    },
+    removal: () => {
+      const removed = this.#pickMachine();
+      const isDead = this.#random.chance(0.5);
+      if (isDead) this.#lose(removed);
+      for (const spare of this.#cluster.spares.slice(0, 2)) this.#join(spare, spare.name);
+      this.#hosts = this.#without(removed);
+      for (const { name, info } of removed)
+        this.#order(`remove ${name}`, (draft) =>
+          draft.map.nodes.has(info.id) ? drainNode(draft, name, "removed") : undefined,
+        );
+      this.#runFor(this.#random.between(0, REACTION_MS));
+      if (!isDead) this.#outage(this.#pickMachine());
+      this.#awaitDeparture(removed);
+    },
+  };
+
+  #setLargestClockAhead(): void {
+    const wrong = this.#hosts.filter(({ info }) => info.machine === "a");
+    for (const { clocks } of wrong) clocks.wallOffsetMs += DAY_MS;
+    if (this.#random.chance(0.5)) this.#restart(wrong);
+    this.#runFor(REACTION_MS);
+    this.#serve(this.#hosts);
+    const limitMs = (this.#without(wrong)[0]?.node?.env.wallMs() ?? 0) + REACTION_MS;
+    const misled = this.#hosts.find(({ node }) => (node?.components.clock.timeMs() ?? 0) > limitMs);
+    if (misled !== undefined)
+      throw new Violation("one machine cannot set the time", `${misled.name} follows the clock of machine a`);
+    for (const { clocks } of wrong) clocks.wallOffsetMs -= DAY_MS;
+  }
+
+  #upgrade(): void {
+    for (const host of this.#hosts) {
+      host.releaseLevel = LEVEL_NEWEST;
+      this.#restart([host]);
+    }
+    if ([...this.#placement.map.nodes.values()].some(({ machine }) => machine !== undefined))
+      throw new Violation("no release receives a format level that it cannot read", "the map has machines too early");
+    const upgrade = new RollingUpgrade(this.#world, this.#hosts, false);
+    this.#until("the upgrade", () => upgrade.ask(this.#random.pick(this.#hosts), []));
+  }
+
+  #addShard({ node, process }: SimHost): void {
+    const order = { kind: "shards", count: SHARDS + 1 } as const;
+    this.#until("a new shard", () => {
+      if (node?.map.reshard === undefined) process?.run(() => node?.reshard({ order }, () => {}));
+      this.#runFor(1_000);
+      return this.#placement.map.shards.length > SHARDS && this.#placement.map.reshard === undefined;
+    });
+  }
+
+  /** The machine loses its power or its network under load. The others must go on serving. */
+  #outage(machine: readonly SimHost[], meanwhile?: (others: readonly SimHost[]) => void): void {
+    const { network, hosts, spares } = this.#cluster;
+    const isCrash = this.#random.chance(0.5);
+    this.#beginFault(isCrash ? "crash" : "partition", machine);
+    const outside = [...hosts, ...spares].filter((host) => !machine.includes(host));
+    for (const { process, info } of machine) {
+      if (isCrash) process?.crash("power");
+      for (const other of outside) {
+        network.block(info.id, other.info.id);
+        network.block(other.info.id, info.id);
+      }
+    }
+    this.#serve(this.#without(machine));
+    meanwhile?.(this.#without(machine));
+    network.heal();
+    if (isCrash) for (const host of machine) host.start();
+    this.#awaitReady();
+  }
+
+  /** The machine never returns, and neither do its disks. */
+  #lose(machine: readonly SimHost[]): void {
+    this.#beginFault("loss", machine);
+    for (const { process } of machine) process?.crash("power");
+    this.#hosts = this.#without(machine);
+    this.#serve(this.#hosts);
+  }
+
+  #beginFault(kind: string, machine: readonly SimHost[]): void {
+    this.#clients.use(this.#hosts);
+    this.#clients.start();
+    this.#runFor(this.#random.between(100, 400));
+    this.#world.coverage.count(`fault: ${kind} of a machine`);
+    this.#world.trace.event(`fault: ${kind} of ${machine.map(({ name }) => name).join()}`);
+  }
+
+  #restart(hosts: readonly SimHost[]): void {
+    for (const { process } of hosts) process?.crash("process");
+    for (const host of hosts) host.start();
+    this.#awaitReady();
+  }
+
+  #join(spare: SimHost, name: string): void {
+    this.#order(`let ${spare.name} in as ${name}`, (draft) => admitNode(draft, { ...spare.info, name }, CLAIM));
+    spare.plan = emptyMap(this.#placement.map.clusterId);
+    spare.start();
+    this.#hosts = [...this.#hosts, spare];
+  }
+
+  #order(what: string, make: ChangeMembers): void {
+    this.#operator.say(what, make, () => {});
+    this.#until(what, () => this.#operator.open === 0);
+  }
+
+  /** Runs the clients until each has had some writes acknowledged. */
+  #serve(hosts: readonly SimHost[]): void {
+    const [clients, sinceMs] = [this.#clients, this.#world.nowMs];
+    clients.moveTo(hosts);
+    clients.start();
+    this.#until("writes", () => clients.areServedSince(sinceMs, SERVED_WRITES));
+    clients.stop();
+    this.#until("the last replies", () => clients.areIdle);
+  }
+
+  #pickMachine(): SimHost[] {
+    const machine = this.#random.pick([...new Set(this.#hosts.map(({ info }) => info.machine))]);
+    return this.#hosts.filter(({ info }) => info.machine === machine);
+  }
+
+  #without(hosts: readonly SimHost[]): SimHost[] {
+    return this.#hosts.filter((host) => !hosts.includes(host));
+  }
+
+  #awaitReady(): void {
+    this.#until("ready nodes", () => this.#hosts.every(({ node }) => node?.status().ready === true));
+  }
+
+  #awaitDeparture(hosts: readonly SimHost[]): void {
+    this.#until("the departure", () => hosts.every(({ info }) => !this.#placement.map.nodes.has(info.id)));
+  }
+
+  #awaitSpread(): void {
+    this.#until("one voter per machine", () => this.#placement.isSpread, "replicas converge to the planned placement");
+    this.#awaitReady();
+  }
+
+  #runFor(ms: number): void {
+    const untilMs = this.#world.nowMs + ms;
+    this.#until("a pause", () => this.#world.nowMs >= untilMs);
+  }
+
+  #until(what: string, isReached: () => boolean, invariant = "the cluster survives the loss of a machine"): void {
+    const world = this.#world;
+    for (const untilMs = world.nowMs + LIVENESS_MS; !isReached(); this.#placement.check()) {
+      if (world.nowMs >= untilMs) {
+        const problems = this.#hosts.map(({ name, node }) => `${name}: ${JSON.stringify(node?.status().problems)}`);
+        throw new Violation(
+          invariant,
+          `${what}: not within ${LIVENESS_MS} ms. ${this.#placement.describe()}. ${problems.join(" ")}`,
+        );
+      }
+      world.run(world.nowMs + POLL_MS);
+    }
+  }
+}
