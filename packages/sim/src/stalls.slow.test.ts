@@ -75,7 +75,7 @@ class StallScenario extends Scenario {
     const [name = "", ...args] = command.split(" ");
     const send = (): void => connection.send(encodeCommand([name, ...args]));
     const connection = ClientConnection.open(this.world, this.world.random.stream("clients"), host, false, {
-      onReply: () => void this.world.after(100, send),
+      onReply: () => this.world.after(100, send),
       onBroken: () => undefined,
     })!;
     send();
