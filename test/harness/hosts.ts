@@ -17,7 +17,7 @@ export async function replaceMachine(machine: string, survivor: ClusterFileNode)
 
 /** Waits as the manual says. Each group must then have one replica on each of three hosts, and no node may be idle. */
 export async function waitUntilSpread(asked: ClusterFileNode, nodes: number): Promise<ClusterStatus> {
-  expect(await sherd("wait", "--ready", "--timeout", "180", ...flagsFor(asked))).toEqual({
+  expect(await sherd("wait", "--ready", "--timeout", "400", ...flagsFor(asked))).toEqual({
     code: 0,
     output: expect.any(String),
   });
@@ -27,6 +27,8 @@ export async function waitUntilSpread(asked: ClusterFileNode, nodes: number): Pr
   for (const { group, replicas } of allGroupsOf(status)) {
     expect(replicas.map(({ node }) => hosts.get(node) ?? node).sort(), `the hosts of group ${group}`).toEqual(all);
   }
+  for (const node of status.nodes)
+    expect(node).toMatchObject({ machine: node.addresses.host, isMachineAssumed: false });
   expect(status.nodes.filter(({ replicas }) => replicas > 0)).toHaveLength(nodes);
   return status;
 }

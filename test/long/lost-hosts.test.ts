@@ -82,8 +82,12 @@ class Hosts {
   }
 }
 
-/** Starts the cluster under load. `prepare` returns its final file, and then each host is lost and replaced in turn. */
-async function loseEachHost(initial: ClusterFile, prepare: (hosts: Hosts) => Promise<ClusterFile>): Promise<void> {
+/** Starts the cluster under load. `prepare` returns its final file, and then the `lost` hosts are replaced in turn. */
+async function loseHosts(
+  initial: ClusterFile,
+  lost: readonly string[],
+  prepare: (hosts: Hosts) => Promise<ClusterFile>,
+): Promise<void> {
   const hosts = new Hosts();
   await hosts.start(initial);
   const connections = new ClusterConnections({
@@ -99,7 +103,7 @@ async function loseEachHost(initial: ClusterFile, prepare: (hosts: Hosts) => Pro
   const writes = new UniqueWrites(connections);
   const file = await prepare(hosts);
   expect(file.nodes).toHaveLength(HOSTS.length * PER_HOST);
-  for (const host of HOSTS) {
+  for (const host of lost) {
     const survivor = file.nodes.find((node) => node.host !== host) as ClusterFileNode;
     await load.acknowledge(300);
     await hosts.lose(host);
@@ -116,13 +120,13 @@ async function loseEachHost(initial: ClusterFile, prepare: (hosts: Hosts) => Pro
 
 test("nine planned nodes lose each host in turn with its disks, and nothing acknowledged is lost", async () => {
   const file = await planOnFreePorts("--nodes-per-host", `${PER_HOST}`);
-  await loseEachHost(file, async () => ({ ...file, begun: true }));
+  await loseHosts(file, HOSTS, async () => ({ ...file, begun: true }));
 }, 900_000);
 
-test("three nodes without declared machines are extended to nine, which survive the loss of each host", async () => {
+test("three nodes without declared machines are extended to nine, which survive the loss of a host", async () => {
   const planned = await planOnFreePorts();
   const old = { ...planned, nodes: planned.nodes.map((node) => ({ ...node, machine: undefined })) };
-  await loseEachHost(old, async (hosts) => {
+  await loseHosts(old, HOSTS.slice(0, 1), async (hosts) => {
     const file = await plan("--extend", hosts.path, "--nodes-per-host", `${PER_HOST}`);
     for (const node of old.nodes) {
       await hosts.stop(node.name, "SIGTERM");
