@@ -84,7 +84,7 @@ function checkKnowsMachines(location: string, level: Level | undefined): void {
   if (level !== undefined && rulesAt(level).hasMachines) return;
   const detail = `${location} does not report a finished upgrade to 0.5.0, so it could put several replicas of a shard on one host.`;
   throw new SherdError("SHERD_MACHINE_REFUSED", detail, {
-    advice: "Finish the upgrade first. `sherd status` shows what it waits for.",
+    advice: "Finish the upgrade first. `sherd cluster upgrade` shows what is missing.",
   });
 }
 

@@ -232,7 +232,7 @@ test("a joining node gets its join options at every start, and can be removed se
 });
 
 test("readdress updates the hosts of stopped nodes and the addresses of their peers", async () => {
-  const node = { ...(file.nodes[1] as ClusterFileNode), name: "n9" };
+  const node = { host: "127.0.0.1", ...portsFrom(DEFAULT_PORTS, PORT_SHIFT + 9), name: "n9" };
   await machine.join({ location: "demo", node, joining: { join: "127.0.0.1:7100" } });
   const nodes = [...file.nodes, node].map((one) => ({ ...one, host: "127.0.0.7" }));
   await machine.start(n1);
@@ -243,7 +243,8 @@ test("readdress updates the hosts of stopped nodes and the addresses of their pe
   await machine.start({ location: "demo", name: "n9" });
   await expect.poll(async () => (await machine.list()).clusters[0]?.nodes[1]?.state, { timeout: 60_000 }).toBe("ready");
   const told = JSON.parse(readFileSync(join(storage, "demo", "data", "n9", "told.json"), "utf8")) as object;
-  expect(told).toMatchObject({ host: "127.0.0.7", join: `127.0.0.7:${file.nodes[0]?.peerPort}` });
+  // The node is pointed at n2, which another agent runs, and not at n1 beside it.
+  expect(told).toMatchObject({ host: "127.0.0.7", join: `127.0.0.7:${file.nodes[1]?.peerPort}` });
   await machine.close();
   machine = await open();
   const [cluster] = (await machine.list()).clusters;
