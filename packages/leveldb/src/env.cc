@@ -13,6 +13,7 @@
 #include "corruption.h"
 #include "module.h"
 #include "port/port.h"
+#include "read_gate.h"
 
 #define IMPORT(name) __attribute__((import_module("host"), import_name(name)))
 extern "C" {
@@ -30,6 +31,9 @@ IMPORT("rename") int host_rename(const char* from, size_t n, const char* to, siz
 IMPORT("mkdir") int host_mkdir(const char* name, size_t n);
 // Writes the directory's file names to `input`, each terminated by \0, and returns their total length.
 IMPORT("list") int host_list(const char* name, size_t n);
+// See read_gate.h.
+IMPORT("mayRead") int host_may_read(int file, double offset, size_t n);
+IMPORT("mayOpen") int host_may_open(const char* name, size_t n, double file_size);
 IMPORT("micros") double host_micros();
 IMPORT("yield") void host_yield();
 }
@@ -70,6 +74,8 @@ class InputFile : public SequentialFile, public RandomAccessFile {
  public:
   InputFile(std::string name, int file) : name_(std::move(name)), file_(file) {}
   ~InputFile() override { host_close(file_); }
+
+  int descriptor() const { return file_; }
 
   Status Read(uint64_t offset, size_t n, Slice* result, char* scratch) const override {
     port::Yield();
@@ -224,6 +230,21 @@ HostEnv* HostEnvInstance() {
 }  // namespace
 
 Env* Env::Default() { return HostEnvInstance(); }
+
+bool ReadGate::MayRead(const RandomAccessFile* file, uint64_t offset, size_t n) {
+  if (host_may_read(static_cast<const InputFile*>(file)->descriptor(), static_cast<double>(offset), n)) return true;
+  ++refusals;
+  // A block ends with the row that takes it beyond this size.
+  constexpr size_t kBlockBytes = 4096;
+  if (n > kBlockBytes) refused_value_bytes += n - kBlockBytes;
+  return false;
+}
+
+bool ReadGate::MayOpen(const std::string& table, uint64_t file_size) {
+  if (host_may_open(table.data(), table.size(), static_cast<double>(file_size))) return true;
+  ++refusals;
+  return false;
+}
 
 std::string LastReadLocation() { return last_read_name + ", byte " + std::to_string(last_read_offset); }
 

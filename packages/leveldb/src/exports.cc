@@ -14,6 +14,7 @@
 #include "leveldb/cache.h"
 #include "leveldb/filter_policy.h"
 #include "module.h"
+#include "read_gate.h"
 #include "reclaim.h"
 #include "sizes.h"
 
@@ -180,19 +181,23 @@ EXPORT("lsmState") void LsmState() {
 // Reads several keys. Once the values total `bytes_max`, the remaining keys are reported as kNotRead.
 // Input: {length, key} for each key.
 // Output: the length of each value, then the values, then the location of the first corruption, if any.
+// The output is empty if the host has refused a read (see read_gate.h).
 EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   static std::string value;
   in_read = true;
   CorruptionCollector corruptions;
   output.assign(4 * count, 0);
-  const ReadOptions options = MakeReadOptions(nullptr, true);
+  ReadGate gate;
+  ReadOptions options = MakeReadOptions(nullptr, true);
+  options.gate = &gate;
   const char* at = input.data();
   for (uint32_t i = 0; i < count; ++i) {
     uint32_t length = kNotRead;
-    if (i == 0 || output.size() - 4 * count < bytes_max) {
-      const uint32_t n = ReadUint32(at);
+    if (i == 0 || output.size() - 4 * count + gate.refused_value_bytes < bytes_max) {
+      const uint32_t n = ReadUint32(at), refusals = gate.refusals;
       const Status status = db->Get(options, Slice(at + 4, n), &value);
       at += 4 + n;
+      if (gate.refusals > refusals) continue;
       if (!status.ok() && !status.IsNotFound() && !status.IsCorruption()) {
         in_read = false;
         return ToResultCode(status);
@@ -204,6 +209,7 @@ EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   }
   in_read = false;
   if (!corruptions.found.empty()) output += corruptions.found[0].where;
+  if (gate.refusals > 0) output.clear();
   return kOk;
 }
 

@@ -105,6 +105,8 @@ const host = {
     return names.length;
   },
   micros: () => performance.now() * 1000,
+  mayRead: () => 1,
+  mayOpen: () => 1,
   yield: () => undefined,
 };
 

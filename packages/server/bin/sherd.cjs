@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 // This file is CommonJS, because libuv sizes its thread pool at the first use, and loading an ES module is such a use.
-// With the default of four threads, WAL writes would queue behind other file operations.
-process.env.UV_THREADPOOL_SIZE ??= "16";
+// With the default of four threads, WAL writes would queue behind other file operations. Reads from a slow disk
+// take up to 32 threads (platform/thread-pool.ts).
+process.env.UV_THREADPOOL_SIZE ??= "48";
 
 // After an idle period, V8 starts a full garbage collection whenever the heap has grown by 30 %. A node's heap is small,
 // and buffers in flight count toward it, so under load that caused a pause of 10 ms or more every second. 300 % is the

@@ -1,10 +1,13 @@
 /**
  * Loads far more data than fits into memory into one sherd node, and then into Kvrocks. Prints a Markdown table of
- * sustained writes, restarts, cold reads, disk space and memory. docs/run/sizing.md describes the method.
+ * sustained writes, restarts, cold reads, disk space and memory. docs/run/performance.md describes the method.
  *
  *   npm run bench -- large [--gb 10] [--memory-mib 1024] [--only sherd|kvrocks] [--batch 16]
- *                          [--uncompressed] [--random-values]
+ *                          [--uncompressed] [--random-values] [--beside OTHER/bin/sherd.cjs]
+ *                          [--read-latency-us 1000 [--seconds 4]]
  *
+ * --beside also measures another build of sherd. With --read-latency-us, the load is followed by cold reads and writes
+ * on the real disk and on one with that latency (slow-disk.c, which needs cc), instead of by restarts.
  * --batch is the number of keys in each MSET. The data is in the temporary directory (TMPDIR), which must be on a disk.
  * An error reply or a wrong value fails the run. It runs only on Linux.
  */
@@ -14,19 +17,23 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { cpuSecondsOf, type LatencySummary, memoryMib } from "@sherd/testkit";
+import { cpuSecondsOf, type LatencySummary, type LoadResult, memoryMib } from "@sherd/testkit";
 import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { firstReplyMs } from "../restart/pipeline.ts";
 import { DataSet, scramble } from "./data-set.ts";
 import { diskBytesIn, dropFromPageCache, readBytesOf, writtenBytesOf } from "./files.ts";
-import { load, readKeys } from "./loads.ts";
+import { ColdLoads, load, readKeys } from "./loads.ts";
 import { kvrocks, type Server, sherd } from "./servers.ts";
+import { SlowDisk } from "./slow-disk.ts";
 
 const { values } = parseArgs({
   options: {
     gb: { type: "string", default: "10" },
     "memory-mib": { type: "string", default: "1024" },
+    beside: { type: "string" },
+    "read-latency-us": { type: "string" },
+    seconds: { type: "string", default: "4" },
     only: { type: "string" },
     batch: { type: "string", default: "16" },
     uncompressed: { type: "boolean", default: false },
@@ -43,6 +50,10 @@ const BACKGROUND_WORK_AFTER_MS = 10_000;
 /** Background work has ended when the server reads less than QUIET_BYTES in this time. */
 const QUIET_MS = 4_000;
 const QUIET_BYTES = 1_000_000;
+const COLD_CONNECTIONS = 64;
+/** Sustained writes beside cold reads have this many connections, and last this many times `--seconds`. */
+const SUSTAINED_CONNECTIONS = 16;
+const SUSTAINED_PERIODS = 4;
 
 const rounded = (number: number): string => number.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 const waits = ({ p99Ms, maxMs }: LatencySummary): string => `${rounded(p99Ms)} / ${rounded(maxMs)} ms`;
@@ -50,11 +61,22 @@ const waits = ({ p99Ms, maxMs }: LatencySummary): string => `${rounded(p99Ms)} /
 const bytes = wholeNumber("gb", values.gb, 1) * 1e9;
 const batchKeys = wholeNumber("batch", values.batch, 1);
 const budgetMib = wholeNumber("memory-mib", values["memory-mib"], 1);
+const seconds = wholeNumber("seconds", values.seconds, 1);
+const latencyUs =
+  values["read-latency-us"] === undefined ? 0 : wholeNumber("read-latency-us", values["read-latency-us"], 1);
+const settings = { memoryMib: budgetMib, compresses: !values.uncompressed };
 const systems = Object.entries({ sherd, kvrocks })
   .filter(([name]) => name === (values.only ?? name))
-  .map(([, create]) => create({ memoryMib: budgetMib, compresses: !values.uncompressed }));
+  .map(([, create]) => create(settings));
 if (systems.length === 0) throw new RangeError("--only must be sherd or kvrocks");
+if (values.beside !== undefined) systems.push(sherd(settings, values.beside));
 const data = new DataSet(bytes, values["random-values"] ? "random" : "json");
+
+const slowDisk = latencyUs === 0 ? undefined : new SlowDisk();
+if (slowDisk !== undefined) {
+  process.env["LD_PRELOAD"] = slowDisk.library;
+  process.once("exit", () => slowDisk.remove());
+}
 
 const rows = new Map<string, string[]>();
 for (const system of systems) {
@@ -64,7 +86,9 @@ for (const system of systems) {
     rows.set(row, [...(rows.get(row) ?? []), cell]);
   };
   try {
-    await system.run(directory, (server) => measure(server, report));
+    await system.run(directory, (server) =>
+      slowDisk === undefined ? measure(server, report) : measureDisks(server, slowDisk, report),
+    );
   } finally {
     rmSync(directory, { recursive: true });
   }
@@ -108,6 +132,37 @@ async function measure(server: Server, report: (row: string, cell: string) => vo
   report("peak RSS", `${rounded(notePeak())} MiB`);
 }
 
+async function measureDisks(
+  server: Server,
+  disk: SlowDisk,
+  report: (row: string, cell: string) => void,
+): Promise<void> {
+  const cell = (result: LoadResult, keys = 1): string => `${rounded(keys * result.perSecond)} keys/s, ${waits(result)}`;
+  disk.setLatencyUs(0);
+  await load(server.port, data, batchKeys);
+  await readsEnded(server);
+  const loads = new ColdLoads(server.port, data, batchKeys);
+  for (const [name, us] of [
+    ["fast", 0],
+    ["slow", latencyUs],
+  ] as const) {
+    disk.setLatencyUs(us);
+    for (const command of ["GET", "APPEND"] as const) {
+      // The first run is a warm-up.
+      await loads.run(command, COLD_CONNECTIONS, seconds / 4);
+      report(`${name} disk, ${command}`, cell(await loads.run(command, COLD_CONNECTIONS, seconds)));
+    }
+  }
+  const [reads, writes] = await Promise.all([
+    loads.run("GET", COLD_CONNECTIONS, SUSTAINED_PERIODS * seconds),
+    loads.run("MSET", SUSTAINED_CONNECTIONS, SUSTAINED_PERIODS * seconds),
+  ]);
+  report("slow disk, GET beside MSET", cell(reads));
+  report("slow disk, MSET beside GET", cell(writes, batchKeys));
+  report("slow disk, most reads at once", `${disk.concurrentReadsMax}`);
+  report("peak RSS", `${rounded(memoryMib(server.pid(), "VmHWM"))} MiB`);
+}
+
 /** Starts the server with none of its data in the page cache. Returns the seconds until it has written and read. */
 async function startCold(server: Server): Promise<number> {
   dropFromPageCache(server.directory);
@@ -119,6 +174,10 @@ async function startCold(server: Server): Promise<number> {
 
 async function backgroundWorkEnded(server: Server): Promise<void> {
   await sleep(BACKGROUND_WORK_AFTER_MS);
+  await readsEnded(server);
+}
+
+async function readsEnded(server: Server): Promise<void> {
   for (;;) {
     const readBytes = readBytesOf(server.pid());
     await sleep(QUIET_MS);

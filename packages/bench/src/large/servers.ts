@@ -26,12 +26,14 @@ interface Settings {
 
 const NODE = "node-1";
 
-export function sherd({ memoryMib, compresses }: Settings): System {
+/** `cli` is the path of another build's `bin/sherd.cjs`. */
+export function sherd({ memoryMib, compresses }: Settings, cli?: string): System {
   requireBundle();
+  const options = { nodes: 1, shards: 1, args: ["--memory-mib", `${memoryMib}`], ...(cli !== undefined && { cli }) };
   return {
-    title: "sherd",
+    title: cli === undefined ? "sherd" : "sherd, other build",
     run: (directory, use) =>
-      withCluster({ directory, nodes: 1, shards: 1, args: ["--memory-mib", `${memoryMib}`] }, async (cluster) => {
+      withCluster({ directory, ...options }, async (cluster) => {
         if (!compresses) await turnOffCompression(cluster.firstNode.respPort);
         return use({
           port: cluster.firstNode.respPort,

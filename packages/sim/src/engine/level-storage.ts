@@ -55,6 +55,7 @@ export class LevelStorage implements Storage {
       mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
       database: this.#options,
       pacesWrites: host.pacesWrites,
+      hasSlowReads: host.hasSlowReads,
       spoil: host.spoilDatabase,
       random,
       freeBytes: () => this.#disk.freeBytes,

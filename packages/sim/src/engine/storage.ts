@@ -8,6 +8,9 @@ export type EngineKind = (typeof ENGINE_KINDS)[number];
 /** Rows by key, in latin1. */
 export type Rows = ReadonlyMap<string, Uint8Array>;
 
+/** Lower seeds, which the deliberate bugs use, run without `EngineHost.hasSlowReads`. */
+export const FIRST_SLOW_READS_SEED = 2_000n;
+
 /** What the engine needs from its process. */
 export interface EngineHost extends Pick<Env, "fatal"> {
   /** A random stream that only this process uses. */
@@ -19,6 +22,8 @@ export interface EngineHost extends Pick<Env, "fatal"> {
   readonly count: (what: string) => void;
   /** Delays write batches while compactions are behind, as a real node does. */
   readonly pacesWrites?: boolean;
+  /** Reads take long at times, so that LevelDB's requests are parked while their blocks are loaded. */
+  readonly hasSlowReads?: boolean;
   /** For a deliberate bug in LevelDB. */
   readonly spoilDatabase?: ((database: Database) => void) | undefined;
 }

@@ -1,5 +1,5 @@
 import type { Files, Reply, Request, Transport } from "sherd/platform/leveldb";
-import { Database, type DatabaseOptions, levelModule, Service } from "sherd/platform/leveldb";
+import { ColdReads, Database, type DatabaseOptions, levelModule, Service } from "sherd/platform/leveldb";
 import type { Random } from "../world/index.ts";
 import type { EngineFiles } from "./files.ts";
 
@@ -9,6 +9,7 @@ export interface SimTransportOptions {
   readonly mounted: Files;
   readonly database: DatabaseOptions;
   readonly pacesWrites?: boolean | undefined;
+  readonly hasSlowReads?: boolean | undefined;
   readonly spoil?: ((database: Database) => void) | undefined;
   readonly random: Random;
   /** Returns the free space of the disk. */
@@ -48,6 +49,10 @@ const ROOMY = { tables: 4, tablesMax: 12, lsmLevel1Bytes: 512 * 1024 };
 const SCARCE = { tables: 2, tablesMax: 3, lsmLevel1Bytes: 32 * 1024 };
 /** A full compaction starts after this many steps. Before every third one, compression is turned off. */
 const FULL_COMPACTION_STEPS = 25;
+/** With slow reads, every third period of this many steps has fast ones. */
+const READ_LATENCY_STEPS = 300;
+/** The probability that a load of blocks takes yet another delay, which lets flushes and compactions overtake it. */
+const LOAD_DELAY_PROBABILITY = 0.6;
 /** The id of requests that the transport issues itself. */
 const OWN_ID = 0;
 
@@ -77,11 +82,12 @@ export class SimTransport implements Transport {
   constructor(options: SimTransportOptions) {
     this.#options = options;
     const yieldToRequests = (): void => this.#yieldToRequests();
-    const database = new Database(levelModule(), options.mounted, yieldToRequests, yieldToRequests);
+    const coldReads = options.hasSlowReads === true ? this.#makeColdReads() : undefined;
+    const database = new Database(levelModule(), coldReads?.files ?? options.mounted, yieldToRequests, yieldToRequests);
     this.lost = database.open(options.database);
     this.#database = database;
     options.spoil?.(database);
-    this.#service = new Service(database, options.database, (reply) => this.#reply(reply));
+    this.#service = new Service(database, options.database, (reply) => this.#reply(reply), coldReads);
     this.#wake();
   }
 
@@ -109,6 +115,26 @@ export class SimTransport implements Transport {
 
   end(done: () => void): void {
     this.#options.later(done);
+  }
+
+  /** A step takes no virtual time, so its reads are measured with a clock that advances whenever it is read. */
+  #makeColdReads(): ColdReads {
+    const { mounted, files, later, random, count } = this.#options;
+    let clockMs = 0;
+    const nowMs = (): number => (clockMs += Math.floor(this.#steps / READ_LATENCY_STEPS) % 3 === 2 ? 0 : 1);
+    const load = (_extents: unknown, done: () => void): void => {
+      const { position } = files;
+      const complete = (): void => {
+        if (random.chance(LOAD_DELAY_PROBABILITY)) return later(complete);
+        done();
+        if (!coldReads.hasParkedRequests) return;
+        count(files.position === position ? "a read was parked" : "a parked read was overtaken by a write");
+        this.#wake();
+      };
+      later(complete);
+    };
+    const coldReads: ColdReads = new ColdReads(mounted, { isAvailable: true, load }, nowMs);
+    return coldReads;
   }
 
   #wake(): void {

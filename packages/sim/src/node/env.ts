@@ -134,6 +134,10 @@ export class ObservedEngine implements Engine {
     this.#device = device;
   }
 
+  get overlapsReads(): boolean {
+    return this.#engine.overlapsReads === true;
+  }
+
   getMany(...[keys, done, bytesMax]: Parameters<Engine["getMany"]>): void {
     this.#process.request("engine getMany");
     const fails = this.#device?.takeFailure("read");

@@ -15,7 +15,7 @@ import { Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
 import { SimDisk } from "../disk/index.ts";
-import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
+import { type EngineKind, FIRST_SLOW_READS_SEED, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { BOOTSTRAPPED, Boot, FIRST_BACKPRESSURE_SEED, type JoinState } from "./boot.ts";
@@ -396,6 +396,7 @@ export class SimHost {
       random: this.#random.stream(`engine ${this.#starts}`),
       engineMs,
       pacesWrites: this.#world.seed >= FIRST_BACKPRESSURE_SEED,
+      hasSlowReads: this.#world.seed >= FIRST_SLOW_READS_SEED,
       spoilDatabase: sabotage?.database,
       request: (what) => process.request(what),
       count: (what) => this.#world.coverage.count(what),

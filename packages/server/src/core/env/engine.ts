@@ -11,6 +11,8 @@
  * and bounds of a read must not change until the read completes.
  */
 export interface Engine {
+  /** True while concurrent calls of `getMany` wait for a slow disk together, so that more of them raise throughput. */
+  readonly overlapsReads?: boolean;
   /**
    * Reads values in the order of `keys`. A value is undefined if the key does not exist. It is null if its data is
    * corrupt, and `corruption` then describes the file and offset.

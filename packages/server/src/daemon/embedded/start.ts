@@ -2,6 +2,7 @@ import type { Worker } from "node:worker_threads";
 import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/index.ts";
 import type { NodeStatus } from "../../core/node/index.ts";
 import { startThread } from "../../platform/thread.ts";
+import { joinThreadPool } from "../../platform/thread-pool.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
@@ -208,12 +209,14 @@ class ThreadNode implements EmbeddedNode {
     this.#cluster = cluster;
     ignoreRejection(this.#ready.promise);
     const workerData: WorkerData = { options: nodeOptions(settings, true) };
+    const leaveThreadPool = joinThreadPool();
     this.#worker = startThread(new URL("worker.js", import.meta.url), { workerData, name: `sherd ${settings.name}` });
     this.#worker.on("message", (message: FromWorker) => this.#onMessage(message));
     // Errors that the node cannot catch itself, such as a failure to load or running out of memory.
     this.#worker.on("error", (error) => {
       this.#failure ??= error;
     });
+    this.#worker.once("exit", leaveThreadPool);
     this.#worker.on("exit", (code) => void this.#exited(code));
   }
 

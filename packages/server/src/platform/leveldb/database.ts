@@ -77,6 +77,14 @@ export interface LsmState {
   readonly lsmLevelBytes: Float64Array;
 }
 
+/** Decides whether a lookup may access the disk now. See `packages/leveldb/src/read_gate.h`. */
+export interface ReadGate {
+  mayRead(file: number, offset: number, bytes: number): boolean;
+  mayOpen(path: string, fileBytes: number): boolean;
+}
+
+const OPEN_GATE: ReadGate = { mayRead: () => true, mayOpen: () => true };
+
 /** A piece of a batch that has been copied into the module's memory. `write` frees it. */
 export interface CopiedPiece {
   readonly address: number;
@@ -128,6 +136,7 @@ export class Database {
   #systemError: NodeJS.ErrnoException | undefined;
   /** The last system error that is not a sign of corruption, such as EMFILE. */
   #failure: NodeJS.ErrnoException | undefined;
+  #gate: ReadGate = OPEN_GATE;
   #compresses = false;
   #readBytesBeforeWork = 0;
   /** True during `work`. */
@@ -284,8 +293,12 @@ export class Database {
     return this.#exports.oldestLog();
   }
 
-  /** Each of `keys` is prefixed with its length. `exports.cc` describes the result of this and the other reads. */
-  getMany(count: number, keys: Uint8Array, bytesMax: number): Uint8Array {
+  /**
+   * Each of `keys` is prefixed with its length. `exports.cc` describes the result of this and the other reads. It is
+   * empty if `gate` has refused anything.
+   */
+  getMany(count: number, keys: Uint8Array, bytesMax: number, gate: ReadGate = OPEN_GATE): Uint8Array {
+    this.#gate = gate;
     this.#copyIn(keys);
     this.#check(this.#exports.getMany(count, Math.min(bytesMax, REPLY_BYTES_MAX)));
     return this.#output();
@@ -432,6 +445,8 @@ export class Database {
           const names = files.list(text(at, bytes)).map((name) => `${name}\0`);
           return this.#copyIn(Buffer.from(names.join("")));
         }, true),
+      mayRead: (file: number, offset: number, bytes: number) => this.#gate.mayRead(file, offset, bytes >>> 0),
+      mayOpen: (at: number, bytes: number, fileBytes: number) => this.#gate.mayOpen(text(at, bytes), fileBytes),
       micros: () => performance.now() * 1000,
       yield: onYield,
     };

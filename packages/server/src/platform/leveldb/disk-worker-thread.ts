@@ -3,8 +3,10 @@ import { close, fdatasync, fsync, open, unlink } from "node:fs";
 import { promisify } from "node:util";
 import { parentPort, workerData } from "node:worker_threads";
 import { DiskOperations } from "../disk-operations.ts";
+import { concurrentReadsMax } from "../thread-pool.ts";
 import type { DiskWorkerData, DiskWorkerJob } from "./disk-worker.ts";
-import { finish, finishAll } from "./wake.ts";
+import { LoadQueue, readAndDiscard } from "./load-queue.ts";
+import { finish, finishAll, wake } from "./wake.ts";
 
 const sync = promisify(fdatasync);
 const syncAll = promisify(fsync);
@@ -12,10 +14,17 @@ const openFile = promisify(open);
 const closeFile = promisify(close);
 const removeFile = promisify(unlink);
 
-const { shared, operationTable } = workerData as DiskWorkerData;
+const { shared, operationTable, loaded } = workerData as DiskWorkerData;
 const operations = new DiskOperations(operationTable, "disk worker");
 const port = parentPort as NonNullable<typeof parentPort>;
 const running = new Set<Promise<void>>();
+const loads = new LoadQueue((extent, done) => {
+  const operation = operations.begin("store read");
+  readAndDiscard(extent, () => {
+    operations.end(operation);
+    done();
+  });
+}, concurrentReadsMax);
 
 async function syncWithName(file: number, directory: string | undefined): Promise<void> {
   await sync(file);
@@ -32,6 +41,10 @@ async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> 
         () => finish(shared, job.resultIndex, 0),
         (error: NodeJS.ErrnoException) => finish(shared, job.resultIndex, error.errno as number),
       );
+    case "load":
+      await new Promise<void>((resolve) => loads.add(job.extents, resolve));
+      loaded.postMessage(job.id);
+      return wake(shared);
     case "remove":
       // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
       return operations.track("file system call", removeFile(job.path)).catch(() => undefined);

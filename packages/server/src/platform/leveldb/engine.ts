@@ -42,6 +42,7 @@ export interface Transport {
 
 /** The engine on the node's main thread. It turns calls into requests, and replies into callbacks. */
 export class LevelEngine implements Engine {
+  overlapsReads = false;
   readonly #env: Pick<Env, "fatal">;
   readonly #transport: Transport;
   readonly #path: string;
@@ -73,6 +74,9 @@ export class LevelEngine implements Engine {
       case "corruptions":
         this.#corruptions = reply.corruptions;
         return this.#reportCorruptions();
+      case "overlapsReads":
+        this.overlapsReads = reply.on;
+        return;
       case "failed":
         return this.#env.fatal(
           new SherdError(reply.failure.code, `The store in ${this.#path}: ${reply.failure.detail}`),

@@ -22,3 +22,22 @@ export interface Files {
   makeDirectory(path: string): void;
   list(path: string): readonly string[];
 }
+
+/** A part of a file. */
+export interface Extent {
+  /** The descriptor, or the path if the file is not open. */
+  readonly file: number | string;
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** Loads parts of files into the system's page cache, concurrently, so that a later `Files.read` need not wait. */
+export interface PageCacheLoader {
+  /** False if there are no threads for it. */
+  readonly isAvailable: boolean;
+  /**
+   * This is only advice, so it cannot fail: the later read reports any error. The files may be closed and removed at
+   * any time. `done` is never called synchronously, and `Service.serve` must follow it.
+   */
+  load(extents: readonly Extent[], done: () => void): void;
+}

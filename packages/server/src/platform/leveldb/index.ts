@@ -9,6 +9,8 @@
  *   compaction. While compactions are behind, each write waits for a part of them (`write-pacer.ts`).
  * - Every write batch is synced: a small one in LevelDB's log, a large one as an SSTable. A second thread waits for the
  *   sync, so that reads continue.
+ * - While reads are slow, their blocks are loaded into the page cache concurrently (`cold-reads.ts`). No result depends
+ *   on that: LevelDB still reads and verifies every block itself.
  * - Checksums are verified on reading. Corrupt bytes are reported with the affected rows, never skipped silently.
  * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. On a nearly full
  *   disk, that needs no pause, and few such rows.
@@ -20,9 +22,10 @@
  * This module does not lock the directory against other processes. `platform/disk` does that.
  */
 export { LevelBatch } from "./batch.ts";
+export { ColdReads } from "./cold-reads.ts";
 export { Database, type DatabaseOptions } from "./database.ts";
 export { LevelEngine, type Transport } from "./engine.ts";
-export type { Files } from "./files.ts";
+export type { Extent, Files, PageCacheLoader } from "./files.ts";
 export type { Reply, Request } from "./messages.ts";
 export { DATABASE_DEFAULTS, type LevelEngineOptions, levelModule, openLevelEngine, type ThreadEngine } from "./open.ts";
 export { Service } from "./service.ts";

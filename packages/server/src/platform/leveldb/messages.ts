@@ -47,4 +47,6 @@ export type Reply =
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
   /** A notification: all logs up to and including `log` are in SSTables. */
   | { readonly kind: "inTables"; readonly log: number }
+  /** A notification: `Engine.overlapsReads` has changed. */
+  | { readonly kind: "overlapsReads"; readonly on: boolean }
   | { readonly kind: "corruptions"; readonly corruptions: readonly Corruption[] };

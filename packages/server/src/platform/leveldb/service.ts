@@ -1,4 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
+import type { ColdReads } from "./cold-reads.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import { FullCompaction } from "./full-compaction.ts";
@@ -8,15 +9,15 @@ import { WritePacer } from "./write-pacer.ts";
 
 /** See `Service.workMsMax`. */
 const WORK_MS_MAX = 1;
-const AWAITED_WORK_MS_MAX = 20;
+const LONG_WORK_MS_MAX = 20;
 
-/** These requests are queued, and run in order. Reads never wait. */
+/** These requests are queued, and run in order. Reads never wait for them. */
 type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
 type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
  * Schedules the work on a database. Reads run immediately, and writes run in order once compactions allow it.
- * Background work runs in between.
+ * Background work runs in between. With `ColdReads`, later requests may overtake a `getMany` that waits for the disk.
  *
  * The service has no thread of its own. Its owner calls:
  * - `serve` whenever a request has arrived, even from inside a call of the database (see `Database`)
@@ -30,6 +31,8 @@ export class Service {
   readonly #fullCompaction: FullCompaction;
   readonly #reply: (reply: Reply) => void;
   readonly #reads: Read[] = [];
+  readonly #coldReads: ColdReads | undefined;
+  readonly #repeat = (request: Read): void => void this.#reads.push(request);
   readonly #writes: Write[] = [];
   /** The pieces of batches that have not been written yet, by batch number. */
   readonly #pieces: Map<number, CopiedPiece[]> = new Map();
@@ -41,6 +44,7 @@ export class Service {
   #directWrite: { readonly id: number; readonly log: number } | undefined;
   readonly #pacer: WritePacer;
   #writing = false;
+  #overlapsReads = false;
   #lastLogInTables = 0;
   #isCorruptionReported = false;
   /** False from when reclamation has found nothing to do until something happens that may change that. */
@@ -52,7 +56,9 @@ export class Service {
     database: Database,
     { directTableBytesMin, memtableBytes }: DatabaseOptions,
     reply: (reply: Reply) => void,
+    coldReads?: ColdReads,
   ) {
+    this.#coldReads = coldReads;
     this.#database = database;
     this.#fullCompaction = new FullCompaction(database);
     this.#directTableBytesMin = directTableBytesMin;
@@ -76,7 +82,7 @@ export class Service {
 
   /** All requests before `close` are done. The owner calls `close` next, from outside of all database calls. */
   get closing(): boolean {
-    return this.#writes[0]?.kind === "close" && !this.#isTableAwaited();
+    return this.#writes[0]?.kind === "close" && !this.#isTableAwaited() && this.#coldReads?.hasParkedRequests !== true;
   }
 
   get hasWork(): boolean {
@@ -90,10 +96,10 @@ export class Service {
 
   /**
    * The longest time for which background work may make new requests wait after it has yielded. It is longer while a
-   * write waits for that work, because reads from a slow disk would otherwise take nearly all of the thread's time.
+   * write waits for that work or reads are slow, because they would otherwise take nearly all of the thread's time.
    */
   get workMsMax(): number {
-    return this.#writes.length > 0 ? AWAITED_WORK_MS_MAX : WORK_MS_MAX;
+    return this.#writes.length > 0 || this.#coldReads?.areSlow === true ? LONG_WORK_MS_MAX : WORK_MS_MAX;
   }
 
   #isTableAwaited(): boolean {
@@ -219,8 +225,12 @@ export class Service {
     const database = this.#database;
     switch (request.kind) {
       case "getMany": {
-        const { count, keys, bytesMax } = request;
-        return this.#reply({ kind: "read", id, bytes: database.getMany(count, keys, bytesMax) });
+        const bytes =
+          this.#coldReads === undefined
+            ? database.getMany(request.count, request.keys, request.bytesMax)
+            : this.#coldReads.getMany(database, request, this.#repeat);
+        if (bytes !== undefined) this.#reply({ kind: "read", id, bytes });
+        return this.#reportOverlap();
       }
       case "getNow":
         return this.#reply({ kind: "readNow", id, bytes: database.getMany(1, request.keys, Number.POSITIVE_INFINITY) });
@@ -248,6 +258,12 @@ export class Service {
         this.#mayHaveGarbage = true;
         database.resumeCompactions();
     }
+  }
+
+  #reportOverlap(): void {
+    const on = this.#coldReads?.overlap === true;
+    if (on !== this.#overlapsReads) this.#reply({ kind: "overlapsReads", on });
+    this.#overlapsReads = on;
   }
 
   #makesTable(request: Write): boolean {

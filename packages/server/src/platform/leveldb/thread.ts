@@ -4,9 +4,11 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, workerData } fr
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { DiskOperations, type OperationTable } from "../disk-operations.ts";
 import { type BlockingChannel, postBlockingReply } from "./blocking-replies.ts";
+import { ColdReads } from "./cold-reads.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles, freeBytesIn, trackedFiles } from "./disk-files.ts";
+import { DiskLoader } from "./disk-loader.ts";
 import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 import { REWRITE_FREE_BYTES_MIN } from "./full-compaction.ts";
@@ -58,6 +60,7 @@ function serve(): void {
     service.take(request);
     if (request.kind === "piece") free(request.bytes);
   }
+  loader.poll();
   service.serve();
   publishMemoryBytes(shared, database.memoryBytes);
 }
@@ -83,7 +86,7 @@ function reply(message: Reply): void {
 function open(): boolean {
   try {
     const lost = database.open(options);
-    service = new Service(database, options, reply);
+    service = new Service(database, options, reply, coldReads);
     reply({ kind: "done", id: 0, lost });
     return true;
   } catch (error) {
@@ -122,6 +125,16 @@ function reclaim(running: Service): void {
   else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 
+/** Files that are being read ahead are closed and removed only when those reads have ended. */
+function finishLoads(): void {
+  while (true) {
+    sleeper.acknowledge();
+    loader.poll();
+    if (loader.isIdle) return;
+    sleeper.sleep();
+  }
+}
+
 const disk = trackedFiles(diskFiles(diskWorker), operations);
 const files: Files = {
   ...disk,
@@ -129,8 +142,11 @@ const files: Files = {
   // worker to start.
   sync: (file, created, serveRequests) => disk.sync(file, created, service === undefined ? undefined : serveRequests),
 };
-const database = new Database(module, files, onYield, serve);
+const loader = new DiskLoader(files, diskWorker);
+const coldReads = new ColdReads(loader.files, loader, () => performance.now());
+const database = new Database(module, coldReads.files, onYield, serve);
 if (open()) run(service as unknown as Service);
+finishLoads();
 diskWorker.end();
 port.close();
 blocking.port.close();

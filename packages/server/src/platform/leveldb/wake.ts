@@ -67,12 +67,17 @@ export class Results {
     Atomics.store(this.#shared, resultIndex, PENDING);
     work(resultIndex);
     while (Atomics.load(this.#shared, resultIndex) === PENDING) {
-      if (Atomics.load(this.#shared, ENDED) !== 0) throw new Error("the thread that waits for the disk has ended");
+      requireDiskWorker(this.#shared);
       wait();
     }
     this.#taken -= 1;
     return Atomics.load(this.#shared, resultIndex);
   }
+}
+
+/** Throws if the disk worker has exited. */
+export function requireDiskWorker(shared: SharedState): void {
+  if (Atomics.load(shared, ENDED) !== 0) throw new Error("the thread that waits for the disk has ended");
 }
 
 /** The disk worker reports a result: 0, or a negative errno. */

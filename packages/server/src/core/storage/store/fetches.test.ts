@@ -310,3 +310,20 @@ test("an exception during a blocking read is marked as fatal", () => {
   expect(() => isWhole(keyspace, "a")).toThrow(error);
   expect(isMarkedFatal(error)).toBe(true);
 });
+
+test.each([
+  [false, 2],
+  [true, 6],
+])("if overlapsReads is %s, %d reads of the same total size are in flight", (overlapsReads, reads) => {
+  const rows = many(7 * FETCH_KEYS_PER_READ_MAX, "v");
+  const { world, keyspace } = new Cold(rows, { cacheBytesMax: MIB, engineReadBytes: 3 * MIB });
+  const limits: unknown[] = [];
+  Object.assign(world.engine, { overlapsReads });
+  world.engine.getMany = (_keys, _done, bytesMax) => void limits.push(bytesMax);
+  keyspace.fetch(
+    Object.keys(rows).map((key) => need(key)),
+    () => undefined,
+  );
+  world.store?.runIteration();
+  expect(limits).toEqual(Array.from({ length: reads }, () => (6 * MIB) / reads));
+});

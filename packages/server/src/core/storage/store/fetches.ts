@@ -18,6 +18,8 @@ import type { BlockingReadPolicy, FetchBudget, FetchPriority, Pins, Row, RowToFe
 export const FETCH_KEYS_PER_READ_MAX = 128;
 /** The maximum number of engine reads in flight for fetches. */
 const FETCH_READS_IN_FLIGHT_MAX = 2;
+/** While the engine overlaps reads, this many times as many are in flight, with the same bytes in total. */
+const OVERLAP_FACTOR = 3;
 
 /** The parts of a keyspace that a fetch needs. */
 interface FetchSource {
@@ -298,11 +300,12 @@ export class Fetches {
   runIteration(evicting: boolean): void {
     const overLimit = this.#rows.arena.cacheBytes > this.cacheBytesMax + this.#bytesOverMax;
     if (overLimit) coverageProbe("store: fetches wait for memory");
-    const readsMax = overLimit ? 1 : FETCH_READS_IN_FLIGHT_MAX;
+    const factor = this.#engine.overlapsReads === true ? OVERLAP_FACTOR : 1;
+    const readsMax = overLimit ? 1 : factor * FETCH_READS_IN_FLIGHT_MAX;
     while (this.#reads.length < readsMax && !(overLimit && evicting)) {
       const requests = this.#takeRequests(overLimit);
       if (requests.length === 0) break;
-      this.#startEngineRead(requests);
+      this.#startEngineRead(requests, Math.ceil(this.#readBytes / factor));
     }
     const ready = this.#ready;
     if (ready.length === 0) return;
@@ -347,7 +350,7 @@ export class Fetches {
     return address === ABSENT || (address > 0 && (!withValue || rows.row(address) !== undefined));
   }
 
-  #startEngineRead(requests: readonly RowRequest[]): void {
+  #startEngineRead(requests: readonly RowRequest[], bytesMax: number): void {
     const read: EngineRead = { flushNumber: this.#rows.arena.beginEngineRead() };
     this.#reads.push(read);
     const keys = engineKeysOf(requests);
@@ -366,7 +369,7 @@ export class Fetches {
       // The next read can start, and this read may have filled the cache beyond its limit.
       this.#env.requestIteration();
     };
-    this.#engine.getMany(keys, take, this.#readBytes);
+    this.#engine.getMany(keys, take, bytesMax);
   }
 
   /** Puts back the requests that an engine read skipped because it had reached its byte limit. */
