@@ -359,7 +359,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {
-  const names = Object.keys(PROFILES).filter((name) => name !== "machines");
+  const names = Object.keys(PROFILES).filter((name) => name !== "machines" && name !== "faulty-disks");
   const count = BigInt(names.length);
   return names[Number((seed + count - 1n) % count)] as string;
 }

@@ -22,6 +22,7 @@ import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
 import { FileApplyMarker, openPlatformDisk } from "../platform/disk/index.ts";
+import { newOperationTable, type OperationTable, oldestOperationsIn } from "../platform/disk-operations.ts";
 import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
 import { openLevelEngine, type ThreadEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
@@ -110,7 +111,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   cleanup.add("the event loop scheduler", () => scheduler.stop());
   const hostEnv = platformEnv({ fatal, log: logTo(logger), requestIteration: scheduler.request });
   const env = { ...hostEnv, eventLog: openEventLog(hostEnv, given.dataDirectory, cleanup) };
-  const disk = openPlatformDisk(given.dataDirectory, env);
+  const operationTable = newOperationTable();
+  const disk = openPlatformDisk(given.dataDirectory, env, operationTable);
   const savedMap = new SavedMap(disk);
   const savedUsers = new SavedUsers(disk);
   const usersOf = (plan: ClusterMap): ClusterMap => savedUsers.startFrom(savedMap.startFrom(plan), given.users);
@@ -131,10 +133,8 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const config = await joinOrBootstrap(given, envOf("peer", env), network);
   const map = usersOf(config.plan);
   const events = new EventForwarder(fatal, config, disk);
-  const engine = await openLevelEngine(env, {
-    path: join(config.dataDirectory, "store"),
-    ...engineLimits(config.budget),
-  });
+  const path = join(config.dataDirectory, "store");
+  const engine = await openLevelEngine(env, { path, operationTable, ...engineLimits(config.budget) });
   // This is a no-op if the store was opened, because the store closes the engine.
   cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const log = await new Promise<Log>((resolve) =>
@@ -157,6 +157,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
     config,
     env,
     tls,
+    operationTable,
     disk,
     network,
     log,
@@ -219,6 +220,7 @@ function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> 
 async function openNodeOn(
   parts: Omit<Parts, "scheduler" | "engine" | "peers" | "node" | "memory"> & {
     readonly events: EventForwarder;
+    readonly operationTable: OperationTable;
     readonly bootstrapped: boolean;
     readonly cleanup: CleanupStack;
     readonly map: ClusterMap;
@@ -247,6 +249,7 @@ async function openNodeOn(
         store: parts.store,
         links: peers,
         disk: parts.disk,
+        diskOperations: () => oldestOperationsIn(parts.operationTable),
         applyMarker,
         restart: config.restart,
         levels: config.levels,
@@ -332,6 +335,7 @@ class ComposedNode implements RunningNode {
   readonly #cleanup: CleanupStack;
   #isReady = false;
   #closing = false;
+  #isCheckingDisk = false;
 
   /** Starts the node's clock. `cleanup` runs when the node is closed. */
   constructor(parts: Parts, cleanup: CleanupStack) {
@@ -386,7 +390,7 @@ class ComposedNode implements RunningNode {
   }
 
   get diskHangs(): boolean {
-    return this.#parts.log.writingMs >= LOG_WRITE_SLOW_MS;
+    return this.#parts.log.writingMs >= LOG_WRITE_SLOW_MS || this.#parts.node.components.diskMonitor.isStalled;
   }
 
   reloadCertificates(): Promise<void> {
@@ -420,7 +424,11 @@ class ComposedNode implements RunningNode {
 
   #checkDisk(): void {
     const { disk, node, env } = this.#parts;
+    // On a disk that hangs, each further check would occupy another thread of the pool.
+    if (this.#isCheckingDisk) return;
+    this.#isCheckingDisk = true;
     disk.freeBytes((free) => {
+      this.#isCheckingDisk = false;
       const full = free < DISK_RESERVE_BYTES;
       if (full !== node.diskFull)
         env.log("warn", full ? "the disk is nearly full" : "the disk has free space again", { free });

@@ -49,6 +49,8 @@ export const STOP_MS_MAX: number = LEADERSHIP_TRANSFER_MS_MAX + CLOSE_MS_MAX + 2
 // --- The diagnostic log
 export const LOG_FILE_BYTES_MAX: number = 10 * 1024 * 1024;
 export const LOG_FILES_MAX = 5;
+/** The lines that may wait for a slow or hanging disk. Further lines are dropped. */
+export const LOG_BACKLOG_BYTES_MAX: number = 16 * 1024 * 1024;
 
 // --- Status requests
 export const STATUS_TIMEOUT_MS = 2_000;

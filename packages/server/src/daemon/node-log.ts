@@ -1,10 +1,17 @@
-import { appendFileSync, writeSync } from "node:fs";
+import { appendFileSync, fstatSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type Logger, multistream, pino } from "pino";
 import { createStream } from "rotating-file-stream";
 import { type GroupId, META_GROUP, type NodeId, SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
-import { FATAL_LOG_MS_MAX, LOG_DRAIN_MS_MAX, LOG_FILE_BYTES_MAX, LOG_FILES_MAX } from "./limits.ts";
+import { BackgroundWriter } from "./background-writer.ts";
+import {
+  FATAL_LOG_MS_MAX,
+  LOG_BACKLOG_BYTES_MAX,
+  LOG_DRAIN_MS_MAX,
+  LOG_FILE_BYTES_MAX,
+  LOG_FILES_MAX,
+} from "./limits.ts";
 import { withTimeout } from "./timeout.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -57,8 +64,11 @@ export function openNodeLog(options: {
     printError(`${options.name}: the log ${path} cannot be written any more: ${error.message}`),
   );
   file.on("warning", (error) => printError(`${options.name}: rotating ${path}: ${error.message}`));
-  const streams = [{ level: options.level, stream: file as NodeJS.WritableStream }];
-  if (options.echo) streams.push({ level: "warn", stream: errorStream(options.format ?? "text") });
+  // A synchronous write to a file would block the node while the disk hangs.
+  const stderr = options.echo && fstatSync(2).isFile() ? new BackgroundWriter(2) : undefined;
+  const write = (line: string): boolean => file.writableLength < LOG_BACKLOG_BYTES_MAX && file.write(line);
+  const streams = [{ level: options.level, stream: { write } as NodeJS.WritableStream }];
+  if (options.echo) streams.push({ level: "warn", stream: errorStream(options.format ?? "text", stderr) });
   const base = { node: options.name, id: options.id };
   const logger = pino(
     {
@@ -80,8 +90,8 @@ export function openNodeLog(options: {
       const code = error instanceof SherdError ? error.code : undefined;
       const line = JSON.stringify({ level: "fatal", time, ...base, ...PROCESS, code, err: detail, msg: message });
       const isText = options.format !== "json" || !options.echo;
-      if (options.quiet !== true)
-        printError(isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line);
+      const text = isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line;
+      if (options.quiet !== true) printFatal(text, stderr, diskHangs);
       if (diskHangs) {
         // Write through the thread pool, so that the hung disk blocks a pool thread instead of this one.
         file.write(`${line}\n`);
@@ -95,7 +105,8 @@ export function openNodeLog(options: {
       }
     },
     close: async () => {
-      await withTimeout(LOG_DRAIN_MS_MAX, new Promise<void>((resolve) => file.end(() => resolve())));
+      const ended = new Promise<void>((resolve) => file.end(() => resolve()));
+      await withTimeout(LOG_DRAIN_MS_MAX, Promise.all([ended, stderr?.drain()]));
     },
   };
 }
@@ -112,11 +123,20 @@ export function printError(line: string): void {
   }
 }
 
+/** Prints the last line of the process, after those that still wait. */
+function printFatal(line: string, stderr: BackgroundWriter | undefined, diskHangs: boolean): void {
+  const text = (stderr?.takeBacklog() ?? "") + line;
+  if (stderr !== undefined && diskHangs) new BackgroundWriter(2).print(text);
+  else printError(text);
+}
+
 /** Returns a stream that prints each JSON line unchanged, or as text such as `a: WARN message {"field":1}`. */
-function errorStream(format: LogFormat): NodeJS.WritableStream {
+function errorStream(format: LogFormat, stderr: BackgroundWriter | undefined): NodeJS.WritableStream {
   const stream = {
     write(line: string): boolean {
-      printError(format === "json" ? line.trimEnd() : textOf(line));
+      const text = format === "json" ? line.trimEnd() : textOf(line);
+      if (stderr === undefined) printError(text);
+      else stderr.print(text);
       return true;
     },
   };

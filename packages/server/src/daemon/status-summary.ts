@@ -329,7 +329,11 @@ function problemsOf(
   replies: ReadonlyMap<NodeId, unknown>,
 ): readonly NodeProblem[] {
   const cutOff = peers.some(({ node, up }) => !up && replies.has(node));
-  const own = problems.filter(({ kind }) => kind !== "node-unreachable" || cutOff);
+  // A peer that has replied reports its disk itself.
+  const knowsMore = peers.some(({ node, up }) => up && !replies.has(node));
+  const own = problems.filter(
+    ({ kind }) => (kind !== "node-unreachable" || cutOff) && (kind !== "peer-disk" || knowsMore),
+  );
   if (ready || own.some(({ unready }) => unready)) return own;
   return [
     ...own,

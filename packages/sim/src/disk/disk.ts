@@ -1,8 +1,9 @@
 import { assert, bytesEqual, concatBytes, type SherdError } from "sherd/core/base";
-import type { Disk } from "sherd/core/env";
+import type { Disk, DiskOperationKind } from "sherd/core/env";
 import { SECTOR_BYTES, SimFile } from "./file.ts";
 import { Misdirection, type WriteLocation } from "./misdirection.ts";
 import { Mount } from "./mount.ts";
+import { SimOperations } from "./operations.ts";
 
 /** The source of virtual time and randomness. */
 export interface SimWorld {
@@ -43,6 +44,7 @@ interface InFlight {
 /** The disk of one simulated host. It outlives processes, and each process gets its own view from `mount`. */
 export class SimDisk {
   readonly world: SimWorld;
+  readonly operations: SimOperations;
   /** May be changed at any time. */
   capacityBytes: number;
   /** Called before a request takes effect. If the hook calls `crash`, the request throws `SimCrashed`. */
@@ -69,6 +71,7 @@ export class SimDisk {
 
   constructor(world: SimWorld, options: SimDiskOptions = {}) {
     this.world = world;
+    this.operations = new SimOperations((delayMs, event) => world.schedule(delayMs, event));
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
     this.#times = {
       writeMs: options.writeMs ?? [0.1, 1],
@@ -92,6 +95,7 @@ export class SimDisk {
     this.#incarnation += 1;
     this.#withheld = undefined;
     this.#slowRequests.clear();
+    this.operations.crash();
     this.#misdirection?.withdraw();
     this.#misdirection = undefined;
     for (const { file, position, bytes } of this.#inFlight) {
@@ -121,7 +125,7 @@ export class SimDisk {
 
   /** Whether the disk hangs, or slowed requests are still in flight. */
   get late(): boolean {
-    return this.#withheld !== undefined || this.#slowRequests.size > 0;
+    return this.#withheld !== undefined || this.#slowRequests.size > 0 || this.operations.isLate;
   }
 
   /** Multiplies the latency of future requests. Setting it to 1 also completes the slowed requests in flight. */
@@ -130,8 +134,9 @@ export class SimDisk {
     if (times === 1) for (const complete of this.#slowRequests) this.world.schedule(0, complete);
   }
 
-  /** Schedules the completion of a request, subject to slowdowns and hangs. The engine uses this too. */
-  request(delayMs: number, event: () => void): void {
+  /** Schedules the completion of a request, subject to slowdowns and hangs. Without `kind`, it is a step of the engine. */
+  request(delayMs: number, done: () => void, kind?: DiskOperationKind): void {
+    const event = kind === undefined ? this.operations.beginEngineStep(done) : this.operations.begin(kind, done);
     const answer = (): void => {
       if (this.#withheld === undefined) event();
       else this.#withheld.push(event);
@@ -292,7 +297,7 @@ export class SimDisk {
     const fails = this.takeFailure("write");
     file.writing = true;
     this.#inFlight.add(write);
-    this.#later(incarnation, this.#times.writeMs, () => {
+    this.#later(incarnation, "WAL write", this.#times.writeMs, () => {
       assert(bytesEqual(concatBytes(parts), bytes), "bytes in flight to the disk are not modified");
       this.#inFlight.delete(write);
       file.writing = false;
@@ -330,7 +335,7 @@ export class SimDisk {
   ): void {
     const fails = this.takeFailure("read");
     const { bytes } = this.file(path);
-    this.#later(incarnation, this.#times.readMs, () =>
+    this.#later(incarnation, "WAL read", this.#times.readMs, () =>
       fails ? failed() : done(bytes.slice(position, position + length)),
     );
   }
@@ -347,7 +352,7 @@ export class SimDisk {
     if (made < bytes) this.onError?.("SHERD_DISK_FULL");
     this.#creating.set(path, made);
     let wanted = true;
-    this.#later(incarnation, this.#times.createMs, () => {
+    this.#later(incarnation, "WAL write", this.#times.createMs, () => {
       this.#creating.delete(path);
       if (made < bytes) {
         // Leave a file as large as the free space allowed. The process is about to exit.
@@ -363,16 +368,26 @@ export class SimDisk {
     };
   }
 
-  later(incarnation: number, done: () => void): void {
-    this.#later(incarnation, this.#times.readMs, done);
+  /** Completes a request that has no latency of its own. */
+  soon(incarnation: number, done: () => void): void {
+    this.request(0, () => incarnation === this.#incarnation && done(), "file system call");
   }
 
-  #later(incarnation: number, [shortestMs, longestMs]: readonly [number, number], event: () => void): void {
+  later(incarnation: number, done: () => void): void {
+    this.#later(incarnation, "file system call", this.#times.readMs, done);
+  }
+
+  #later(
+    incarnation: number,
+    kind: DiskOperationKind,
+    [shortestMs, longestMs]: readonly [number, number],
+    event: () => void,
+  ): void {
     const delayMs = shortestMs + ((longestMs - shortestMs) * this.world.random32()) / 2 ** 32;
     const complete = (): void => {
       if (incarnation === this.#incarnation) event();
     };
-    this.request(delayMs, complete);
+    this.request(delayMs, complete, kind);
   }
 
   #losePower(): void {

@@ -47,6 +47,11 @@ export class Mount implements Disk {
     this.#disk.lose(path);
   }
 
+  removeInBackground(path: string, done: () => void): void {
+    this.removeFile(path);
+    this.#disk.soon(this.#incarnation, done);
+  }
+
   size(path: string): number {
     this.#disk.check(this.#incarnation);
     return this.#disk.bytes(path).length;

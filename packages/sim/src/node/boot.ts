@@ -11,7 +11,7 @@ import {
   utf8,
   utf8Bytes,
 } from "sherd/core/base";
-import { type ApplyMarker, type Disk, type Network } from "sherd/core/env";
+import { type ApplyMarker, type Disk, type DiskOperation, type Network } from "sherd/core/env";
 import { commandByOpcode } from "sherd/core/execution/commands";
 import type { ShardLimits } from "sherd/core/execution/state-machine";
 import { type Node, openNode, TickClock } from "sherd/core/node";
@@ -42,6 +42,8 @@ import { type Sabotaged } from "./sabotage.ts";
 export const FIRST_COUNTING_SEED = 100n;
 /** Lower seeds do not slow writes down, so they reach the hard limits of the memtable and of LSM level 0. */
 export const FIRST_BACKPRESSURE_SEED = 1_000n;
+/** Lower seeds run without the disk monitor, except in the profile `faulty-disks`, so stalled nodes keep leading. */
+export const FIRST_DISK_MONITOR_SEED = 2_000n;
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
@@ -56,6 +58,7 @@ export interface BootOptions extends SimHostOptions {
   readonly random: Random;
   readonly clocks: Clocks;
   readonly disk: Disk;
+  readonly diskOperations: (() => readonly DiskOperation[]) | undefined;
   readonly engine: ObservedEngine;
   readonly applyMarker: ApplyMarker;
   /** The highest format level that this release supports. */
@@ -232,6 +235,7 @@ export class Boot {
         ),
         scripts: this.#options.scripts,
         mayContain: (error) => error instanceof PlantedException,
+        diskOperations: this.#options.diskOperations,
         applyMarker: this.#options.applyMarker,
         bootstrapped,
         shardLimits: this.#shardLimits(),

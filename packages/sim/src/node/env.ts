@@ -126,9 +126,11 @@ export class ObservedEngine implements Engine {
   readonly #engine: Engine;
   readonly #process: SimProcess;
   readonly #device: SimDisk | undefined;
+  readonly #operations: SimDisk["operations"];
   #blockingReads = 0;
 
-  constructor(engine: Engine, process: SimProcess, device: SimDisk | undefined) {
+  constructor(engine: Engine, process: SimProcess, device: SimDisk | undefined, operations: SimDisk["operations"]) {
+    this.#operations = operations;
     this.#engine = engine;
     this.#process = process;
     this.#device = device;
@@ -140,6 +142,7 @@ export class ObservedEngine implements Engine {
 
   getMany(...[keys, done, bytesMax]: Parameters<Engine["getMany"]>): void {
     this.#process.request("engine getMany");
+    this.#operations.onEngineRequest("store read");
     const fails = this.#device?.takeFailure("read");
     const answered = fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done;
     this.#process.askEngine("read", () => this.#engine.getMany(keys, answered, bytesMax));
@@ -157,6 +160,7 @@ export class ObservedEngine implements Engine {
 
   range(options: Parameters<Engine["range"]>[0], done: Parameters<Engine["range"]>[1]): void {
     this.#process.request("engine range");
+    this.#operations.onEngineRequest("store read");
     const fails = this.#device?.takeFailure("read");
     this.#engine.range(options, fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done);
   }
@@ -176,6 +180,7 @@ export class ObservedEngine implements Engine {
       },
       write: (done) => {
         process.request("engine write");
+        this.#operations.onEngineRequest("store write");
         const failure = this.#device?.takeEngineFailure();
         // A failed write batch leaves nothing, because its record in the engine's log is incomplete.
         if (failure === undefined) process.askEngine("write", () => batch.write(done));

@@ -18,7 +18,7 @@ import { SimDisk } from "../disk/index.ts";
 import { type EngineKind, FIRST_SLOW_READS_SEED, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, FIRST_BACKPRESSURE_SEED, type JoinState } from "./boot.ts";
+import { BOOTSTRAPPED, Boot, FIRST_BACKPRESSURE_SEED, FIRST_DISK_MONITOR_SEED, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -123,6 +123,8 @@ export class SimHost {
   mayHaveLostData = false;
   /** False if the node must not be started, because it is not yet a member or has failed permanently. */
   installed = true;
+  /** Whether the next process watches the ages of its disk operations, and exchanges sync latencies. */
+  monitorsDisk: boolean;
   /** The name by which the cluster knows the node. */
   label: string;
   /** The cluster map from which the data directory was created. */
@@ -156,6 +158,7 @@ export class SimHost {
     this.#info = options.info;
     this.name = options.info.name;
     this.label = this.name;
+    this.monitorsDisk = options.world.seed >= FIRST_DISK_MONITOR_SEED;
     this.plan = options.plan;
     this.#hosts.add(options.info.addresses.host);
     this.#random = options.world.random.stream(`machine ${this.name}`);
@@ -282,6 +285,7 @@ export class SimHost {
     this.clocks.wallOffsetMs = 0;
     disk.failNext = { write: false, read: false };
     disk.slowFactor = 1;
+    disk.operations.heal();
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     this.process?.crashAtRequest(Number.POSITIVE_INFINITY, "process", "");
     this.resumeDisk();
@@ -366,6 +370,7 @@ export class SimHost {
       clocks: this.clocks,
       disk: sabotage?.disk?.(mounted, { world: this.#world, process }) ?? mounted,
       engine: this.#makeEngine(process),
+      diskOperations: this.monitorsDisk ? () => this.disk.operations.inFlight : undefined,
       applyMarker: this.#openMarker(process),
       releaseLevel: this.releaseLevel,
       self: this.info,
@@ -405,6 +410,11 @@ export class SimHost {
     const { snapshotReadRowsMax } = sizes;
     const given = snapshotReadRowsMax === undefined ? opened : withShortSnapshotReads(opened, snapshotReadRowsMax);
     const engine = sabotage?.engine?.(given, { world: this.#world, process }) ?? given;
-    return new ObservedEngine(engine, process, this.#options.engineKind === "memory" ? this.disk : undefined);
+    return new ObservedEngine(
+      engine,
+      process,
+      this.#options.engineKind === "memory" ? this.disk : undefined,
+      this.disk.operations,
+    );
   }
 }

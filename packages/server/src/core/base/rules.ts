@@ -209,6 +209,9 @@ const FIRST_LEVELS = {
   // Level 5: continuous backup
   /** An archiver can take back its restorable time, which lowers the time in the cluster map. */
   withdrawsRestorableTime: 5,
+  // Level 5: slow and stuck disks
+  /** Nodes tell each other the state and the sync latency of their disks. */
+  reportsDiskHealth: 5,
   // Level 5: split histories
   /** Replicas store and exchange summaries of their logs, and the cluster map lists the splits that these reveal. */
   comparesHistories: 5,

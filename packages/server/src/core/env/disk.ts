@@ -2,7 +2,7 @@
  * The files in a node's data directory. Paths are relative to that directory and use `/`; "" is the directory itself.
  *
  * Synchronous calls are for startup and for small files that rarely change. While the node serves requests, the
- * write-ahead log uses only asynchronous calls, except to delete unused files when it is idle. A failed write or sync
+ * write-ahead log uses only asynchronous calls, except to open a segment file. A failed write or sync
  * goes to `Env.fatal`. A failed read at startup throws `SHERD_DISK_READ_FAILED`.
  */
 export interface Disk {
@@ -20,6 +20,8 @@ export interface Disk {
   tryWriteFile(path: string, bytes: Uint8Array): string | undefined;
   /** Deletes the file and syncs its directory. */
   removeFile(path: string): void;
+  /** Like `removeFile`, but does not block. */
+  removeInBackground(path: string, done: () => void): void;
   size(path: string): number;
   /**
    * Fills `target` from `position` and returns the bytes read, which are fewer at the end of the file. For startup

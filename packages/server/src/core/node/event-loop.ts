@@ -1,4 +1,4 @@
-import { DurationHistogram, type GroupId } from "../base/index.ts";
+import { DurationHistogram, type GroupId, NO_REPLICA } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
@@ -25,6 +25,7 @@ import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { DataSize } from "./data-size/data-size.ts";
+import type { DiskMonitor } from "./disk-health/index.ts";
 import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
@@ -67,6 +68,7 @@ interface EventLoopDependencies {
   readonly coordinator: Coordinator;
   readonly movedSlots: MovedSlotRouter;
   readonly hints: LeaderHints;
+  readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
   readonly clock: ClusterClock;
   readonly executionLoad: ExecutionLoad;
@@ -215,6 +217,7 @@ export class EventLoop {
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
+    this.#deps.diskMonitor.tick(nowMs, this.iterations.sumUs);
     // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
     if (clock.tick(nowMs)) hints.send();
     if (clock.isDisputed) leadership.transferAll();
@@ -243,6 +246,7 @@ export class EventLoop {
     this.#ticks.notifyListeners(nowMs);
     if (ticksSinceStart % HINT_TICKS === 0) {
       hints.send();
+      this.#deps.diskMonitor.sendReport();
       this.#deps.stoppedReplicas.tick();
       this.#deps.skipDecider.tick();
       this.#deps.membership.tick();
@@ -257,10 +261,15 @@ export class EventLoop {
    */
   #tickReplicas(nowMs: number): void {
     const { raft, replicas, routing, quiescence } = this.#deps;
+    let slowdown: number | undefined;
     let isQuiescent = routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
-      const isActive = raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
+      // On slow disks, the election timer of a group without a leader skips ticks.
+      const isLeaderless = replica.leader === NO_REPLICA;
+      if (isLeaderless) slowdown ??= this.#deps.diskMonitor.electionSlowdown;
+      const skipsTick = isLeaderless && this.#ticks.processed % (slowdown ?? 1) !== 0;
+      const isActive = skipsTick || raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
       if (isActive || this.#ticks.isTurnOf(replica.group)) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);

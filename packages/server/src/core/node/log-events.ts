@@ -5,6 +5,7 @@ import type { LeaderEligibility, LeaderHints, Leadership } from "../replication/
 import type { Replica } from "../replication/replica/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { LogHandler } from "../storage/wal/index.ts";
+import type { DiskMonitor } from "./disk-health/index.ts";
 
 interface LogEventsDependencies {
   readonly env: Env;
@@ -12,6 +13,7 @@ interface LogEventsDependencies {
   readonly store: Store;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: LeaderHints;
+  readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
 }
@@ -29,7 +31,9 @@ export class LogEvents implements LogHandler {
   }
 
   onSlowWrite(runningMs: number): void {
-    const { env, eligibility, hints, leadership } = this.#deps;
+    const { env, eligibility, hints, leadership, diskMonitor } = this.#deps;
+    // If all disks are this slow, the leaderships would only circulate.
+    if (diskMonitor.arePeersFaster(runningMs) === false) return;
     env.log("warn", "a log write is slow: transferring leadership to other nodes", { runningMs });
     eligibility.diskWasSlow(env.monotonicMs());
     hints.send();

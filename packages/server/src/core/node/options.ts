@@ -1,5 +1,5 @@
 import type { LargeRequestLimits } from "../base/index.ts";
-import { type ApplyMarker, type Disk, type Env, type PeerLinks } from "../env/index.ts";
+import { type ApplyMarker, type Disk, type DiskOperation, type Env, type PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
 import type { LuaRuntimes } from "../execution/scripting/index.ts";
@@ -23,6 +23,8 @@ export interface NodeOptions {
   /** The format levels that are recorded in the data directory. */
   readonly levels: DirectoryLevels;
   readonly disk: Pick<Disk, "readFile" | "writeFile" | "removeFile" | "list" | "makeDirectory" | "tryWriteFile">;
+  /** Returns the oldest disk operation of each thread. Without it, the node watches only the WAL write in flight. */
+  readonly diskOperations?: (() => readonly DiskOperation[]) | undefined;
   /** Without it, the node counts only exceptions as failures of a command, and not deaths of the process. */
   readonly applyMarker?: ApplyMarker | undefined;
   /** Closes the node in a later event, and opens a new one on the same data directory. */

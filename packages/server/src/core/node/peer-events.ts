@@ -14,6 +14,7 @@ import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
 import type { DataSize } from "./data-size/data-size.ts";
+import type { DiskMonitor } from "./disk-health/index.ts";
 import { type StoppedReplicas, type StopReports } from "./failed-commands/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
@@ -27,6 +28,7 @@ export interface PeerEventsDependencies {
   readonly routing: Routing;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
+  readonly diskMonitor: DiskMonitor;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
   readonly bootstrapBarrier: BootstrapBarrier;
@@ -64,7 +66,8 @@ export class PeerEvents implements PeerLinksHandler {
     const { routing, links, env } = this.#deps;
     // Leader hints arrive twice a second from every peer, and an iteration for each would keep an idle node awake.
     // Unless requests are pending, any response to hints is therefore written without an iteration.
-    if (message?.tag === MessageTag.hints && routing.waiting + routing.forwarded === 0) links.writeQueued();
+    const isPeriodic = message?.tag === MessageTag.hints || message?.tag === MessageTag.diskReport;
+    if (isPeriodic && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
 
@@ -157,6 +160,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.comparison.receive(from, message.comparison);
       case MessageTag.dataSizes:
         return deps.dataSize.receive(message.sizes);
+      case MessageTag.diskReport:
+        return deps.diskMonitor.receive(from, message.report);
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

@@ -40,6 +40,7 @@ import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
 import { DataSize } from "./data-size/data-size.ts";
+import { DiskMonitor } from "./disk-health/index.ts";
 import { EventLoop } from "./event-loop.ts";
 import { type StoppedReplicas, type StopReports, wireFailedCommands } from "./failed-commands/index.ts";
 import { HistoryGuard } from "./history-guard.ts";
@@ -79,6 +80,7 @@ export interface NodeComponents {
   readonly recovery: RecoveryAgent;
   readonly clock: ClusterClock;
   readonly hints: LeaderHints;
+  readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
@@ -213,6 +215,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     upgrade,
     hints,
     leadership,
+    diskMonitor: new DiskMonitor({ ...base, hints, upgrade, leadership }, options.diskOperations),
     coordinator,
     routing,
     movedSlots: new MovedSlotRouter({ ...base, routing }),

@@ -46,6 +46,9 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   ],
   "data-full": ["critical", "Delete keys, or raise the ceiling with `CONFIG SET max-data-size`."],
   "disk-full": ["critical", "Free disk space, enlarge the disk, or delete keys."],
+  "disk-stuck": ["critical", "Check the node's disk and the kernel's log. If the disk has failed, replace the node."],
+  "disk-slow": ["warning", "Check the disk for errors, throttling and other programs' work."],
+  "peer-disk": ["warning", "Check that node's disk."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };

@@ -8,6 +8,24 @@ export const STORAGE: readonly MetricDefinition[] = [
     "Time that each write to the write-ahead log took to become durable.",
     ({ node }) => node.wal.syncs,
   ),
+  gauge(
+    "sherd_disk_oldest_operation_seconds",
+    "Time for which the oldest disk operation of the write-ahead log or the storage engine has not completed.",
+    ({ node }) => (node.diskHealth.oldest?.ageMs ?? 0) / 1_000,
+  ),
+  gauge("sherd_disk_stuck", "1 if a disk operation hangs, so that the node is not ready; otherwise 0.", ({ node }) =>
+    Number(node.diskHealth.state === "stuck"),
+  ),
+  gauge(
+    "sherd_disk_slow",
+    "1 if the node gives up its leaderships because its disk is slow; otherwise 0.",
+    ({ node }) => Number(node.diskHealth.state === "slow" || node.diskHealth.state === "stalled"),
+  ),
+  gauge(
+    "sherd_disk_leadership_backoff_seconds",
+    "Time for which the disk must stay healthy before the node takes leaderships back.",
+    ({ node }) => node.diskHealth.backoffMs / 1_000,
+  ),
   counter(
     "sherd_log_written_bytes_total",
     "Bytes written to the write-ahead log.",

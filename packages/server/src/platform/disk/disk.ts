@@ -14,10 +14,11 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { SherdError } from "../../core/base/index.ts";
 import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
+import { DiskOperations, newOperationTable, type OperationTable } from "../disk-operations.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
 
@@ -29,15 +30,21 @@ const TEMP_SUFFIX = ".new";
  * Returns a `Disk` for the files below the existing directory `root`. Failed writes and failed asynchronous reads go to
  * `env.fatal`. Failed synchronous reads throw.
  */
-export function openPlatformDisk(root: string, env: Pick<Env, "fatal">): Disk {
-  return new PlatformDisk(root, (error) => env.fatal(error));
+export function openPlatformDisk(
+  root: string,
+  env: Pick<Env, "fatal">,
+  operationTable: OperationTable = newOperationTable(),
+): Disk {
+  return new PlatformDisk(root, (error) => env.fatal(error), new DiskOperations(operationTable, "main"));
 }
 
 class PlatformDisk implements Disk {
   readonly #root: string;
+  readonly #operations: DiskOperations;
   readonly #fatal: (error: SherdError) => never;
 
-  constructor(root: string, fatal: (error: SherdError) => never) {
+  constructor(root: string, fatal: (error: SherdError) => never, operations: DiskOperations) {
+    this.#operations = operations;
     this.#root = root;
     this.#fatal = fatal;
   }
@@ -90,6 +97,15 @@ class PlatformDisk implements Disk {
     });
   }
 
+  removeInBackground(path: string, done: () => void): void {
+    const file = join(this.#root, path);
+    const removal = unlink(file).then(() => syncParent(file));
+    this.#operations.track("file system call", removal).then(
+      () => setImmediate(done),
+      (error: SystemError) => setImmediate(() => this.#fatal(writeFailed(file, error))),
+    );
+  }
+
   size(path: string): number {
     return this.#reading(path, (file) => statSync(file).size);
   }
@@ -119,7 +135,7 @@ class PlatformDisk implements Disk {
     const file = join(this.#root, path);
     let wanted = true;
     // Call `done` through the event loop, so that an exception in it does not become a rejected promise.
-    createZeroed(file, bytes, () => wanted).then(
+    createZeroed(file, bytes, () => wanted, this.#operations).then(
       (whole) => setImmediate(done, whole),
       (error: SystemError) => setImmediate(() => this.#fatal(writeFailed(file, error))),
     );
@@ -129,11 +145,13 @@ class PlatformDisk implements Disk {
   }
 
   open(path: string): DiskFile {
-    return new NodeFile(join(this.#root, path), this.#fatal);
+    return new NodeFile(join(this.#root, path), this.#fatal, this.#operations);
   }
 
   freeBytes(done: (free: number) => void): void {
+    const id = this.#operations.begin("file system call");
     statfs(this.#root, (error, stats) => {
+      this.#operations.end(id);
       if (error !== null) this.#fatal(readFailed(this.#root, error));
       done(stats.bavail * stats.bsize);
     });
@@ -186,25 +204,35 @@ function syncPath(path: string): void {
 }
 
 /** Creates a file of zeros. Returns false if it was cancelled before the file was complete. */
-async function createZeroed(path: string, bytes: number, wanted: () => boolean): Promise<boolean> {
+async function createZeroed(
+  path: string,
+  bytes: number,
+  wanted: () => boolean,
+  operations: DiskOperations,
+): Promise<boolean> {
+  const step = <Result>(call: Promise<Result>): Promise<Result> => operations.track("WAL write", call);
   const zeros = new Uint8Array(Math.min(ZERO_PIECE_BYTES, bytes));
-  const file = await open(path, "wx");
+  const file = await step(open(path, "wx"));
   try {
     for (let at = 0; at < bytes; ) {
       if (!wanted()) return false;
-      const { bytesWritten } = await file.write(zeros, 0, Math.min(zeros.length, bytes - at), at);
+      const { bytesWritten } = await step(file.write(zeros, 0, Math.min(zeros.length, bytes - at), at));
       at += bytesWritten;
-      await file.datasync();
+      await step(file.datasync());
     }
-    await file.sync();
+    await step(file.sync());
   } finally {
-    await file.close();
+    await step(file.close());
   }
+  await step(syncParent(path));
+  return true;
+}
+
+async function syncParent(path: string): Promise<void> {
   const directory = await open(dirname(path), "r");
   try {
     await directory.sync();
   } finally {
     await directory.close();
   }
-  return true;
 }

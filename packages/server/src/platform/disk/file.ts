@@ -1,6 +1,7 @@
 import { close, constants, fdatasync, openSync, read, writev } from "node:fs";
 import { assert, type SherdError } from "../../core/base/index.ts";
 import type { DiskFile } from "../../core/env/index.ts";
+import type { DiskOperations } from "../disk-operations.ts";
 import { readFailed, type SystemError, writeFailed } from "./errors.ts";
 
 /**
@@ -14,11 +15,14 @@ export class NodeFile implements DiskFile {
   readonly #path: string;
   readonly #fatal: (error: SherdError) => never;
   readonly #descriptor: number;
+  readonly #operations: DiskOperations;
+  #writeId = 0;
   #pending = 0;
   #writing = false;
   #closing = false;
 
-  constructor(path: string, fatal: (error: SherdError) => never) {
+  constructor(path: string, fatal: (error: SherdError) => never, operations: DiskOperations) {
+    this.#operations = operations;
     this.#path = path;
     this.#fatal = fatal;
     try {
@@ -31,6 +35,7 @@ export class NodeFile implements DiskFile {
   write(position: number, parts: readonly Uint8Array[], done: () => void): void {
     assert(!this.#writing, "one write of a file at a time");
     this.#writing = true;
+    this.#writeId = this.#operations.begin("WAL write");
     this.#pending += 1;
     this.#writeFrom(position, parts, done);
   }
@@ -68,12 +73,15 @@ export class NodeFile implements DiskFile {
 
   #written(done: () => void): void {
     this.#writing = false;
+    this.#operations.end(this.#writeId);
     this.#ended();
     done();
   }
 
   #readFrom(position: number, bytes: Uint8Array, from: number, done: (bytes: Uint8Array) => void): void {
+    const id = this.#operations.begin("WAL read");
     read(this.#descriptor, bytes, from, bytes.length - from, position + from, (error, count) => {
+      this.#operations.end(id);
       if (error !== null) this.#fatal(readFailed(this.#path, error));
       const to = from + count;
       if (count > 0 && to < bytes.length) {
@@ -97,7 +105,9 @@ export class NodeFile implements DiskFile {
   #closeWhenIdle(): void {
     if (!this.#closing || this.#pending > 0) return;
     this.#pending = Number.POSITIVE_INFINITY;
+    const id = this.#operations.begin("file system call");
     close(this.#descriptor, (error) => {
+      this.#operations.end(id);
       if (error !== null) this.#fatal(writeFailed(this.#path, error));
     });
   }

@@ -30,6 +30,7 @@ import type { Log } from "../../storage/wal/index.ts";
 import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
+import type { DiskMonitor } from "../disk-health/index.ts";
 import type { EventLoop } from "../event-loop.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
@@ -76,6 +77,7 @@ interface CollectorDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly links: Pick<PeerLinks, "droppedMessages">;
   readonly hints: LeaderHints;
+  readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
   readonly clock: ClusterClock;
   readonly catchUp: CatchUp;
@@ -172,6 +174,7 @@ export class StatusCollector {
         upgrade.areAllCreatedAt(firstLevelOf("hasCoordinator")) &&
         upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
+      diskHealth: this.#deps.diskMonitor.health,
       dataSize: this.#deps.dataSize.status,
       clock: clock.state,
       logTimesAhead: this.#logTimesAhead(),

@@ -19,6 +19,7 @@ import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
+import type { DiskHealth } from "../disk-health/index.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
 
 /**
@@ -63,6 +64,7 @@ export interface NodeObservations {
   readonly awaitsCoordinator: boolean;
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
+  readonly diskHealth: DiskHealth;
   readonly dataSize: DataSizeStatus;
   readonly clock: ClockState;
   /** The groups that this node leads whose log time is far ahead of the cluster's time. */
@@ -255,6 +257,9 @@ export interface Problem {
     | "data-full"
     | "disk-full"
     | "disk-low"
+    | "disk-stuck"
+    | "disk-slow"
+    | "peer-disk"
     | "setting-ignored";
   /** True if the node is not ready while the problem lasts. */
   readonly unready: boolean;

@@ -2,6 +2,7 @@ import { describeDatabases, type GroupId, NO_DATABASES, rulesAt } from "../../ba
 import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import { mismatchProblems } from "./checks.ts";
+import { diskHealthProblems } from "./disk-health.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 import { describeGroups, listed } from "./names.ts";
 
@@ -41,7 +42,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       "the current cluster map is not known yet: a majority of the nodes that replicate it must be reachable",
     );
   }
-  problems.push(...failedCommandProblems(node));
+  problems.push(...diskHealthProblems(node), ...failedCommandProblems(node));
   const leaderless = node.leaderlessGroups.filter((group) => node.stoppedShards?.has(group) !== true);
   if (leaderless.length > 0) {
     const unready = leaderless.some((group) => affectsReadiness(node.map, group));

@@ -9,6 +9,10 @@ export class LeaderEligibility {
   shuttingDown = false;
   /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
   diskFull = false;
+  /** True while the disk is stalled or much slower than the others, and during the backoff afterwards. */
+  diskUnhealthy = false;
+  /** True while a disk operation does not complete. Even stale reads then go to the leaders. */
+  diskStalled = false;
   /**
    * True if a write was slow recently. If all nodes have slow disks, they keep leading, or leadership would only
    * circulate.
@@ -32,6 +36,6 @@ export class LeaderEligibility {
 
   /** True if other nodes should lead instead of this one. */
   get isIneligible(): boolean {
-    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.isDisputed;
+    return this.shuttingDown || this.diskFull || this.diskUnhealthy || this.#slowDisk || this.#clock.isDisputed;
   }
 }

@@ -24,6 +24,7 @@ import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type Node
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { type ComparisonMessage, decodeComparison } from "./comparison.ts";
 import { decodeDataSizes, type ShardSize } from "./data-sizes.ts";
+import { type DiskReport, decodeDiskReport } from "./disk-report.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeHistory, type HistoryReport } from "./history.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
@@ -115,6 +116,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.dataSizes; readonly sizes: readonly ShardSize[] }
   | { readonly tag: typeof MessageTag.history; readonly history: HistoryReport; readonly message: Uint8Array }
   | { readonly tag: typeof MessageTag.historyRequest; readonly group: GroupId }
+  | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -163,6 +165,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     }
     case MessageTag.historyRequest:
       return { tag, group: groupId(input.u32()) };
+    case MessageTag.diskReport:
+      return { tag, report: decodeDiskReport(input) };
     case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:

@@ -27,4 +27,5 @@ export const MessageTag = {
   keyEvents: 63,
   comparison: 78,
   dataSizes: 79,
+  diskReport: 83,
 } as const;

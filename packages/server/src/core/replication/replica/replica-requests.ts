@@ -244,6 +244,11 @@ export class ReplicaRequests {
     return items;
   }
 
+  /** Passes a follower's waiting reads on to the leader, because the local disk does not answer. */
+  rerouteReads(): void {
+    if (this.#readServer.size > 0) this.#node.reroute(this.#replica.group, this.#readServer.takeAll());
+  }
+
   /**
    * Allows proposals again. It is called at the start of a tick, so that the leader's background jobs may propose in
    * that tick.

@@ -24,7 +24,7 @@ export interface RoutingDependencies {
   readonly hints: Pick<LeaderHints, "reachableLeader">;
   /** The replies for the shards that have stopped at a failed command. */
   readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
-  readonly eligibility: Pick<LeaderEligibility, "diskFull">;
+  readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled">;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
   readonly log: { hasRoomFor(bytes: number): boolean };

@@ -272,7 +272,9 @@ export class Router {
   #kindOf(group: GroupId, request: Request): RequestKind {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
-      return request.allowStale && this.#ownsKeys(group) ? "staleRead" : "unordered";
+      return request.allowStale && this.#ownsKeys(group) && !this.#dependencies.eligibility.diskStalled
+        ? "staleRead"
+        : "unordered";
     // Three senders keep their writes in order themselves: a client that follows MOVED, a client that numbers its
     // writes in a session of its own, and the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);

@@ -224,6 +224,10 @@ class WriteAheadLog implements Log {
     return this.#writing === undefined ? 0 : this.#env.monotonicMs() - this.#writingSinceMs;
   }
 
+  get loadAllowanceMs(): number {
+    return this.#writeWatch.extraMs;
+  }
+
   get retainedBytes(): number {
     return this.#retention.retainedBytes;
   }
@@ -456,7 +460,7 @@ class WriteAheadLog implements Log {
     // Old segments are released only when a frame with the new `firstLive` is durable (see `#onWritten`). A quiet WAL
     // might not write any frame for a long time, so write a sync marker.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
-    else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
+    else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile(() => this.#closeWhenIdle());
   }
 
   #watchWrite(passedMs: number): void {

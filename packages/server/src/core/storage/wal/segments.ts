@@ -47,6 +47,7 @@ export class Segments {
   #nextSegmentNumber: number;
   #firstLive: number;
   #preparing = false;
+  #removing = false;
   /** Cancels the file creation in flight. */
   #cancelCreation: (() => void) | undefined;
   #stopped = false;
@@ -110,7 +111,7 @@ export class Segments {
 
   /** True while a file is being created or its header is being written. */
   get busy(): boolean {
-    return this.#preparing;
+    return this.#preparing || this.#removing;
   }
 
   /**
@@ -161,14 +162,18 @@ export class Segments {
     return this.#firstLive;
   }
 
-  /** Deletes one unused file, if there is one. This blocks the node for about 20 ms. No read may be in flight. */
-  removeUnusedFile(): void {
+  /** If there is an unused file, deletes it and then calls `done`. No read may be in flight. */
+  removeUnusedFile(done: () => void): void {
     const unused = this.#unusable.pop() ?? this.#free.pop();
     if (unused === undefined) return;
     coverageProbe("log: unused segment file deleted");
     this.#files.get(unused.path)?.close();
     this.#files.delete(unused.path);
-    this.#disk.removeFile(unused.path);
+    this.#removing = true;
+    this.#disk.removeInBackground(unused.path, () => {
+      this.#removing = false;
+      done();
+    });
   }
 
   close(): void {

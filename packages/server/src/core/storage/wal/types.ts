@@ -120,6 +120,8 @@ export interface Log {
   readonly busy: boolean;
   /** How long the write in flight has been running, or 0 if there is none. */
   readonly writingMs: number;
+  /** The extra time that a healthy disk may need for an operation, because of the recent writes. At most 5 s. */
+  readonly loadAllowanceMs: number;
   /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;

@@ -25,6 +25,10 @@ export class WriteWatch {
   #extraMs = 0;
   #slowAfterMs: number = LOG_WRITE_SLOW_MS;
 
+  get extraMs(): number {
+    return this.#extraMs;
+  }
+
   begin(bytes: number): void {
     this.runningMs = 0;
     this.#extraMs = Math.min(this.#extraMs + bytes / BYTES_PER_MS, EXTRA_MS_MAX);

@@ -1,0 +1,11 @@
+/**
+ * Finds out that this node's disk hangs or is slow, and moves the leaderships to other nodes (docs/inside/disk-health.md).
+ *
+ * Invariants
+ * - Nothing here waits for the disk.
+ * - A group that no other member can lead keeps its leader, or gets it back.
+ * - Latency alone never makes a node unready.
+ */
+
+export { ElectionGuard } from "./election-guard.ts";
+export { type DiskHealth, DiskMonitor, diskFindingOf } from "./monitor.ts";

@@ -1,0 +1,208 @@
+import { ELECTION_TICKS, type GroupId, type NodeId, rulesAt, TICK_MS } from "../../base/index.ts";
+import { type DiskOperation, type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
+import type { RaftCore } from "../../raft/index.ts";
+import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
+import type { LeaderEligibility, LeaderHints, Leadership } from "../../replication/leadership/index.ts";
+import { type DiskReport, type DiskState, encodeDiskReport } from "../../replication/messages/index.ts";
+import type { Replica } from "../../replication/replica/index.ts";
+import type { Upgrade } from "../../replication/upgrade/index.ts";
+import type { Log } from "../../storage/wal/index.ts";
+import { ElectionGuard } from "./election-guard.ts";
+import { LeadershipBackoff } from "./leadership-backoff.ts";
+import { type AgedOperation, OperationAges } from "./operation-ages.ts";
+import { SyncLatency, upperMedian } from "./sync-latency.ts";
+
+/** A needless transfer costs little, so leaderships move earlier than readiness fails. */
+const STALLED_MS = 2_500;
+/** After heavy writing, `Log.loadAllowanceMs` is added. */
+const STUCK_MS = 5_000;
+/** A disk is slow if its syncs take this long, and this many times as long as those of the other replicas. */
+const SLOW_SYNC_MS = 50;
+const SLOW_FACTOR = 5;
+/** That must hold for this long, because the nodes notice a common slowdown at different moments. */
+const SLOW_CONFIRM_MS = 5_000;
+/** Reports come with the leader hints. A node that has nothing to report sends none. */
+const REPORT_AGE_MS_MAX = 3_000;
+/** The intervals between attempts to transfer. A failed attempt blocks writes, which matters only if they can succeed. */
+const STALLED_TRANSFER_MS = 250;
+const SLOW_TRANSFER_MS = 5_000;
+/** In an election, the candidate and then a voter each wait for the WAL write in flight and for their own. */
+const SYNCS_PER_ELECTION = 4;
+/** The latency may be out of date, so it must not delay an election for long. */
+const ELECTION_SLOWDOWN_MAX = 8;
+/** Each state is recorded in the event log at most once in this time. */
+const EVENT_INTERVAL_MS = 60_000;
+
+export interface DiskHealth extends DiskReport {
+  readonly oldest: AgedOperation | undefined;
+  /** The median of the latencies that the nodes with the other replicas report. */
+  readonly peerSyncMs: number | undefined;
+  /** The time until the node takes leaderships again, provided that the disk is healthy from now on. */
+  readonly backoffMs: number;
+  readonly faultyPeers: readonly { readonly node: NodeId; readonly state: DiskState }[];
+}
+
+interface DiskMonitorDependencies {
+  readonly self: NodeId;
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly log: Pick<Log, "stats" | "loadAllowanceMs">;
+  readonly links: Pick<PeerLinks, "send" | "isUp">;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly upgrade: Pick<Upgrade, "levels">;
+  readonly hints: LeaderHints;
+  readonly eligibility: LeaderEligibility;
+  readonly leadership: Pick<Leadership, "transferAll">;
+}
+
+const isStall = (state: DiskState | undefined): boolean => state === "stalled" || state === "stuck";
+
+/** Describes the state of a node's own disk, for the status and the event log. */
+export function diskFindingOf({ state, oldest, syncMs = 0, peerSyncMs = 0 }: DiskHealth): string {
+  if (state === "ok") return "the disk is no longer slow or stuck";
+  const evidence =
+    state === "slow" || oldest === undefined
+      ? `WAL writes take ${Math.round(syncMs)} ms, compared with ${Math.max(1, Math.round(peerSyncMs))} ms on other nodes`
+      : `a ${oldest.kind} has not completed for ${Math.floor(oldest.ageMs / 1_000)} s`;
+  return `the disk is ${state === "stuck" ? "stuck" : "slow"}: ${evidence}, so other nodes lead where they can`;
+}
+
+/** Determines the state of this node's disk, exchanges it with the other nodes, and acts on it. */
+export class DiskMonitor {
+  readonly #deps: DiskMonitorDependencies;
+  readonly #operations: (() => readonly DiskOperation[]) | undefined;
+  readonly #ages: OperationAges = new OperationAges();
+  readonly #latency: SyncLatency = new SyncLatency();
+  readonly #backoff: LeadershipBackoff = new LeadershipBackoff();
+  readonly #guard: ElectionGuard;
+  readonly #reports: Map<NodeId, DiskReport & { readonly heardMs: number }> = new Map();
+  readonly #recordedMs: Map<DiskState, number> = new Map();
+  #state: DiskState = "ok";
+  #recordedState: DiskState = "ok";
+  #slowSinceMs: number | undefined;
+  #transferredMs = Number.NEGATIVE_INFINITY;
+
+  /** `operations` is `NodeOptions.diskOperations`. */
+  constructor(deps: DiskMonitorDependencies, operations: (() => readonly DiskOperation[]) | undefined) {
+    this.#deps = deps;
+    this.#operations = operations;
+    this.#guard = new ElectionGuard(deps.raft, deps.replicas);
+  }
+
+  get health(): DiskHealth {
+    return {
+      state: this.#state,
+      oldest: this.#ages.oldest,
+      syncMs: this.#latency.ms,
+      peerSyncMs: this.#peerSyncMs(),
+      backoffMs: this.#backoff.remainingMs,
+      faultyPeers: [...this.#reports].flatMap(([node, { state }]) => (state === "ok" ? [] : { node, state })),
+    };
+  }
+
+  get isStalled(): boolean {
+    return isStall(this.#state);
+  }
+
+  /** The factor by which the election timeout must grow, so that an election can end before the next one begins. */
+  get electionSlowdown(): number {
+    const syncMs = Math.max(1, this.#latency.ms ?? 0, this.#peerSyncMs() ?? 0);
+    return Math.min(Math.ceil((SYNCS_PER_ELECTION * syncMs) / (ELECTION_TICKS * TICK_MS)), ELECTION_SLOWDOWN_MAX);
+  }
+
+  /** Whether a WAL write of this duration would be much faster on other nodes. Undefined if none has reported. */
+  arePeersFaster(syncMs: number): boolean | undefined {
+    const peerSyncMs = this.#peerSyncMs();
+    return peerSyncMs === undefined ? undefined : syncMs >= SLOW_FACTOR * peerSyncMs;
+  }
+
+  /** `busyUs` is the total time of the node's iterations. */
+  tick(nowMs: number, busyUs: number): void {
+    if (this.#operations === undefined) return;
+    const { log, eligibility, hints, leadership } = this.#deps;
+    for (const [node, { heardMs }] of this.#reports)
+      if (nowMs - heardMs > REPORT_AGE_MS_MAX || !hints.isUp(node)) this.#reports.delete(node);
+    this.#ages.tick(nowMs, this.#operations());
+    this.#latency.tick(nowMs, log.stats.syncs, busyUs);
+    const before = this.#state;
+    this.#state = this.#findState(nowMs);
+    this.#backoff.tick(nowMs, this.#state !== "ok");
+    eligibility.diskUnhealthy = this.#backoff.remainingMs > 0;
+    eligibility.diskStalled = this.isStalled;
+    if (this.#state !== before) {
+      hints.send();
+      this.#broadcast();
+    }
+    const intervalMs = this.isStalled ? STALLED_TRANSFER_MS : SLOW_TRANSFER_MS;
+    if (this.#state !== "ok" && nowMs - this.#transferredMs >= intervalMs) {
+      this.#transferredMs = nowMs;
+      leadership.transferAll();
+    }
+    if (this.isStalled) {
+      this.#guard.bar(nowMs, (replica) => this.#hasSuccessor(replica));
+      for (const { leads, requests } of this.#deps.replicas.values()) if (!leads) requests.rerouteReads();
+    } else this.#guard.release();
+    this.#recordState(nowMs);
+  }
+
+  sendReport(): void {
+    if (this.#state !== "ok" || this.#latency.ms !== undefined) this.#broadcast();
+  }
+
+  receive(from: NodeId, report: DiskReport): void {
+    this.#reports.set(from, { ...report, heardMs: this.#deps.env.monotonicMs() });
+  }
+
+  get #exchangesReports(): boolean {
+    return rulesAt(this.#deps.upgrade.levels.inForce).reportsDiskHealth;
+  }
+
+  #broadcast(): void {
+    if (!this.#exchangesReports) return;
+    const { self, map, links } = this.#deps;
+    const report = { state: this.#state, syncMs: this.#latency.ms };
+    for (const node of map.current.nodes.keys())
+      if (node !== self && links.isUp(node)) links.send(node, encodeDiskReport(report));
+  }
+
+  #findState(nowMs: number): DiskState {
+    const syncMs = this.#latency.ms ?? 0;
+    const isSlow = syncMs >= SLOW_SYNC_MS && this.arePeersFaster(syncMs) === true;
+    this.#slowSinceMs = isSlow ? (this.#slowSinceMs ?? nowMs) : undefined;
+    const ageMs = this.#ages.oldest?.ageMs ?? 0;
+    if (ageMs >= STUCK_MS + (this.#state === "stuck" ? 0 : this.#deps.log.loadAllowanceMs)) return "stuck";
+    if (ageMs >= STALLED_MS) return "stalled";
+    return nowMs - (this.#slowSinceMs ?? nowMs) >= SLOW_CONFIRM_MS ? "slow" : "ok";
+  }
+
+  #peerSyncMs(): number | undefined {
+    const { map, replicas } = this.#deps;
+    const nodes = new Set<NodeId>();
+    for (const group of replicas.keys()) for (const { node } of membersOf(map.current, group)) nodes.add(node);
+    return upperMedian([...nodes].flatMap((node) => this.#reports.get(node)?.syncMs ?? []));
+  }
+
+  /** Whether another voter would be a better leader. Even a slow or full disk is better than a stuck one. */
+  #hasSuccessor({ group, id, stateMachine }: Replica): boolean {
+    const { map, hints } = this.#deps;
+    const acceptsIneligible = this.#state === "stuck" && this.#exchangesReports;
+    return membersOf(map.current, group).some(({ node, replica }) => {
+      if (replica === id || stateMachine.applied.confState.learners.includes(replica)) return false;
+      if (!hints.isUp(node) || hints.isVoteOnly(node, group)) return false;
+      return !hints.isIneligible(node) || (acceptsIneligible && !isStall(this.#reports.get(node)?.state));
+    });
+  }
+
+  #recordState(nowMs: number): void {
+    const state = this.#state === "stalled" ? "slow" : this.#state;
+    if (state === this.#recordedState) return;
+    if (nowMs - (this.#recordedMs.get(state) ?? Number.NEGATIVE_INFINITY) < EVENT_INTERVAL_MS) return;
+    this.#recordedState = state;
+    this.#recordedMs.set(state, nowMs);
+    recordEvent(this.#deps.env, {
+      kind: state === "ok" ? "disk-recovered" : `disk-${state}`,
+      text: diskFindingOf(this.health),
+    });
+  }
+}
