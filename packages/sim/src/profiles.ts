@@ -285,6 +285,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.3,
   },
+  "faulty-disks": {
+    what: "one kind of disk operation hangs or is slow, on one node or all, and clients check how soon they are served",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.3,
+  },
   "full-disks": {
     what: "all disks are nearly full at times, with crashes, retries and requests over several shards",
     faults: ["crash", "cut", "transfer leader"],

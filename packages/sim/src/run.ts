@@ -17,6 +17,7 @@ import type { EngineKind } from "./engine/index.ts";
 import { EVICTION, playEviction } from "./eviction/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
+import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
 import { MACHINES, playMachines } from "./machines/index.ts";
@@ -118,6 +119,7 @@ export function runSeed(options: RunOptions): RunResult {
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
+    if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === MACHINES) return runScripted(options, playMachines);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);

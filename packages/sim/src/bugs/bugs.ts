@@ -8,6 +8,7 @@ import { ceilingBugs } from "./ceiling-bugs.ts";
 import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
+import { diskHealthBugs } from "./disk-health-bugs.ts";
 import { evictionBugs } from "./eviction-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
@@ -456,6 +457,7 @@ export const bugs: readonly Bug[] = [
   ...moveBugs,
   ...clockBugs,
   ...machineBugs,
+  ...diskHealthBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...memberBugs,

@@ -42,7 +42,7 @@ export { ArchiveSource } from "./archive/source.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
 export type { DataSizeStatus } from "./data-size/data-size.ts";
-export { DiskMonitor, ElectionGuard } from "./disk-health/index.ts";
+export { DiskMonitor, ElectionGuard, LeadershipBackoff, OperationAges } from "./disk-health/index.ts";
 export { SkipDecider, type SkipOrder, StoppedReplicas, skippedFileOf } from "./failed-commands/index.ts";
 export { HistoryGuard } from "./history-guard.ts";
 export {

@@ -8,4 +8,6 @@
  */
 
 export { ElectionGuard } from "./election-guard.ts";
+export { LeadershipBackoff } from "./leadership-backoff.ts";
 export { type DiskHealth, DiskMonitor, diskFindingOf } from "./monitor.ts";
+export { OperationAges } from "./operation-ages.ts";

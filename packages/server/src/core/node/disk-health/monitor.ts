@@ -152,6 +152,9 @@ export class DiskMonitor {
 
   receive(from: NodeId, report: DiskReport): void {
     this.#reports.set(from, { ...report, heardMs: this.#deps.env.monotonicMs() });
+    // A follower wakes a quiescent leader by campaigning, which the replicas of a stalled node do not do.
+    if (!isStall(report.state)) return;
+    for (const { group, leads } of this.#deps.replicas.values()) if (leads) this.#deps.raft.wake(group);
   }
 
   get #exchangesReports(): boolean {
