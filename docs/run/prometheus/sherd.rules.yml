@@ -63,6 +63,19 @@ groups:
         annotations:
           summary: Corrupt rows were found on the disk of {{ $labels.instance }}
           description: The affected replicas were removed to be rebuilt from the other nodes. Check the disk, its cable and the memory.
+      - alert: SherdDiskStuck
+        expr: sherd_disk_stuck == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is stuck
+          description: A disk operation does not complete. The node is not ready, and other nodes lead where they can. Check the disk and the kernel's log.
+      - alert: SherdDiskSlow
+        expr: max_over_time(sherd_disk_slow[2m]) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is slow
+          description: Other nodes lead where they can. Check the disk for errors, throttling and other programs' work.
       - alert: SherdDiskFull
         expr: sherd_disk_full == 1
         for: 1m

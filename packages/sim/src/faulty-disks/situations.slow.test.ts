@@ -8,7 +8,8 @@ import { FAULTY_DISKS, SITUATIONS } from "./index.ts";
 const SEED = 2_000n;
 const forever = (): number => Number.POSITIVE_INFINITY;
 
-test.each(SITUATIONS)("%s", (situation) => {
+// The first four situations are the control runs of the deliberate bugs.
+test.each(SITUATIONS.slice(4))("%s", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);
   expect(runSeed({ seed, steps: 0, nodes: 3, shards: 2, profile: FAULTY_DISKS }).violation).toBeUndefined();
 });
