@@ -205,10 +205,8 @@ class WriteAheadLog implements Log {
   readNow(group: GroupId, from: Index, to: Index): Entry[] {
     const state = this.#groups.get(group);
     if (from >= to) return [];
-    assert(
-      state !== undefined && from > state.truncatedIndex && to <= state.last + 1,
-      "the log has the requested entries",
-    );
+    const isInLog = state !== undefined && from > state.truncatedIndex && to <= state.last + 1;
+    assert(isInLog, "the log has the requested entries");
     return this.#reader.readNow(state, from, to);
   }
 
@@ -470,9 +468,8 @@ class WriteAheadLog implements Log {
     if (verdict === "hangs") {
       coverageProbe("log: write hangs");
       const path = this.#segments.get(this.#writing.segmentNumber)?.path ?? "a new segment";
-      this.#env.fatal(
-        new SherdError("SHERD_DISK_HANGS", `A write to ${path} has been running for ${Math.round(runningMs)} ms.`),
-      );
+      const detail = `A write to ${path} has been running for ${Math.round(runningMs)} ms.`;
+      this.#env.fatal(new SherdError("SHERD_DISK_HANGS", detail));
     } else if (verdict === "slow") {
       coverageProbe("log: slow write");
       this.#handler.onSlowWrite(runningMs);
