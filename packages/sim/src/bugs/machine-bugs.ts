@@ -33,8 +33,6 @@ export const machineBugs: readonly Bug[] = withProfile(MACHINES, [
     name: "new-shard-avoids-dead-machine",
     what: "a new shard gets two voters on one machine while another is down",
     make: () => patched(Spread, () => ({ allows: () => true })),
-    // This is the first reshard in which any two machines have nodes for all replicas.
-    firstSeed: 9n,
     breaks: "no machine gets a second voter",
   },
   {

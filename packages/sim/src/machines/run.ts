@@ -198,6 +198,11 @@ class Run {
 
   #addShard({ node, process }: SimHost): void {
     const order = { kind: "shards", count: SHARDS + 1 } as const;
+    // Placement treats a machine as running until its links have timed out.
+    this.#until("a silent machine", () =>
+      this.#hosts.some(({ info }) => info.id !== node?.id && node?.isUp(info.id) === false),
+    );
+    this.#runFor(REACTION_MS);
     this.#until("a new shard", () => {
       if (node?.map.reshard === undefined) process?.run(() => node?.reshard({ order }, () => {}));
       this.#runFor(1_000);

@@ -22,5 +22,7 @@ test("an upgrade and a node that changes its machine delay repairs, but a node t
   };
   expect([isStableAt(0, 4, "a"), isStableAt(2, 4, "a"), isStableAt(2.5, 5, "a")]).toEqual([false, false, false]);
   expect(isStableAt(3, 5, "a", "b")).toBe(true);
+  expect(stability.newNodes.size).toBe(1);
   expect([4, 4.5, 5].map((periods) => isStableAt(periods, 5, "a", "c"))).toEqual([false, false, true]);
+  expect(stability.newNodes.size).toBe(0);
 });

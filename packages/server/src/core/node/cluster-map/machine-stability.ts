@@ -7,9 +7,11 @@ import { type ClusterMap, machineOf, type RecordedLevels } from "../../replicati
  */
 export const MACHINES_STABLE_MS = 30_000;
 
-/** Tracks when a node has last changed its machine. Every node does, so that a new leader of the meta group knows. */
+/** Tracks when nodes join or change their machines. Every node does, so that a new leader of the meta group knows. */
 export class MachineStability {
   isStable = false;
+  /** When each node that has joined in the last MACHINES_STABLE_MS did so. */
+  readonly newNodes: Map<NodeId, number> = new Map();
   #map: ClusterMap;
   #changedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -22,6 +24,8 @@ export class MachineStability {
     // Nodes declare their machines just after an upgrade is finished.
     const isUpgrading = !hasMachines && !rulesAt(createdLevel).hasMachines;
     if (isUpgrading || (map.nodes !== this.#map.nodes && hasChangedMachine(this.#map, map))) this.#changedAtMs = nowMs;
+    for (const [node, atMs] of this.newNodes) if (nowMs - atMs >= MACHINES_STABLE_MS) this.newNodes.delete(node);
+    for (const node of map.nodes.keys()) if (!this.#map.nodes.has(node)) this.newNodes.set(node, nowMs);
     this.#map = map;
     this.isStable = hasMachines && nowMs - this.#changedAtMs >= MACHINES_STABLE_MS;
   }

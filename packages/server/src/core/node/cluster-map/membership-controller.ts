@@ -146,11 +146,12 @@ export class MembershipController {
     const corrupt = new Set(this.#corruptReportedAtMs.keys());
     const unreachableMs = (node: NodeId): number =>
       env.monotonicMs() - (this.#unreachableSinceMs.get(node) ?? env.monotonicMs());
-    const areMachinesStable = this.#machines.isStable;
+    const { isStable: areMachinesStable, newNodes } = this.#machines;
     const steps = nextSteps(map, {
       reports,
       corrupt,
       areMachinesStable,
+      newNodes,
       isUp: (node) => hints.isUp(node),
       unreachableMs,
     });

@@ -41,6 +41,8 @@ export interface Observations {
   readonly corrupt: ReadonlySet<ReplicaId>;
   /** True once the upgrade is finished and no node has changed its machine for a while. Repairs wait for that. */
   readonly areMachinesStable?: boolean;
+  /** The nodes that have joined so recently that others of their machine may be about to follow. */
+  readonly newNodes?: Pick<ReadonlySet<NodeId>, "has">;
   isUp(node: NodeId): boolean;
   /** How long the node has been unreachable, or 0 if it is reachable. */
   unreachableMs(node: NodeId): number;
@@ -201,9 +203,14 @@ class ClusterView {
   /** Returns the best reachable node for another replica of the group. */
   nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    return this.staying
+    const nodes = this.staying
       .filter((node) => !taken.has(node) && this.observed.isUp(node) && this.mayHost(group, node))
-      .sort(this.byFitness(group))[0];
+      .sort(this.byFitness(group));
+    const lost = this.draft.membership.leaving.filter(({ node, why }) => why === "replaced" && taken.has(node));
+    if (lost.length === 0 || !this.spreadOf(group).isStrict) return nodes[0];
+    // Each successor gets its predecessor's replicas. Otherwise the first to start would get those of the whole machine.
+    const own = nodes.find((node) => lost.some(({ successor }) => successor === node));
+    return own ?? nodes.find((node) => this.observed.newNodes?.has(node) !== true);
   }
 
   /** Returns those of `voters` that are on the replica's machine, if that machine may have only one voter. */

@@ -221,3 +221,16 @@ test("a corrupt replica is rebuilt on its own machine", () => {
   model.settle().expectFullyReplicated(3);
   expect(model.layouts).toEqual(["abc"]);
 });
+
+test("the first successor on a machine leaves the other nodes' replicas to their successors, for a while", () => {
+  const model = new Machines("aaabbbccc", 8).settle();
+  const made = model.made;
+  model.lose(7, 8, 9);
+  for (const [at, number] of [7, 8].entries()) {
+    model.join(number + 10, "d", `n${number}`);
+    model.newNodes.add(id(number + 10));
+    expect(model.settle().made - made).toBe(3 * (at + 1));
+  }
+  model.newNodes.clear();
+  expect(model.settle().layouts).toEqual(["abd"]);
+});

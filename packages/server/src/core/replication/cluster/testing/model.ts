@@ -37,6 +37,7 @@ export class Model {
   /** Replicas that have received a snapshot. */
   made = 0;
   areMachinesStable = true;
+  readonly newNodes: Set<NodeId> = new Set();
   #version = 0;
 
   constructor(nodes: number, shards: number, copies: number, metaReplicas: number = nodes >= 3 ? 3 : 1) {
@@ -103,6 +104,7 @@ export class Model {
       reports,
       corrupt: this.damaged,
       areMachinesStable: this.areMachinesStable,
+      newNodes: this.newNodes,
       isUp,
       unreachableMs,
     });
