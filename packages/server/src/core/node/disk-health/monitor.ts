@@ -29,7 +29,7 @@ const SLOW_TRANSFER_MS = 5_000;
 /** In an election, the candidate and then a voter each wait for the WAL write in flight and for their own. */
 const SYNCS_PER_ELECTION = 4;
 /** The latency may be out of date, so it must not delay an election for long. */
-const ELECTION_SLOWDOWN_MAX = 8;
+const ELECTION_SLOWDOWN_MAX = 16;
 /** Each state is recorded in the event log at most once in this time. */
 const EVENT_INTERVAL_MS = 60_000;
 
@@ -129,6 +129,7 @@ export class DiskMonitor {
     this.#state = this.#findState(nowMs);
     this.#backoff.tick(nowMs, this.#state !== "ok");
     eligibility.diskUnhealthy = this.#backoff.remainingMs > 0;
+    eligibility.electionsAreSlow = (this.#latency.ms ?? 0) >= ELECTION_TICKS * TICK_MS;
     eligibility.diskStalled = this.isStalled;
     if (this.#state !== before) {
       hints.send();

@@ -13,6 +13,8 @@ export class LeaderEligibility {
   diskUnhealthy = false;
   /** True while a disk operation does not complete. Even stale reads then go to the leaders. */
   diskStalled = false;
+  /** True if syncs are so slow that a change of leader takes seconds. Leaders then do not move for balance or traffic. */
+  electionsAreSlow = false;
   /**
    * True if a write was slow recently. If all nodes have slow disks, they keep leading, or leadership would only
    * circulate.

@@ -126,7 +126,9 @@ export class Leadership {
       // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
       if (replica.role === Role.leader && !replica.serves) this.#transferToAnyMember(replica);
     }
-    if (this.#deps.traffic.tick(nowMs, this.#leads)) this.#followTraffic();
+    const hasWindowEnded = this.#deps.traffic.tick(nowMs, this.#leads);
+    if (this.#deps.eligibility.electionsAreSlow) return;
+    if (hasWindowEnded) this.#followTraffic();
     if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
   }
 
