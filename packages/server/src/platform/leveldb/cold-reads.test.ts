@@ -1,5 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { BLOCKS_PER_PROBE, PARKED_REQUESTS_MAX, ROUNDS_MAX } from "./cold-reads.ts";
+import { BLOCKS_PER_PROBE, ColdReads, PARKED_REQUESTS_MAX, ROUNDS_MAX } from "./cold-reads.ts";
+import type { Database } from "./database.ts";
+import type { Files } from "./files.ts";
 import type { Rows } from "./testing/rows.ts";
 import { SlowDisk } from "./testing/slow-disk.ts";
 
@@ -114,6 +116,21 @@ describe("a parked request", () => {
     expect(disk.memory.tables).not.toContain(table);
     disk.settle();
     expect(values).toEqual(SOME.map(() => undefined));
+  });
+
+  test("starts its loads before it closes a table that its own lookups have evicted", () => {
+    const calls: string[] = [];
+    const files = { read: () => 1, close: () => calls.push("close") } as unknown as Files;
+    let nowMs = 0;
+    const reads = new ColdReads(files, { isAvailable: true, load: () => calls.push("load") }, () => (nowMs += 1));
+    const getMany = (): void => {
+      for (let offset = 0; reads.mayRead(7, offset, 1); offset += 1)
+        reads.files.read(7, new Uint8Array(1), 0, 1, offset);
+      reads.files.close(7);
+    };
+    const request = { kind: "getMany", id: 1, count: 0, keys: new Uint8Array(0), bytesMax: 1 } as const;
+    reads.getMany({ getMany } as unknown as Database, request, () => undefined);
+    expect(calls).toEqual(["load", "close"]);
   });
 
   test("completes although its row moves in every round", () => {

@@ -40,6 +40,8 @@ export class ColdReads implements ReadGate {
   readonly #loader: PageCacheLoader;
   readonly #latency: ReadLatency = new ReadLatency();
   readonly #parked: Map<Lookup, Parked> = new Map();
+  /** The tables that the running request has evicted from LevelDB's cache, but whose blocks it has yet to load. */
+  readonly #evicted: number[] = [];
   #isLookingUp = false;
   /** The state of the running request, if it has missed a block. */
   #current: Parked | undefined;
@@ -63,7 +65,8 @@ export class ColdReads implements ReadGate {
       },
       close: (file) => {
         readAhead.onClose(file);
-        files.close(file);
+        if (this.#current?.missing.some((extent) => extent.file === file) === true) this.#evicted.push(file);
+        else files.close(file);
       },
     };
   }
@@ -95,6 +98,7 @@ export class ColdReads implements ReadGate {
     } finally {
       this.#isLookingUp = false;
       this.#current = undefined;
+      for (const file of this.#evicted.splice(0)) this.files.close(file);
     }
   }
 
