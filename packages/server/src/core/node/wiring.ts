@@ -40,7 +40,7 @@ import { MapChanges } from "./cluster-map/map-changes.ts";
 import { MembershipController } from "./cluster-map/membership-controller.ts";
 import { ContainedExceptions } from "./contained-exceptions.ts";
 import { DataSize } from "./data-size/data-size.ts";
-import { DiskMonitor } from "./disk-health/index.ts";
+import { DiskMonitor, type DiskReports } from "./disk-health/index.ts";
 import { EventLoop } from "./event-loop.ts";
 import { type StoppedReplicas, type StopReports, wireFailedCommands } from "./failed-commands/index.ts";
 import { HistoryGuard } from "./history-guard.ts";
@@ -153,6 +153,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     clock,
     eligibility: new LeaderEligibility(clock),
+    diskReports: new Map() as DiskReports,
     executionLoad: new ExecutionLoad(),
     catchUp: new CatchUp(),
     quiescence: new Quiescence(),

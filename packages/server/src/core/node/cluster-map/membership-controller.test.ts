@@ -93,6 +93,7 @@ class World {
       links,
       map: { current: mapOf() },
       replicas: this.replicas,
+      diskReports: new Map(),
       hints: { reachableLeader: () => SELF, isUp: (node) => !this.down.has(node) },
       upgrade: {
         levels: { ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },

@@ -20,7 +20,7 @@ import {
   nodeOf,
 } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
-import { encodeMembers, type MembersMessage } from "../../replication/messages/index.ts";
+import { type DiskReport, encodeMembers, isDiskStall, type MembersMessage } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -38,6 +38,7 @@ interface ControllerDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
+  readonly diskReports: ReadonlyMap<NodeId | undefined, DiskReport>;
   readonly upgrade: Pick<Upgrade, "levels">;
   /** Proposes a change to the meta group, which this node leads. `complete` is always called. */
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
@@ -192,12 +193,17 @@ export class MembershipController {
     // Followers in a quiescent group do not count as recently active. Wake the group, so that heartbeats show which are
     // up.
     if (progress.some(({ peer, recentActive }) => !recentActive && peer !== id)) this.#deps.raft.wake(group);
-    const { hints, map } = this.#deps;
+    const { hints, map, diskReports } = this.#deps;
     const isUp = (peer: ReplicaId): boolean => {
       const node = nodeOf(map.current, group, peer);
       return node !== undefined && hints.isUp(node);
     };
-    const active = progress.filter(({ peer, recentActive }) => recentActive || peer === id).map(({ peer }) => peer);
+    // A stalled node answers heartbeats, but it refuses to lead, and a quorum must not depend on it.
+    const isStalled = (peer: ReplicaId): boolean =>
+      isDiskStall(diskReports.get(nodeOf(map.current, group, peer))?.state);
+    const active = progress
+      .filter(({ peer, recentActive }) => (recentActive && !isStalled(peer)) || peer === id)
+      .map(({ peer }) => peer);
     // A follower is caught up if its match index is recent, whatever its progress state in raft-rs. One that was
     // briefly down stays in the state Probe until the next entry, which may never come.
     const caughtUp = progress

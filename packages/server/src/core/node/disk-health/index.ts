@@ -9,5 +9,5 @@
 
 export { ElectionGuard } from "./election-guard.ts";
 export { LeadershipBackoff } from "./leadership-backoff.ts";
-export { type DiskHealth, DiskMonitor, diskFindingOf } from "./monitor.ts";
+export { type DiskHealth, DiskMonitor, type DiskReports, diskFindingOf } from "./monitor.ts";
 export { OperationAges } from "./operation-ages.ts";

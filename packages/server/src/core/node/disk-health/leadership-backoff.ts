@@ -9,6 +9,11 @@ export class LeadershipBackoff {
   #delayMs = 0;
   #faultyMs = Number.NEGATIVE_INFINITY;
 
+  /** True if the shortest delay has passed, and the rest is due to earlier faults. */
+  get isProlonged(): boolean {
+    return this.remainingMs > 0 && this.#delayMs - this.remainingMs >= DELAY_MS_MIN;
+  }
+
   tick(nowMs: number, isFaulty: boolean): void {
     if (isFaulty) {
       if (nowMs - this.#faultyMs >= RESET_MS) this.#delayMs = DELAY_MS_MIN;

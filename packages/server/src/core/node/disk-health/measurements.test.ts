@@ -40,8 +40,8 @@ test("the backoff doubles up to a limit, and starts again after a healthy hour",
 });
 
 test("a disk report has a fixed format", () => {
-  expect([...encodeDiskReport({ state: "slow", syncMs: 0.258 })]).toEqual([83, 1, 2, 1, 0, 0]);
-  const report = { state: "stuck", syncMs: undefined } as const;
+  expect([...encodeDiskReport({ state: "slow", syncMs: 0.258, isFallback: false })]).toEqual([83, 1, 2, 1, 0, 0, 0]);
+  const report = { state: "ok", syncMs: undefined, isFallback: true } as const;
   expect(decodeMessage(encodeDiskReport(report))).toEqual({ tag: 83, report });
-  expect(() => decodeMessage(Uint8Array.of(83, 4, 0, 0, 0, 0))).toThrow(RangeError);
+  expect(() => decodeMessage(Uint8Array.of(83, 4, 0, 0, 0, 0, 0))).toThrow(RangeError);
 });

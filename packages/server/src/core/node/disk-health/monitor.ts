@@ -1,9 +1,9 @@
-import { ELECTION_TICKS, type GroupId, type NodeId, rulesAt, TICK_MS } from "../../base/index.ts";
+import { ELECTION_TICKS, type GroupId, LOG_WRITE_SLOW_MS, type NodeId, rulesAt, TICK_MS } from "../../base/index.ts";
 import { type DiskOperation, type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
 import type { LeaderEligibility, LeaderHints, Leadership } from "../../replication/leadership/index.ts";
-import { type DiskReport, type DiskState, encodeDiskReport } from "../../replication/messages/index.ts";
+import { type DiskReport, type DiskState, encodeDiskReport, isDiskStall } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -33,7 +33,10 @@ const ELECTION_SLOWDOWN_MAX = 16;
 /** Each state is recorded in the event log at most once in this time. */
 const EVENT_INTERVAL_MS = 60_000;
 
-export interface DiskHealth extends DiskReport {
+/** The recent reports of the other nodes. `DiskMonitor` keeps them current. */
+export type DiskReports = Map<NodeId, DiskReport & { readonly heardMs: number }>;
+
+export interface DiskHealth extends Pick<DiskReport, "state" | "syncMs"> {
   readonly oldest: AgedOperation | undefined;
   /** The median of the latencies that the nodes with the other replicas report. */
   readonly peerSyncMs: number | undefined;
@@ -51,12 +54,11 @@ interface DiskMonitorDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly upgrade: Pick<Upgrade, "levels">;
+  readonly diskReports: DiskReports;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Pick<Leadership, "transferAll">;
 }
-
-const isStall = (state: DiskState | undefined): boolean => state === "stalled" || state === "stuck";
 
 /** Describes the state of a node's own disk, for the status and the event log. */
 export function diskFindingOf({ state, oldest, syncMs = 0, peerSyncMs = 0 }: DiskHealth): string {
@@ -76,7 +78,7 @@ export class DiskMonitor {
   readonly #latency: SyncLatency = new SyncLatency();
   readonly #backoff: LeadershipBackoff = new LeadershipBackoff();
   readonly #guard: ElectionGuard;
-  readonly #reports: Map<NodeId, DiskReport & { readonly heardMs: number }> = new Map();
+  readonly #reports: DiskReports;
   readonly #recordedMs: Map<DiskState, number> = new Map();
   #state: DiskState = "ok";
   #recordedState: DiskState = "ok";
@@ -86,6 +88,7 @@ export class DiskMonitor {
   /** `operations` is `NodeOptions.diskOperations`. */
   constructor(deps: DiskMonitorDependencies, operations: (() => readonly DiskOperation[]) | undefined) {
     this.#deps = deps;
+    this.#reports = deps.diskReports;
     this.#operations = operations;
     this.#guard = new ElectionGuard(deps.raft, deps.replicas);
   }
@@ -102,7 +105,7 @@ export class DiskMonitor {
   }
 
   get isStalled(): boolean {
-    return isStall(this.#state);
+    return isDiskStall(this.#state);
   }
 
   /** The factor by which the election timeout must grow, so that an election can end before the next one begins. */
@@ -148,13 +151,13 @@ export class DiskMonitor {
   }
 
   sendReport(): void {
-    if (this.#state !== "ok" || this.#latency.ms !== undefined) this.#broadcast();
+    if (this.#state !== "ok" || this.#latency.ms !== undefined || this.#backoff.isProlonged) this.#broadcast();
   }
 
   receive(from: NodeId, report: DiskReport): void {
     this.#reports.set(from, { ...report, heardMs: this.#deps.env.monotonicMs() });
     // A follower wakes a quiescent leader by campaigning, which the replicas of a stalled node do not do.
-    if (!isStall(report.state)) return;
+    if (!isDiskStall(report.state)) return;
     for (const { group, leads } of this.#deps.replicas.values()) if (leads) this.#deps.raft.wake(group);
   }
 
@@ -164,8 +167,9 @@ export class DiskMonitor {
 
   #broadcast(): void {
     if (!this.#exchangesReports) return;
-    const { self, map, links } = this.#deps;
-    const report = { state: this.#state, syncMs: this.#latency.ms };
+    const { self, map, links, eligibility } = this.#deps;
+    const isFallback = this.#backoff.isProlonged && !eligibility.hasOtherObstacle;
+    const report = { state: this.#state, syncMs: this.#latency.ms, isFallback };
     for (const node of map.current.nodes.keys())
       if (node !== self && links.isUp(node)) links.send(node, encodeDiskReport(report));
   }
@@ -176,8 +180,15 @@ export class DiskMonitor {
     this.#slowSinceMs = isSlow ? (this.#slowSinceMs ?? nowMs) : undefined;
     const ageMs = this.#ages.oldest?.ageMs ?? 0;
     if (ageMs >= STUCK_MS + (this.#state === "stuck" ? 0 : this.#deps.log.loadAllowanceMs)) return "stuck";
-    if (ageMs >= STALLED_MS) return "stalled";
+    if (ageMs >= this.#stalledFromMs()) return "stalled";
     return nowMs - (this.#slowSinceMs ?? nowMs) >= SLOW_CONFIRM_MS ? "slow" : "ok";
+  }
+
+  /** After heavy writing, a write or sync may take as long as the WAL allows, because a new leader would be no faster. */
+  #stalledFromMs(): number {
+    const kind = this.#ages.oldest?.kind;
+    if (this.isStalled || kind === "store read" || kind === "WAL read") return STALLED_MS;
+    return Math.max(STALLED_MS, LOG_WRITE_SLOW_MS + this.#deps.log.loadAllowanceMs);
   }
 
   #peerSyncMs(): number | undefined {
@@ -194,7 +205,9 @@ export class DiskMonitor {
     return membersOf(map.current, group).some(({ node, replica }) => {
       if (replica === id || stateMachine.applied.confState.learners.includes(replica)) return false;
       if (!hints.isUp(node) || hints.isVoteOnly(node, group)) return false;
-      return !hints.isIneligible(node) || (acceptsIneligible && !isStall(this.#reports.get(node)?.state));
+      const report = this.#reports.get(node);
+      if (!hints.isIneligible(node) || report?.isFallback === true) return true;
+      return acceptsIneligible && !isDiskStall(report?.state);
     });
   }
 

@@ -38,6 +38,11 @@ export class LeaderEligibility {
 
   /** True if other nodes should lead instead of this one. */
   get isIneligible(): boolean {
-    return this.shuttingDown || this.diskFull || this.diskUnhealthy || this.#slowDisk || this.#clock.isDisputed;
+    return this.diskUnhealthy || this.hasOtherObstacle;
+  }
+
+  /** True if the node would be ineligible even without `diskUnhealthy`. */
+  get hasOtherObstacle(): boolean {
+    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.isDisputed;
   }
 }

@@ -44,6 +44,7 @@ function preferred(leaves?: true, place = 0): World {
     map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
     replicas: new Map([[G, replica as unknown as Replica]]),
     eligibility,
+    diskReports: new Map(),
     hints: steadyHints((node) => node === nodes[place] || up.has(node)),
     traffic: new Traffic(),
   });
@@ -151,6 +152,7 @@ test.each<[string, Work, boolean]>([
     map: { current: map as unknown as ClusterMap },
     replicas: new Map([[G, leader as unknown as Replica]]),
     eligibility: new LeaderEligibility({ isDisputed: false }),
+    diskReports: new Map(),
     hints: steadyHints(() => true),
     traffic: new Traffic(),
   }).tick(0, 0);

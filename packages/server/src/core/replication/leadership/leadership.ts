@@ -8,6 +8,7 @@ import {
   preferredLeader,
   type ReplicaInfo,
 } from "../cluster/index.ts";
+import type { DiskReport } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
@@ -26,6 +27,7 @@ export interface LeadershipDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
   readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly">;
+  readonly diskReports: ReadonlyMap<NodeId, DiskReport>;
   /** Whether this node itself may lead. */
   readonly eligibility: LeaderEligibility;
   readonly traffic: Traffic;
@@ -227,21 +229,23 @@ export class Leadership {
 
   /** Returns false if no member can take over. */
   #transferToAnyMember(replica: Replica): boolean {
-    const transferTarget = this.#transferTarget(replica);
+    const { hints, diskReports } = this.#deps;
+    const transferTarget =
+      this.#transferTarget(replica, (node) => !hints.isIneligible(node)) ??
+      this.#transferTarget(replica, (node) => diskReports.get(node)?.isFallback === true);
     if (transferTarget === undefined) return false;
     this.#deps.raft.transferLeader(replica.group, transferTarget);
     return true;
   }
 
-  #transferTarget(replica: Replica): ReplicaId | undefined {
+  #transferTarget(replica: Replica, mayLead: (node: NodeId) => boolean): ReplicaId | undefined {
     let best: PeerProgress | undefined;
     for (const peer of this.#deps.raft.progress(replica.group)) {
       if (peer.peer === replica.id || !peer.recentActive) continue;
       const member = membersOf(this.#deps.map.current, replica.group).find(
         (candidate) => candidate.replica === peer.peer,
       );
-      if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isIneligible(member.node))
-        continue;
+      if (member === undefined || !this.#deps.hints.isUp(member.node) || !mayLead(member.node)) continue;
       if (this.#deps.hints.isVoteOnly(member.node, replica.group)) continue;
       if (best === undefined || peer.matched > best.matched) best = peer;
     }

@@ -10,24 +10,29 @@ import { MessageTag } from "./tags.ts";
 const DISK_STATES = ["ok", "slow", "stalled", "stuck"] as const;
 export type DiskState = (typeof DISK_STATES)[number];
 
+export const isDiskStall = (state: DiskState | undefined): boolean => state === "stalled" || state === "stuck";
+
 export interface DiskReport {
   readonly state: DiskState;
   /** The recent latency of WAL writes. It is undefined if there were too few. */
   readonly syncMs: number | undefined;
+  /** The disk has recovered, and only its backoff makes the node ineligible. It may lead if no eligible node can. */
+  readonly isFallback: boolean;
 }
 
 const UNKNOWN = 0xffff_ffff;
 
-export function encodeDiskReport({ state, syncMs }: DiskReport): Uint8Array {
-  const out = new ByteWriter(6);
+export function encodeDiskReport({ state, syncMs, isFallback }: DiskReport): Uint8Array {
+  const out = new ByteWriter(7);
   out.u8(MessageTag.diskReport);
   out.u8(DISK_STATES.indexOf(state));
   out.u32(syncMs === undefined ? UNKNOWN : Math.min(Math.round(syncMs * 1_000), UNKNOWN - 1));
+  out.u8(isFallback ? 1 : 0);
   return out.view();
 }
 
 export function decodeDiskReport(input: ByteReader): DiskReport {
   const [state, syncUs] = [DISK_STATES[input.u8()], input.u32()];
   if (state === undefined) throw new RangeError("an unknown state of a disk");
-  return { state, syncMs: syncUs === UNKNOWN ? undefined : syncUs / 1_000 };
+  return { state, syncMs: syncUs === UNKNOWN ? undefined : syncUs / 1_000, isFallback: input.u8() === 1 };
 }

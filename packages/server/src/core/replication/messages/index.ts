@@ -9,7 +9,7 @@ export {
   type RangeDigest,
 } from "./comparison.ts";
 export { encodeDataSizes, type ShardSize } from "./data-sizes.ts";
-export { type DiskReport, type DiskState, encodeDiskReport } from "./disk-report.ts";
+export { type DiskReport, type DiskState, encodeDiskReport, isDiskStall } from "./disk-report.ts";
 export * from "./forward.ts";
 export { encodeHistory, encodeHistoryRequest, type HistoryReport } from "./history.ts";
 export * from "./key-changes.ts";
