@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { clusterId, type NodeId, nodeId } from "../../base/index.ts";
-import { emptyMap, type NodeInfo } from "../cluster/index.ts";
+import { type ClusterMap, emptyMap, type NodeInfo } from "../cluster/index.ts";
 import { ClockVotes } from "./clock-votes.ts";
 import { ClusterClock } from "./cluster-clock.ts";
 
@@ -134,3 +134,14 @@ test.for([
     expect(view.run(5_000, [...errors]).at(-1)).toBe(expected);
   },
 );
+
+test.for([
+  { lost: [1, 2], isKnown: true },
+  { lost: [], isKnown: false },
+])("a machine with the whole meta group trusts its clock only if the others are lost: %j", ({ lost, isKnown }) => {
+  const nodes = new Map(["a", "b", "c"].map((machine, at) => [node(at), { machine }]));
+  const leaving = lost.map((at) => ({ node: node(at), why: "replaced" }));
+  const votes = new ClockVotes({ current: { nodes, membership: { leaving } } as unknown as ClusterMap });
+  const env = { monotonicMs: () => 0, wallMs: () => START_MS, log: () => {} };
+  expect(new ClusterClock(node(0), env, () => [node(0)], votes).isKnown).toBe(isKnown);
+});

@@ -1,6 +1,5 @@
 import type { GroupId, NodeId } from "../../base/index.ts";
 import type { Clock, Env } from "../../env/index.ts";
-import { MAJORITY_MACHINES_MIN } from "../cluster/index.ts";
 import type { ClockVotes } from "./clock-votes.ts";
 
 /** A node follows corrections of its wall clock up to this size. A larger step needs a majority. */
@@ -216,8 +215,7 @@ export class ClusterClock implements Clock {
     const votes = new Set([this.#self, ...this.#samples.keys()].map((node) => this.#votes.voteOf(node)));
     const heard = votes.size;
     for (const node of voters) votes.add(this.#votes.voteOf(node));
-    // One machine is no majority even if it still has all voters of the meta group.
-    const majority = (Math.max(votes.size, this.#votes.areByMachine() ? MAJORITY_MACHINES_MIN : 0) >> 1) + 1;
+    const majority = (Math.max(votes.size, this.#votes.countMin()) >> 1) + 1;
     this.#isAlone = majority === 1;
     this.#majorityHeardMs = heard >= majority ? (this.#majorityHeardMs ?? nowMs) : undefined;
     this.#follow(ownMs, nowMs);
