@@ -107,3 +107,18 @@ test("no host gets a second node before the upgrade is finished, or beyond the l
   await expect(grow(fakes.request, { ...growing, nodesPerHost: 60 })).rejects.toThrow("the limit is 256");
   expect(fakes.joined).toEqual([]);
 });
+
+test("no agent stores a zone while it may still be rolled back to a release that rejects one", async () => {
+  const { fakes, growing } = await three();
+  const cluster: GrowRequest["cluster"] = async (node) => ({ ...(await growing.cluster(node)), level: LEVEL_1 });
+  const zones = ["x", "y", "z", "x", "y"];
+  await expect(grow(fakes.request, { ...growing, cluster, zones })).rejects.toThrow("Finish the upgrade");
+  expect(fakes.joined).toEqual([]);
+});
+
+test.for([3, 4])("a zone for a host that gets no node is not dropped silently (%i hosts)", async (count) => {
+  const { fakes, growing } = await three();
+  const machines = fakes.machines.slice(0, count);
+  await grow(fakes.request, { ...growing, machines, zones: machines.map(() => "x") });
+  expect(growing.warn).toHaveBeenCalledWith(expect.stringContaining("--zones has no effect on 10.0.0.3"));
+});

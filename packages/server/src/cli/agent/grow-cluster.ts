@@ -52,7 +52,7 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
   const there = hosts.flatMap(({ hosted }) => hosted);
   // An interrupted attempt may have given a replaced host only some of its nodes.
   const mayBePartial = there.length > hosts.length && there.some(({ report }) => !report.begun);
-  if (!mayBePartial && hosts.every(({ hosted }) => hosted.length >= nodesPerHost))
+  if (!mayBePartial && desired.zones === undefined && hosts.every(({ hosted }) => hosted.length >= nodesPerHost))
     return startNew(request, machines, location);
   const [known] = there
     .filter(({ report }) => report.state === "ready")
@@ -62,10 +62,10 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
     throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
   }
   const { members, joining, level } = await desired.cluster(known);
-  if (nodesPerHost > 1) checkKnowsMachines(location, level);
+  if (nodesPerHost > 1 || desired.zones !== undefined) checkKnowsMachines(location, level);
   planReplacements(hosts, members, desired);
   planNewNodes(hosts, members, known, desired);
-  const zones = hosts.map((host, at) => zoneToStore(host, members, desired.zones?.[at]));
+  const zones = hosts.map((host, at) => zoneToStore(host, members, desired.zones?.[at], warn));
   for (const [at, { machine, added }] of hosts.entries()) {
     for (const node of added) await request(machine, "join", { location, node: { ...node, zone: zones[at] }, joining });
   }
@@ -80,9 +80,10 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
   return startNew(request, machines, location);
 }
 
+/** Before that, a host could get several replicas of a shard, and an agent that is rolled back would reject a stored zone. */
 function checkKnowsMachines(location: string, level: Level | undefined): void {
   if (level !== undefined && rulesAt(level).hasMachines) return;
-  const detail = `${location} does not report a finished upgrade to 0.5.0, so it could put several replicas of a shard on one host.`;
+  const detail = `${location} does not report a finished upgrade to 0.5.0, which --nodes-per-host and --zones need.`;
   throw new SherdError("SHERD_MACHINE_REFUSED", detail, {
     advice: "Finish the upgrade first. `sherd cluster upgrade` shows what is missing.",
   });
@@ -131,14 +132,18 @@ function planNewNodes(
 
 /** Returns the zone for a host's new nodes. There is none to store if the agent has its own, or knows no zones. */
 function zoneToStore(
-  { report: { labels }, hosted, added }: Host,
+  { machine, report: { labels }, hosted, added }: Host,
   members: readonly Member[],
   wanted: string | undefined,
+  warn: GrowRequest["warn"],
 ): string | undefined {
   if (labels === undefined || labels.zone !== undefined) return undefined;
   const names = [...hosted.map(({ report }) => report), ...added].map(({ name }) => name);
   const member = members.find(({ name, zone }) => zone !== undefined && names.includes(name));
   if (member !== undefined) checkSameZone(wanted, member.zone, member.name);
+  else if (wanted !== undefined && added.length === 0 && hosted.every(({ report }) => report.begun)) {
+    warn(`--zones has no effect on ${machine.host}, which gets no node. Restart its agent with \`--zone ${wanted}\`.`);
+  }
   return wanted ?? member?.zone;
 }
 
