@@ -130,7 +130,7 @@ function warningOf(
   const remedy =
     count < 3
       ? `Add a node on a third ${kind}.`
-      : "The cluster spreads the replicas by itself while its nodes are running and no upgrade is unfinished.";
+      : `The cluster spreads the replicas once all nodes are running and any upgrade is finished. If this warning remains, add machines${kind === "zone" ? " to the other zones" : ""}.`;
   const doubt = " Machines are assumed from the nodes' hosts. If that is wrong, start each node with `--machine NAME`.";
   return {
     text: `A single ${kind} holds the quorum of ${namesOf(map, misplaced)}, so its loss can lose acknowledged writes.`,
