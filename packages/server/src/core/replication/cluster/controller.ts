@@ -291,8 +291,9 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
     return remove(report, leaving, successors, learner);
   }
   if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
-  if (staying.length >= wanted) return unconfigured.length === 0 ? "converged" : "wait";
   if (unconfigured.length > 0) return "wait";
+  // A leaving voter that `departingVoters` holds back needs a replacement, even if enough others stay.
+  if (staying.length >= wanted && staying.length === report.voters.length) return "converged";
   return addReplica(view, group, configured);
 }
 

@@ -234,3 +234,17 @@ test("the first successor on a machine leaves the other nodes' replicas to their
   model.newNodes.clear();
   expect(model.settle().layouts).toEqual(["abd"]);
 });
+
+test.for(["removed", "replaced"])("a node is %s at any step of the meta group's shrinking", (why) => {
+  for (let turns = 0; turns < 6; turns += 1) {
+    const model = new Machines("aabbcc", 1, 1);
+    for (let turn = 0; turn < turns; turn += 1) model.turn(() => true);
+    if (why === "removed") model.operator((draft) => drainNode(draft, "n5", why));
+    else {
+      model.lose(5);
+      model.join(7, "c", "n5");
+    }
+    model.settle().expectFullyReplicated(1);
+    expect([model.votersOf(META_GROUP), model.map.nodes.has(id(5))]).toEqual(["abc", false]);
+  }
+});
