@@ -38,7 +38,8 @@ export async function start(data: string, ...args: string[]): Promise<Started> {
   const launcher = new SherdProcess(["start", "--data", data, ...flags, ...args]);
   onTestFinished(async ({ task }) => {
     if (task.result?.state === "fail") console.error(launcher.output);
-    await launcher.signal("SIGKILL");
+    // After SIGKILL, the nodes would still write to their directories while those are removed.
+    await launcher.signal("SIGTERM");
   });
   const sleep = new SleepMeter(launcher.pid);
   await eventually("the launcher to be ready", 60_000, () => {

@@ -47,7 +47,7 @@ test("`sherd start` hands certificates on to its nodes", async () => {
   const data = join(authority.directory, "data");
   const where = ["--data", data, ...ports, "--peer-port", `${peer}`, "--http-port", `${http}`];
   const launcher = new SherdProcess(["start", "--nodes", "1", ...where, ...flagsOf(files), "--tls-client-auth", "no"]);
-  onTestFinished(async () => void (await launcher.signal("SIGKILL")));
+  onTestFinished(async () => void (await launcher.signal("SIGTERM")));
   await eventually("the launcher to be ready", 60_000, () => {
     if (!launcher.running) throw new Error(launcher.output);
     return launcher.output.includes("Ready after") ? true : undefined;
