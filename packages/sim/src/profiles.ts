@@ -364,9 +364,15 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   },
 };
 
+/** Seeds below this one skip the profiles of `ONLY_IN_HIGH_SEEDS`, so that the cached seeds keep their profiles. */
+const ALL_PROFILES_SEED_MIN = 2000n;
+const ONLY_IN_HIGH_SEEDS = ["machines", "faulty-disks"];
+
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {
-  const names = Object.keys(PROFILES).filter((name) => name !== "machines" && name !== "faulty-disks");
+  const names = Object.keys(PROFILES).filter(
+    (name) => seed >= ALL_PROFILES_SEED_MIN || !ONLY_IN_HIGH_SEEDS.includes(name),
+  );
   const count = BigInt(names.length);
   return names[Number((seed + count - 1n) % count)] as string;
 }
