@@ -74,9 +74,14 @@ test("a node whose WAL writes take 300 ms stops leading, and stays ready", async
     return leadsNothing();
   });
   const load = setInterval(() => void redis.incr("counter"), 100);
-  await shows(FAULTY, "/status", /the disk is slow: WAL writes take \d+ ms/).finally(() => clearInterval(load));
-  await redis.ping();
-  await shows(HEALTHY, "/status", /the disk of node-1 is slow/);
-  await shows(FAULTY, "/metrics", /^sherd_disk_slow 1$/m);
-  await shows(FAULTY, "/readyz", /^ready/);
+  // Without writes, a slow moment of the host would stay in the other nodes' latencies for a minute.
+  try {
+    await shows(FAULTY, "/status", /the disk is slow: WAL writes take \d+ ms/);
+    await shows(HEALTHY, "/status", /the disk of node-1 is slow/);
+    await shows(FAULTY, "/metrics", /^sherd_disk_slow 1$/m);
+    await shows(FAULTY, "/readyz", /^ready/);
+  } finally {
+    clearInterval(load);
+    await redis.ping();
+  }
 });

@@ -60,3 +60,20 @@ test("a long sync after heavy writing moves no leader", () => {
   scenario.runFor(2_500);
   expect(scenario.leader().name).not.toBe(leader.name);
 });
+
+test("a leader does not count on a follower whose disk is stuck", () => {
+  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
+  const leader = scenario.leader();
+  const follower = scenario.others(leader)[0]!;
+  const cause = () =>
+    leader
+      .node!.inspect()
+      .quorumRisks()
+      .find(({ group, domain }) => group === scenario.group && domain === "node")!.risk?.cause;
+  stall(scenario, [follower]);
+  scenario.runFor(4_000);
+  expect(cause()).toBe("outage");
+  follower.heal();
+  scenario.runFor(2_000);
+  expect(cause()).toBeUndefined();
+});

@@ -217,7 +217,7 @@ export class EventLoop {
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
-    this.#deps.diskMonitor.tick(nowMs, this.iterations.sumUs);
+    this.#deps.diskMonitor.tick(nowMs, this.iterations);
     // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
     if (clock.tick(nowMs)) hints.send();
     if (clock.isDisputed) leadership.transferAll();

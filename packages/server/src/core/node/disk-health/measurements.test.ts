@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DurationHistogram } from "../../base/index.ts";
 import { decodeMessage, encodeDiskReport } from "../../replication/messages/index.ts";
 import { LeadershipBackoff } from "./leadership-backoff.ts";
 import { OperationAges } from "./operation-ages.ts";
@@ -13,20 +14,23 @@ test("neither a long compaction nor a long command makes an operation old", () =
 });
 
 test.each([
-  ["slow writes", [300, 300, 300, 300, 300], 0, 300],
-  ["a burst", [1, 1, 1, 900, 900], 0, 1],
-  ["a busy main thread", [300, 300, 300, 300, 300], 299, 1],
-  ["too few writes", [300, 300], 0, undefined],
-])("the sync latency with %s", (_name, writesMs, busyMs, expected) => {
+  ["slow writes", [300, 300, 300, 300, 300], [], 300],
+  ["a burst", [1, 1, 1, 900, 900], [], 1],
+  ["a busy main thread", [300, 300, 300, 300, 300], [299], 1],
+  ["slow writes among many short reads", [300, 300, 300, 300, 300], new Array<number>(500).fill(1), 298],
+  ["too few writes", [300, 300], [], undefined],
+])("the sync latency with %s", (_name, writesMs, iterationsMs, expected) => {
   const latency = new SyncLatency();
+  const iterations = new DurationHistogram();
   const syncs = { count: 0, sumUs: 0 };
   for (const ms of writesMs) {
     syncs.count += 1;
     syncs.sumUs += 1_000 * ms;
-    latency.tick(1_000 * syncs.count, syncs, 1_000 * busyMs * syncs.count);
+    for (const busyMs of iterationsMs) iterations.recordMs(busyMs);
+    latency.tick(1_000 * syncs.count, syncs, iterations);
   }
   expect(latency.ms).toBe(expected);
-  latency.tick(70_000, syncs, 0);
+  latency.tick(70_000, syncs, iterations);
   expect(latency.ms).toBeUndefined();
 });
 

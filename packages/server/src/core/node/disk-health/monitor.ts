@@ -1,4 +1,12 @@
-import { ELECTION_TICKS, type GroupId, LOG_WRITE_SLOW_MS, type NodeId, rulesAt, TICK_MS } from "../../base/index.ts";
+import {
+  type DurationHistogram,
+  ELECTION_TICKS,
+  type GroupId,
+  LOG_WRITE_SLOW_MS,
+  type NodeId,
+  rulesAt,
+  TICK_MS,
+} from "../../base/index.ts";
 import { type DiskOperation, type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
@@ -108,6 +116,11 @@ export class DiskMonitor {
     return isDiskStall(this.#state);
   }
 
+  /** Whether the disk of this node or of a peer is known to be stuck. */
+  isStuck(node: NodeId): boolean {
+    return (node === this.#deps.self ? this.#state : this.#reports.get(node)?.state) === "stuck";
+  }
+
   /** The factor by which the election timeout must grow, so that an election can end before the next one begins. */
   get electionSlowdown(): number {
     const syncMs = Math.max(1, this.#latency.ms ?? 0, this.#peerSyncMs() ?? 0);
@@ -120,14 +133,13 @@ export class DiskMonitor {
     return peerSyncMs === undefined ? undefined : syncMs >= SLOW_FACTOR * peerSyncMs;
   }
 
-  /** `busyUs` is the total time of the node's iterations. */
-  tick(nowMs: number, busyUs: number): void {
+  tick(nowMs: number, iterations: DurationHistogram): void {
     if (this.#operations === undefined) return;
     const { log, eligibility, hints, leadership } = this.#deps;
     for (const [node, { heardMs }] of this.#reports)
       if (nowMs - heardMs > REPORT_AGE_MS_MAX || !hints.isUp(node)) this.#reports.delete(node);
     this.#ages.tick(nowMs, this.#operations());
-    this.#latency.tick(nowMs, log.stats.syncs, busyUs);
+    this.#latency.tick(nowMs, log.stats.syncs, iterations);
     const before = this.#state;
     this.#state = this.#findState(nowMs);
     this.#backoff.tick(nowMs, this.#state !== "ok");

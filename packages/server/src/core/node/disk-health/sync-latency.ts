@@ -1,9 +1,11 @@
-import type { DurationHistogram } from "../../base/index.ts";
+import { DurationHistogram } from "../../base/index.ts";
 
 const WINDOW_MS = 1_000;
 /** The latency is the median of this many windows with writes, so a single burst does not change it. */
 const WINDOWS = 5;
 const WINDOW_AGE_MS_MAX = 60_000;
+/** A write and its sync may each complete during an iteration. */
+const ITERATIONS_PER_WRITE = 2;
 
 /** Of two middle values, it returns the higher one. */
 export const upperMedian = (values: readonly number[]): number | undefined =>
@@ -13,21 +15,27 @@ export const upperMedian = (values: readonly number[]): number | undefined =>
 export class SyncLatency {
   ms: number | undefined;
   #windows: { readonly endMs: number; readonly meanMs: number }[] = [];
-  #start = { atMs: Number.NEGATIVE_INFINITY, count: 0, waitedUs: 0 };
+  #start = { atMs: Number.NEGATIVE_INFINITY, count: 0, sumUs: 0, iterations: new DurationHistogram() };
 
   /**
-   * `busyUs` is the total time of the node's iterations. It is subtracted, because a busy thread learns late that a
-   * write has completed.
+   * A busy thread learns late that a write has completed, so the longest delay that the node's `iterations` can have
+   * caused is subtracted. Many short iterations delay a write very little.
    */
-  tick(nowMs: number, { count, sumUs }: Pick<DurationHistogram, "count" | "sumUs">, busyUs: number): void {
+  tick(
+    nowMs: number,
+    { count, sumUs }: Pick<DurationHistogram, "count" | "sumUs">,
+    iterations: DurationHistogram,
+  ): void {
     const start = this.#start;
     if (nowMs - start.atMs < WINDOW_MS) return;
-    const waitedUs = sumUs - busyUs;
-    if (count > start.count) {
-      const meanMs = Math.max(0, waitedUs - start.waitedUs) / (count - start.count) / 1_000;
-      this.#windows.push({ endMs: nowMs, meanMs });
+    const busy = iterations.since(start.iterations);
+    const writes = count - start.count;
+    if (writes > 0) {
+      const delayUs = Math.min(busy.sumUs, writes * ITERATIONS_PER_WRITE * busy.quantileUs(1));
+      this.#windows.push({ endMs: nowMs, meanMs: Math.max(0, sumUs - start.sumUs - delayUs) / writes / 1_000 });
     }
-    this.#start = { atMs: nowMs, count, waitedUs };
+    start.iterations.add(busy);
+    this.#start = { atMs: nowMs, count, sumUs, iterations: start.iterations };
     this.#windows = this.#windows.filter(({ endMs }) => nowMs - endMs < WINDOW_AGE_MS_MAX).slice(-WINDOWS);
     this.ms = this.#windows.length < WINDOWS ? undefined : upperMedian(this.#windows.map(({ meanMs }) => meanMs));
   }

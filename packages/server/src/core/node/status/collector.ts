@@ -265,13 +265,14 @@ export class StatusCollector {
   }
 
   #quorumRisks(): ReturnType<NodeObservations["quorumRisks"]> {
-    const { map, hints } = this.#deps;
+    const { map, hints, diskMonitor } = this.#deps;
     const allDomains = FailureDomains.allOf(map.current);
     return placementsOf(map.current).flatMap(({ group, replicas }) => {
       const leader = this.#deps.replicas.get(group);
       if (leader?.leads !== true) return [];
       const voterSets = voterSetsOf(leader.stateMachine.applied.confState);
-      const isWorking = (node: NodeId): boolean => hints.isUp(node) && !hints.isVoteOnly(node, group);
+      const isWorking = (node: NodeId): boolean =>
+        hints.isUp(node) && !hints.isVoteOnly(node, group) && !diskMonitor.isStuck(node);
       return allDomains.map((domains) => ({
         group,
         domain: domains.kind,
