@@ -79,7 +79,11 @@ export function layOutNodes(
       if (nodes.every(({ name }) => name !== `${stem}-${number}`)) add(`${stem}-${number}`, host);
     }
   };
-  for (const { name, host } of existing) fill(nodesOn(host).length > 1 ? name.replace(/-1$/, "") : name, host);
+  for (const { name, host } of existing) {
+    // The stem of `a-1` beside `a-2` is `a`, but `node-1` beside `node-1-2` is a stem itself.
+    const isStem = nodesOn(host).every((other) => other.name === name || other.name.startsWith(`${name}-`));
+    fill(isStem ? name : name.replace(/-1$/, ""), host);
+  }
   for (const { name, host } of listed) {
     if (nodesPerHost > 1 && nodesOn(host).length > 0) {
       throw new SherdError(
