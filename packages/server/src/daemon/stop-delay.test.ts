@@ -108,12 +108,37 @@ test.for(["leaving", "removed"])("a node waits while the corrupt replica of anot
   expect(stepOf(corrupt)).toBe("stop");
 });
 
-test("two machines that reboot at once take turns, in any order of their nodes' queries", () => {
+/** Three machines have two nodes each. Their first nodes have the meta group, and their second ones the shards. */
+function threeMachines() {
   const plan = bootstrapPlan(fileWith([1, 2, 3, 4, 5, 6]));
   const infos = [...plan.nodes.values()].map((info, at) => ({ ...info, machine: `m${at % 3}` }));
   const triple = (first: number) => infos.slice(first, first + 3).map(({ id }) => ({ node: id }) as ReplicaInfo);
   const shards = plan.shards.map((shard) => ({ ...shard, replicas: triple(3) }));
   const map = { ...plan, nodes: new Map(infos.map((info) => [info.id, info])), metaReplicas: triple(0), shards };
+  return { infos, map };
+}
+
+test("a node that is not ready may restart while a half-stopped machine waits for it", () => {
+  const { infos, map } = threeMachines();
+  const [stopped, sibling, , waiting, unready] = infos.map(({ id }) => id);
+  const delayed = (id: NodeId): NodeStatus => ({
+    ...statusOf(map, id),
+    problems: [{ ...ANNOUNCED, kind: "stop-delayed" }],
+  });
+  const all = new Map<NodeId, NodeStatus | "down">(infos.map(({ id }) => [id, statusOf(map, id)]));
+  all.set(stopped!, "down").set(waiting!, delayed(waiting!));
+  all.set(unready!, { ...statusOf(map, unready!), ready: false });
+  const stepOf = (self: NodeId) =>
+    nextStopStep(self, ANNOUNCED, map, new Map([...all].filter(([id]) => id !== self)), self !== unready);
+  expect(stepOf(waiting!)).toMatchObject({ kind: "stop-delayed" });
+  expect(stepOf(unready!)).toBe("stop");
+  // If its whole machine stops, it would not return before the other machine does.
+  all.set(sibling!, delayed(sibling!));
+  expect(stepOf(unready!)).toMatchObject({ kind: "stop-delayed" });
+});
+
+test("two machines that reboot at once take turns, in any order of their nodes' queries", () => {
+  const { infos, map } = threeMachines();
   for (let seed = 1; seed <= 100; seed += 1) {
     const random = new SeededRandom(seed, 0);
     const nodes = infos.map(({ id, machine }) => ({

@@ -34,7 +34,7 @@ export const ANNOUNCED: Problem = {
 const reports = (status: NodeStatus | NoReplyReason, ...kinds: readonly Problem["kind"][]): boolean =>
   typeof status !== "string" && status.problems.some(({ kind }) => kinds.includes(kind));
 
-/** Returns the nodes that `self` must wait for. An announced stop counts as done if `goesFirst` holds for its node. */
+/** Returns the nodes that the quorums of `self` lack. An announced stop counts as done if `goesFirst` holds for its node. */
 function awaitedNodes(
   self: NodeId,
   map: ClusterMap,
@@ -43,7 +43,7 @@ function awaitedNodes(
 ): NodeId[] {
   const { copies } = membershipOf(map);
   const staying = stayingNodesOf(map);
-  const awaited = placementsOf(map).flatMap(({ group, replicas }) => {
+  return placementsOf(map).flatMap(({ group, replicas }) => {
     const others = replicas.map(({ node }) => node).filter((node) => node !== self);
     // While replicas move, the map lists old and new ones, and a Raft configuration may have only some of them.
     const voters = replicas.filter(({ leaves }) => leaves !== true).length;
@@ -64,7 +64,6 @@ function awaitedNodes(
     });
     return missing.length < failuresMax ? [] : missing;
   });
-  return [...new Set([...awaited, ...nodesWithTurn(self, map, peers, goesFirst)])];
 }
 
 /** Returns the nodes of other machines that must stop before those of this machine do. */
@@ -73,6 +72,7 @@ function nodesWithTurn(
   map: ClusterMap,
   peers: PeerStatuses,
   goesFirst: (node: NodeId) => boolean,
+  isReady: boolean,
 ): NodeId[] {
   const machines = new Map<string, NodeId[]>();
   for (const node of stayingNodesOf(map)) {
@@ -82,6 +82,8 @@ function nodesWithTurn(
   const own = machines.get(failureDomainOf(map, self)) ?? [];
   const shows = (node: NodeId, ...kinds: readonly Problem["kind"][]): boolean =>
     reports(peers.get(node) ?? "down", ...kinds);
+  // The machine whose turn it is may be waiting for this node, which may need its restart to become ready.
+  if (!isReady && !own.some((node) => shows(node, "stop-announced", "stop-delayed"))) return [];
   const hasBegun = (nodes: readonly NodeId[]): boolean =>
     nodes.some((node) => peers.get(node) === "down" || shows(node, "stopping"));
   return [...machines.values()].flatMap((nodes) => {
@@ -96,14 +98,23 @@ function nodesWithTurn(
  * Decides whether the node stops now, or else what its status shows next. `shown` must have been in its status since
  * before the peers were asked.
  */
-export function nextStopStep(self: NodeId, shown: Problem, map: ClusterMap, peers: PeerStatuses): Problem | "stop" {
+export function nextStopStep(
+  self: NodeId,
+  shown: Problem,
+  map: ClusterMap,
+  peers: PeerStatuses,
+  isReady = true,
+): Problem | "stop" {
   const isClusterStopping = [...peers.values()].every(
     (status) => status === "down" || reports(status, "stop-announced", "stop-delayed", "stopping"),
   );
   if (isClusterStopping) return "stop";
-  if (shown === ANNOUNCED && awaitedNodes(self, map, peers, () => true).length === 0) return "stop";
+  const awaitedIf = (goesFirst: (node: NodeId) => boolean): NodeId[] => [
+    ...new Set([...awaitedNodes(self, map, peers, goesFirst), ...nodesWithTurn(self, map, peers, goesFirst, isReady)]),
+  ];
+  if (shown === ANNOUNCED && awaitedIf(() => true).length === 0) return "stop";
   const rankOf = (node: NodeId): string => `${failureDomainOf(map, node)} ${node}`;
-  const awaited = awaitedNodes(self, map, peers, (node) => rankOf(node) < rankOf(self));
+  const awaited = awaitedIf((node) => rankOf(node) < rankOf(self));
   if (awaited.length === 0) return ANNOUNCED;
   const names = awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ");
   const text = `the node was told to stop, but waits for ${names} to be ready, because a quorum would be lost`;
@@ -121,7 +132,7 @@ export async function delayStop(node: Node, msMax: number, warn: (text: string) 
   while (performance.now() < untilMs) {
     const { id, map } = node;
     const replies = await Promise.all([...map.nodes.keys()].filter((other) => other !== id).map(ask));
-    const next = nextStopStep(id, shown, map, new Map(replies));
+    const next = nextStopStep(id, shown, map, new Map(replies), node.status().ready);
     if (next === "stop") return;
     if (next !== ANNOUNCED && next.text !== shown.text) warn(next.text);
     shown = next;
