@@ -77,3 +77,22 @@ test("a leader does not count on a follower whose disk is stuck", () => {
   scenario.runFor(2_000);
   expect(cause()).toBeUndefined();
 });
+
+test("a former leader whose store hangs forwards writes once its own proposals have timed out", () => {
+  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED, undefined, {}, 0, undefined, {
+    store: { cacheBytesMax: 16_384, memtableBytesMax: 131_072, flushBytes: 32_768 },
+  });
+  const leader = scenario.leader();
+  const write = (kind: "set" | "append") =>
+    Array.from({ length: 64 }, (_, at) => {
+      const operation = scenario.send(leader, kind, `key:${at}`, false, 2_000);
+      scenario.runFor(250);
+      return operation;
+    });
+  write("set");
+  leader.disk.operations.delays.set("store read", () => Number.POSITIVE_INFINITY);
+  const outcomes = write("append").map(({ outcome }) => outcome);
+  expect(healthOf(leader).state).toBe("stuck");
+  expect(outcomes).toContain("unknown");
+  expect(new Set(outcomes.slice(-8))).toEqual(new Set(["done"]));
+});
