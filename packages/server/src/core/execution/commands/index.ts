@@ -32,6 +32,7 @@ export { defineInternalCommand, type FixedLevel } from "./define.ts";
 export { hasOtherShards, ONE_SHARD } from "./derived-keys.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
 export { diskFullError, isKnownToAddData } from "./disk-space.ts";
+export { mayBeLong } from "./duration.ts";
 export {
   crossShard,
   crossSlot,

@@ -1,5 +1,5 @@
 import { coverageProbe, type GroupId, isLargeRequest } from "../../base/index.ts";
-import { loggedReadOf } from "../../execution/commands/index.ts";
+import { loggedReadOf, mayBeLong } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
@@ -12,28 +12,6 @@ import { type InFlightRequest, SEVERAL_SHARDS, type ShardOrder, TO_COORDINATOR }
 const BATCH_ROUND_TRIPS = 4;
 /** A write or a change of shards counts as recent for this many requests. */
 const RECENT_REQUESTS = 16;
-
-/** The writes that may read all of a large value, however short their arguments are. */
-const READS_WHOLE_VALUES: ReadonlySet<string> = new Set([
-  "bitop",
-  "copy",
-  "georadius",
-  "georadiusbymember",
-  "geosearchstore",
-  "linsert",
-  "lrem",
-  "move",
-  "rename",
-  "renamenx",
-  "sdiffstore",
-  "sinterstore",
-  "sort",
-  "sunionstore",
-  "zdiffstore",
-  "zinterstore",
-  "zrangestore",
-  "zunionstore",
-]);
 
 type NodeView = Pick<NodeApi, "map" | "rulesOf" | "leaderOf" | "isUp" | "largeRequests">;
 
@@ -139,10 +117,7 @@ export class PathChooser {
   /** The coordinator has lower limits than a shard, and a long request there holds up all cross-shard requests. */
   #isLikelyShort({ spec, args, scriptId }: InFlightRequest): boolean {
     if (scriptId !== NOT_A_SCRIPT && !this.#scripts.isFrequent(scriptId)) return false;
-    if (isLargeRequest(args, this.#node.largeRequests)) return false;
-    if (spec.commandsIn === undefined) return !READS_WHOLE_VALUES.has(spec.name);
-    for (const command of spec.commandsIn(args)) if (READS_WHOLE_VALUES.has(command.spec.name)) return false;
-    return true;
+    return !isLargeRequest(args, this.#node.largeRequests) && !mayBeLong(spec, args);
   }
 
   #mayLog(request: InFlightRequest): boolean {
