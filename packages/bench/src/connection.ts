@@ -9,6 +9,7 @@ import { groupId, LARGE_REQUEST_LIMITS, LEVEL_NEWEST, nodeId, REQUEST_LIMITS } f
 import { ReplyMemory } from "sherd/core/execution/admission";
 import { type CommandContext, type Handler, OK, RETHROW, type Reply, runHandler } from "sherd/core/execution/commands";
 import type { NodeApi, Request } from "sherd/core/node";
+import { newPathCounts } from "sherd/core/node";
 import type { ServerInfo } from "sherd/core/service/admin";
 import { type ClientSocket, Connections } from "sherd/core/service/connection";
 import type { Row } from "sherd/core/storage/store";
@@ -112,6 +113,8 @@ class FakeNode {
       requestIteration: () => {},
       changeMembers: () => undefined,
       ownerChanges: 0,
+      isCoordinatorSaturated: false,
+      pathCounts: newPathCounts(),
       atomicReads: { reads: 0, conflicts: 0 },
       changeSettings: () => undefined,
       archive: undefined as never,

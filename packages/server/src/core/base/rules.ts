@@ -215,6 +215,11 @@ const FIRST_LEVELS = {
   // Level 5: split histories
   /** Replicas store and exchange summaries of their logs, and the cluster map lists the splits that these reveal. */
   comparesHistories: 5,
+  // Level 5: pipelines
+  /** The cluster's setting `ordered-pipelines` may be `slot`. */
+  ordersPipelinesBySlot: 5,
+  /** The coordinator tells the other nodes when it is saturated. */
+  reportsSaturation: 5,
   // Level 5: machines
   /** Nodes announce their machines, also without a restart, and replicas move apart if they share one. */
   hasMachines: 5,

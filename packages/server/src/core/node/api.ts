@@ -25,6 +25,7 @@ import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import type { NodeStatus } from "./status/node-status.ts";
+import type { CoordinationReason, PathCounts } from "./status/path-counts.ts";
 import type { TickListener } from "./tick-schedule.ts";
 
 /** The interface through which client connections, gRPC and HTTP use a node. */
@@ -93,7 +94,9 @@ export interface NodeApi {
    * Like `execute`, but the coordinator runs the command, so its keys may be in any shards. The caller must send a
    * request here if a shard has answered it with NEEDS_COORDINATOR. `redirect` and `allowStale` are ignored.
    */
-  coordinate(request: Request): void;
+  coordinate(request: Request, reason?: CoordinationReason): void;
+  /** The coordinator has recently reported that it is the cluster's bottleneck. */
+  readonly isCoordinatorSaturated: boolean;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
   /** The caller must also be admitted here before it executes a client's write. */
@@ -172,6 +175,8 @@ export interface NodeApi {
   status(): NodeStatus;
   /** Counters that the caller increments when it reads keys of several shards atomically. */
   readonly atomicReads: AtomicReadCounts;
+  /** The caller counts the stalls and joins of its connections here. */
+  readonly pathCounts: PathCounts;
   readonly latencySources: readonly LatencySource[];
   /** Adds an event to this node's event log. */
   recordEvent(event: NewEvent): void;

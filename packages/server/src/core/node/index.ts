@@ -72,6 +72,7 @@ export type {
 } from "./status/model.ts";
 export { describeGroups, listed } from "./status/names.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
+export { type CoordinationReason, newPathCounts, type StallReason } from "./status/path-counts.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";
 export { WriteCostEstimator } from "./write-cost-estimator.ts";

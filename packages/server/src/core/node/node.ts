@@ -40,6 +40,7 @@ import {
   CANNOT_COMPARE,
   CANNOT_COMPRESS,
   CANNOT_LIMIT,
+  CANNOT_ORDER_BY_SLOT,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
@@ -54,6 +55,7 @@ import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./rep
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
 import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
+import type { CoordinationReason, PathCounts } from "./status/path-counts.ts";
 import type { TickListener } from "./tick-schedule.ts";
 import { type NodeComponents, wireNode } from "./wiring.ts";
 
@@ -169,7 +171,12 @@ export class Node implements NodeApi {
     return rulesAt(replicas.get(group)?.stateMachine.level ?? hints.reportedLevelOf(group));
   }
 
-  coordinate(request: Request): void {
+  get isCoordinatorSaturated(): boolean {
+    return this.components.saturation.isSaturated;
+  }
+
+  coordinate(request: Request, reason: CoordinationReason = "other"): void {
+    this.pathCounts.coordinated[reason] += 1;
     if (this.recovery.refusal !== undefined) return request.complete(this.recovery.refusal);
     const group = coordinatorOf(this.map);
     if (group !== undefined) return this.components.routing.route(group, request, request.args);
@@ -224,6 +231,8 @@ export class Node implements NodeApi {
     const { map, mapChanges } = this.components;
     if ("tableCompression" in settings && !clusterRules(this.components).compressesTables)
       return complete(CANNOT_COMPRESS);
+    if (settings.orderedPipelines === "slot" && !clusterRules(this.components).ordersPipelinesBySlot)
+      return complete(CANNOT_ORDER_BY_SLOT);
     const isOfChecks = "replicaCheckInterval" in settings || "replicaCheckRate" in settings;
     if (isOfChecks && !clusterRules(this.components).comparesReplicas) return complete(CANNOT_COMPARE);
     // Older releases do not know these two fields, but clients may set their defaults at any level.
@@ -299,6 +308,10 @@ export class Node implements NodeApi {
 
   get atomicReads(): AtomicReadCounts {
     return this.components.collector.atomicReads;
+  }
+
+  get pathCounts(): PathCounts {
+    return this.components.collector.pathCounts;
   }
 
   get latencySources(): readonly LatencySource[] {

@@ -3,6 +3,7 @@ import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
+import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
@@ -29,6 +30,7 @@ export interface PeerEventsDependencies {
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
+  readonly saturation: CoordinatorSaturation;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
   readonly bootstrapBarrier: BootstrapBarrier;
@@ -162,6 +164,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.dataSize.receive(message.sizes);
       case MessageTag.diskReport:
         return deps.diskMonitor.receive(from, message.report);
+      case MessageTag.coordinatorSaturated:
+        return deps.saturation.onReport();
       case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:

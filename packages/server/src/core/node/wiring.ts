@@ -13,7 +13,7 @@ import { type CommandSpec, type ErrorReply } from "../execution/commands/index.t
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { membersOf } from "../replication/cluster/index.ts";
 import { ReplicaComparison } from "../replication/comparison/index.ts";
-import { Coordinator } from "../replication/coordinator/index.ts";
+import { Coordinator, CoordinatorSaturation } from "../replication/coordinator/index.ts";
 import {
   BusyNodes,
   CatchUp,
@@ -86,6 +86,7 @@ export interface NodeComponents {
   readonly busyNodes: BusyNodes;
   readonly routing: Routing;
   readonly coordinator: Coordinator;
+  readonly saturation: CoordinatorSaturation;
   readonly movedSlots: MovedSlotRouter;
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
@@ -195,9 +196,11 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = new Leadership({ ...base, hints });
+  const saturation = new CoordinatorSaturation({ ...base, upgrade });
   const coordinator: Coordinator = new Coordinator({
     ...base,
     upgrade,
+    saturation,
     requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
@@ -217,6 +220,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     hints,
     leadership,
     diskMonitor: new DiskMonitor({ ...base, hints, upgrade, leadership }, options.diskOperations),
+    saturation,
     coordinator,
     routing,
     movedSlots: new MovedSlotRouter({ ...base, routing }),

@@ -1,6 +1,22 @@
 import { type MetricDefinition, metricsUnder } from "./metric.ts";
+import { each } from "./samples.ts";
 
-const { gauge, counter } = metricsUnder("Cross-shard requests");
+const heading = "Cross-shard requests";
+const { gauge, counter } = metricsUnder(heading);
+
+const byReason = (name: MetricDefinition["name"], help: string, field: "coordinated" | "stalls"): MetricDefinition => ({
+  name,
+  type: "counter",
+  heading,
+  help,
+  labels: ["reason"],
+  collect: ({ node }) =>
+    each(
+      Object.entries(node.pathCounts[field]),
+      ([reason]) => ({ reason }),
+      ([, count]) => count,
+    ),
+});
 
 export const CROSS_SHARD: readonly MetricDefinition[] = [
   counter(
@@ -27,6 +43,21 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
     "sherd_coordinator_retries_total",
     "Cross-shard batches that had to run again, because a key had changed or a shard did not answer.",
     ({ node }) => node.coordinator.retries,
+  ),
+  byReason(
+    "sherd_coordinator_sent_requests_total",
+    "Requests that this node has sent to the coordinator, by reason: keys (in several shards), script (that needs several shards, or recently did), joined (behind a cross-shard request of its connection), pipeline (deep, and changing shards), escalated (by a shard), or other (such as gRPC, blocking commands and repeated reads).",
+    "coordinated",
+  ),
+  byReason(
+    "sherd_pipeline_stalls_total",
+    "Requests that have waited for earlier ones of their connection, by the first reason: cross_shard (one of them spans shards), saturated (instead of joining at the coordinator), slot or ordered (`ordered-pipelines` is `slot` or `yes`), script (that may leave its shard), read_write (a read and a write for one shard), or other (such as large replies).",
+    "stalls",
+  ),
+  gauge(
+    "sherd_coordinator_saturated",
+    "1 if the coordinator has recently told this node that it is saturated.",
+    ({ node }) => Number(node.isCoordinatorSaturated),
   ),
   counter(
     "sherd_atomic_reads_total",

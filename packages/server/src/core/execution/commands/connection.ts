@@ -72,7 +72,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   },
   {
     name: "sherd.option",
-    syntax: "SHERD.OPTION <ATOMIC-MULTI-KEY-COMMANDS | ORDERED-PIPELINES> [YES | NO | DEFAULT]",
+    syntax: "SHERD.OPTION <ATOMIC-MULTI-KEY-COMMANDS | ORDERED-PIPELINES> [YES | NO | SLOT | DEFAULT]",
     summary: "Overrides a cluster-wide setting for this connection. Without a value, it returns the current value.",
     since: "",
     arity: -2,

@@ -101,6 +101,9 @@ export const CANNOT_COMPARE: ErrorReply = err(
 export const CANNOT_LIMIT: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`max-data-size` and `maxmemory-policy` need format level 4.").message,
 );
+export const CANNOT_ORDER_BY_SLOT: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "`ordered-pipelines slot` needs format level 5.").message,
+);
 const CANNOT_MOVE: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,
 );

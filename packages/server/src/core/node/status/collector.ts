@@ -51,6 +51,7 @@ import type {
 } from "./model.ts";
 import { MoveTimer } from "./move-timer.ts";
 import { overdueGroupsOf, type RequestQueues } from "./overdue-groups.ts";
+import { newPathCounts, type PathCounts } from "./path-counts.ts";
 import { findProblems } from "./problems.ts";
 import { StallMonitor } from "./stall-monitor.ts";
 
@@ -90,6 +91,7 @@ interface CollectorDependencies {
   readonly reconciler: ReplicaReconciler;
   readonly loop: EventLoop;
   readonly comparison: { readonly counts: ComparisonCounts };
+  readonly saturation: { readonly isSaturated: boolean };
   readonly coordinator: Pick<Coordinator, "counts" | "transfer">;
   readonly env: Pick<Env, "monotonicMs" | "wallMs" | "log" | "eventLog">;
   readonly leaderEvents: LeaderEvents;
@@ -103,6 +105,7 @@ export class StatusCollector {
   daemonProblems: readonly Problem[] = [];
   /** The state of a stop that the daemon delays. Other stopping nodes read it, to take turns. */
   stopProblems: readonly Problem[] = [];
+  readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly #self: NodeInfo;
   readonly #deps: CollectorDependencies;
@@ -187,6 +190,8 @@ export class StatusCollector {
       checkedRows: this.#deps.comparison.counts.rows,
       expirySuspended: this.#expirySuspended(),
       atomicReads: this.atomicReads,
+      pathCounts: this.pathCounts,
+      isCoordinatorSaturated: this.#deps.saturation.isSaturated,
       internalErrors: this.#deps.exceptions.count,
       wal: log.stats,
       walRetainedBytes: log.retainedBytes,

@@ -21,6 +21,7 @@ import type { LogStats } from "../../storage/wal/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
+import type { PathCounts } from "./path-counts.ts";
 
 /**
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
@@ -89,6 +90,8 @@ export interface NodeObservations {
   /** The databases in which expiry is suspended, according to this node's replicas. */
   readonly expirySuspended: DatabaseSet;
   readonly atomicReads: Readonly<AtomicReadCounts>;
+  readonly pathCounts: Readonly<PathCounts>;
+  readonly isCoordinatorSaturated: boolean;
   /** The exceptions after which the node has gone on. */
   readonly internalErrors: number;
   readonly wal: LogStats;

@@ -2,6 +2,7 @@ import { DurationHistogram, LEVEL_NEWEST, type NodeId } from "../../base/index.t
 import { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, NEW_DIRECTORY } from "../../replication/cluster/index.ts";
 import type { StatusModel } from "../status/model.ts";
+import { newPathCounts } from "../status/path-counts.ts";
 
 /** Returns the status model of a healthy node that has no replicas and has done no work. */
 export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
@@ -59,6 +60,8 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     checkedRows: 0,
     expirySuspended: 0,
     internalErrors: 0,
+    pathCounts: newPathCounts(),
+    isCoordinatorSaturated: false,
     atomicReads: { reads: 0, conflicts: 0 },
     wal: { writes: 0, writtenBytes: 0, entries: 0, segments: 0, rewrites: 0, syncs: new DurationHistogram() },
     walRetainedBytes: 0,

@@ -103,10 +103,11 @@ export {
   CHECK_RATE_MIN,
   type ClusterSettings,
   clusterSettingsOf,
-  hasOrderedPipelines,
   MAXMEMORY_POLICIES,
   type MaxmemoryPolicy,
   NEW_CLUSTER_SETTINGS,
+  type PipelineOrder,
+  pipelineOrderOf,
 } from "./settings.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";

@@ -10,12 +10,20 @@ export const MAXMEMORY_POLICIES = [
 ] as const;
 export type MaxmemoryPolicy = (typeof MAXMEMORY_POLICIES)[number];
 
+/**
+ * The values of `ordered-pipelines`. A connection's requests to one shard always take effect in order.
+ * - `true`: so do all its other requests.
+ * - `false`: a cross-shard request is ordered with all others.
+ * - `slot`: a cross-shard request is ordered with those that share a hash slot with it.
+ */
+export type PipelineOrder = boolean | "slot";
+
 /** The settings that the cluster map replicates, so that all nodes use the same values. */
 export interface ClusterSettings {
   /** MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic over all shards, instead of within each shard. */
   readonly atomicMultiKeyCommands: boolean;
-  /** A pipelined command begins only when its connection has nothing in flight at another shard. */
-  readonly orderedPipelines: boolean;
+  /** The value `slot` needs format level 5. */
+  readonly orderedPipelines: PipelineOrder;
   /** The keyspace notifications to send, in the letters of Redis' `notify-keyspace-events`. */
   readonly notifyKeyspaceEvents: string;
   /** A shard's leadership moves to the node that receives most of its requests from clients that are not redirected. */
@@ -78,7 +86,7 @@ export function clusterSettingsOf({
 }
 
 /** Equals `clusterSettingsOf(map).orderedPipelines`, without the lookup in the cache. Every command reads it. */
-export const hasOrderedPipelines = (map: { readonly settings?: Partial<ClusterSettings> | undefined }): boolean =>
+export const pipelineOrderOf = (map: { readonly settings?: Partial<ClusterSettings> | undefined }): PipelineOrder =>
   map.settings?.orderedPipelines ?? DEFAULTS.orderedPipelines;
 
 /** True if every field is a known setting with a value of the right type. */
@@ -86,6 +94,8 @@ export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
   if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;
   if ("maxmemoryPolicy" in plain && !MAXMEMORY_POLICIES.some((name) => name === plain.maxmemoryPolicy)) return false;
   return Object.entries(plain).every(
-    ([name, value]) => Object.hasOwn(DEFAULTS, name) && typeof value === typeof DEFAULTS[name as keyof ClusterSettings],
+    ([name, value]) =>
+      (name === "orderedPipelines" && value === "slot") ||
+      (Object.hasOwn(DEFAULTS, name) && typeof value === typeof DEFAULTS[name as keyof ClusterSettings]),
   );
 }

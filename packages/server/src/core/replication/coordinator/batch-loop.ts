@@ -181,7 +181,9 @@ export class BatchLoop {
     yield* this.#shards.refresh(this.#fetchPolicy.beginsEarly);
     const { env, busyNodes } = this.#deps;
     const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (busyNodes?.timeoutExtensionMs ?? 0));
+    const queued = this.#queue.length;
     const attempt = selected.length > 0 ? yield* this.#runBatch(selected) : undefined;
+    this.#deps.saturation?.onBatch(queued, attempt?.runningMs ?? 0);
     this.#batchDeps.cache.shrink(REMOTE_ROW_CACHE_BYTES);
     return attempt !== undefined && this.#lastOutcome === "prepared" && attempt.runningMs <= SHORT_PASS_MS_MAX;
   }

@@ -57,6 +57,7 @@ export class Coordinator {
 
   submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     assert(this.#loop !== undefined, "requests are submitted only to a running coordinator");
+    this.#deps.saturation?.onRequest(request.sender);
     this.#loop.submit({ request, args, arrivedMs });
   }
 
@@ -89,6 +90,7 @@ export class Coordinator {
   tick(): void {
     this.checkLeadership();
     this.#loop?.tick();
+    this.#deps.saturation?.tick();
   }
 
   #startIfLeading(): void {

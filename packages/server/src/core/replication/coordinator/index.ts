@@ -26,5 +26,6 @@
 export { Coordinator } from "./coordinator.ts";
 export { FetchPolicy } from "./fetch-policy.ts";
 export { RecoveryRepair } from "./recovery-repair.ts";
+export { CoordinatorSaturation } from "./saturation.ts";
 export type { TransferProgress } from "./slot-transfer.ts";
 export type { CoordinatorCounts } from "./types.ts";

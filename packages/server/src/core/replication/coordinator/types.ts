@@ -5,6 +5,7 @@ import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
 import type { MoveLimits, PendingRequest, Replica, Request } from "../replica/index.ts";
+import type { CoordinatorSaturation } from "./saturation.ts";
 
 /** What the coordinator needs of its node. */
 export interface CoordinatorDependencies {
@@ -29,6 +30,7 @@ export interface CoordinatorDependencies {
   readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
+  readonly saturation?: CoordinatorSaturation;
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
   readonly batchBytesMax: number;

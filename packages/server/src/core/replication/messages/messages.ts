@@ -118,6 +118,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.historyRequest; readonly group: GroupId }
   | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
   | { readonly tag: typeof MessageTag.mapRequest }
+  | { readonly tag: typeof MessageTag.coordinatorSaturated }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
@@ -168,6 +169,7 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     case MessageTag.diskReport:
       return { tag, report: decodeDiskReport(input) };
     case MessageTag.mapRequest:
+    case MessageTag.coordinatorSaturated:
       return { tag };
     case MessageTag.map:
       return { tag, map: decodeMap(input.take(input.remaining), "a peer's message") };

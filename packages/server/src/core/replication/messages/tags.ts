@@ -28,4 +28,5 @@ export const MessageTag = {
   comparison: 78,
   dataSizes: 79,
   diskReport: 83,
+  coordinatorSaturated: 86,
 } as const;

@@ -64,6 +64,8 @@ export interface Request {
   readonly writer?: WriterId | undefined;
   /** Identifies the message in which another node has forwarded the request. A node may repeat a message. */
   readonly forwardId?: string | undefined;
+  /** The node that has forwarded the request. */
+  readonly sender?: NodeId;
   /** Set for a forwarded read whose sender has a replica. It may replace a ReadIndex round (see `confirmsLeader`). */
   readonly confirmation?: TermConfirmation | undefined;
   /**

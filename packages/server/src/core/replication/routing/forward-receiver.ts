@@ -214,6 +214,10 @@ export class ForwardedRequest implements Request {
     return this.#client === undefined ? undefined : `${this.#from} ${this.#client}`;
   }
 
+  get sender(): NodeId {
+    return this.#from;
+  }
+
   get forwardId(): string {
     return `${this.#from} ${this.#id}`;
   }

@@ -44,5 +44,6 @@ export {
   InFlightRequest,
   SEVERAL_SHARDS,
   ShardOrder,
+  SlotOrder,
   TO_COORDINATOR,
 } from "./requests/index.ts";

@@ -3,7 +3,7 @@ import { loggedReadOf, mayBeLong } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
-import { type InFlightRequest, SEVERAL_SHARDS, type ShardOrder, TO_COORDINATOR } from "./requests/index.ts";
+import { type InFlightRequest, type ShardOrder, spansShards, TO_COORDINATOR } from "./requests/index.ts";
 
 /**
  * A cross-shard batch takes about as long as this many requests that are sent one after the other. A pipeline is *deep*
@@ -12,14 +12,21 @@ import { type InFlightRequest, SEVERAL_SHARDS, type ShardOrder, TO_COORDINATOR }
 const BATCH_ROUND_TRIPS = 4;
 /** A write or a change of shards counts as recent for this many requests. */
 const RECENT_REQUESTS = 16;
+/** The share of a connection's requests that change shards is a moving average over about this many requests. */
+const AVERAGED_REQUESTS = 256;
 
-type NodeView = Pick<NodeApi, "map" | "rulesOf" | "leaderOf" | "isUp" | "largeRequests">;
+type NodeView = Pick<
+  NodeApi,
+  "map" | "rulesOf" | "leaderOf" | "isUp" | "largeRequests" | "isCoordinatorSaturated" | "pathCounts"
+>;
 
 /**
  * Lets a connection's request take the path of earlier ones, so that it need not wait for them (docs/inside/reads.md):
  * - A read behind a write to its shard is logged.
  * - A request behind a cross-shard request joins it at the coordinator.
- * - A deep pipeline that keeps changing shards goes to the coordinator.
+ * - A deep pipeline that keeps changing shards goes to the coordinator, unless it is ordered by slot.
+ *
+ * While the coordinator is saturated, a connection that rarely changes shards waits instead of joining.
  *
  * A request that has only joined others makes no later request do the same, so the connection returns to the ordinary
  * paths. This class only chooses. `ShardOrder` keeps the order, whatever the choice.
@@ -40,6 +47,11 @@ export class PathChooser {
   #sinceChange: number = RECENT_REQUESTS;
   /** Where the previous request would have gone by itself. */
   #lastGroup: GroupId = TO_COORDINATOR;
+  #changeShare = 0;
+  /** The next request would have joined others, but the coordinator is saturated. */
+  #sparesCoordinator = false;
+  /** The next request has been counted as a stall. */
+  #hasStalled = false;
 
   constructor(order: ShardOrder, node: NodeView, scripts: Dispatcher["scripts"]) {
     this.#order = order;
@@ -50,8 +62,12 @@ export class PathChooser {
   /** Sets the path of a held request. The caller must then call either `onStarted` or `onHeld`. */
   choose(request: InFlightRequest, isOrdered: boolean): void {
     const order = this.#order;
-    const isDeep = this.#isDeep && this.#changesShards(request.group, isOrdered);
-    if (request.group !== TO_COORDINATOR && (isDeep || order.hasCrossShardRequests) && this.#mayJoin(request)) {
+    const isDeep = this.#isDeep && request.slots === undefined && this.#changesShards(request.group, isOrdered);
+    const mayJoin =
+      request.group !== TO_COORDINATOR && (isDeep || order.followsCrossShardRequest(request)) && this.#mayJoin(request);
+    // A connection that had to wait every few requests would be slower than even a saturated coordinator.
+    this.#sparesCoordinator = mayJoin && this.#node.isCoordinatorSaturated && this.#changeShare < 1 / RECENT_REQUESTS;
+    if (mayJoin && !this.#sparesCoordinator) {
       request.group = TO_COORDINATOR;
       request.hasJoined = true;
     }
@@ -61,13 +77,19 @@ export class PathChooser {
     if ((isAmongWrites || order.hasWritesTo(request.group)) && this.#mayLog(request)) request.isLogged = true;
   }
 
-  /** `group` is where the request would have gone by itself. */
-  onStarted(request: InFlightRequest, group: GroupId, isOrdered: boolean): void {
+  onStarted(request: InFlightRequest, isOrdered: boolean): void {
+    const group = request.ownGroup;
+    if (request.hasJoined && !isOrdered && request.slots === undefined) this.#node.pathCounts.joinedByDefault += 1;
     if (request.hasJoined) coverageProbe("connection: request joins others at the coordinator");
     if (request.isLogged && !request.isWrite) coverageProbe("connection: read logged");
     this.#sinceChange = this.#isChange(group, isOrdered) ? 0 : Math.min(this.#sinceChange + 1, RECENT_REQUESTS);
     this.#sinceWrite = request.isWrite ? 0 : Math.min(this.#sinceWrite + 1, RECENT_REQUESTS);
+    const isChange = this.#sinceChange === 0 || group === TO_COORDINATOR;
+    this.#changeShare += ((isChange ? 1 : 0) - this.#changeShare) / AVERAGED_REQUESTS;
+    // The average would otherwise decay to a subnormal number, with which arithmetic is slow.
+    if (this.#changeShare < Number.EPSILON) this.#changeShare = 0;
     this.#lastGroup = group;
+    this.#hasStalled = false;
     this.#isWaiting = false;
     if (!this.#isDeep) return;
     this.#shallowRequests = this.#order.inFlight < BATCH_ROUND_TRIPS ? this.#shallowRequests + 1 : 0;
@@ -75,7 +97,9 @@ export class PathChooser {
   }
 
   /** Undoes the choice, because the request cannot start. */
-  onHeld(request: InFlightRequest, group: GroupId, isOrdered: boolean): void {
+  onHeld(request: InFlightRequest, isOrdered: boolean): void {
+    if (!this.#hasStalled) this.#countStall(request, isOrdered);
+    const group = request.ownGroup;
     request.group = group;
     request.hasJoined = false;
     request.isLogged = request.isWrite;
@@ -93,6 +117,13 @@ export class PathChooser {
     this.#waits = 0;
   }
 
+  #countStall(request: InFlightRequest, isOrdered: boolean): void {
+    const reason = this.#order.reasonToWait(request, isOrdered);
+    if (reason === undefined) return;
+    this.#hasStalled = true;
+    this.#node.pathCounts.stalls[this.#sparesCoordinator && reason !== "read_write" ? "saturated" : reason] += 1;
+  }
+
   #changesShards(group: GroupId, isOrdered: boolean): boolean {
     return this.#sinceChange < RECENT_REQUESTS || this.#isChange(group, isOrdered);
   }
@@ -100,7 +131,7 @@ export class PathChooser {
   /** Whether the request would wait for other shards. Among reads alone, that is faster than a batch unless ordered. */
   #isChange(group: GroupId, isOrdered: boolean): boolean {
     if (isOrdered && group !== this.#lastGroup) return true;
-    return (group === TO_COORDINATOR || group === SEVERAL_SHARDS) && this.#sinceWrite < RECENT_REQUESTS;
+    return spansShards(group) && this.#sinceWrite < RECENT_REQUESTS;
   }
 
   #mayJoin(request: InFlightRequest): boolean {

@@ -2,8 +2,8 @@ import { databaseOf } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { type ErrorReply, NIL, type Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
-import type { NodeApi } from "../../node/index.ts";
-import { hasOrderedPipelines } from "../../replication/cluster/index.ts";
+import type { CoordinationReason, NodeApi } from "../../node/index.ts";
+import { pipelineOrderOf } from "../../replication/cluster/index.ts";
 import { AtomicRead, AtomicReadOrder, type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
 import { recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
@@ -68,7 +68,8 @@ export class RequestSender {
   send(request: InFlightRequest, failure?: ErrorReply): boolean | ErrorReply {
     const client = this.#client;
     const error = failure ?? this.#recheck(request);
-    if (request.state === RequestState.held) {
+    const { state } = request;
+    if (state === RequestState.held) {
       if (error !== undefined) {
         request.markRejected();
         return error;
@@ -84,12 +85,19 @@ export class RequestSender {
     } else if (request.group === TO_COORDINATOR) {
       // A later WAIT must know which shards the client has written to.
       if (request.isWrite) recordCoordinatedWrite(client, this.#node, this.#dispatcher.shardsUsedBy(request));
-      this.#node.coordinate(request);
+      this.#node.coordinate(request, this.#reasonToCoordinate(request, state));
     } else if (request.group === SEVERAL_SHARDS) {
       this.#atomicReads ??= new AtomicReadOrder();
       new AtomicRead(request, databaseOf(request.slot), this.#node, this.#atomicReads).start();
     } else this.#node.execute(request);
     return true;
+  }
+
+  /** `state` is the request's state before it was sent. */
+  #reasonToCoordinate({ hasJoined, scriptId }: InFlightRequest, state: RequestState): CoordinationReason {
+    if (state !== RequestState.held) return state === RequestState.escalated ? "escalated" : "other";
+    if (hasJoined) return this.#order.hasCrossShardRequests ? "joined" : "pipeline";
+    return scriptId === NOT_A_SCRIPT ? "keys" : "script";
   }
 
   /**
@@ -127,15 +135,15 @@ export class RequestSender {
   #admit(request: InFlightRequest): boolean {
     const client = this.#client;
     if (this.#node.ownerChanges !== this.#ownerChanges && !this.#rerouteAfterMove(request)) return false;
-    // With the setting `ordered-pipelines`, a request also waits for the earlier requests to other shards.
-    const isOrdered = client.orderedPipelines ?? hasOrderedPipelines(this.#node.map);
+    const mode = client.orderedPipelines ?? pipelineOrderOf(this.#node.map);
+    const isOrdered = mode === true;
     if (this.#shared.pause.holds(request.isWrite)) return false;
-    const { group } = request;
+    this.#order.prepare(request, mode === "slot");
     this.#paths.choose(request, isOrdered);
     const mayStart =
       this.#order.mayStart(request, isOrdered) && (!request.isWrite || this.#dispatcher.admitWrite(request, client));
-    if (mayStart) this.#paths.onStarted(request, group, isOrdered);
-    else this.#paths.onHeld(request, group, isOrdered);
+    if (mayStart) this.#paths.onStarted(request, isOrdered);
+    else this.#paths.onHeld(request, isOrdered);
     return mayStart;
   }
 
@@ -165,6 +173,7 @@ export class RequestSender {
       request.pipelineId = this.#pipelineId;
     }
     client.replies.enqueue(request);
+    this.#order.enqueued(request);
     // A script or EXEC calls other commands, which has two consequences:
     // - MONITOR must show the calls of a script. `traced` makes the shard list them in the reply.
     // - One of the commands may be PUBLISH, whose message must not reach this client before the reply.

@@ -36,6 +36,10 @@ export interface MinuteCounts {
   readonly requests: number;
   /** The requests that this node has run as the coordinator, and its clients' atomic reads of several shards. */
   readonly crossShard: number;
+  /** The requests that have joined others at the coordinator under `ordered-pipelines no`. Older releases lack it. */
+  readonly joined?: number;
+  /** The requests that have waited instead, because the coordinator was saturated. Older releases lack it. */
+  readonly saturatedStalls?: number;
 }
 
 export interface HistorySources {
@@ -50,6 +54,8 @@ interface Totals {
   readonly nowMs: number;
   readonly requests: number;
   readonly crossShard: number;
+  readonly joined: number;
+  readonly saturatedStalls: number;
   readonly errors: number;
   readonly durations: DurationHistogram;
   readonly writtenBytes: number;
@@ -116,7 +122,13 @@ export class History {
     this.#atLastMinute = now;
     this.#minutes = [
       ...this.#minutes.filter((minute) => minute.endMs < endMs && minute.endMs > endMs - MINUTES_MAX * MINUTE_MS),
-      { endMs, requests: now.requests - before.requests, crossShard: now.crossShard - before.crossShard },
+      {
+        endMs,
+        requests: now.requests - before.requests,
+        crossShard: now.crossShard - before.crossShard,
+        joined: now.joined - before.joined,
+        saturatedStalls: now.saturatedStalls - before.saturatedStalls,
+      },
     ];
   }
 
@@ -132,11 +144,13 @@ export class History {
     let errors = 0;
     // A redirection is not a failure.
     for (const [kind, count] of statistics.errors) if (kind !== "MOVED") errors += count;
-    const { wal, store, disk, coordinator, atomicReads } = node.inspect();
+    const { wal, store, disk, coordinator, atomicReads, pathCounts } = node.inspect();
     return {
       nowMs: node.nowMs,
       requests,
       crossShard: coordinator.requests + atomicReads.reads,
+      joined: pathCounts.joinedByDefault,
+      saturatedStalls: pathCounts.stalls.saturated,
       errors,
       durations,
       writtenBytes: wal.writtenBytes + store.engineWrittenBytes,

@@ -66,7 +66,7 @@ export interface CostedRequest extends Request {
  * - SORT, which derives keys from its patterns (`derivedKeysIn`)
  * - internal commands, such as the one with which a node runs KEYS
  */
-const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
+export const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: CommandSpec): boolean =>
   hasUndeclaredKeys === true || derivedKeysIn !== undefined || family === "internal";
 
 /**

@@ -16,5 +16,12 @@
 export { type ShardCommand, withAclRules } from "./acl-rules.ts";
 export { AtomicRead } from "./atomic-read.ts";
 export { AtomicReadOrder } from "./atomic-read-order.ts";
-export { CoordinatorRoute, type CostedRequest, Dispatcher, type RoutedRequest, USE_HANDLER } from "./dispatcher.ts";
+export {
+  CoordinatorRoute,
+  type CostedRequest,
+  Dispatcher,
+  mayUseAnyKey,
+  type RoutedRequest,
+  USE_HANDLER,
+} from "./dispatcher.ts";
 export { combinedScriptId, NOT_A_SCRIPT, scriptIdOf } from "./script-routes.ts";

@@ -10,9 +10,11 @@ interface Syntax<Value> {
   parse(text: string): Problem | { readonly value: Value };
 }
 
+const formatBoolean = (value: boolean): string => (value ? "yes" : "no");
+
 const yesOrNo = (name: string): Syntax<boolean> => ({
   name,
-  format: (value) => (value ? "yes" : "no"),
+  format: formatBoolean,
   parse(text) {
     const word = text.toLowerCase();
     return word === "yes" || word === "no" ? { value: word === "yes" } : "argument must be 'yes' or 'no'";
@@ -40,7 +42,15 @@ export function parseEventClasses(text: string): Problem | { readonly value: str
 
 const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSettings[Field]> } = {
   atomicMultiKeyCommands: yesOrNo("atomic-multi-key-commands"),
-  orderedPipelines: yesOrNo("ordered-pipelines"),
+  orderedPipelines: {
+    name: "ordered-pipelines",
+    format: (value) => (value === "slot" ? value : formatBoolean(value)),
+    parse(text) {
+      const word = text.toLowerCase();
+      if (word === "slot") return { value: word };
+      return word === "yes" || word === "no" ? { value: word === "yes" } : "argument must be 'yes', 'no' or 'slot'";
+    },
+  },
   notifyKeyspaceEvents: { name: "notify-keyspace-events", format: (value) => value, parse: parseEventClasses },
   leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
   readLeases: yesOrNo("read-leases"),

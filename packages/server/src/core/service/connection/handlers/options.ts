@@ -16,7 +16,7 @@ const VALUES: ReadonlyMap<string, boolean | undefined> = new Map([
 ]);
 
 const UNKNOWN_OPTION = err(`unknown option; the options are ${[...OPTIONS.keys()].join(" and ")}`);
-const UNKNOWN_VALUE = err("the value must be 'yes', 'no' or 'default'");
+const UNKNOWN_VALUE = err("the value must be 'yes', 'no' or 'default', or 'slot' for ordered-pipelines");
 const NO_COORDINATOR = err(
   "atomic multi-key commands need the coordinator, which a cluster has from format level 3 on; finish the upgrade first",
 );
@@ -26,7 +26,16 @@ export function option([name, value, ...rest]: readonly Uint8Array[], client: Cl
   if (rest.length > 0) return SYNTAX_ERROR;
   const field = OPTIONS.get(word(name as Uint8Array));
   if (field === undefined) return UNKNOWN_OPTION;
-  if (value === undefined) return bulkText((client[field] ?? clusterSettingsOf(map)[field]) ? "yes" : "no");
+  if (value === undefined) {
+    const current = client[field] ?? clusterSettingsOf(map)[field];
+    if (current === "slot") return bulkText(current);
+    return bulkText(current ? "yes" : "no");
+  }
+  // No other node sees a connection's option, so it needs no format level.
+  if (field === "orderedPipelines" && word(value) === "slot") {
+    client.orderedPipelines = "slot";
+    return OK;
+  }
   if (!VALUES.has(word(value))) return UNKNOWN_VALUE;
   const isOn = VALUES.get(word(value));
   if (field === "atomicMultiKeyCommands" && isOn === true && coordinatorOf(map) === undefined) return NO_COORDINATOR;

@@ -30,6 +30,11 @@ export const TO_COORDINATOR: GroupId = META_GROUP;
 /** A placeholder for the `group` of an MGET, EXISTS or TOUCH that this node runs as an `AtomicRead`. */
 export const SEVERAL_SHARDS = -1 as GroupId;
 
+export const spansShards = (group: GroupId): boolean => group === TO_COORDINATOR || group === SEVERAL_SHARDS;
+
+/** The hash slots of a request. Most requests have only one, which needs no array. */
+export type Slots = number | readonly number[];
+
 /** These errors say that the outcome of a write is unknown. A logged read has no effect in any case. */
 const UNKNOWN_OUTCOME_KINDS: ReadonlySet<string> = new Set(["INDETERMINATE", SESSION_ERROR.acknowledged]);
 const LOGGED_READ_LOST = noEffectError("CLUSTERDOWN", "The read could not be confirmed in time");
@@ -66,7 +71,7 @@ export interface RequestOwner extends CommandClient {
   readonly user: User | undefined;
   /** A request updates these two when it changes its state. `order` is the client's `ShardOrder`. */
   readonly requests: RequestCounts;
-  readonly order: { started(request: InFlightRequest): void; completed(request: InFlightRequest): void };
+  readonly order: Record<"started" | "completed" | "encoded", (request: InFlightRequest) => void>;
   onCompleted(request: InFlightRequest, reply: Reply): void;
   /** The shard could not run the request, which must now be sent to the coordinator. */
   onEscalated(request: InFlightRequest): void;
@@ -93,6 +98,10 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   allowStale: boolean;
   /** The Raft group of the shard that owns `slot`, TO_COORDINATOR or SEVERAL_SHARDS. */
   group: GroupId;
+  /** What `group` was before the request joined others or was escalated. */
+  ownGroup: GroupId;
+  /** Defined if the request is ordered by slot: see `SlotOrder`. */
+  slots: Slots | undefined = undefined;
   readonly isWrite: boolean;
   /** The request takes the path of writes, and so runs at most once. It is a write or a logged read. */
   isLogged: boolean;
@@ -140,6 +149,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.redirect = owner.redirect;
     this.allowStale = owner.allowStale;
     this.group = group;
+    this.ownGroup = group;
     this.isWrite = isWrite;
     this.isLogged = isWrite;
     this.arrivedUs = arrivedUs;
@@ -285,6 +295,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
 
   markEncoded(): void {
     this.#moveTo(RequestState.finished);
+    this.owner.order.encoded(this);
   }
 
   #moveTo(to: RequestState): void {

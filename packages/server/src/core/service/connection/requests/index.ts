@@ -7,6 +7,7 @@
  * 2. Reads skip the Raft log, so a read and a write could overtake each other. `ShardOrder` never lets both be in
  *    flight to the same shard. To spare a request that wait, `PathChooser` may send it along the path of the earlier
  *    ones: a read is logged, or a request joins others at the coordinator.
+ *    With `ordered-pipelines slot`, `SlotOrder` decides which requests conflict with a cross-shard request.
  * 3. The node may have to retry a read, for example after a change of leader. The retry could see newer data than a
  *    later read has seen. `ReplyQueue` therefore drops the replies of the later reads, and repeats those reads.
  * 4. A shard cannot run a request if one of its keys is locked by a cross-shard transaction, or belongs to another
@@ -23,9 +24,16 @@
  */
 export type { ClientSocket } from "./client-socket.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";
-export { InFlightRequest, type RequestOwner, SEVERAL_SHARDS, TO_COORDINATOR } from "./in-flight-request.ts";
+export {
+  InFlightRequest,
+  type RequestOwner,
+  SEVERAL_SHARDS,
+  spansShards,
+  TO_COORDINATOR,
+} from "./in-flight-request.ts";
 export { PendingLocalCommand } from "./pending-local-command.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
 export { RequestCounts, RequestState } from "./request-state.ts";
 export { RewrittenRequest } from "./rewritten-request.ts";
 export { ShardOrder } from "./shard-order.ts";
+export { SlotOrder } from "./slot-order.ts";

@@ -191,6 +191,8 @@ export class ReplyQueue {
     if (request.isLogged || request.owner.closed || request.state === RequestState.outdated) return;
     for (let item = request.next; item !== undefined; item = item.next) {
       if (!(item instanceof InFlightRequest) || item.group !== request.group) continue;
+      // An escalated read may find later writes to other slots at the coordinator.
+      if (item.isLogged && item.slots !== undefined && item.group === TO_COORDINATOR) continue;
       assert(!item.isLogged, "a write waits for the reads before it");
       if (item.state === RequestState.running) item.markOutdated();
       else if (item.reply !== undefined && dependsOnData(item.reply) && item.isRepeatable) {

@@ -1,12 +1,14 @@
 import type { GroupId } from "../../../base/index.ts";
 import { LOGGED_READ_REPLY_BYTES_MAX, type Reply } from "../../../execution/commands/index.ts";
-import { type InFlightRequest, SEVERAL_SHARDS, TO_COORDINATOR } from "./in-flight-request.ts";
+import type { StallReason } from "../../../node/index.ts";
+import { type InFlightRequest, SEVERAL_SHARDS, spansShards, TO_COORDINATOR } from "./in-flight-request.ts";
 import { ReadWindow } from "./read-window.ts";
+import { SlotOrder } from "./slot-order.ts";
 
 /** The index of a group in the arrays of counts. */
 const indexOf = (group: GroupId): number => group - SEVERAL_SHARDS;
 
-const spansShards = (group: GroupId): boolean => group === TO_COORDINATOR || group === SEVERAL_SHARDS;
+const excludesAllShards = ({ group, slots }: InFlightRequest): boolean => spansShards(group) && slots === undefined;
 
 /**
  * Decides when a client's request may be sent, so that its requests to one shard take effect in order. The class counts
@@ -15,7 +17,7 @@ const spansShards = (group: GroupId): boolean => group === TO_COORDINATOR || gro
  *
  * Requests to different shards normally run concurrently, with these exceptions:
  * - A request to the coordinator may use any key. It waits for the requests to all shards, and they wait for it. The
- *   same holds for an atomic read of several shards.
+ *   same holds for an atomic read of several shards. With `ordered-pipelines slot`, `SlotOrder` replaces this rule.
  * - A barrier is a request that may turn out to need other shards, such as a script. While a barrier is in flight, no
  *   request is sent to another shard.
  */
@@ -30,7 +32,7 @@ export class ShardOrder {
   /** The logged reads in flight, and the requests that have joined others at the coordinator. */
   #diverted = 0;
   #unorderedWrites = 0;
-  /** The number of barriers in flight, and their shard. Requests that span shards count as barriers. */
+  /** The number of barriers in flight, and their shard. Requests that span shards count, unless ordered by slot. */
   #barriers = 0;
   #barrierGroup: GroupId = TO_COORDINATOR;
   /**
@@ -39,6 +41,10 @@ export class ShardOrder {
    */
   #answeredBarrierGroup: GroupId | undefined;
   readonly #readWindow: ReadWindow = new ReadWindow();
+  /** Undefined until the first request that is ordered by slot. */
+  #slots: SlotOrder | undefined;
+  /** Whether the requests in flight are ordered by slot. */
+  #isBySlot = false;
 
   get isIdle(): boolean {
     return this.#total === 0;
@@ -66,19 +72,53 @@ export class ShardOrder {
     return (this.#writes[indexOf(group)] ?? 0) > 0;
   }
 
-  /** `isOrdered` is the setting `ordered-pipelines`, with which every request waits for those to other shards. */
+  /** Call this before each attempt to start a held request, because its shard or the setting may have changed. */
+  prepare(request: InFlightRequest, isBySlot: boolean): void {
+    request.ownGroup = request.group;
+    if (isBySlot) {
+      this.#slots ??= new SlotOrder();
+      request.slots ??= this.#slots.slotsOf(request);
+    } else request.slots = undefined;
+  }
+
+  /** Whether the request must take effect after a request in flight that needs the coordinator. */
+  followsCrossShardRequest(request: InFlightRequest): boolean {
+    return this.#crossShard > 0 && (this.#slotOrderOf(request)?.sharesSlotWithCrossShardRequest(request) ?? true);
+  }
+
+  /** `isOrdered` is `ordered-pipelines yes`, with which every request waits for those to other shards. */
   mayStart(request: InFlightRequest, isOrdered: boolean): boolean {
+    return this.reasonToWait(request, isOrdered) === undefined;
+  }
+
+  reasonToWait(request: InFlightRequest, isOrdered: boolean): StallReason | undefined {
     const { group, isWrite, isLogged } = request;
+    if (this.changesMode(request)) return "other";
+    if (this.#slotOrderOf(request)?.conflicts(request) === true) return "slot";
     const reads = this.#reads[indexOf(group)] ?? 0;
     const logged = this.#logged[indexOf(group)] ?? 0;
     const hasRequestsElsewhere = this.#total > reads + logged;
     if (hasRequestsElsewhere) {
-      if (isOrdered || spansShards(group)) return false;
-      if (this.#barriers > 0 && group !== this.#barrierGroup) return false;
-      if (group !== (this.#answeredBarrierGroup ?? group)) return false;
+      if (isOrdered) return "ordered";
+      if (excludesAllShards(request)) return "cross_shard";
+      if (this.#barriers > 0 && group !== this.#barrierGroup)
+        return spansShards(this.#barrierGroup) ? "cross_shard" : "script";
+      if (group !== (this.#answeredBarrierGroup ?? group)) return "script";
     }
-    if (this.#diverted > 0 && request.isUnorderedWrite) return false;
-    return (isLogged ? reads : logged) === 0 && (isWrite || this.#readWindow.mayStart);
+    if (this.#diverted > 0 && request.isUnorderedWrite) return "other";
+    if ((isLogged ? reads : logged) > 0) return "read_write";
+    return isWrite || this.#readWindow.mayStart ? undefined : "other";
+  }
+
+  /** A request that is ordered by slot and one that is not would miss their conflict, so they never overlap. */
+  changesMode({ slots }: InFlightRequest): boolean {
+    return this.#total > 0 && this.#isBySlot !== (slots !== undefined);
+  }
+
+  /** Records that a request is about to be sent for the first time. */
+  enqueued(request: InFlightRequest): void {
+    this.#isBySlot = request.slots !== undefined;
+    this.#slotOrderOf(request)?.count(request, 1);
   }
 
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
@@ -90,6 +130,16 @@ export class ShardOrder {
   completed(request: InFlightRequest): void {
     this.#count(request, -1);
     if (!request.isWrite) this.#readWindow.completed(request.reply as Reply);
+    if (request.isLogged) this.#slotOrderOf(request)?.count(request, -1);
+  }
+
+  /** A read keeps its slots until its reply is encoded, because until then it may be repeated. */
+  encoded(request: InFlightRequest): void {
+    if (!request.isLogged) this.#slotOrderOf(request)?.count(request, -1);
+  }
+
+  #slotOrderOf({ slots }: InFlightRequest): SlotOrder | undefined {
+    return slots === undefined ? undefined : this.#slots;
   }
 
   /**
@@ -98,10 +148,12 @@ export class ShardOrder {
    */
   moveToCoordinator(request: InFlightRequest): void {
     this.#count(request, -1);
+    this.#slotOrderOf(request)?.count(request, -1);
     request.group = TO_COORDINATOR;
     request.isLogged = request.isWrite;
     // Otherwise later requests would join it and lock their keys, which would escalate the writes of other clients.
     request.hasJoined = true;
+    this.#slotOrderOf(request)?.count(request, 1);
     this.#count(request, 1);
   }
 
@@ -116,8 +168,8 @@ export class ShardOrder {
     if (hasJoined || isLogged !== isWrite) this.#diverted += sign;
     if (sign < 0 && !isLogged && (isBarrier || group === this.#answeredBarrierGroup))
       this.#answeredBarrierGroup = inFlight[at] === 0 ? undefined : group;
-    if (!isBarrier && !spansShards(group)) return;
     if (group === TO_COORDINATOR && !hasJoined) this.#crossShard += sign;
+    if (!isBarrier && !excludesAllShards(request)) return;
     this.#barriers += sign;
     if (sign > 0) this.#barrierGroup = group;
   }

@@ -9,6 +9,7 @@ import {
   RequestParser,
   type RespVersion,
 } from "../../../execution/resp/index.ts";
+import type { PipelineOrder } from "../../../replication/cluster/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { Tracker, TrackingClient } from "../../tracking/index.ts";
@@ -81,7 +82,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   isReadOnly = false;
   /** These two are set by SHERD.OPTION. While they are undefined, the settings of the cluster apply. */
   atomicMultiKeyCommands: boolean | undefined;
-  orderedPipelines: boolean | undefined;
+  orderedPipelines: PipelineOrder | undefined;
   /** The selected database. */
   database = 0;
   /** The client's last SELECT failed, so commands on keys are rejected (`checks/database.ts`). */

@@ -55,6 +55,7 @@ import {
   type LeaderHint,
   type NodeApi,
   type NodeStatus,
+  newPathCounts,
   type Problem,
   type Published,
   type ReplicationProgress,
@@ -417,6 +418,8 @@ export class FakeNode implements NodeApi {
   readonly retryCommand = undefined as never;
   readonly skipCommand = undefined as never;
   ownerChanges = 0;
+  isCoordinatorSaturated = false;
+  readonly pathCounts: NodeApi["pathCounts"] = newPathCounts();
   readonly atomicReads: NodeApi["atomicReads"] = { reads: 0, conflicts: 0 };
 
   finishUpgrade(without: readonly string[]): string | undefined {
