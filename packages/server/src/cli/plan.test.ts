@@ -63,6 +63,19 @@ test.for([
   expect(new Set(counts)).toEqual(new Set([(3 * file.shards) / file.nodes.length]));
 });
 
+test("shards on separate hosts start in copysets", async () => {
+  const file = await plan("--nodes", `${ABC},d=10.0.0.4,e=10.0.0.5,f=10.0.0.6`, "--shards", "12");
+  const sets = groupsOf(file)
+    .slice(1)
+    .map((group) =>
+      group
+        .map(({ name }) => name)
+        .sort()
+        .join(""),
+    );
+  expect(new Set(sets)).toEqual(new Set(["abc", "def"]));
+});
+
 test("every shard starts in three zones", async () => {
   const file = await plan("--nodes", `${ABC},d=10.0.0.4`, "--zones", "x,x,y,z");
   for (const group of groupsOf(file)) expect(group.map(({ zone }) => zone ?? "").sort()).toEqual(["x", "y", "z"]);

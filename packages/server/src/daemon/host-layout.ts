@@ -107,14 +107,16 @@ export function layOutNodes(
 
 /**
  * Adds an assignment that spreads each group over the zones and machines of a new cluster's file. If all nodes share a
- * label, or no two do, every assignment is spread equally well, and the file gets none.
+ * label, or no two do, every assignment is spread equally well. The file then gets one only for the sake of copysets,
+ * if it has enough nodes for two.
  */
 export function withAssignment(file: ClusterFile): ClusterFile {
   const matters = (label: "machine" | "zone"): boolean => {
     const { size } = new Set(file.nodes.map((node) => node[label] ?? node));
     return size > 1 && size < file.nodes.length;
   };
-  if (!matters("machine") && !matters("zone")) return file;
+  const hasCopysets = file.shards > 1 && file.replicas > 1 && file.nodes.length >= 2 * file.replicas;
+  if (!matters("machine") && !matters("zone") && !hasCopysets) return file;
   const nodes = initialNodesOf(file, true);
   // A whole number of lists per node keeps the nodes even when the lists repeat.
   const lists = Math.min(file.shards, ASSIGNED_SHARDS_MAX - (ASSIGNED_SHARDS_MAX % nodes.size));

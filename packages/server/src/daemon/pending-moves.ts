@@ -4,7 +4,7 @@ import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../c
 /**
  * Returns whether the cluster still has to add, move or remove a replica, or to forget a removed node.
  *
- * The controller makes one move at a time, and every node is ready between two moves. Readiness therefore does not show
+ * The controller starts only some moves at a time, and every node may be ready in between. Readiness therefore does not show
  * that rebalancing is complete. Instead, this function asks the controller what it would do next if every replica in
  * the map were a voter that has caught up.
  */

@@ -42,7 +42,7 @@ export class ClusterCreation {
     const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
     await checkHosts(machines, reports);
     checkLayout(machines, reports, desired);
-    // All hosts get the same file, and an agent before 0.5.0 rejects one with labels.
+    // All hosts get the same file, and an agent before 0.5.0 rejects one with labels or an assignment.
     const hasLabels = reports.every(({ labels }) => labels !== undefined);
     const candidates = machines.map(({ host }, at) => {
       const report = reports[at] as HostReport;
@@ -53,7 +53,8 @@ export class ClusterCreation {
     const { shards, replicas } = desired;
     const nodes = placed.map(({ node }) => node);
     const file = { cluster: randomBytes(20).toString("hex"), shards, replicas, nodes };
-    const fresh = withAssignment(checkClusterFile(file, "The cluster"));
+    const checked = checkClusterFile(file, "The cluster");
+    const fresh = hasLabels ? withAssignment(checked) : checked;
     for (const [at, machine] of machines.entries()) {
       const there = reports[at]?.clusters.find((cluster) => cluster.location === location);
       if (there === undefined) continue;

@@ -4,7 +4,7 @@ import {
   type CurrentMap,
   coordinatorOf,
   NEW_CLUSTER_SETTINGS,
-  placeNewShard,
+  placeCoordinator,
 } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
@@ -60,7 +60,7 @@ export class CoordinatorSetup {
 
   #propose(map: ClusterMap): void {
     const { hints, upgrade, mapChanges } = this.#deps;
-    const nodes = placeNewShard(map, (node) => hints.isUp(node));
+    const nodes = placeCoordinator(map, (node) => hints.isUp(node));
     if (nodes === undefined) return;
     // In a new cluster, all data directories were created at level 3 or later. That is also true of an old cluster
     // whose nodes have all been replaced, but its membership has changed.

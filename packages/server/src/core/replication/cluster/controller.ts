@@ -1,5 +1,7 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
+import { Balancer } from "./balancer.ts";
+import { kindOf, plannedNodesOf, type Rank, sortedByRank } from "./loads.ts";
 import {
   countDeclaredMachines,
   MAJORITY_MACHINES_MIN,
@@ -9,7 +11,6 @@ import {
 } from "./machines.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
-import { bestLeaderChange, bestMove, plannedNodesOf, type ReplicaMove } from "./placement.ts";
 import { type SpreadOf, spreadsOf } from "./spread.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
@@ -96,19 +97,19 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   };
   if (reinstateReturnedNode(draft, liveness)) return { map: draft.change, groups: [] };
   const groups: GroupStep[] = [];
-  let isConverged = true;
+  const unconverged = new Set<GroupId>();
   /** No group has a change in progress or ahead of it. A group may still lack a replica that no node can host. */
   let isAtRest = true;
   for (const { group } of draft.placements) {
     const report = observed.reports.get(group);
     if (report === undefined || report.joint) {
-      isConverged = false;
+      unconverged.add(group);
       isAtRest = false;
       continue;
     }
     const step = stepOf(view, group, report);
     if (step === "converged") continue;
-    isConverged = false;
+    unconverged.add(group);
     if (step === "lacksNode") continue;
     isAtRest = false;
     if (step !== "wait") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
@@ -116,7 +117,7 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   if (draft.change === undefined) removeDepartedNodes(view);
   if (draft.change === undefined) replaceCorrupt(view);
   if (isAtRest && draft.change === undefined) replaceDeadNode(draft, liveness);
-  if (isConverged && draft.change === undefined) balance(view);
+  if (mayBalance(view, unconverged)) view.balancer(unconverged).plan();
   return { map: draft.change, groups };
 }
 
@@ -125,7 +126,7 @@ function needsRepair(view: ClusterView): boolean {
   const { map } = view.draft;
   if (view.spreadOf(META_GROUP).isStrict && map.metaReplicas.length !== view.wantedReplicaCount(META_GROUP))
     return true;
-  return (view.bestMove()?.gain ?? 0) > 0;
+  return view.balancer(new Set()).canSpreadBetter();
 }
 
 type Step =
@@ -140,12 +141,14 @@ class ClusterView {
   /** The replaced nodes whose successors have not joined yet. They count toward a group's wanted size. */
   readonly vacancies: readonly NodeId[];
   readonly spreadOf: SpreadOf;
+  readonly #staying: ReadonlySet<NodeId>;
 
   constructor(draft: MembershipDraft, observed: Observations) {
     this.draft = draft;
     this.observed = observed;
     const { leaving, copies } = draft.membership;
     this.staying = stayingNodesOf(draft.map);
+    this.#staying = new Set(this.staying);
     this.spreadOf = spreadsOf(draft.map, copies);
     this.vacancies = leaving
       .filter(
@@ -155,7 +158,7 @@ class ClusterView {
   }
 
   stays({ node, leaves }: ReplicaInfo): boolean {
-    return leaves === undefined && this.staying.includes(node);
+    return leaves === undefined && this.#staying.has(node);
   }
 
   /** True if automatic replacement is on, and the node has been unreachable for as long as that allows. */
@@ -176,17 +179,19 @@ class ClusterView {
     return metaReplicaCount(Math.min(nodes, Math.max(MAJORITY_MACHINES_MIN, size)));
   }
 
-  bestMove(): ReplicaMove | undefined {
-    return bestMove(this.draft.map, this.draft.placements, this.spreadOf, this.observed.areMachinesStable === true);
+  balancer(moving: ReadonlySet<GroupId>): Balancer {
+    return new Balancer(this.draft, this.spreadOf, this.observed.areMachinesStable === true, moving);
   }
 
-  /** Orders nodes as hosts of the group, the best first: by zones and machines, then by their own replicas. */
-  byFitness(group: GroupId): (left: NodeId, right: NodeId) => number {
+  /** Ranks nodes as hosts of the group: by zones and machines, then by their own replicas, then by copysets. */
+  fitness(group: GroupId): (node: NodeId) => Rank {
     const { draft } = this;
     const hosts = plannedNodesOf({ replicas: draft.replicasOf(group) }).filter((node) => this.staying.includes(node));
-    const crowding = (node: NodeId): number => this.spreadOf(group).crowding(node, hosts);
-    return (left, right) =>
-      crowding(left) - crowding(right) || draft.plannedCountOf(left) - draft.plannedCountOf(right);
+    return (node) => [
+      this.spreadOf(group).crowding(node, hosts),
+      ...draft.loads.rank(kindOf(draft.map, group), node, hosts),
+      draft.loads.all.on(node),
+    ];
   }
 
   /** False if the node's machine has another replica of the group that will remain, and may have only one. */
@@ -203,9 +208,10 @@ class ClusterView {
   /** Returns the best reachable node for another replica of the group. */
   nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    const nodes = this.staying
-      .filter((node) => !taken.has(node) && this.observed.isUp(node) && this.mayHost(group, node))
-      .sort(this.byFitness(group));
+    const free = this.staying.filter(
+      (node) => !taken.has(node) && this.observed.isUp(node) && this.mayHost(group, node),
+    );
+    const nodes = sortedByRank(free, this.fitness(group));
     const lost = this.draft.membership.leaving.filter(({ node, why }) => why === "replaced" && taken.has(node));
     if (lost.length === 0 || !this.spreadOf(group).isStrict) return nodes[0];
     // Each successor gets its predecessor's replicas. Otherwise the first to start would get those of the whole machine.
@@ -341,11 +347,9 @@ function addReplica(view: ClusterView, group: GroupId, configured: ReadonlySet<R
 
 /** Chooses the surplus replica to remove: the one on the worst host. */
 function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
-  const compare = view.byFitness(group);
-  return view.draft
-    .replicasOf(group)
-    .filter(({ replica }) => staying.includes(replica))
-    .sort((left, right) => compare(right.node, left.node))[0]?.replica;
+  const rankOf = view.fitness(group);
+  const members = view.draft.replicasOf(group).filter(({ replica }) => staying.includes(replica));
+  return sortedByRank(members, ({ node }) => rankOf(node).map((value) => -value))[0]?.replica;
 }
 
 /** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
@@ -400,13 +404,19 @@ function removeDepartedNodes({ draft }: ClusterView): void {
   }
 }
 
-/** Rebalances by one step: moves a replica or, if the replicas are well placed, changes one preferred leader. */
-function balance(view: ClusterView): void {
+/** Balancing continues beside its own moves. It waits for all other work, and while a node is down. */
+function mayBalance(view: ClusterView, unconverged: ReadonlySet<GroupId>): boolean {
   const { draft, staying, observed } = view;
-  if (staying.length < 2 || !staying.every((node) => observed.isUp(node))) return;
-  const move = view.bestMove();
-  // The group then has a replica too many, and `surplusOf` chooses the one that leaves.
-  if (move !== undefined) return draft.assignReplica(move.group, move.to);
-  const leader = bestLeaderChange(draft.map, draft.placements);
-  if (leader !== undefined) draft.preferAsLeader(leader.group, leader.replica);
+  if (staying.length < 2 || !staying.every((node) => observed.isUp(node))) return false;
+  if (unconverged.size === 0) return draft.change === undefined;
+  // A corrupt replica is replaced only when no group is changing.
+  if (observed.corrupt.size > 0) return false;
+  return [...unconverged].every((group) => {
+    const replicas = draft.replicasOf(group);
+    return (
+      observed.reports.has(group) &&
+      replicas.every(({ node }) => staying.includes(node)) &&
+      plannedNodesOf({ replicas }).length === view.wantedReplicaCount(group)
+    );
+  });
 }

@@ -5,6 +5,7 @@
  * - `types.ts` defines the map, and `meta-state-machine.ts` applies the meta group's entries to it.
  * - `operator-commands.ts` and `join.ts` decide which nodes are members. `controller.ts` then plans how replicas move.
  * - `placement.ts` chooses the nodes for replicas, by the rules in `spread.ts` and the machines in `machines.ts`.
+ *   `balancer.ts` improves an existing placement, and `copysets.ts` plans a new one at an operator's request.
  * - `reshard.ts` plans how slots move.
  * - `directory-levels.ts` has the format levels that are recorded in a node's data directory.
  *
@@ -23,6 +24,7 @@
  * nodes.
  */
 export { decodeAnnouncement } from "./announcement.ts";
+export { Balancer, MOVES_PER_NODE_MAX } from "./balancer.ts";
 export {
   acknowledgeMismatches,
   addMismatch,
@@ -35,6 +37,7 @@ export {
   toMismatchStatus,
 } from "./comparison.ts";
 export { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
+export { type CopysetPlan, planCopysets } from "./copysets.ts";
 export {
   DirectoryLevels,
   LEVEL_1_DIRECTORY,
@@ -64,7 +67,7 @@ export {
   stayingNodesOf,
 } from "./machines.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
-export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
+export { decodeMapEdit, EDIT_MAP, editMap, encodeMapEdit, type MapEdit, placeCoordinator } from "./map-edit.ts";
 export {
   allShardsOf,
   changeMembers,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { bootCounter, clusterId, groupId, type NodeId, nodeId, replicaId, utf8Bytes } from "../../base/index.ts";
 import { decodeMap, encodeMap } from "./map.ts";
-import { decodeMapEdit, editMap, encodeMapEdit, type MapEdit, placeNewShard } from "./map-edit.ts";
+import { decodeMapEdit, editMap, encodeMapEdit, type MapEdit, placeCoordinator } from "./map-edit.ts";
 import { changeMembers, coordinatorOf, type MembersChange, membersOf, placementsOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
 import { clusterSettingsOf } from "./settings.ts";
@@ -39,13 +39,13 @@ function drain(map: ClusterMap, number: number): MembersChange {
 
 describe("the placement of a new shard", () => {
   test("prefers the nodes with the fewest replicas, and a leader that leads nothing", () => {
-    expect(placeNewShard(plan, () => true)).toEqual([node(5), node(3), node(4)]);
+    expect(placeCoordinator(plan, () => true)).toEqual([node(5), node(3), node(4)]);
   });
 
   test("avoids nodes that are down or leaving, and needs a quorum", () => {
     const draining = changeMembers(plan, drain(plan, 3), 7);
-    expect(placeNewShard(draining, (id) => id !== node(5))).toEqual([node(2), node(4), node(1)]);
-    expect(placeNewShard(plan, (id) => id === node(1))).toBeUndefined();
+    expect(placeCoordinator(draining, (id) => id !== node(5))).toEqual([node(2), node(4), node(1)]);
+    expect(placeCoordinator(plan, (id) => id === node(1))).toBeUndefined();
   });
 });
 

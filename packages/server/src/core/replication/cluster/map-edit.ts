@@ -13,6 +13,7 @@ import { Opcode } from "../../execution/state-machine/index.ts";
 import type { ComparisonRecord } from "./comparison.ts";
 import { fromJson } from "./json.ts";
 import { areAssignments, withMovedSlots } from "./layout.ts";
+import type { GroupKind } from "./loads.ts";
 import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
 import { placeGroups } from "./placement.ts";
@@ -79,14 +80,15 @@ export function placeNewShards(
   map: ClusterMap,
   count: number,
   isUp: (node: NodeId) => boolean,
+  kind: GroupKind = "shard",
 ): NodeId[][] | undefined {
   const sizes = new Array<number>(count).fill(membershipOf(map).copies);
-  const shards = placeGroups(map, sizes, placementsOf(map), isUp);
+  const shards = placeGroups(map, sizes, { kind, existing: placementsOf(map), isUp });
   return shards.every((hosts) => hosts.filter((node) => isUp(node)).length * 2 > hosts.length) ? shards : undefined;
 }
 
-export const placeNewShard = (map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined =>
-  placeNewShards(map, 1, isUp)?.[0];
+export const placeCoordinator = (map: ClusterMap, isUp: (node: NodeId) => boolean): NodeId[] | undefined =>
+  placeNewShards(map, 1, isUp, "coordinator")?.[0];
 
 /**
  * Returns the edited map, or the same map if the edit was based on another version or does not fit this one. New shards

@@ -1,4 +1,5 @@
 import type { GroupId, NodeId, ReplicaId } from "../../base/index.ts";
+import { kindOf, Loads, plannedNodesOf } from "./loads.ts";
 import {
   FORMER_NODES_MAX,
   type MembersChange,
@@ -7,7 +8,6 @@ import {
   placementsOf,
   REMOVED_REPLICAS_MAX,
 } from "./membership.ts";
-import { plannedNodesOf } from "./placement.ts";
 import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
 
 /**
@@ -20,8 +20,7 @@ export class MembershipDraft {
   readonly #placements: Map<GroupId, readonly ReplicaInfo[]>;
   #membership: Omit<Membership, "version">;
   #changed = false;
-  /** The result of `plannedCountOf` for each node. It is counted at the first use, and then kept up to date. */
-  #counts: Map<NodeId, number> | undefined;
+  #loads: Loads | undefined;
 
   constructor(map: ClusterMap) {
     this.#map = map;
@@ -55,25 +54,17 @@ export class MembershipDraft {
     return this.#placements.get(group) ?? [];
   }
 
-  /** The number of replicas that the node hosts once the planned moves are complete. */
-  plannedCountOf(node: NodeId): number {
-    if (this.#counts === undefined) {
-      this.#counts = new Map();
-      for (const replicas of this.#placements.values()) this.#count(replicas, 1);
-    }
-    return this.#counts.get(node) ?? 0;
+  /** The loads are counted at the first use, and then kept up to date. */
+  get loads(): Loads {
+    this.#loads ??= new Loads(this.#map, this.placements);
+    return this.#loads;
   }
 
   #place(group: GroupId, replicas: readonly ReplicaInfo[]): void {
-    this.#count(this.replicasOf(group), -1);
-    this.#count(replicas, 1);
+    const kind = kindOf(this.#map, group);
+    this.#loads?.add(kind, plannedNodesOf({ replicas: this.replicasOf(group) }), -1);
+    this.#loads?.add(kind, plannedNodesOf({ replicas }), 1);
     this.#placements.set(group, replicas);
-  }
-
-  #count(replicas: readonly ReplicaInfo[], step: 1 | -1): void {
-    const counts = this.#counts;
-    if (counts === undefined) return;
-    for (const node of plannedNodesOf({ replicas })) counts.set(node, (counts.get(node) ?? 0) + step);
   }
 
   set(parts: Partial<Omit<Membership, "version">>): void {

@@ -7,7 +7,7 @@ import {
   type ReplicaId,
   utf8Bytes,
 } from "../../base/index.ts";
-import { fromJson, isCount } from "./json.ts";
+import { fromJson, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 import type { ClusterMap, LeavingNode, Membership, NodeInfo, ReplicaInfo, ShardInfo } from "./types.ts";
 
 /**
@@ -172,13 +172,19 @@ export function decodeMembersChange(bytes: Uint8Array): MembersChange | undefine
 
 export function isMembership(plain: unknown): boolean {
   if (typeof plain !== "object" || plain === null) return false;
-  const { firstId, copies, nextReplica, leaving, removed, former, tokens } = plain as Partial<
+  const { firstId, copies, nextReplica, leaving, removed, former, tokens, targets } = plain as Partial<
     Record<keyof Membership, unknown>
   >;
   return (
-    isId(firstId) && isCount(copies) && isCount(nextReplica) && [leaving, removed, former, tokens].every(Array.isArray)
+    isId(firstId) &&
+    isCount(copies) &&
+    isCount(nextReplica) &&
+    [leaving, removed, former, tokens].every(Array.isArray) &&
+    areTargets(targets)
   );
 }
+
+const areTargets = optional(listOf(objectWith({ group: isCount, nodes: listOf(isText) })));
 
 const isId = (value: unknown): boolean => typeof value === "string" && isHexId(value);
 

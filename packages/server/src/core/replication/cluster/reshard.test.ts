@@ -74,8 +74,9 @@ describe("changing the number of shards", () => {
 
   it("spreads new shards over the nodes that have joined", () => {
     const map = carryOut(oneShard(9), shards(16));
-    const hosts = [map.metaReplicas, ...allShardsOf(map).map(({ replicas }) => replicas)].flat();
-    expect([...map.nodes.keys()].map((id) => hosts.filter(({ node }) => node === id).length)).toEqual(Array(9).fill(6));
+    const hosts = map.shards.flatMap(({ replicas }) => replicas);
+    const counts = [...map.nodes.keys()].map((id) => hosts.filter(({ node }) => node === id).length);
+    expect(counts).toEqual([5, 5, 5, 5, 5, 5, 6, 6, 6]);
   });
 
   it("does not reuse the ids of a removed shard", () => {

@@ -154,6 +154,14 @@ export interface Membership {
   /** Permanently removed nodes, newest last. All peers refuse them. */
   readonly former: readonly NodeId[];
   readonly tokens: readonly JoinToken[];
+  /** The shards that an operator's rebalance of the replicas has yet to move. It needs format level 5. */
+  readonly targets?: readonly ReplicaTarget[] | undefined;
+}
+
+/** The nodes on which a shard's replicas should end up. */
+export interface ReplicaTarget {
+  readonly group: GroupId;
+  readonly nodes: readonly NodeId[];
 }
 
 /** The latest recovery from a lost quorum (docs/inside/recovery.md). */
