@@ -28,6 +28,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
     summary: "Moves a key to another database, unless the key already exists there.",
     since: "1.0.0",
     complexity: "O(N) for a value of N bytes",
+    duration: "long",
     opcode: 199,
     level: 2,
     arity: 3,

@@ -25,7 +25,7 @@ type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity"
 /** A command that runs on a shard. If it has the flag "write", it is replicated through the shard's log. */
 export type ShardCommand = ClientCommand &
   KeyLayout &
-  Mandatory<"complexity" | "opcode" | "keyUses" | "replies" | "run"> &
+  Mandatory<"complexity" | "duration" | "opcode" | "keyUses" | "replies" | "run"> &
   Optional<
     | "levelWith"
     | "shownFlags"
@@ -59,7 +59,9 @@ export type CommandDeclaration = ShardCommand | NodeCommand;
 
 /** A command that nodes send to shards. Clients cannot name it, so it has no documentation and no ACL category. */
 export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | "keys"> &
-  Optional<"keysIn" | "hasUndeclaredKeys" | "commandsIn" | "check" | "run" | "events" | "isOnCollection"> & {
+  Optional<
+    "duration" | "keysIn" | "hasUndeclaredKeys" | "commandsIn" | "check" | "run" | "events" | "isOnCollection"
+  > & {
     readonly level: FixedLevel;
   };
 
@@ -137,6 +139,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     channels: fields.channels,
     replies: fields.replies ?? [],
     cost: { values, workAtMost, growth, workPerArgument },
+    duration: fields.duration ?? "long",
     tips: fields.tips,
     subcommands: fields.subcommands,
     commandsIn: fields.commandsIn,

@@ -103,6 +103,7 @@ export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Returns the longest common subsequence of two strings, its length (LEN) or its positions (IDX).",
     since: "7.0.0",
     complexity: "O(N*M) for strings of N and M bytes",
+    duration: "long",
     opcode: 19,
     level: 1,
     arity: -3,

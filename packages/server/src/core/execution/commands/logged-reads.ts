@@ -16,35 +16,9 @@ export const LOGGED_READ_OPCODES_FROM = 0x8000;
 export const LOGGED_READ_REPLY_BYTES_MAX: number = 64 * 1024;
 export const LOGGED_READ_WORK_BYTES_MAX: number = 1024 * 1024;
 
-/**
- * The reads that may be logged. An exception in one of them stops the shard, as it does in a write, and every replica
- * runs them. The list therefore has only simple lookups whose replies are usually small.
- */
-const NAMES: ReadonlySet<string> = new Set([
-  "exists",
-  "get",
-  "getbit",
-  "hexists",
-  "hget",
-  "hlen",
-  "hmget",
-  "llen",
-  "mget",
-  "pttl",
-  "scard",
-  "sismember",
-  "strlen",
-  "touch",
-  "ttl",
-  "type",
-  "xlen",
-  "zcard",
-  "zscore",
-]);
-
 /** Returns the logged form of a command, or undefined if it has none. */
 export function defineLoggedRead(spec: CommandSpec | undefined): CommandSpec | undefined {
-  if (spec === undefined || spec.family === "internal" || !NAMES.has(spec.name)) return undefined;
+  if (spec?.duration !== "lookup") return undefined;
   const opcode = spec.opcode + LOGGED_READ_OPCODES_FROM;
   return { ...spec, opcode, level: firstLevelOf("logsReads"), flags: ["write"] };
 }

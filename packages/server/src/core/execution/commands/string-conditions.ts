@@ -3,6 +3,7 @@ import { abortCommand } from "../../storage/btree/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { orAbort } from "./abort.ts";
 import { defineCommands } from "./define.ts";
+import { longWithOption } from "./duration.ts";
 import { err, WRONG_TYPE, wrongArity } from "./errors.ts";
 import { DELETES } from "./events/rules.ts";
 import { xxh3 } from "./hashing/xxh3.ts";
@@ -93,6 +94,7 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     summary: "Deletes a key if it holds the given string, and returns 1 if so.",
     since: "9.0.0",
     complexity: "O(N) for a value of N bytes",
+    duration: "short",
     opcode: 495,
     level: 3,
     arity: 3,
@@ -114,6 +116,7 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
       "IFDEQ and IFDNE compare the string's DIGEST instead.",
     since: "8.4.0",
     complexity: "O(N) for a string of N bytes",
+    duration: longWithOption(1, "ifdeq", "ifdne"),
     opcode: 496,
     level: 3,
     arity: -2,
@@ -132,6 +135,7 @@ export const stringConditionCommands: readonly CommandSpec[] = defineCommands("s
     summary: "Returns the 64-bit XXH3 hash of a string in hex, or null if the key does not exist.",
     since: "8.4.0",
     complexity: "O(N) for a string of N bytes",
+    duration: "long",
     opcode: 497,
     level: 3,
     arity: 2,

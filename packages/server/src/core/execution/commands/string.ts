@@ -17,6 +17,7 @@ import { newRow, RowKind } from "../../storage/store/index.ts";
 import { orAbort } from "./abort.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
+import { longWithOption } from "./duration.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "./errors.ts";
 import { GETEX, SET, SET_WITH_TTL } from "./events/key-rules.ts";
 import { DELETES, emits, readsFirstKey } from "./events/rules.ts";
@@ -141,6 +142,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Returns the string stored at a key, or null if the key does not exist.",
     since: "1.0.0",
     complexity: "O(1)",
+    duration: "lookup",
     opcode: 1,
     level: 1,
     arity: 2,
@@ -168,6 +170,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       "previous string.",
     since: "1.0.0",
     complexity: "O(1)",
+    duration: longWithOption(2, "ifdeq", "ifdne"),
     opcode: 2,
     level: 1,
     arity: -3,
@@ -200,6 +203,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Stores a string, but only if the key does not exist.",
     since: "1.0.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 5,
     level: 1,
     arity: 3,
@@ -224,6 +228,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Stores a string with a TTL in seconds.",
     since: "2.0.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 6,
     level: 1,
     arity: 4,
@@ -241,6 +246,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Stores a string with a TTL in milliseconds.",
     since: "2.6.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 7,
     level: 1,
     arity: 4,
@@ -258,6 +264,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Stores a string and returns the previous one.",
     since: "1.0.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 8,
     level: 1,
     arity: 3,
@@ -282,6 +289,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Deletes a key and returns the string that it held.",
     since: "6.2.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 9,
     level: 1,
     arity: 2,
@@ -306,6 +314,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     summary: "Returns the string stored at a key and optionally sets or removes its TTL.",
     since: "6.2.0",
     complexity: "O(1)",
+    duration: "short",
     opcode: 10,
     level: 1,
     arity: -2,

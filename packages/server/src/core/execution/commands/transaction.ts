@@ -1,6 +1,7 @@
 import { assert, type Level, rulesAt, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
 import { abortCommand } from "../../storage/btree/index.ts";
 import { defineInternalCommand } from "./define.ts";
+import { mayBeLong } from "./duration.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runCommand } from "./events/recorder.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
@@ -67,6 +68,10 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       flags,
       keys: NO_KEYS,
       keysIn: (args) => keysIn(decode(args)),
+      duration(args) {
+        for (const command of decode(args).commands) if (mayBeLong(command.spec, command.args)) return true;
+        return false;
+      },
       commandsIn: (args) => decode(args).commands,
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
       run: (context, slot, args) =>

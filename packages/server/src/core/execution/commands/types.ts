@@ -200,6 +200,8 @@ export interface CommandSpec {
   readonly replies: readonly ReplyType[];
   /** An estimate for admission control. By default, a command is assumed to read the whole values of all its keys. */
   readonly cost: CostEstimate;
+  /** Every `ShardCommand` must declare this. Other commands are "long" by default, and so keep their own paths. */
+  readonly duration: Duration;
   /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
   readonly tips?: readonly string[];
   /** The subcommands of a container such as CLUSTER. The first argument selects one. */
@@ -236,6 +238,21 @@ export interface CommandSpec {
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnCollection?: boolean;
 }
+
+/**
+ * Says whether a command may be long, and thus which paths it may take in a pipeline (docs/inside/reads.md).
+ * - "long": its work can grow with the stored data, however short its arguments are. It never joins other requests at
+ *   the coordinator, where it would delay all cross-shard requests.
+ * - "short": it touches only the strings or elements that its arguments name, or a few more.
+ * - "lookup": a short and simple read whose reply is usually small. It may be logged, so every replica may run it, and
+ *   an exception in it then stops the shard. The set of lookups is part of the log's format: a change needs a rule.
+ * - "script": only its earlier runs can tell.
+ * - A function: it is long or short depending on its arguments.
+ */
+export type Duration = "lookup" | "short" | "long" | "script" | IsLong;
+
+/** It must not throw: in a transaction, the arguments may be invalid. */
+export type IsLong = (args: readonly Uint8Array[]) => boolean;
 
 export type CommandFlag =
   | "write"

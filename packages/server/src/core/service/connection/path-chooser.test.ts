@@ -194,6 +194,8 @@ test("pipelined MGETs of large values are repeated, instead of filling the node'
 test.each([
   ["a union", [["SUNIONSTORE", "c", "{c}1", "{c}2"]]],
   ["a transaction with SORT", [["MULTI"], ["SORT", "c", "STORE", "c"], ["EXEC"]]],
+  ["an edit of a JSON document", [["JSON.NUMINCRBY", "c", "$.n", "1"]]],
+  ["a transaction with a large pop", [["MULTI"], ["LPOP", "c", "5000"], ["EXEC"]]],
   ["a new script", [["EVAL", "return 1", "1", "c"]]],
 ])("%s may exceed the coordinator's limits, so it waits and runs on its shard", (_, commands) => {
   const { node, client } = cluster();

@@ -2,6 +2,7 @@ import { latin1, latin1Bytes, type Rules } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
+import { longWithLargeCountOption } from "../duration.ts";
 import { LMOVE, LMPOP, RPOPLPUSH, ZMPOP } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
 import { array } from "../replies.ts";
@@ -123,6 +124,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Pops the head of the first non-empty list. Blocks for up to timeout seconds while all are empty.",
     since: "2.0.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 420,
     level: 2,
     arity: -3,
@@ -140,6 +142,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Pops the tail of the first non-empty list. Blocks for up to timeout seconds while all are empty.",
     since: "2.0.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 421,
     level: 2,
     arity: -3,
@@ -157,6 +160,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Works like RPOPLPUSH, but blocks for up to timeout seconds while the source is empty.",
     since: "2.2.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 422,
     level: 2,
     arity: 4,
@@ -174,6 +178,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Works like LMOVE, but blocks for up to timeout seconds while the source is empty.",
     since: "6.2.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 423,
     level: 2,
     arity: 6,
@@ -191,6 +196,7 @@ const listCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Works like LMPOP, but blocks for up to timeout seconds while all lists are empty.",
     since: "7.0.0",
     complexity: "O(log N + M) to pop M of N elements",
+    duration: longWithLargeCountOption(4, "short"),
     opcode: 424,
     level: 2,
     arity: -5,
@@ -210,6 +216,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     summary: "Runs ZPOPMIN on the first non-empty sorted set. Blocks for up to timeout seconds while all are empty.",
     since: "5.0.0",
     complexity: "O(log N) for a set of N members",
+    duration: "short",
     opcode: 380,
     level: 2,
     arity: -3,
@@ -227,6 +234,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     summary: "Runs ZPOPMAX on the first non-empty sorted set. Blocks for up to timeout seconds while all are empty.",
     since: "5.0.0",
     complexity: "O(log N) for a set of N members",
+    duration: "short",
     opcode: 381,
     level: 2,
     arity: -3,
@@ -244,6 +252,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     summary: "Works like ZMPOP, but blocks for up to timeout seconds while all sorted sets are empty.",
     since: "7.0.0",
     complexity: "O(M log N) to pop M of N members",
+    duration: longWithLargeCountOption(4, "short"),
     opcode: 382,
     level: 2,
     arity: -5,

@@ -1,6 +1,7 @@
 import { bytesEqual, type Slot } from "../../../base/index.ts";
 import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
+import { LONG_WITH_LARGE_COUNT, longWithLargeCountOption } from "../duration.ts";
 import { err } from "../errors.ts";
 import { LMOVE, LMPOP, RPOPLPUSH } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
@@ -171,6 +172,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Adds elements at the head of a list and returns the new length.",
     since: "1.0.0",
     complexity: "O(M log N) to add M elements to a list of N",
+    duration: "short",
     opcode: 400,
     level: 2,
     arity: -3,
@@ -188,6 +190,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Adds elements at the tail of a list and returns the new length.",
     since: "1.0.0",
     complexity: "O(M log N) to add M elements to a list of N",
+    duration: "short",
     opcode: 401,
     level: 2,
     arity: -3,
@@ -205,6 +208,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Works like LPUSH, but only if the list exists.",
     since: "2.2.0",
     complexity: "O(M log N) to add M elements to a list of N",
+    duration: "short",
     opcode: 402,
     level: 2,
     arity: -3,
@@ -222,6 +226,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Works like RPUSH, but only if the list exists.",
     since: "2.2.0",
     complexity: "O(M log N) to add M elements to a list of N",
+    duration: "short",
     opcode: 403,
     level: 2,
     arity: -3,
@@ -239,6 +244,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Removes and returns elements from the head of a list.",
     since: "1.0.0",
     complexity: "O(log N + M) to pop M of N elements",
+    duration: LONG_WITH_LARGE_COUNT,
     opcode: 404,
     level: 2,
     arity: -2,
@@ -256,6 +262,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Removes and returns elements from the tail of a list.",
     since: "1.0.0",
     complexity: "O(log N + M) to pop M of N elements",
+    duration: LONG_WITH_LARGE_COUNT,
     opcode: 405,
     level: 2,
     arity: -2,
@@ -273,6 +280,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Pops elements from the first non-empty list.",
     since: "7.0.0",
     complexity: "O(log N + M) to pop M of N elements",
+    duration: longWithLargeCountOption(3, "short"),
     opcode: 406,
     level: 2,
     arity: -4,
@@ -290,6 +298,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Pops an element from a list, pushes it onto the same or another list, and returns it.",
     since: "6.2.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 407,
     level: 2,
     arity: 5,
@@ -307,6 +316,7 @@ export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
     summary: "Moves the tail of a list to the head of the same or another list, and returns the element.",
     since: "1.2.0",
     complexity: "O(log N) for a list of N elements",
+    duration: "short",
     opcode: 408,
     level: 2,
     arity: 3,

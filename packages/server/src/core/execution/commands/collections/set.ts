@@ -2,6 +2,7 @@ import { bytesEqual, EMPTY_BYTES, latin1Bytes, type Slot } from "../../../base/i
 import { ElementBatch } from "../../../storage/btree/index.ts";
 import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
+import { LONG_WITH_LARGE_COUNT } from "../duration.ts";
 import { SMOVE } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
 import { largeSmembers } from "../large/reads.ts";
@@ -129,6 +130,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Adds members to a set and returns how many of them are new.",
     since: "1.0.0",
     complexity: "O(M log N) for M given members in a set of N",
+    duration: "short",
     opcode: 430,
     level: 2,
     arity: -3,
@@ -146,6 +148,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Removes members and returns how many existed. Removing the last member deletes the key.",
     since: "1.0.0",
     complexity: "O(M log N) for M given members in a set of N",
+    duration: "short",
     opcode: 431,
     level: 2,
     arity: -3,
@@ -163,6 +166,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns the number of members in a set.",
     since: "1.0.0",
     complexity: "O(1)",
+    duration: "lookup",
     opcode: 432,
     level: 2,
     arity: 2,
@@ -178,6 +182,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns 1 if a set contains the member, and 0 otherwise.",
     since: "1.0.0",
     complexity: "O(log N) for a set of N members",
+    duration: "lookup",
     opcode: 433,
     level: 2,
     arity: 3,
@@ -194,6 +199,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns 1 for each member that the set contains, and 0 for each other one.",
     since: "6.2.0",
     complexity: "O(M log N) for M given members in a set of N",
+    duration: "short",
     opcode: 434,
     level: 2,
     arity: -3,
@@ -209,6 +215,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns all members of a set.",
     since: "1.0.0",
     complexity: "O(N) for a set of N members",
+    duration: "long",
     opcode: 435,
     level: 2,
     arity: 2,
@@ -226,6 +233,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Moves a member from one set to another.",
     since: "1.0.0",
     complexity: "O(log N) for a set of N members",
+    duration: "short",
     opcode: 436,
     level: 2,
     arity: 4,
@@ -242,6 +250,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Removes and returns random members.",
     since: "1.0.0",
     complexity: "O(M log N) to pop M of N members",
+    duration: LONG_WITH_LARGE_COUNT,
     opcode: 437,
     level: 2,
     arity: -2,
@@ -260,6 +269,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns random members. With a negative count, the same member may be returned more than once.",
     since: "1.0.0",
     complexity: "O(M log N) to return M of N members",
+    duration: "long",
     opcode: 438,
     level: 2,
     arity: -2,
@@ -277,6 +287,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     summary: "Returns some of the members, and the cursor for the next call.",
     since: "2.8.0",
     complexity: "O(N) for N returned members",
+    duration: "long",
     opcode: 439,
     level: 2,
     arity: -3,

@@ -1,6 +1,7 @@
 import type { Slot } from "../../../base/index.ts";
 import { toCheck } from "../abort.ts";
 import { defineCommands } from "../define.ts";
+import { LONG_WITH_LARGE_COUNT, longWithLargeCountOption } from "../duration.ts";
 import { err } from "../errors.ts";
 import { ZMPOP } from "../events/collection-rules.ts";
 import { emits } from "../events/rules.ts";
@@ -85,6 +86,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     summary: "Removes and returns the members with the lowest scores.",
     since: "5.0.0",
     complexity: "O(M log N) to pop M of N members",
+    duration: LONG_WITH_LARGE_COUNT,
     opcode: 348,
     level: 2,
     arity: -2,
@@ -102,6 +104,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     summary: "Removes and returns the members with the highest scores.",
     since: "5.0.0",
     complexity: "O(M log N) to pop M of N members",
+    duration: LONG_WITH_LARGE_COUNT,
     opcode: 349,
     level: 2,
     arity: -2,
@@ -119,6 +122,7 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     summary: "Pops the members with the lowest or highest scores from the first non-empty sorted set.",
     since: "7.0.0",
     complexity: "O(M log N) to pop M of N members",
+    duration: longWithLargeCountOption(3, "short"),
     opcode: 350,
     level: 2,
     arity: -4,

@@ -55,6 +55,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
     syntax: `GEOSEARCH key ${PLACE} ${ORDER} ${DETAILS}`,
     summary: "Returns the members within a circle, a box or a polygon. With BYPOLYGON, omit FROMMEMBER and FROMLONLAT.",
     since: "6.2.0",
+    duration: "long",
     opcode: 487,
     arity: -7,
     ...READS,
@@ -65,6 +66,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
     summary:
       "Works like GEOSEARCH, but stores the members in a sorted set. With STOREDIST, their scores are the distances.",
     since: "6.2.0",
+    duration: "long",
     opcode: 488,
     arity: -8,
     flags: ["write", "denyoom"],
@@ -80,6 +82,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
       "Returns or stores the members within a distance of a position. It is replicated like a write even without " +
       "STORE, so prefer GEOSEARCH for reading.",
     since: "3.2.0",
+    duration: "long",
     opcode: 489,
     arity: -6,
     ...mayStore("georadius", 6),
@@ -89,6 +92,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
     syntax: `GEORADIUS_RO key longitude latitude radius ${UNIT} ${DETAILS} ${ORDER}`,
     summary: "Works like GEORADIUS, but only reads.",
     since: "3.2.10",
+    duration: "long",
     opcode: 490,
     arity: -6,
     ...READS,
@@ -100,6 +104,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
       "Returns or stores the members within a distance of a member. It is replicated like a write even without " +
       "STORE, so prefer GEOSEARCH for reading.",
     since: "3.2.0",
+    duration: "long",
     opcode: 491,
     arity: -5,
     ...mayStore("georadiusbymember", 5),
@@ -109,6 +114,7 @@ export const geoSearchCommands: readonly CommandSpec[] = defineCommands("geo", [
     syntax: `GEORADIUSBYMEMBER_RO key member radius ${UNIT} ${DETAILS} ${ORDER}`,
     summary: "Works like GEORADIUSBYMEMBER, but only reads.",
     since: "3.2.10",
+    duration: "long",
     opcode: 492,
     arity: -5,
     ...READS,

@@ -7,11 +7,15 @@ import { parseAnyInteger } from "../integer-text.ts";
 import { type CommandSpec, ONE_KEY } from "../types.ts";
 import type { Args } from "./document.ts";
 
-type Shared = Pick<ShardCommand, "since" | "complexity" | "level" | "flags" | "keys" | "keyUses" | "events">;
+type Shared = Pick<
+  ShardCommand,
+  "since" | "complexity" | "duration" | "level" | "flags" | "keys" | "keyUses" | "events"
+>;
 
 export const READ: Shared = {
   since: "8.0.0",
   complexity: "O(N) for a document of N bytes",
+  duration: "long",
   level: 4,
   flags: ["readonly"],
   keys: ONE_KEY,

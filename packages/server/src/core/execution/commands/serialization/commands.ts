@@ -92,6 +92,7 @@ const DUMP = {
 const RESTORE_ARGUMENTS = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]";
 const RESTORE = {
   complexity: "O(N log N) for N elements",
+  duration: "long",
   opcode: RESTORE_OPCODE,
   level: 3,
   arity: -4,
@@ -114,6 +115,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
     syntax: "DUMP key",
     summary: "Returns a value in the serialization format of Redis, for RESTORE.",
     since: "2.6.0",
+    duration: "long",
     opcode: 620,
     arity: 2,
   },
@@ -125,6 +127,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
       "Works like DUMP, but encodes the value for the server that will restore it. VALKEY encodes field TTLs in " +
       "Valkey's format. ANY encodes a stream so that Redis 7.0 accepts it too.",
     since: "",
+    duration: "long",
     opcode: 624,
     arity: 3,
     check: toCheck(parseTarget),
@@ -152,6 +155,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
       "it exists, or -1 if its value is invalid or needs RESTORE.",
     since: "",
     complexity: "O(N) for values of N bytes",
+    duration: "long",
     opcode: 691,
     level: 4,
     arity: -4,
@@ -172,6 +176,7 @@ export const serializationCommands: readonly CommandSpec[] = defineCommands("gen
       "null for a missing key, and -1 for a value that needs DUMP.",
     since: "",
     complexity: "O(N) for values of N bytes",
+    duration: "long",
     opcode: 692,
     level: 4,
     arity: -2,

@@ -95,6 +95,7 @@ export const sortCommands: readonly CommandSpec[] = defineCommands("sort", [
       "read another key, whose name is the pattern with * replaced by the element. STORE saves the result as a " +
       "list.",
     since: "1.0.0",
+    duration: "long",
     opcode: 493,
     flags: ["write", "denyoom"],
     keyUses: ["RO access", "OW update"],
@@ -107,6 +108,7 @@ export const sortCommands: readonly CommandSpec[] = defineCommands("sort", [
     syntax: `SORT_RO key ${OPTIONS}`,
     summary: "Works like SORT without STORE. This is faster, because nothing is written to the Raft log.",
     since: "7.0.0",
+    duration: "long",
     opcode: 494,
     flags: ["readonly"],
     keyUses: ["RO access"],

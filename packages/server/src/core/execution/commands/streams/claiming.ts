@@ -4,6 +4,7 @@ import { arg } from "../collections/arguments.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands } from "../define.ts";
+import { longWithLargeCountOption } from "../duration.ts";
 import { err, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { NOTED, readsFirstKey } from "../events/rules.ts";
 import { word } from "../keywords.ts";
@@ -222,6 +223,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     summary: "Transfers pending entries to a consumer if they have been idle for long enough.",
     since: "5.0.0",
     complexity: "O(M log N) to scan M of N pending entries",
+    duration: "short",
     opcode: 468,
     level: 2,
     arity: -6,
@@ -241,6 +243,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
       "entries.",
     since: "6.2.0",
     complexity: "O(M log N) to scan M of N pending entries",
+    duration: longWithLargeCountOption(5, "short"),
     opcode: 469,
     level: 2,
     arity: -6,

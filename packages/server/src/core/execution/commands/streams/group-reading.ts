@@ -5,6 +5,7 @@ import { saveAll } from "../collections/collection.ts";
 import { packer } from "../collections/packer.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands } from "../define.ts";
+import { longWithLargeCountOption } from "../duration.ts";
 import { err, errorReply, quoted } from "../errors.ts";
 import { NO_EVENTS, NOTED, readsFirstKey } from "../events/rules.ts";
 import { array, integer } from "../replies.ts";
@@ -240,6 +241,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
       "entries after that ID. With NOACK, the entries need no XACK. CLAIM first takes over idle pending entries.",
     since: "5.0.0",
     complexity: "O(M log N) to return M of N entries",
+    duration: longWithLargeCountOption(3, "long"),
     opcode: 460,
     level: 2,
     arity: -7,
@@ -256,6 +258,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     summary: "Acknowledges entries for a consumer group and returns how many of them were pending.",
     since: "5.0.0",
     complexity: "O(M log N) for M IDs and N pending entries",
+    duration: "short",
     opcode: 461,
     level: 2,
     arity: -4,

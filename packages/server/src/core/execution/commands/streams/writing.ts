@@ -5,6 +5,7 @@ import { Collection } from "../collections/collection.ts";
 import { defineEdit } from "../collections/in-place-editor.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { defineCommands } from "../define.ts";
+import { longWithOption } from "../duration.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { emits } from "../events/rules.ts";
 import { word } from "../keywords.ts";
@@ -149,6 +150,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     summary: "Appends an entry to a stream and returns its ID. MAXLEN and MINID also trim the stream, as in XTRIM.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
+    duration: longWithOption(1, "acked", "delref"),
     opcode: 450,
     level: 2,
     arity: -5,
@@ -170,6 +172,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
       "XDELEX.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
+    duration: longWithOption(1, "acked", "delref"),
     opcode: 451,
     level: 2,
     arity: -4,
@@ -188,6 +191,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     summary: "Deletes entries and returns how many existed.",
     since: "5.0.0",
     complexity: "O(M log N) for M IDs in a stream of N entries",
+    duration: "short",
     opcode: 452,
     level: 2,
     arity: -3,
@@ -204,6 +208,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     summary: "Sets the last generated ID of a stream.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
+    duration: "short",
     opcode: 453,
     level: 2,
     arity: -3,
