@@ -139,9 +139,9 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a run that has missed rows refers its script to the coordinator, so the replicas' caches decide",
     make: () =>
       patched(RowLookups, ({ escalate }) => ({
-        escalate() {
+        escalate(reply) {
           this.missingRows.length = 0;
-          return escalate.call(this);
+          return escalate.call(this, reply);
         },
       })),
     ...MIXED,

@@ -5,7 +5,7 @@ import {
   type CollectionPages,
   type CommandContext,
   type CommandSpec,
-  NEEDS_COORDINATOR,
+  needsCoordinator,
   type RowEdit,
   runHandler,
   slotFor,
@@ -64,7 +64,7 @@ type AbortCause = Partial<Pick<RowContext, "hasCacheMiss" | "isWithinLimits" | "
 const isRefused = ({ hasCacheMiss }: CommandContext & AbortCause): boolean => hasCacheMiss === false;
 
 const isEscalatedBy = (context: CommandContext & AbortCause): boolean =>
-  context.isWithinLimits === false && context.abortError?.() === NEEDS_COORDINATOR;
+  context.isWithinLimits === false && context.abortError !== undefined && needsCoordinator(context.abortError());
 
 /** The recorded effects of a command on its rows. */
 interface Watched {

@@ -206,6 +206,9 @@ const FIRST_LEVELS = {
   refusesAmbiguousJsonPaths: 5,
   /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 81. */
   acceptsRdbVersion81: 5,
+  // Level 5: escalation
+  /** A shard's reply says whether it has escalated a command only because of another request. */
+  reportsConflicts: 5,
   // Level 5: continuous backup
   /** An archiver can take back its restorable time, which lowers the time in the cluster map. */
   withdrawsRestorableTime: 5,

@@ -1,3 +1,4 @@
+import { type Level, rulesAt } from "../../base/index.ts";
 import { type ErrorReply, errorReply } from "./errors.ts";
 import type { Reply } from "./types.ts";
 
@@ -10,3 +11,15 @@ export const NEEDS_COORDINATOR: ErrorReply = errorReply("NEEDS COORDINATOR", "th
 
 export const needsCoordinator = (reply: Reply): boolean =>
   reply.type === "error" && reply.kind === NEEDS_COORDINATOR.kind;
+
+/**
+ * Replaces NEEDS_COORDINATOR if another request is the cause: it holds a lock, or it comes earlier in the pipeline and
+ * was escalated. Sessions store this reply, so its text never changes.
+ */
+export const CONFLICT: ErrorReply = errorReply(NEEDS_COORDINATOR.kind, "the command conflicts with another request");
+
+export const conflictAt = (level: Level): ErrorReply =>
+  rulesAt(level).reportsConflicts ? CONFLICT : NEEDS_COORDINATOR;
+
+export const isConflict = (reply: Reply): boolean =>
+  reply.type === "error" && reply.kind === CONFLICT.kind && reply.text === CONFLICT.text;

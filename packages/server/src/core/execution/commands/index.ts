@@ -23,7 +23,7 @@ export { abortCommand } from "../../storage/btree/index.ts";
 export { runHandler } from "./abort.ts";
 export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
 export { Packer } from "./collections/packer.ts";
-export { NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
+export { CONFLICT, conflictAt, isConflict, NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
 export { isKnownToGrowData, mayGrowData, OOM } from "./data-size.ts";
 export { databaseNamed } from "./databases.ts";

@@ -12,7 +12,16 @@ import type { Env } from "../../env/index.ts";
 import { abortCommand } from "../../storage/btree/index.ts";
 import { NO_ROW, type Row, type RowMetadata, type RowToFetch, type ScannedKey } from "../../storage/store/index.ts";
 import type { WorkMeter } from "../admission/index.ts";
-import { ABORTED, err, NEEDS_COORDINATOR, type Presence, type RunResult, slotFor } from "../commands/index.ts";
+import {
+  ABORTED,
+  conflictAt,
+  err,
+  NEEDS_COORDINATOR,
+  type Presence,
+  type Reply,
+  type RunResult,
+  slotFor,
+} from "../commands/index.ts";
 import { CommandBudget } from "./command-budget.ts";
 import type { AccessTable } from "./eviction/access-table.ts";
 import type { KeyCounts } from "./key-counts.ts";
@@ -245,7 +254,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   // --- Lookups of a whole database
 
   keysOf(slot: Slot): readonly ScannedKey[] | undefined {
-    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
+    if (this.locks?.blocksKeyspace() === true && this.escalateForLock()) return undefined;
     const database = databaseOf(slot);
     const keys = this.counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
     if (keys === undefined) this.databaseToList = database;
@@ -257,7 +266,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   }
 
   keyCount(slot: Slot): number | undefined {
-    if (this.locks?.blocksKeyspace() === true && this.escalate()) return undefined;
+    if (this.locks?.blocksKeyspace() === true && this.escalateForLock()) return undefined;
     return this.counts.keysIn(databaseOf(slot));
   }
 
@@ -394,14 +403,19 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
    * Below level 3 there is no coordinator, so this method does nothing and returns false. It checks the shard's level,
    * not `level`, because a read follows the newest rules even on a shard that has not reached level 3.
    */
-  escalate(): boolean {
-    if (rulesAt(this.shardLevel).hasCoordinator) this.abortWith(NEEDS_COORDINATOR);
+  escalate(reply: Reply = NEEDS_COORDINATOR): boolean {
+    if (rulesAt(this.shardLevel).hasCoordinator) this.abortWith(reply);
     return rulesAt(this.shardLevel).hasCoordinator;
+  }
+
+  /** Works like `escalate`, for a command that has met a lock. */
+  escalateForLock(): boolean {
+    return this.escalate(conflictAt(this.shardLevel));
   }
 
   /** Escalates the command, and returns true, if the key is locked or its slot has moved to another shard. */
   #escalateIfUnavailable(slot: Slot, key: Uint8Array): boolean {
-    const isElsewhere = this.pages.ownership?.excludes(slot) === true;
-    return (isElsewhere || this.locks?.blocksKey(slot, key) === true) && this.escalate();
+    if (this.pages.ownership?.excludes(slot) === true) return this.escalate();
+    return this.locks?.blocksKey(slot, key) === true && this.escalateForLock();
   }
 }

@@ -19,8 +19,9 @@ export class ShardLibraries implements LibraryStore {
    */
   read(slot: Slot): Libraries | undefined {
     const { context, ownership, libraries } = this.#state();
-    const mayBeOutdated = ownership.excludes(slot) || context.locks?.blocksLibraries() === true;
-    return mayBeOutdated && context.escalate() ? undefined : libraries.current.libraries;
+    if (ownership.excludes(slot) && context.escalate()) return undefined;
+    const isLocked = context.locks?.blocksLibraries() === true;
+    return isLocked && context.escalateForLock() ? undefined : libraries.current.libraries;
   }
 
   readToReplace(): undefined {

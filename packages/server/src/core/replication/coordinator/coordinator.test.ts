@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { latin1Bytes, slot } from "../../base/index.ts";
-import { err, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
+import { CONFLICT, err, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { DECIDE, encodeSessionNumber, FINISH, Opcode, PREPARE } from "../../execution/state-machine/index.ts";
 import { type Job, type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 
 // With five shards, the keys a, b and c lie in three different ones.
+const LOCKED = shown(CONFLICT);
 const REFUSED = shown(NEEDS_COORDINATOR);
 const shardOf = (cluster: TestCluster, key: string) => cluster.shardOf(slotOfKey(latin1Bytes(key)));
 
@@ -26,7 +27,7 @@ test("between the reply and the finish, writes to the batch's keys are refused a
   cluster.runUntilIdle(FINISH);
   expect(copy.reply).toBe("1");
   for (const shard of cluster.shards) shard.restart();
-  expect([cluster.direct("set a 2"), cluster.direct("del b")]).toEqual([REFUSED, REFUSED]);
+  expect([cluster.direct("set a 2"), cluster.direct("del b")]).toEqual([LOCKED, LOCKED]);
   expect([cluster.direct("get a"), cluster.direct("get b")]).toEqual(['"1"', "waits"]);
   expect(cluster.direct("incr {b}other")).toBe("1");
   cluster.runUntilIdle();
@@ -47,7 +48,7 @@ test("a write between fetch and prepare costs one retry, which locks its keys fi
   cluster.deliver();
   cluster.runUntilIdle(FINISH);
   cluster.runUntilIdle(PREPARE);
-  expect(cluster.direct("set a 20")).toBe(REFUSED);
+  expect(cluster.direct("set a 20")).toBe(LOCKED);
   cluster.runUntilIdle();
   expect(result.reply).toBe("[11 1]");
   expect(cluster.coordinator.counts.retries).toBe(1);

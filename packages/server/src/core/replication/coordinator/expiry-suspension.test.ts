@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { groupId, latin1Bytes, SLOT_COUNT, slot } from "../../base/index.ts";
-import { NEEDS_COORDINATOR, suspensionSteps, wholeKeyspace } from "../../execution/commands/index.ts";
+import { CONFLICT, suspensionSteps, wholeKeyspace } from "../../execution/commands/index.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { FINISH, Opcode } from "../../execution/state-machine/index.ts";
 import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
@@ -62,7 +62,7 @@ test("a shard that has not applied an acknowledged RESUME serves no key, and doe
   const cluster = suspended();
   cluster.failures.set(groupId(2), (spec) => (spec === FINISH ? "CLUSTERDOWN" : undefined));
   expect(coordinate(cluster, "resume", parse(["exists", "b"]) as Parsed)).toEqual(["OK", "0"]);
-  expect([cluster.direct("incr a"), cluster.direct("get a")]).toEqual([shown(NEEDS_COORDINATOR), "waits"]);
+  expect([cluster.direct("incr a"), cluster.direct("get a")]).toEqual([shown(CONFLICT), "waits"]);
 });
 
 test("a shard that had no slots adopts the state of the source", () => {

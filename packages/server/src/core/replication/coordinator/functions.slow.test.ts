@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { groupId, latin1Bytes, NEWEST_RULES, SLOT_COUNT, slot } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import {
+  CONFLICT,
   functions,
   NEEDS_COORDINATOR,
   needsCoordinator,
@@ -30,7 +31,7 @@ const version = valkeyVersion();
 if (version === undefined)
   console.warn("SKIPPED: functions compared with Valkey's; no valkey-server 9 on this machine");
 
-const REFUSED = shown(NEEDS_COORDINATOR);
+const REFUSED = shown(CONFLICT);
 const library = (name: string, body: string, top = ""): string =>
   `#!lua name=${name}\n${top}\nredis.register_function{function_name='${name}', flags={'no-writes'}, callback=function() ${body} end}`;
 

@@ -160,10 +160,10 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   /** The shard could not run the request. `onIterationEnd` sends it to the coordinator instead. */
-  override onEscalated(request: InFlightRequest): void {
+  override onEscalated(request: InFlightRequest, reply: Reply): void {
     this.replies.repeatReadsAfter(request);
     request.markEscalated();
-    this.#sender.onEscalated(request);
+    this.#sender.onEscalated(request, reply);
     this.#scheduleAndRequestIteration();
   }
 

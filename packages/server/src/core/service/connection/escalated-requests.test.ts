@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
-import { INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
+import { CONFLICT, INDETERMINATE, NEEDS_COORDINATOR, slotOfKey } from "../../execution/commands/index.ts";
 import type { Request } from "../../node/index.ts";
 import { COORDINATOR_RUNS_MAX, SHARD_RUNS_MIN } from "../dispatch/script-routes.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
@@ -136,6 +136,20 @@ test("a script that keeps being escalated skips its shard, and returns there whe
   expect(tries(400, true)).toBeLessThan(8);
   tries(COORDINATOR_RUNS_MAX, false);
   expect(tries(10, false)).toBe(10);
+});
+
+test("a script that keeps meeting locks holds back other shards again, but still tries its own", () => {
+  const { node, client } = world(cluster);
+  const script = ["EVAL", APPEND_TO, "1", "a", "a", "x"];
+  client.pipeline(...Array.from({ length: SHARD_RUNS_MIN }, () => script));
+  answerAll(node);
+  for (let run = 0; run < 5; run += 1) {
+    client.pipeline(script, ["SET", "b", "2"]);
+    expect(shown(node)).toEqual(run === 0 ? ["eval", "set"] : ["eval"]);
+    // A reply from another node is a copy.
+    node.waiting.shift()?.complete({ ...CONFLICT });
+    answerAll(node);
+  }
 });
 
 test("an escalated take of a blocking command and an escalated part of a multi-key command go to the coordinator", () => {

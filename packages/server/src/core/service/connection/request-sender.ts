@@ -218,9 +218,9 @@ export class RequestSender {
   }
 
   /** A shard has escalated the request. It now waits until `resendEscalated` sends it to the coordinator. */
-  onEscalated(request: InFlightRequest): void {
+  onEscalated(request: InFlightRequest, reply: Reply): void {
     if (request.isLogged) this.#pipelineId = NO_PIPELINE;
-    if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId);
+    if (request.scriptId !== NOT_A_SCRIPT) this.#dispatcher.scripts.escalated(request.scriptId, reply);
   }
 
   onCompleted(request: InFlightRequest): void {

@@ -245,7 +245,7 @@ export class Dispatcher {
     if (isCoordinated || this.scripts.skipsShard(scriptId)) return node.coordinate(request);
     if (scriptId === NOT_A_SCRIPT) return executeOrCoordinate(node, request);
     executeOrCoordinate(node, request, (reply) => {
-      if (needsCoordinator(reply)) this.scripts.escalated(scriptId);
+      if (needsCoordinator(reply)) this.scripts.escalated(scriptId, reply);
       else this.scripts.ranOnShard(scriptId, reply);
     });
   }

@@ -1,4 +1,4 @@
-import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, isConflict, type Reply } from "../../execution/commands/index.ts";
 
 /** The number of scripts that a node remembers. Applications have a few dozen. */
 const SCRIPT_ROUTES_MAX = 4_096;
@@ -45,7 +45,7 @@ interface Route {
  * If a script uses a key of another shard, its shard escalates it to the coordinator, and the shard's Raft entry was
  * wasted. This class avoids that by exponential backoff: the more often in a row a script is escalated, the more of its
  * next runs go straight to the coordinator. One successful run on the shard resets the backoff. A single escalation
- * changes no route, because a lock or a rare branch may have caused it.
+ * changes no route, because a rare branch may have caused it.
  */
 export class ScriptRoutes {
   /** Oldest first. */
@@ -71,12 +71,12 @@ export class ScriptRoutes {
 
   /**
    * Records an escalation. Even one that a lock has caused resets `staysInShard`, because the script might have gone on
-   * to use another shard.
+   * to use another shard. It starts no backoff, because runs at the coordinator would take more locks.
    */
-  escalated(scriptId: number): void {
+  escalated(scriptId: number, reply: Reply): void {
     const route = this.#routeOf(scriptId);
     route.shardRuns = 0;
-    if (route.coordinatorRuns > 0) return;
+    if (route.coordinatorRuns > 0 || isConflict(reply)) return;
     route.coordinatorRuns = route.backoff;
     route.backoff = Math.min(Math.max(route.backoff, 1) * 4, COORDINATOR_RUNS_MAX);
   }

@@ -1,7 +1,10 @@
 import { ByteWriter, coverageProbe, u32At } from "../../../base/index.ts";
-import { NEEDS_COORDINATOR, needsCoordinator, type Reply } from "../../commands/index.ts";
+import { conflictAt, needsCoordinator, type Reply } from "../../commands/index.ts";
 import { type DecodedCommand, NO_PIPELINE } from "../entry.ts";
 import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import type { LevelState } from "../level-state.ts";
+
+type State = Pick<ShardState, "keyspace"> & { readonly level: Pick<LevelState, "current"> };
 
 /**
  * The number of escalated pipeline ids that a shard remembers. This number affects how entries are applied, so it must
@@ -26,6 +29,7 @@ const ROW = "pipelines";
 export class PipelineOrderFeature implements ShardFeature, CommandGuard {
   readonly operations: ShardFeature["operations"] = {};
   readonly guard: CommandGuard = this;
+  readonly #state: State;
   readonly #pipelinesMax: number;
   readonly #escalated: Set<number> = new Set();
   /** The same pipeline ids as a ring buffer. Once it is full, the oldest one is at `#oldest`. */
@@ -33,16 +37,17 @@ export class PipelineOrderFeature implements ShardFeature, CommandGuard {
   #oldest = 0;
   #isDirty = false;
 
-  constructor({ keyspace }: Pick<ShardState, "keyspace">, pipelinesMax: number = ESCALATED_PIPELINES_MAX) {
+  constructor(state: State, pipelinesMax: number = ESCALATED_PIPELINES_MAX) {
     this.#pipelinesMax = pipelinesMax;
-    const row = keyspace.system(ROW);
+    this.#state = state;
+    const row = state.keyspace.system(ROW);
     if (row !== undefined) for (let at = 0; at < row.length; at += 4) this.#remember(u32At(row, at));
   }
 
   before({ pipelineId }: DecodedCommand): Reply | undefined {
     if (this.#ring.length === 0 || pipelineId === NO_PIPELINE || !this.#escalated.has(pipelineId)) return undefined;
     coverageProbe("pipeline: later write escalated");
-    return NEEDS_COORDINATOR;
+    return conflictAt(this.#state.level.current);
   }
 
   after({ pipelineId }: DecodedCommand, reply: Reply): void {

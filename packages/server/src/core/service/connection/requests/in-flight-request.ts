@@ -74,7 +74,7 @@ export interface RequestOwner extends CommandClient {
   readonly order: Record<"started" | "completed" | "encoded", (request: InFlightRequest) => void>;
   onCompleted(request: InFlightRequest, reply: Reply): void;
   /** The shard could not run the request, which must now be sent to the coordinator. */
-  onEscalated(request: InFlightRequest): void;
+  onEscalated(request: InFlightRequest, reply: Reply): void;
   /** The node is retrying this read. */
   onRetried(request: InFlightRequest): void;
   /** This read has to be repeated later. Its reply is `bytes` long. */
@@ -237,7 +237,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
       this.spec = this.#ownSpec;
       if (reply.type === "error" && UNKNOWN_OUTCOME_KINDS.has(reply.kind)) return this.complete(LOGGED_READ_LOST);
     }
-    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this);
+    if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this, reply);
     if (this.#state === RequestState.outdated && !owner.closed && dependsOnData(reply))
       return owner.onPostponed(this, replyBytes(reply));
     const forClient = this.replyForClient(reply);

@@ -244,7 +244,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    */
   abstract revokeAccess(): void;
   abstract onCompleted(request: InFlightRequest, reply: Reply): void;
-  abstract onEscalated(request: InFlightRequest): void;
+  abstract onEscalated(request: InFlightRequest, reply: Reply): void;
   abstract onRetried(request: InFlightRequest): void;
   abstract onPostponed(request: InFlightRequest, bytes: number): void;
 }
