@@ -92,8 +92,10 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-async function serve(answer: () => unknown): Promise<number> {
-  const server = createServer((_, response) => response.end(JSON.stringify(answer())));
+async function serve(answer: (hasMap: boolean) => unknown): Promise<number> {
+  const server = createServer(({ headers }, response) =>
+    response.end(JSON.stringify(answer("sherd-known-map" in headers))),
+  );
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return (server.address() as AddressInfo).port;
@@ -151,4 +153,17 @@ test("a closed port or a foreign server gives a clear error", async () => {
   );
   servers[0]?.close();
   await expect(askCluster("127.0.0.1", other)).rejects.toThrow(/SHERD_UNREACHABLE: .*ECONNREFUSED/);
+});
+
+test("only the first node has to send the map", async () => {
+  const senders: number[] = [];
+  const answer = (at: number) => (hasMap: boolean) => {
+    if (!hasMap) senders.push(at);
+    return { ...statusOf(map, [...map.nodes.keys()][at] as NodeId), map: hasMap ? undefined : clusterMapToJson(map) };
+  };
+  const ports: number[] = [await serve(answer(0)), await serve(answer(1)), await serve(answer(2))];
+  const map: ClusterMap = bootstrapPlan(fileWith(ports));
+  const { nodes } = await askCluster("127.0.0.1", ports[1] as number);
+  expect(nodes.map(({ state }) => state)).toEqual(["ready", "ready", "ready"]);
+  expect(senders).toEqual([1]);
 });

@@ -2,6 +2,7 @@ import type { SecureContextOptions } from "node:tls";
 import { z } from "zod";
 import { type NodeId, nodeId, SherdError } from "../core/base/index.ts";
 import { type ClusterMap, type Membership, membershipOf } from "../core/replication/cluster/index.ts";
+import { KNOWN_MAP_HEADER, mapTagOf } from "../front/known-map.ts";
 import { sendHttpRequest } from "./http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
 import { clusterMapSchema } from "./plan-json.ts";
@@ -61,7 +62,7 @@ const replySchema = z.looseObject({
   minutes: z.array(z.looseObject({ endMs: z.number(), requests: z.number(), crossShard: z.number() })).optional(),
   usage: z.array(z.looseObject({ group: integer, bytes: z.number(), commandsPerSecond: z.number() })).optional(),
   firstClusterId: z.string().optional(),
-  map: clusterMapSchema,
+  map: clusterMapSchema.optional(),
 });
 
 export interface AskOptions {
@@ -90,11 +91,11 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   }
   const replies = new Map<NodeId, StatusReply>([[first.id, first]]);
   const noReplyReasons = new Map<NodeId, string>();
-  const askAll = async ({ nodes }: ClusterMap): Promise<void> => {
-    const others = [...nodes.values()].filter(({ id }) => !replies.has(id) && !noReplyReasons.has(id));
+  const askAll = async (known: ClusterMap): Promise<void> => {
+    const others = [...known.nodes.values()].filter(({ id }) => !replies.has(id) && !noReplyReasons.has(id));
     await Promise.all(
       others.map(async ({ id, addresses }) => {
-        const reply = await askNode(addresses.host, addresses.httpPort, options);
+        const reply = await askNode(addresses.host, addresses.httpPort, options, known);
         if (reply instanceof Error) noReplyReasons.set(id, reply.message);
         else if (reply.id === id && isSameCluster(reply, first)) replies.set(id, reply);
         else
@@ -120,10 +121,17 @@ const isSameCluster = (one: StatusReply, other: StatusReply): boolean =>
 
 const originalIdOf = ({ firstClusterId, map }: StatusReply): string => firstClusterId ?? map.clusterId;
 
-async function askNode(host: string, port: number, options: AskOptions): Promise<StatusReply | Error> {
+async function askNode(
+  host: string,
+  port: number,
+  options: AskOptions,
+  known?: ClusterMap,
+): Promise<StatusReply | Error> {
   try {
-    const json: unknown = JSON.parse(await get(host, port, options));
-    const reply = replySchema.parse(json) as unknown as StatusReply;
+    const json: unknown = JSON.parse(await get(host, port, options, known));
+    const parsed = replySchema.parse(json);
+    const reply = parsed as unknown as StatusReply;
+    if (parsed.map === undefined && known !== undefined) return { ...reply, map: known };
     const shown = membershipSchema.parse(json).map.membership as Pick<Membership, "copies" | "leaving"> | undefined;
     if (shown === undefined) return reply;
     return { ...reply, map: { ...reply.map, membership: { ...membershipOf(reply.map), ...shown } } };
@@ -148,8 +156,16 @@ const NOT_ADMITTED: Readonly<Record<number, string>> = {
   403: "the user may not run INFO (HTTP 403)",
 };
 
-async function get(host: string, port: number, { tls, authorization, withUsage }: AskOptions): Promise<string> {
-  const headers = authorization === undefined ? {} : { authorization };
+async function get(
+  host: string,
+  port: number,
+  { tls, authorization, withUsage }: AskOptions,
+  known?: ClusterMap,
+): Promise<string> {
+  const headers = {
+    ...(authorization !== undefined && { authorization }),
+    ...(known !== undefined && { [KNOWN_MAP_HEADER]: mapTagOf(known) }),
+  };
   const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
   const path = withUsage === true ? "/status?usage" : "/status";
   const { status, text } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
+import { KNOWN_MAP_HEADER, mapTagOf } from "../known-map.ts";
 import type { Front } from "../listen.ts";
 import { startHttp } from "./index.ts";
 import { HTTP_CONNECTIONS_MAX } from "./server.ts";
@@ -89,4 +90,13 @@ test("a failure to collect metrics gives a 500 and a warning in the node's log",
   } finally {
     await other.close();
   }
+});
+
+test("/status leaves out the map only for a client that has the same one", async () => {
+  const askWith = async (version: number): Promise<unknown> => {
+    const headers = { [KNOWN_MAP_HEADER]: mapTagOf({ ...node.map, version }) };
+    return (await fetch(`http://127.0.0.1:${front.port}/status`, { headers })).json();
+  };
+  expect(await askWith(node.map.version)).not.toHaveProperty("map");
+  expect(await askWith(node.map.version - 1)).toHaveProperty("map");
 });

@@ -6,6 +6,7 @@ import { type NodeApi, type ShardUsage, type StatusModel, toNodeStatus } from ".
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../../core/service/console/index.ts";
 import { refusalOf } from "../credentials.ts";
+import { KNOWN_MAP_HEADER, mapTagOf } from "../known-map.ts";
 import type { Front, ListenOptions } from "../listen.ts";
 import { type HttpPort, openHttp } from "./open.ts";
 
@@ -115,7 +116,7 @@ function serve(node: NodeApi, path: string, response: ServerResponse, traffic: H
       serveReady(node.inspect(), response);
       return;
     case "/status":
-      sendJson(response, statusBody(node, traffic?.()));
+      sendJson(response, statusBody(node, response.req, traffic?.()));
       return;
     default:
       send(response, 404, "text/plain", "known paths: /healthz /readyz /status /metrics\n");
@@ -128,7 +129,7 @@ function serve(node: NodeApi, path: string, response: ServerResponse, traffic: H
 function serveUsage(node: NodeApi, response: ServerResponse, traffic: HttpOptions["traffic"]): void {
   const answer = (usage?: readonly ShardUsage[]): void => {
     clearTimeout(timer);
-    if (!response.headersSent) sendJson(response, { ...statusBody(node, traffic?.()), usage });
+    if (!response.headersSent) sendJson(response, { ...statusBody(node, response.req, traffic?.()), usage });
   };
   const timer = setTimeout(answer, USAGE_MS_MAX);
   node.inspect().measureShards(answer);
@@ -156,15 +157,14 @@ function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]
 }
 
 /** Returns the body of `/status`: the node's status and its copy of the cluster map. */
-function statusBody(node: NodeApi, traffic: Traffic | undefined): Record<string, unknown> {
+function statusBody(node: NodeApi, request: IncomingMessage, traffic: Traffic | undefined): Record<string, unknown> {
   const model = node.inspect();
   const { clusterId, version, nodes, metaReplicas, shards, slotlessShards, coordinator, settings, membership } =
     node.map;
+  const status = { ...toNodeStatus(model), keys: model.keysLed, ...traffic, firstClusterId: originalIdOf(node.map) };
+  if (request.headers[KNOWN_MAP_HEADER] === mapTagOf(node.map)) return status;
   return {
-    ...toNodeStatus(model),
-    keys: model.keysLed,
-    ...traffic,
-    firstClusterId: originalIdOf(node.map),
+    ...status,
     map: {
       clusterId,
       version,
