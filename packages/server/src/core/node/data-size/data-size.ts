@@ -80,6 +80,7 @@ export class DataSize {
     const hasChanged = maxDataSize !== this.ceiling || maxmemoryPolicy !== this.policy;
     this.ceiling = maxDataSize;
     this.policy = maxmemoryPolicy;
+    if (this.#isEnabled && hasChanged) this.#reports.update([], this.#deps.env.monotonicMs());
     if (hasChanged) this.#backpressure = this.#evicts ? new Backpressure(maxDataSize) : undefined;
     this.#isEnabled ||= maxDataSize > 0;
     this.#reports.retain(new Set(allShardsOf(map).map(({ group }) => group)));
@@ -119,6 +120,8 @@ export class DataSize {
   }
 
   receive(sizes: readonly ShardSize[]): void {
+    // Adding up all shards for each peer's report is costly in a large cluster. For monitoring, `tick` does it in time.
+    if (this.ceiling === 0 && this.#isEnabled) return this.#reports.record(sizes, this.#deps.env.monotonicMs());
     this.#reports.update(sizes, this.#deps.env.monotonicMs());
     this.#updateBackpressure();
   }

@@ -6,6 +6,10 @@ export const REPORT_AGE_MS_MAX = 3_000;
 /** The two shards of a move report its handover at different times. The sum does not fall for this long meanwhile. */
 const HANDOVER_MS = 1_000;
 
+const hasSameSlots = ({ slots: left }: ShardSize, { slots: right }: ShardSize): boolean =>
+  left.length === right.length &&
+  left.every(({ from, to, epoch }, at) => from === right[at]?.from && to === right[at].to && epoch === right[at].epoch);
+
 /** Adds up the latest reports of the shards' leaders, so that no slot counts twice. */
 export class SizeReports {
   /** The best estimate of the cluster's size. A shard without a leader counts as it was last reported. */
@@ -18,19 +22,28 @@ export class SizeReports {
   certainBytes = 0;
   readonly #latest: Map<GroupId, { readonly size: ShardSize; readonly atMs: number }> = new Map();
   #gapSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
+  /** The result of `#outdatedGroups`. It sorts all ranges, so it runs again only when a shard's slots have changed. */
+  #outdated: ReadonlySet<GroupId> | undefined;
 
-  update(sizes: readonly ShardSize[], nowMs: number): void {
+  /** Stores the reports. They count from the next `update` on. */
+  record(sizes: readonly ShardSize[], nowMs: number): void {
     for (const size of sizes) {
       const known = this.#latest.get(size.group);
-      if (known === undefined || size.term >= known.size.term) this.#latest.set(size.group, { size, atMs: nowMs });
+      if (known !== undefined && size.term < known.size.term) continue;
+      if (known === undefined || !hasSameSlots(known.size, size)) this.#outdated = undefined;
+      this.#latest.set(size.group, { size, atMs: nowMs });
     }
-    const outdated = this.#outdatedGroups();
+  }
+
+  update(sizes: readonly ShardSize[], nowMs: number): void {
+    this.record(sizes, nowMs);
+    this.#outdated ??= this.#outdatedGroups();
     let [bytes, slots, isCounted] = [0, 0, true];
     this.recent.clear();
     this.recentBytes = 0;
     this.certainBytes = 0;
     for (const [group, { size, atMs }] of this.#latest) {
-      if (outdated.has(group)) continue;
+      if (this.#outdated.has(group)) continue;
       bytes += size.bytes;
       isCounted &&= size.isCounted;
       for (const { from, to } of size.slots) slots += to - from + 1;
@@ -59,6 +72,7 @@ export class SizeReports {
   /** Forgets the shards that have been removed. */
   retain(groups: ReadonlySet<GroupId>): void {
     for (const group of this.#latest.keys()) if (!groups.has(group)) this.#latest.delete(group);
+    this.#outdated = undefined;
   }
 
   /** The shards whose reports include a slot that has moved on. */
