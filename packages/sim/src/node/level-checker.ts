@@ -35,9 +35,9 @@ export class LevelChecker {
     this.#watchMessages();
     // The process may crash between reporting a level and the end of its iteration.
     const send = hints.send.bind(hints);
-    hints.send = () => {
+    hints.send = (nodes) => {
       this.check();
-      send();
+      send(nodes);
     };
   }
 

@@ -19,7 +19,7 @@ function nodeWithOldMap() {
     reshard: { target: [], bytesPerSecond: 1, slots: 0 },
   };
   const self = { id: nodeId("a".repeat(40)), bootCounter: bootCounter(1) } as NodeInfo;
-  const map = new LocalMap(self, first, { send: () => {} });
+  const map = new LocalMap(self, first, { send: () => {} }, { monotonicMs: () => 0 });
   const replicas = new Map<GroupId, Replica>();
   const clock = { ms: 0 };
   const follower = new MovedSlotRouter({

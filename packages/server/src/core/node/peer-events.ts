@@ -75,14 +75,13 @@ export class PeerEvents implements PeerLinksHandler {
 
   onUp(node: NodeId): void {
     if (this.#deps.recovery.isHalted) return;
-    const { env, bootstrapBarrier, hints, leadership, replicas, routing, map, mapChanges } = this.#deps;
+    const { env, bootstrapBarrier, hints, leadership, replicas, routing, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
     this.#deps.dataSize.linkUp();
-    hints.send();
     leadership.campaignWherePreferred();
     for (const group of replicas.keys()) routing.retry(group);
-    if (!map.isCurrent) mapChanges.retry();
+    mapChanges.linkUp();
     env.requestIteration();
   }
 

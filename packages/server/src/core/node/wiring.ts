@@ -121,7 +121,7 @@ function metaVotersOf(map: LocalMap, meta: Replica | undefined): NodeId[] {
 /** The state and the services that depend on no other component. */
 function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolean) {
   const { self, env, raft, log, store, links } = options;
-  const map = new LocalMap(self, options.map, links);
+  const map = new LocalMap(self, options.map, links, options.env);
   const replicas = new Map<GroupId, Replica>();
   const persistQueues = new Map<GroupId, PersistQueue>();
   const warnings = new RateLimitedLog(env);

@@ -2,7 +2,7 @@ import {
   assert,
   type BootCounter,
   ByteReader,
-  type ByteWriter,
+  ByteWriter,
   bootCounter,
   type ClusterId,
   clusterId,
@@ -178,7 +178,21 @@ function readNode(input: ByteReader): NodeInfo {
 export function writeNodes(out: ByteWriter, nodes: readonly NodeInfo[]): void {
   assert(nodes.length <= NODES_MAX, "a node knows a bounded number of others");
   out.u16(nodes.length);
-  for (const node of nodes) writeNode(out, node);
+  for (const node of nodes) out.bytes(encodingOf(node));
+}
+
+/** Every handshake lists all nodes, so a start would otherwise encode each node twice for every peer. */
+const encodings = new WeakMap<NodeInfo, Uint8Array>();
+
+function encodingOf(node: NodeInfo): Uint8Array {
+  let bytes = encodings.get(node);
+  if (bytes === undefined) {
+    const out = new ByteWriter(128);
+    writeNode(out, node);
+    bytes = out.copy();
+    encodings.set(node, bytes);
+  }
+  return bytes;
 }
 
 export function readNodes(input: ByteReader): NodeInfo[] {

@@ -23,7 +23,8 @@ function info(boot: number, letter = "a"): NodeInfo {
 }
 
 /** The local map of a node that has started for the third time. */
-const localMapOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
+const localMapOf = (map: ClusterMap): LocalMap =>
+  new LocalMap(info(3), map, { send: () => {} }, { monotonicMs: () => 0 });
 
 test("a map is current only if it records this start of the node, whatever its version", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));
@@ -61,4 +62,24 @@ test("replaying an older map keeps the newer users", () => {
   expect(started.current.users?.list).toEqual([user("b")]);
   started.update({ ...base, version: 2, users: { version: 2, list: [] } });
   expect(started.current.users?.list).toEqual([]);
+});
+
+test("only a few of the peers with a newer map are asked for it, and others if those do not answer", () => {
+  let [asked, nowMs] = ["", 0];
+  const local = new LocalMap(
+    info(3),
+    base,
+    { send: (node) => void (asked += node.charAt(0)) },
+    { monotonicMs: () => nowMs },
+  );
+  const hear = (letters: string, version: number): string => {
+    asked = "";
+    for (const letter of letters) local.fetchIfNewer(info(1, letter).id, version);
+    return asked;
+  };
+  expect(hear("123456789", 5)).toBe("1234");
+  nowMs += 500;
+  expect(hear("987654321", 5)).toBe("9876");
+  local.update({ ...base, version: 5 });
+  expect(hear("1", 6)).toBe("1");
 });

@@ -1,5 +1,5 @@
 import { type GroupId, hashSlotOf, META_GROUP, type NodeId, SLOT_COUNT, type Slot } from "../../base/index.ts";
-import type { PeerLinks } from "../../env/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
 import {
   type ClusterMap,
   type CurrentMap,
@@ -11,6 +11,13 @@ import {
   type OwnedSlots,
 } from "../../replication/cluster/index.ts";
 import { encodeMapMessage, encodeMapRequest } from "../../replication/messages/index.ts";
+
+/**
+ * A node that has just started or stalled hears of a newer map from all peers at once. It asks only this many of them,
+ * and asks others if no map has arrived after FETCH_RETRY_MS.
+ */
+const FETCH_SOURCES_MAX = 4;
+const FETCH_RETRY_MS = 250;
 
 /**
  * This node's copy of the cluster map, with a table from each slot to its shard. A node that hosts a replica of the
@@ -31,8 +38,15 @@ export class LocalMap implements CurrentMap {
   #current: ClusterMap;
   /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
+  readonly #env: Pick<Env, "monotonicMs">;
+  /** The peers that have been asked for a newer map since `#askedSinceMs`. */
+  readonly #asked: Set<NodeId> = new Set();
+  #askedSinceMs = 0;
+  /** The meta group's leader sends each map to nearly all nodes, so it encodes the map only once. */
+  #encoded: { readonly map: ClusterMap; readonly message: Uint8Array } | undefined;
 
-  constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">) {
+  constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">, env: Pick<Env, "monotonicMs">) {
+    this.#env = env;
     this.#self = self;
     this.#links = links;
     this.#current = map;
@@ -91,6 +105,7 @@ export class LocalMap implements CurrentMap {
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
+    this.#asked.clear();
     this.#indexSlots();
     for (const listener of this.#listeners) listener(map);
     for (const info of this.#handshakeInfo.values()) this.#useHandshakeAddresses(info);
@@ -106,11 +121,19 @@ export class LocalMap implements CurrentMap {
 
   /** Asks the node for its map, if `version`, which that node has, is newer than the local one. */
   fetchIfNewer(node: NodeId, version: number): void {
-    if (version > this.#current.version) this.#links.send(node, encodeMapRequest());
+    if (version <= this.#current.version) return;
+    const nowMs = this.#env.monotonicMs();
+    if (nowMs - this.#askedSinceMs >= FETCH_RETRY_MS) this.#asked.clear();
+    if (this.#asked.size === 0) this.#askedSinceMs = nowMs;
+    if (this.#asked.size >= FETCH_SOURCES_MAX && !this.#asked.has(node)) return;
+    this.#asked.add(node);
+    this.#links.send(node, encodeMapRequest());
   }
 
   sendTo(node: NodeId): void {
-    this.#links.send(node, encodeMapMessage(encodeMap(this.#current)));
+    const map = this.#current;
+    if (this.#encoded?.map !== map) this.#encoded = { map, message: encodeMapMessage(encodeMap(map)) };
+    this.#links.send(node, this.#encoded.message.slice());
   }
 
   receive(map: ClusterMap): void {

@@ -34,6 +34,9 @@ import {
 } from "./operator-changes.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
+/** Each announcement is an entry in the meta group's log, and a node that starts may get hundreds of links at once. */
+const EARLY_ANNOUNCEMENTS_MAX = 4;
+
 interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
@@ -52,6 +55,7 @@ export class MapChanges {
   readonly #deps: MapChangesDependencies;
   readonly #userChanges: UserChanges;
   readonly #operatorChanges: OperatorChanges;
+  #earlyAnnouncements = 0;
 
   constructor(self: NodeInfo, deps: MapChangesDependencies) {
     this.#self = self;
@@ -160,6 +164,13 @@ export class MapChanges {
   onMap(): void {
     this.#userChanges.onMap();
     this.#operatorChanges.retry();
+  }
+
+  /** A new link may let the node announce its start before the next periodic `retry`. */
+  linkUp(): void {
+    if (this.#deps.map.isCurrent || this.#earlyAnnouncements >= EARLY_ANNOUNCEMENTS_MAX) return;
+    if (this.#deps.hints.reachableLeader(META_GROUP) !== undefined) this.#earlyAnnouncements += 1;
+    this.retry();
   }
 
   tick(): void {

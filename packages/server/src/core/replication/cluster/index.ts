@@ -74,7 +74,6 @@ export {
   coordinatorOf,
   decodeMembersChange,
   encodeMembersChange,
-  hostsOf,
   isRemoved,
   isShardRemoved,
   isSuccessorOf,

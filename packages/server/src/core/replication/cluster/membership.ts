@@ -97,10 +97,6 @@ export const lastGroupOf = (map: ClusterMap): number =>
 export const isShardRemoved = (map: ClusterMap, group: GroupId): boolean =>
   group !== META_GROUP && group <= (map.lastRemoval?.lastGroup ?? 0) && shardInfoOf(map, group) === undefined;
 
-/** The nodes that host a replica or are assigned one. No quorum depends on any other node. */
-export const hostsOf = (map: ClusterMap): ReadonlySet<NodeId> =>
-  new Set(placementsOf(map).flatMap(({ replicas }) => replicas.map(({ node }) => node)));
-
 /** The replicas that the map plans for a group. Empty for an unknown group. */
 export function membersOf(map: ClusterMap, group: GroupId): readonly ReplicaInfo[] {
   return group === META_GROUP ? map.metaReplicas : (shardInfoOf(map, group)?.replicas ?? []);

@@ -13,7 +13,7 @@ import {
 import type { Env, PeerLinks } from "../../env/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
-import { type ClusterMap, type CurrentMap, hostsOf, nodeOf } from "../cluster/index.ts";
+import { type CurrentMap, nodeOf } from "../cluster/index.ts";
 import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
@@ -25,6 +25,11 @@ import { HINT_TIMEOUT_MS, type Quiescence } from "./quiescence.ts";
 
 /** A node must have been connected for this long before leadership is transferred to it. */
 const STEADY_MS = 2_000;
+/**
+ * Up to this size of the cluster, a new link makes a node send its hints to all peers, which spreads the news of a start
+ * sooner. The number of those messages grows with the cube of the nodes that start together.
+ */
+const EAGER_NODES_MAX = 12;
 
 /** The last known leader of a group. */
 export interface LeaderHint {
@@ -92,9 +97,6 @@ export class LeaderHints {
   readonly #overloaded: Set<NodeId> = new Set();
   readonly #voteOnlyGroups: Map<NodeId, readonly GroupId[]> = new Map();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
-  /** The nodes that host replicas, cached for the map in `#hostsOf`. */
-  #hosts: ReadonlySet<NodeId> = new Set();
-  #hostsOf: ClusterMap | undefined;
 
   constructor(deps: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
     this.#deps = deps;
@@ -166,8 +168,12 @@ export class LeaderHints {
     return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
+  /** Sends the hints to the new peer at once. */
   linkUp(node: NodeId): void {
     this.#upSinceMs.set(node, this.#deps.env.monotonicMs());
+    const { nodes } = this.#deps.map.current;
+    if (nodes.size <= EAGER_NODES_MAX) this.send();
+    else if (nodes.has(node)) this.send([node]);
   }
 
   linkDown(node: NodeId): void {
@@ -187,20 +193,16 @@ export class LeaderHints {
   /** Updates the state that this node reports in its hints, and the state that it derives from its peers' hints. */
   tick(nowMs: number): void {
     const { self, env, map, upgrade, eligibility, executionLoad, quiescence } = this.#deps;
-    if (this.#hostsOf !== map.current) {
-      this.#hostsOf = map.current;
-      this.#hosts = hostsOf(map.current);
-    }
     eligibility.tick(nowMs);
     const wasOverloaded = executionLoad.isOverloaded;
     executionLoad.tick(nowMs);
     if (executionLoad.isOverloaded && !wasOverloaded)
       env.log("info", "commands take most of this node's time: its clients attract no leaders for a while");
-    quiescence.tick(this.#hosts, self, rulesAt(upgrade.levels.inForce).quiescesIdleGroups, nowMs);
+    quiescence.tick(map.current, self, rulesAt(upgrade.levels.inForce).quiescesIdleGroups, nowMs);
   }
 
-  /** Sends this node's hints to all connected nodes. */
-  send(): void {
+  /** Sends this node's hints to those of the nodes that are connected. */
+  send(nodes: Iterable<NodeId> = this.#deps.map.current.nodes.keys()): void {
     const { self, env, links, log, eligibility, executionLoad } = this.#deps;
     const groups: GroupHint[] = [];
     const voteOnlyGroups: GroupId[] = [];
@@ -230,7 +232,7 @@ export class LeaderHints {
     const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
     const hints = { ...state, groups, voteOnlyGroups, levels, hashSeeds };
     const message = encodeHints(hints);
-    for (const node of map.nodes.keys()) {
+    for (const node of nodes) {
       if (node === self || !links.isUp(node)) continue;
       const clockOffsetMs = this.#deps.clock.offsetToReport(node);
       // Each link gets its own copy of the message.

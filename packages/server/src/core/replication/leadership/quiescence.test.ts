@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { index, nodeId, TICK_MS } from "../../base/index.ts";
+import { clusterId, groupId, index, META_GROUP, nodeId, replicaId, TICK_MS } from "../../base/index.ts";
+import { type ClusterMap, emptyMap } from "../cluster/index.ts";
 import { HINT_TIMEOUT_MS, Quiescence, type QuiescenceState } from "./quiescence.ts";
 
 const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [
@@ -8,7 +9,15 @@ const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(
   ReturnType<typeof nodeId>,
 ];
 
+const replicas = [self, other, third].map((node, at) => ({ node, replica: replicaId(at + 1) }));
+const map: ClusterMap = {
+  ...emptyMap(clusterId("d".repeat(40))),
+  metaReplicas: replicas,
+  shards: [{ group: groupId(1), slots: [], epoch: 1, replicas: replicas.slice(0, 2) }],
+};
+
 const leader: QuiescenceState = {
+  group: META_GROUP,
   leads: true,
   leaderHeardMs: Number.NEGATIVE_INFINITY,
   minMatchIndex: index(5),
@@ -20,7 +29,7 @@ const leader: QuiescenceState = {
 function run(quiescence: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
     for (const node of heard) quiescence.heard(node, nowMs);
-    quiescence.tick([self, other, third], self, mayRest, nowMs);
+    quiescence.tick(map, self, mayRest, nowMs);
   }
 }
 
@@ -51,4 +60,12 @@ test("a follower is quiescent while its leader sends hints, and before the leade
   const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };
   expect(quiescence.quiesceAfterTicks(follower, 10_000)).toBeLessThan(quiescence.quiesceAfterTicks(leader, 10_000));
   expect(rests(quiescence, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
+});
+
+test("a broken link wakes only the groups with a member on that node", () => {
+  const quiescence = new Quiescence();
+  run(quiescence, 0, 10_000);
+  quiescence.forget(third);
+  expect(rests(quiescence, leader, 10_000)).toBe(false);
+  expect(rests(quiescence, { ...leader, group: groupId(1) }, 10_000)).toBe(true);
 });

@@ -1,4 +1,5 @@
-import { type NodeId, TICK_MS } from "../../base/index.ts";
+import { type GroupId, type NodeId, TICK_MS } from "../../base/index.ts";
+import { type ClusterMap, placementsOf } from "../cluster/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** Hints arrive every half second. A node that has sent none for this long may be hung. */
@@ -13,7 +14,7 @@ const LEADER_IDLE_TICKS: number = 2 * FOLLOWER_IDLE_TICKS;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The state of a replica that decides whether it may become quiescent. */
-export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "minMatchIndex" | "applied"> & {
+export type QuiescenceState = Pick<Replica, "group" | "leads" | "leaderHeardMs" | "minMatchIndex" | "applied"> & {
   readonly transfers: Pick<Replica["transfers"], "running">;
 };
 
@@ -22,7 +23,7 @@ export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "minMatc
  * second, nodes tell each other which groups they lead. That one message replaces the heartbeats of all groups, so
  * hundreds of idle groups cost almost nothing.
  *
- * A leader is quiescent only while its followers are fully caught up, and all nodes that host replicas have been
+ * A leader is quiescent only while its followers are fully caught up, and the nodes of all its members have been
  * sending hints for longer than followers need to become quiescent. A follower is quiescent while the hints from its
  * leader's node list the group. If the two disagree, a follower that misses its leader asks for votes without success,
  * which wakes the leader.
@@ -30,8 +31,11 @@ export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "minMatc
 export class Quiescence {
   /** When the last hint from each node arrived, on this process's monotonic clock. */
   readonly #heardMs: Map<NodeId, number> = new Map();
-  /** The time since which all nodes that host replicas have been sending hints. */
-  #sinceMs = NEVER;
+  /** The time since which each node has been sending hints. */
+  readonly #sinceMs: Map<NodeId, number> = new Map();
+  /** The nodes of each group that this node hosts in `#map`. */
+  readonly #members: Map<GroupId, readonly NodeId[]> = new Map();
+  #map: ClusterMap | undefined;
 
   heard(node: NodeId, nowMs: number): void {
     this.#heardMs.set(node, nowMs);
@@ -39,15 +43,26 @@ export class Quiescence {
 
   forget(node: NodeId): void {
     this.#heardMs.delete(node);
-    this.#sinceMs = NEVER;
+    this.#sinceMs.delete(node);
   }
 
   /** Call every tick. `isSupported` is true if all nodes run a version that supports quiescence. */
-  tick(nodes: Iterable<NodeId>, self: NodeId, isSupported: boolean, nowMs: number): void {
-    let all = isSupported;
-    for (const node of nodes) all &&= node === self || nowMs - (this.#heardMs.get(node) ?? -NEVER) <= HINT_TIMEOUT_MS;
-    if (!all) this.#sinceMs = NEVER;
-    else if (this.#sinceMs === NEVER) this.#sinceMs = nowMs;
+  tick(map: ClusterMap, self: NodeId, isSupported: boolean, nowMs: number): void {
+    if (map !== this.#map) this.#indexMembers(map, self);
+    this.heard(self, nowMs);
+    for (const [node, heardMs] of this.#heardMs) {
+      if (!isSupported || nowMs - heardMs > HINT_TIMEOUT_MS) this.#sinceMs.delete(node);
+      else if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, nowMs);
+    }
+  }
+
+  #indexMembers(map: ClusterMap, self: NodeId): void {
+    this.#map = map;
+    this.#members.clear();
+    for (const { group, replicas } of placementsOf(map)) {
+      const nodes = replicas.map(({ node }) => node);
+      if (nodes.includes(self)) this.#members.set(group, nodes);
+    }
   }
 
   /** Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. */
@@ -55,7 +70,9 @@ export class Quiescence {
     if (replica.transfers.running) return NEVER;
     if (!replica.leads) return nowMs - replica.leaderHeardMs <= HINT_TIMEOUT_MS ? FOLLOWER_IDLE_TICKS : NEVER;
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
-    const isQuiescent = nowMs - this.#sinceMs > LEADER_IDLE_TICKS * TICK_MS && replica.minMatchIndex >= replica.applied;
-    return isQuiescent ? LEADER_IDLE_TICKS : NEVER;
+    if (replica.minMatchIndex < replica.applied) return NEVER;
+    const isSteady = (node: NodeId): boolean =>
+      nowMs - (this.#sinceMs.get(node) ?? NEVER) > LEADER_IDLE_TICKS * TICK_MS;
+    return this.#members.get(replica.group)?.every(isSteady) === true ? LEADER_IDLE_TICKS : NEVER;
   }
 }
