@@ -12,35 +12,38 @@ export class UniqueWrites {
   readonly #writers: Promise<Buffer[]>[];
   #stopped = false;
 
-  constructor(connections: ClusterConnections) {
+  constructor(connections: ClusterConnections, pauseMs: number = PAUSE_MS, prefix = "unique") {
     this.#connections = connections;
-    this.#writers = Array.from({ length: WRITERS }, (_, writer) => this.#write(writer));
+    this.#writers = Array.from({ length: WRITERS }, (_, writer) => this.#write(`${prefix}-${writer}`, pauseMs));
     onTestFinished(() => {
       this.#stopped = true;
     });
   }
 
-  async stopAndVerify(): Promise<void> {
+  /** Returns the number of acknowledged writes. */
+  async stopAndVerify(): Promise<number> {
     this.#stopped = true;
-    for (const keys of await Promise.all(this.#writers)) {
+    const written = await Promise.all(this.#writers);
+    for (const keys of written) {
       expect(keys.length).toBeGreaterThan(0);
       for (const key of keys) {
         const value = await this.#connections.call(key, ["GET", key]);
         expect(value instanceof Uint8Array ? Buffer.from(value).toString() : value).toBe(key.toString());
       }
     }
+    return written.flat().length;
   }
 
-  async #write(writer: number): Promise<Buffer[]> {
+  async #write(prefix: string, pauseMs: number): Promise<Buffer[]> {
     const acknowledged: Buffer[] = [];
     for (let count = 0; !this.#stopped; count += 1) {
-      const key = Buffer.from(`unique-${writer}-${count}`);
+      const key = Buffer.from(`${prefix}-${count}`);
       try {
         if ((await this.#connections.call(key, ["SET", key, key])) === "OK") acknowledged.push(key);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
       }
-      await sleep(PAUSE_MS);
+      await sleep(pauseMs);
     }
     return acknowledged;
   }

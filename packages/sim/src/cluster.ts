@@ -43,6 +43,7 @@ export interface ClusterOptions {
   readonly plan?: ClusterMap;
   /** The machines that the nodes declare, and then those of the spares. */
   readonly machines?: readonly string[];
+  readonly zones?: readonly string[];
   /** Replaces the checkers that compare the replicas. */
   readonly watch?: (name: string) => NodeWatcher;
   /** The number of hosts that are not yet members. Defaults to 0. */
@@ -81,7 +82,11 @@ export class Cluster {
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
     this.plan = options.plan ?? makePlan(options.nodes, options.shards, options.copies);
-    const declared = (info: NodeInfo, at: number): NodeInfo => ({ ...info, machine: options.machines?.[at] });
+    const declared = (info: NodeInfo, at: number): NodeInfo => ({
+      ...info,
+      machine: options.machines?.[at],
+      zone: options.zones?.[at] ?? info.zone,
+    });
     const planned = [...this.plan.nodes.values()].map(declared);
     const spares = Array.from({ length: options.spares ?? 0 }, (_, at) =>
       declared(nodeInfo(options.nodes + at + 1), options.nodes + at),

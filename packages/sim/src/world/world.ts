@@ -14,6 +14,7 @@ export class World {
   readonly random: Random;
   readonly trace: Trace;
   readonly coverage: Coverage = new Coverage();
+  eventsMax: number = EVENTS_MAX;
   readonly #queue: EventQueue = new EventQueue();
   #nowMs = 0;
   #events = 0;
@@ -58,7 +59,7 @@ export class World {
       }
       this.#nowMs = nextMs;
       this.#events += 1;
-      if (this.#events > EVENTS_MAX) throw new Violation("the run terminates", `${EVENTS_MAX} events happened`);
+      if (this.#events > this.eventsMax) throw new Violation("the run terminates", `${this.eventsMax} events happened`);
       (this.#queue.pop() as () => void)();
     }
   }
