@@ -99,8 +99,14 @@ export class LinkTable {
       needsSeeds = true;
       if (link.outgoing === undefined && nowMs >= link.backoff.atMs) this.dial(link);
     }
-    if (needsSeeds) seeds.dialDue(nowMs, (address) => this.#deps.dial(address, undefined));
+    if (needsSeeds) seeds.dialDue(nowMs, (address) => this.#deps.dial(address, undefined), this.#isConnected);
   }
+
+  readonly #isConnected = ({ host, port }: PeerAddress): boolean =>
+    [...this.#links.values()].some(
+      ({ isOutgoingReady, outgoing }) =>
+        isOutgoingReady && outgoing?.target?.host === host && outgoing.target.port === port,
+    );
 
   /** Dials the peer now, regardless of the backoff, if the link is wanted and lacks an outgoing stream. */
   dial(link: Link): void {

@@ -145,3 +145,19 @@ test("a node that is given its own address as a seed, twice, dials it once and k
   expect(cluster.world.dialsBy(a.at) - before).toBeLessThan(30);
   expect(a.events.filter((event) => event.startsWith("refused"))).toEqual([]);
 });
+
+test("a missing node does not make a large cluster dial its connected seeds again", () => {
+  const cluster = new TestCluster();
+  const all = Array.from({ length: 12 }, (_, at) => cluster.node(`n${at}`, `host${at}:1`));
+  startAll(
+    all,
+    all.map(({ at }) => at),
+  );
+  cluster.pass(2_000);
+  all.at(-1)?.kill();
+  cluster.pass(5_000);
+  const before = cluster.world.dialsBy("host0:1");
+  cluster.pass(20_000);
+  // The missing node is dialed about once a second as a member, and as often as a seed.
+  expect(cluster.world.dialsBy("host0:1") - before).toBeLessThan(65);
+});

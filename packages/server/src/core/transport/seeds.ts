@@ -6,6 +6,11 @@ import type { PeerAddress, PeerStream } from "./stream.ts";
 
 /** While a node is missing, a seed that has replied is dialed again after this interval. */
 const PEER_SEED_REDIAL_MS = 5_000;
+/**
+ * With more seeds than this, those that are already connected are not dialed. Their gossip arrives anyway, and one
+ * missing node would otherwise make all pairs of nodes repeat their handshakes.
+ */
+const REDIALED_SEEDS_MAX = 8;
 
 interface Seed {
   readonly address: PeerAddress;
@@ -35,9 +40,16 @@ export class Seeds {
     }));
   }
 
-  dialDue(nowMs: number, dial: (address: PeerAddress) => PeerStream): void {
+  dialDue(
+    nowMs: number,
+    dial: (address: PeerAddress) => PeerStream,
+    isConnected: (address: PeerAddress) => boolean,
+  ): void {
     for (const seed of this.#seeds) {
-      if (seed.stream === undefined && !seed.self && nowMs >= seed.backoff.atMs) seed.stream = dial(seed.address);
+      if (seed.stream !== undefined || seed.self || nowMs < seed.backoff.atMs) continue;
+      if (this.#seeds.length > REDIALED_SEEDS_MAX && isConnected(seed.address))
+        seed.backoff.pause(nowMs, PEER_SEED_REDIAL_MS);
+      else seed.stream = dial(seed.address);
     }
   }
 
