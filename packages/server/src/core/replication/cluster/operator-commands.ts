@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.ts";
+import { NODES_MAX, type NodeId } from "../../base/index.ts";
 import { countDeclaredMachines, countedNodesOf, countFailureDomains, stayingNodesOf } from "./machines.ts";
 import type { MembershipDraft } from "./membership-draft.ts";
 import { Spread } from "./spread.ts";
@@ -114,6 +114,8 @@ export function admitNode(draft: MembershipDraft, info: NodeInfo, credentials: J
   const { map, membership } = draft;
   if (map.nodes.has(info.id)) return undefined;
   if (membership.former.includes(info.id)) return `${info.name} was removed: start it with an empty directory`;
+  if (map.nodes.size >= NODES_MAX)
+    return `the cluster already has ${NODES_MAX} nodes, which is the limit: run \`sherd cluster remove\` for a node first`;
   const holder = findNodeByName(draft, info.name);
   if (holder !== undefined) {
     const leaving = membership.leaving.find(({ node }) => node === holder.id);
