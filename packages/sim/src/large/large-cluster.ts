@@ -75,7 +75,8 @@ export class LargeCluster {
         lateProbability: 0,
       },
       sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
+        // A change of the membership lists all replicas, and several changes can share an entry.
+        log: { directory: "log", segmentBytes: 4096 * KIB, frameBytesMax: 2048 * KIB },
         store: { cacheBytesMax: 1024 * KIB },
       },
       diskWriteMs: [0.1, 1],
