@@ -254,6 +254,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.2,
   },
+  growth: {
+    what: "many replicas move at once, to new nodes and then into copysets, while machines crash or are cut off",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.2,
+  },
   "old-copy": {
     what: "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
     faults: [],
@@ -366,7 +373,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
 
 /** Seeds below this one skip the profiles of `ONLY_IN_HIGH_SEEDS`, so that the cached seeds keep their profiles. */
 const ALL_PROFILES_SEED_MIN = 2000n;
-const ONLY_IN_HIGH_SEEDS = ["machines", "faulty-disks"];
+const ONLY_IN_HIGH_SEEDS = ["machines", "growth", "faulty-disks"];
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {

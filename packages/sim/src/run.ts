@@ -20,7 +20,7 @@ import { type FaultStep, Faults } from "./faults/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
-import { MACHINES, playMachines } from "./machines/index.ts";
+import { GROWTH, MACHINES, playGrowth, playMachines } from "./machines/index.ts";
 import { COPIES, Members } from "./members.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
@@ -121,6 +121,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
+    if (options.profile === GROWTH) return runScripted(options, playGrowth);
     if (options.profile === MACHINES) return runScripted(options, playMachines);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);

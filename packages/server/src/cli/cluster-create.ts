@@ -8,7 +8,7 @@ import { ClusterCreation } from "./agent/create-cluster.ts";
 import { type AgentClient, agentClient, machinesOption } from "./agent/options.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import { addLayoutOptions, defaultShards, shardsOption } from "./layout-options.ts";
+import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "./layout-options.ts";
 import { integerIn, parsePort } from "./options.ts";
 import { countOf, formatNumber } from "./output.ts";
 import { table } from "./text-table.ts";
@@ -17,7 +17,7 @@ import { addTlsOptions, type TlsOptions } from "./tls-options.ts";
 interface CreateOptions extends TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
-  readonly shards?: number;
+  readonly shards?: ShardCount;
   readonly replicas: number;
 }
 
@@ -58,7 +58,7 @@ export function parseName(text: string): string {
 
 async function create(options: CreateOptions, request: AgentClient): Promise<ExitCode> {
   const { machines, storageLoc: location, replicas, nodesPerHost, zones } = options;
-  const shards = options.shards ?? defaultShards(options, machines.length, replicas);
+  const shards = initialShards(options, machines.length, replicas);
   const ports = { ...DEFAULT_PORTS };
   for (const which of PORT_NAMES) Object.assign(ports, options[which] !== undefined && { [which]: options[which] });
   const creation = await ClusterCreation.plan(request, {

@@ -1,6 +1,7 @@
 /** The options that `plan`, `cluster create` and `cluster grow` share. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { NODES_MAX, SLOT_COUNT } from "../core/base/index.ts";
+import { recommendShards } from "../core/replication/cluster/index.ts";
 import { nameSchema } from "../daemon/cluster-file.ts";
 import type { HostLayout } from "../daemon/host-layout.ts";
 import { SHARDS_DEFAULT } from "../daemon/local-cluster.ts";
@@ -24,11 +25,27 @@ function parseZones(text: string): string[] {
   });
 }
 
+export type ShardCount = number | "recommended";
+
+export function parseShardCount(text: string): ShardCount {
+  if (text === "recommended") return text;
+  if (/^[a-z]/i.test(text))
+    throw new InvalidArgumentError(`Expected a number from 1 to ${SLOT_COUNT}, or "recommended".`);
+  return integerIn(1, SLOT_COUNT)(text);
+}
+
 export const shardsOption = (): Option =>
   new Option(
     "--shards <number>",
-    `number of shards (default: ${SHARDS_DEFAULT}, or with --nodes-per-host as many as give every node a replica)`,
-  ).argParser(integerIn(1, SLOT_COUNT));
+    `number of shards, or "recommended" for the fewest that give every node a replica (default: ${SHARDS_DEFAULT}, or recommended with several nodes per host)`,
+  ).argParser(parseShardCount);
 
-export const defaultShards = ({ nodesPerHost = 1 }: HostLayout, hosts: number, replicas: number): number =>
-  nodesPerHost === 1 ? SHARDS_DEFAULT : Math.ceil((hosts * nodesPerHost) / replicas);
+/** The number of shards of a new cluster, which has no data and no requests yet. */
+export function initialShards(
+  { shards, nodesPerHost = 1 }: HostLayout & { readonly shards?: ShardCount },
+  hosts: number,
+  replicas: number,
+): number {
+  const count = shards ?? (nodesPerHost === 1 ? SHARDS_DEFAULT : "recommended");
+  return count === "recommended" ? recommendShards({ nodes: hosts * nodesPerHost, replicas }).shards : count;
+}

@@ -63,6 +63,15 @@ test.for([
   expect(new Set(counts)).toEqual(new Set([(3 * file.shards) / file.nodes.length]));
 });
 
+test.for([
+  [5, "--replicas", "3"],
+  [1, "--shards", "recommended"],
+  [3, "--shards", "recommended", "--replicas", "1"],
+  [4, "--nodes-per-host", "4"],
+] as const)("three hosts get %i shards with the flags %s %s", async ([shards, ...flags]) => {
+  expect((await plan("--nodes", ABC, ...flags)).shards).toBe(shards);
+});
+
 test("shards on separate hosts start in copysets", async () => {
   const file = await plan("--nodes", `${ABC},d=10.0.0.4,e=10.0.0.5,f=10.0.0.6`, "--shards", "12");
   const sets = groupsOf(file)

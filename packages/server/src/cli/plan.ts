@@ -6,13 +6,13 @@ import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "..
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
 import { userPath } from "../platform/user-path.ts";
 import { EXIT, runSubcommand } from "./exit.ts";
-import { addLayoutOptions, defaultShards, shardsOption } from "./layout-options.ts";
+import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "./layout-options.ts";
 import { integerIn } from "./options.ts";
 
 interface PlanOptions extends HostLayout {
   readonly nodes?: readonly NamedHost[];
   readonly extend?: string;
-  readonly shards?: number;
+  readonly shards?: ShardCount;
   readonly replicas?: number;
 }
 
@@ -57,7 +57,7 @@ function newFile(options: PlanOptions): ClusterFile {
   }
   const nodes = layOutNodes([], options.nodes, options);
   const replicas = options.replicas ?? Math.min(REPLICAS_DEFAULT, nodes.length);
-  const shards = options.shards ?? defaultShards(options, options.nodes.length, replicas);
+  const shards = initialShards(options, options.nodes.length, replicas);
   return withAssignment(
     checkClusterFile({ cluster: randomBytes(20).toString("hex"), shards, replicas, nodes }, "The cluster"),
   );

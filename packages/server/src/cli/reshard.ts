@@ -12,6 +12,7 @@ import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../core/re
 import { bytesOfMoves } from "../daemon/reshard-summary.ts";
 import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { parseShardCount, type ShardCount } from "./layout-options.ts";
 import { callCluster, describeRefusal } from "./members.ts";
 import { integerIn } from "./options.ts";
 import { countOf, describeSize, print } from "./output.ts";
@@ -19,6 +20,7 @@ import { followMove } from "./reshard-follow.ts";
 import { describeDuration, describeRange } from "./reshard-text.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
+import { waitForCluster } from "./wait.ts";
 
 interface MoveOptions extends StatusOptions {
   readonly rate?: number;
@@ -27,7 +29,13 @@ interface MoveOptions extends StatusOptions {
 }
 
 interface ReshardOptions extends MoveOptions {
-  readonly shards?: number;
+  readonly shards?: ShardCount;
+  readonly cancel?: true;
+}
+
+interface RebalanceOptions extends MoveOptions {
+  readonly by?: string;
+  readonly replicas?: true;
   readonly cancel?: true;
 }
 
@@ -49,7 +57,11 @@ function addMoveOptions(command: Command): Command {
 export function registerReshard(cluster: Command): void {
   addMoveOptions(cluster.command("reshard"))
     .description("change the number of shards without interrupting clients")
-    .option("--shards <number>", "new number of shards", integerIn(1, SLOT_COUNT))
+    .option(
+      "--shards <number>",
+      'new number of shards, or "recommended" for what suits the nodes, the data and the recent requests',
+      parseShardCount,
+    )
     .addOption(
       new Option("--cancel", "stop moving slots; those that have moved stay").conflicts([
         "shards",
@@ -74,10 +86,62 @@ export function registerReshard(cluster: Command): void {
   addMoveOptions(cluster.command("rebalance"))
     .description("move slots so that the shards have about the same size and load")
     .addOption(new Option("--by <measure>", "balance only the size, or only the load").choices(["bytes", "load"]))
-    .action((options: MoveOptions & { readonly by?: string }) => {
-      const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
-      return runSubcommand(() => move(options, command, "Moving slots would not make the shards much more even."));
-    });
+    .addOption(
+      new Option("--replicas", "move replicas instead of slots, so that the shards share few sets of nodes").conflicts([
+        "by",
+        "rate",
+      ]),
+    )
+    .addOption(new Option("--cancel", "with --replicas: start no further moves").conflicts(["wait", "dryRun"]))
+    .action((options: RebalanceOptions) => runSubcommand(() => rebalance(options)));
+}
+
+async function rebalance(options: RebalanceOptions): Promise<ExitCode> {
+  if (options.replicas === true) return rebalanceReplicas(options);
+  if (options.cancel === true) {
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      "--cancel needs --replicas. `sherd cluster reshard --cancel` stops moving slots.",
+    );
+  }
+  const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
+  return move(options, command, "Moving slots would not make the shards much more even.");
+}
+
+async function rebalanceReplicas(options: RebalanceOptions): Promise<ExitCode> {
+  const { cancel, dryRun, wait } = options;
+  const status = await clusterStatus(options);
+  const command = ["REBALANCE", "REPLICAS", ...(cancel ? ["CANCEL"] : []), ...(dryRun ? ["DRYRUN"] : [])];
+  const reply = await send(options, status, command);
+  if (reply === undefined) return EXIT.no;
+  if (cancel === true) {
+    print("Cancelled. The moves that have begun will be completed.");
+    return EXIT.ok;
+  }
+  const [moves = 0, before = 0, after = 0] = (reply as unknown[]).map(Number);
+  const sets = `The shards are on ${countOf(before, "set")} of nodes`;
+  print(
+    moves === 0
+      ? `Nothing to move. ${sets}.`
+      : `${countOf(moves, "replica")} to move. ${sets}, and will be on ${after}.`,
+  );
+  if (wait === true) return waitForCluster({ ...options, ready: true, timeout: Number.POSITIVE_INFINITY });
+  if (moves > 0)
+    print(dryRun ? "Nothing was changed." : "They move in the background. `sherd wait --ready` waits for that.");
+  return EXIT.ok;
+}
+
+async function reshardAsRecommended(options: ReshardOptions): Promise<ExitCode> {
+  const { recommendedShards } = await clusterStatus(options);
+  if (recommendedShards === undefined) {
+    process.stderr.write(
+      "Nothing was changed: a recommendation needs a reply from every node, and the size of the data. Try again when `sherd status` shows both, or give a number.\n",
+    );
+    return EXIT.no;
+  }
+  const { shards, text } = recommendedShards;
+  print(`Recommended: ${countOf(shards, "shard")}. ${text}`);
+  return reshard({ ...options, shards });
 }
 
 function parseRate(text: string): number {
@@ -95,6 +159,7 @@ function parseSlots(text: string): SlotRange {
 
 async function reshard(options: ReshardOptions): Promise<ExitCode> {
   const { shards, cancel, wait, rate } = options;
+  if (shards === "recommended") return reshardAsRecommended(options);
   if (shards !== undefined) return move(options, ["RESHARD", `${shards}`], "The shards have these slots already.");
   if (cancel === undefined && (wait === undefined || rate !== undefined)) {
     throw new SherdError("SHERD_CONFIG_INVALID", "Give --shards, --cancel, or only --wait to follow a move.");

@@ -24,10 +24,10 @@ export function register(program: Command): void {
       "also wait until every node is ready and no replica is moving, so that the next node can be restarted",
     )
     .option("--timeout <seconds>", "maximum time to wait", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
-    .action((options: WaitOptions) => runSubcommand(() => wait(options)));
+    .action((options: WaitOptions) => runSubcommand(() => waitForCluster(options)));
 }
 
-async function wait(options: WaitOptions): Promise<ExitCode> {
+export async function waitForCluster(options: WaitOptions): Promise<ExitCode> {
   const untilMs = performance.now() + options.timeout * 1_000;
   let waitedFor = "";
   for (;;) {

@@ -1,10 +1,18 @@
 import type { NodeId } from "../core/base/index.ts";
-import type { ClusterMap } from "../core/replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  MULTI_SLOT_SHARE_MAX,
+  membershipOf,
+  recommendShards,
+  SHARD_BYTES_MAX,
+  type ShardRecommendation,
+  stayingNodesOf,
+} from "../core/replication/cluster/index.ts";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
 
 /** A change that would make the cluster faster. It is not a problem, and affects neither health nor exit codes. */
 export interface Advice {
-  readonly kind: "fewer-shards";
+  readonly kind: "fewer-shards" | "more-shards";
   /** A description for people. Its wording may change between releases. */
   readonly text: string;
   readonly command: string;
@@ -12,35 +20,88 @@ export interface Advice {
   readonly manual: string;
 }
 
+/** The result of `recommendShards` for a running cluster. */
+export interface RecommendedShards extends ShardRecommendation {
+  /** The reason, for people. Its wording may change between releases. */
+  readonly text: string;
+}
+
+/** Fewer recent requests than this say nothing about the share that uses several slots. */
+const SAMPLE_REQUESTS_MIN = 600;
+/** Below this many requests per minute, capacity is no reason for advice. */
+const LOADED_REQUESTS = 60_000;
 /** A minute is busy if its cross-shard requests reach both this number and this share of all requests. */
 const BUSY_REQUESTS = 600;
 const BUSY_SHARE = 0.1;
 
 type Reports = ReadonlyMap<NodeId, { readonly minutes?: readonly MinuteCounts[] | undefined }>;
 
+/** `dataBytes` is the logical size of the data. */
+export const recommendationFor = (map: ClusterMap, reports: Reports, dataBytes: number): RecommendedShards =>
+  recommend(map, dataBytes, multiSlotShareOf(map, clusterMinutes(map, reports)));
+
+function recommend(map: ClusterMap, dataBytes: number, multiSlotShare: number | undefined): RecommendedShards {
+  const [nodes, replicas] = [stayingNodesOf(map).length, membershipOf(map).copies];
+  const { shards, reason } = recommendShards({ nodes, replicas, dataBytes, multiSlotShare });
+  const texts = {
+    nodes: "That is the lowest number that gives every node a replica.",
+    data: `That keeps a shard within ${SHARD_BYTES_MAX / 1024 ** 3} GiB, so that a lost replica is soon rebuilt.`,
+    "multi-slot": `Recently, about ${Math.round(100 * (multiSlotShare ?? 0))}% of the requests used keys in several slots.`,
+  };
+  const isGuess = multiSlotShare === undefined && reason === "nodes" && shards > 1;
+  const doubt = isGuess ? " Too few recent requests are known to tell how many would cross shards." : "";
+  return { shards, reason, text: texts[reason] + doubt };
+}
+
+function multiSlotShareOf({ shards }: ClusterMap, minutes: readonly MinuteCounts[]): number | undefined {
+  const requests = sumOf(minutes, "requests");
+  if (requests < SAMPLE_REQUESTS_MIN) return undefined;
+  const crossing = Math.max(0, sumOf(minutes, "crossShard") - sumOf(minutes, "joined"));
+  // With several shards, leaders also count the parts of split requests. The estimate then rests on the chance that two
+  // slots are in different shards. With one shard, the minutes may be from before a merge.
+  const count = shards.length > 1 ? crossing / (1 - 1 / shards.length) : crossing + sumOf(minutes, "multiSlot");
+  return Math.min(1, count / requests);
+}
+
 /**
- * Suggests fewer shards if they share the same nodes, and two consecutive minutes were busy with cross-shard requests.
- * The advice lasts while the nodes report those minutes, so a load near the thresholds does not make it flap.
+ * Suggests the recommended number of shards if the data, or the load of two consecutive minutes, makes the difference
+ * matter. The advice lasts while the nodes report those minutes, so a load near the thresholds does not make it flap.
  */
-export function adviceFor(map: ClusterMap, reports: Reports): Advice[] {
-  const shards = map.shards.filter(({ slots }) => slots.length > 0);
-  const isSpread = shards.some(({ replicas }) => replicas.length < map.nodes.size);
-  if (shards.length < 2 || isSpread || map.reshard !== undefined) return [];
-  const busy = clusterMinutes(map, reports).filter(
-    ({ requests, crossShard }) => crossShard >= Math.max(BUSY_REQUESTS, BUSY_SHARE * requests),
-  );
-  if (!busy.some(({ endMs }) => busy.some((next) => next.endMs === endMs + MINUTE_MS))) return [];
-  // A read that the coordinator has taken over is counted twice.
-  const percent = Math.min(100, Math.round((100 * sumOf(busy, "crossShard")) / sumOf(busy, "requests")));
-  return [
+export function adviceFor(map: ClusterMap, reports: Reports, dataBytes: number): Advice[] {
+  const minutes = clusterMinutes(map, reports);
+  if (map.reshard !== undefined || minutes.length === 0) return [];
+  const current = map.shards.length;
+  const share = multiSlotShareOf(map, minutes);
+  const { shards, text: reason } = recommend(map, dataBytes, share);
+  if (Math.max(shards, current) < 2 * Math.min(shards, current)) return [];
+  const advise = (text: string): Advice[] => [
     {
-      kind: "fewer-shards",
-      text: `Recently, ${percent}% of the requests used keys in several shards, and every node holds all ${shards.length} shards. Such requests are faster with one shard, or if keys that are used together have the same hash tag.`,
-      command: "sherd cluster reshard --shards 1",
+      kind: shards < current ? "fewer-shards" : "more-shards",
+      text,
+      command: `sherd cluster reshard --shards ${shards}`,
       manual: "docs/guide/sizing.md#how-many-shards",
     },
   ];
+  const busy = minutes.filter(
+    ({ requests, crossShard }) => crossShard >= Math.max(BUSY_REQUESTS, BUSY_SHARE * requests),
+  );
+  if (shards === 1 && hasConsecutive(busy)) {
+    // A read that the coordinator has taken over is counted twice.
+    const percent = Math.min(100, Math.round((100 * sumOf(busy, "crossShard")) / sumOf(busy, "requests")));
+    return advise(
+      `Recently, ${percent}% of the requests used keys in several shards. Such requests are faster with one shard, or if keys that are used together have the same hash tag.`,
+    );
+  }
+  const isLoaded = hasConsecutive(minutes.filter(({ requests }) => requests >= LOADED_REQUESTS));
+  // Near the threshold, the recommendation could soon change back.
+  const isClear = share !== undefined && (share < MULTI_SLOT_SHARE_MAX / 2 || share > MULTI_SLOT_SHARE_MAX * 2);
+  const canSpread = stayingNodesOf(map).length >= 2 * membershipOf(map).copies;
+  if (dataBytes <= current * SHARD_BYTES_MAX && !(isLoaded && isClear && canSpread)) return [];
+  return advise(`The recommended number of shards is ${shards}, and the cluster has ${current}. ${reason}`);
 }
+
+const hasConsecutive = (minutes: readonly MinuteCounts[]): boolean =>
+  minutes.some(({ endMs }) => minutes.some((next) => next.endMs === endMs + MINUTE_MS));
 
 /**
  * Sums the minutes that every node has reported. The coordinator counts the requests of other nodes' clients, so the
@@ -51,9 +112,15 @@ function clusterMinutes({ nodes }: ClusterMap, reports: Reports): MinuteCounts[]
   return (byNode[0] ?? []).flatMap(({ endMs }) => {
     const counts = byNode.flatMap((minutes) => minutes.find((minute) => minute.endMs === endMs) ?? []);
     if (counts.length < nodes.size) return [];
-    return { endMs, requests: sumOf(counts, "requests"), crossShard: sumOf(counts, "crossShard") };
+    return {
+      endMs,
+      requests: sumOf(counts, "requests"),
+      crossShard: sumOf(counts, "crossShard"),
+      multiSlot: sumOf(counts, "multiSlot"),
+      joined: sumOf(counts, "joined"),
+    };
   });
 }
 
-const sumOf = (minutes: readonly MinuteCounts[], field: "requests" | "crossShard"): number =>
-  minutes.reduce((sum, minute) => sum + minute[field], 0);
+const sumOf = (minutes: readonly MinuteCounts[], field: keyof MinuteCounts): number =>
+  minutes.reduce((sum, minute) => sum + (minute[field] ?? 0), 0);

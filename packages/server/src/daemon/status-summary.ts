@@ -18,9 +18,10 @@ import {
   type NodeAddresses,
   type ReplicaInfo,
   type SlotRange,
+  stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
-import { type Advice, adviceFor } from "./advice.ts";
+import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "./advice.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 import { type LossSummary, summarizeSurvival } from "./survival.ts";
@@ -51,6 +52,8 @@ export interface ClusterStatus {
   /** The loss of a node, of a machine and, if there are zones, of a zone. */
   readonly survival: readonly LossSummary[];
   readonly advice: readonly Advice[];
+  /** Undefined while a node does not reply, or the size of the data is not known. */
+  readonly recommendedShards?: RecommendedShards | undefined;
 }
 
 /** The results of the comparison of replicas. */
@@ -212,9 +215,21 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
-    dataSize: dataSizeOf([...replies.values()]),
     survival: summarizeSurvival(map, replies),
-    advice: adviceFor(map, replies),
+    ...summarizeSizing(map, replies),
+  };
+}
+
+function summarizeSizing(
+  map: ClusterMap,
+  replies: ReadonlyMap<NodeId, NodeReport>,
+): Pick<ClusterStatus, "dataSize" | "advice" | "recommendedShards"> {
+  const dataSize = dataSizeOf([...replies.values()]);
+  const isKnown = dataSize?.isComplete === true && stayingNodesOf(map).every((node) => replies.has(node));
+  return {
+    dataSize,
+    advice: adviceFor(map, replies, dataSize?.bytes ?? 0),
+    recommendedShards: isKnown ? recommendationFor(map, replies, dataSize.bytes) : undefined,
   };
 }
 

@@ -62,6 +62,7 @@ export const INVARIANTS = [
   "no client stays blocked while its key has an element",
   "no key expires early",
   "no machine gets a second voter",
+  "no node exceeds its limit of moves",
   "no release receives a format level that it cannot read",
   "nothing changes without a majority",
   "nothing expires while expiry is suspended",

@@ -1,6 +1,6 @@
-import { Spread } from "sherd/core/replication/cluster";
+import { Balancer, Spread } from "sherd/core/replication/cluster";
 import { ClockVotes } from "sherd/core/replication/leadership";
-import { MACHINES } from "../machines/index.ts";
+import { GROWTH, MACHINES } from "../machines/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -16,7 +16,7 @@ const announcesOnce: Sabotage = {
   },
 };
 
-export const machineBugs: readonly Bug[] = withProfile(MACHINES, [
+const sharedMachineBugs: readonly Bug[] = withProfile(MACHINES, [
   {
     name: "clock-vote-per-node",
     what: "every node votes on the time, so one large machine is a majority",
@@ -42,3 +42,15 @@ export const machineBugs: readonly Bug[] = withProfile(MACHINES, [
     breaks: "replicas converge to the planned placement",
   },
 ]);
+
+export const machineBugs: readonly Bug[] = [
+  ...sharedMachineBugs,
+  ...withProfile(GROWTH, [
+    {
+      name: "moves-without-limit",
+      what: "balancing starts all moves to a new node at once",
+      make: () => patched(Balancer, () => ({ hasRoom: () => true })),
+      breaks: "no node exceeds its limit of moves",
+    },
+  ]),
+];

@@ -1,5 +1,5 @@
 import type { GroupId, ReplicaId } from "sherd/core/base";
-import { type ClusterMap, membersOf, placementsOf } from "sherd/core/replication/cluster";
+import { type ClusterMap, MOVES_PER_NODE_MAX, membersOf, placementsOf } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 
@@ -43,6 +43,18 @@ export class PlacementChecker {
       this.#latest.set(group, { index, voters: confState.voters });
       if (this.areMachinesDeclared) this.#checkChange(group, before?.voters ?? [], confState.voters);
     }
+  }
+
+  /** Returns the most moves that one node takes part in. The limit holds only while no node is leaving. */
+  checkMoves(): number {
+    const ends = placementsOf(this.map).flatMap(({ replicas }) => {
+      const newest = Math.max(...replicas.map(({ replica }) => replica));
+      return replicas.length > 3 ? replicas.filter(({ replica, leaves }) => leaves === true || replica === newest) : [];
+    });
+    const most = Math.max(...this.#hosts.map(({ info }) => ends.filter(({ node }) => node === info.id).length));
+    if (most > MOVES_PER_NODE_MAX)
+      throw new Violation("no node exceeds its limit of moves", `a node has ${most} moves`);
+    return most;
   }
 
   #checkChange(group: GroupId, before: readonly ReplicaId[], after: readonly ReplicaId[]): void {

@@ -5,9 +5,11 @@ import {
   type ClusterMap,
   drainNode,
   emptyMap,
+  MOVES_PER_NODE_MAX,
   metaGroupSize,
   NEW_DIRECTORY,
   placeGroups,
+  planCopysets,
   replaceAfter,
   replaceNode,
 } from "sherd/core/replication/cluster";
@@ -25,6 +27,7 @@ import { type Random, Violation, type World } from "../world/index.ts";
 import { PlacementChecker } from "./placement-checker.ts";
 
 export const MACHINES = "machines";
+export const GROWTH = "growth";
 
 /** Consecutive seeds play these in turn, from seed 1 on. */
 export const SITUATIONS = ["clock", "loss", "reshard", "upgrade", "long outage", "removal"] as const;
@@ -33,6 +36,8 @@ const LAYOUTS = ["aaabc", "aaabbbccc", "aabbcc", "aabbcd"] as const;
 const NEW_MACHINE = "z";
 const OLD_LEVEL = firstLevelOf("hasMachines") - 1;
 const SHARDS = 2;
+/** If all of these moved at once, one of the three new nodes would exceed its limit. */
+const GROWTH_SHARDS = 3 * MOVES_PER_NODE_MAX + 4;
 const COPIES = 3;
 const KIB = 1024;
 const DAY_MS = 86_400_000;
@@ -44,34 +49,39 @@ const POLL_MS = 50;
 const SERVED_WRITES = 2;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
+type Situation = (typeof SITUATIONS)[number] | typeof GROWTH;
+
 interface Options {
   readonly engine?: EngineKind | undefined;
   readonly sabotage?: Sabotage;
 }
 
 /** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playMachines = (world: World, options: Options): number => new Run(world, options).play();
+export const playMachines = (world: World, options: Options): number => new Run(world, options, false).play();
+
+/** Like `playMachines`, for three machines with many shards that each get a second node. */
+export const playGrowth = (world: World, options: Options): number => new Run(world, options, true).play();
 
 /** A plan without machines, which puts each group on consecutive nodes. */
-function oldPlan(machines: readonly string[]): ClusterMap {
-  const plan = makePlan(machines.length, SHARDS, COPIES);
+function oldPlan(machines: readonly string[], shardCount: number): ClusterMap {
+  const plan = makePlan(machines.length, shardCount, COPIES);
   return { ...plan, metaReplicas: plan.metaReplicas.slice(0, metaGroupSize(plan)) };
 }
 
-function newPlan(machines: readonly string[]): ClusterMap {
-  const plan = oldPlan(machines);
+function newPlan(machines: readonly string[], shardCount: number): ClusterMap {
+  const plan = oldPlan(machines, shardCount);
   const nodes = new Map([...plan.nodes].map(([id, info], at) => [id, { ...info, machine: machines[at] }]));
   const groups = placeGroups({ nodes }, [...plan.shards.map(() => COPIES), metaGroupSize({ nodes })]);
   const replicasOf = (at: number) =>
     (groups[at] as NodeId[]).map((node, rank) => ({ node, replica: replicaId(at * COPIES + rank + 1) }));
   const shards = plan.shards.map((shard, at) => ({ ...shard, replicas: replicasOf(at) }));
-  return { ...plan, nodes, shards, metaReplicas: replicasOf(SHARDS) };
+  return { ...plan, nodes, shards, metaReplicas: replicasOf(shardCount) };
 }
 
 class Run {
   readonly #world: World;
   readonly #random: Random;
-  readonly #situation: (typeof SITUATIONS)[number];
+  readonly #situation: Situation;
   readonly #cluster: Cluster;
   readonly #placement: PlacementChecker;
   readonly #clients: Appenders;
@@ -79,21 +89,22 @@ class Run {
   /** The members that are neither lost nor removed. */
   #hosts: readonly SimHost[];
 
-  constructor(world: World, { engine, sabotage }: Options) {
+  constructor(world: World, { engine, sabotage }: Options, grows: boolean) {
     const runs = SITUATIONS.length * LAYOUTS.length;
     const turn = Number((world.seed + BigInt(runs - 1)) % BigInt(runs));
-    const machines = (LAYOUTS[Math.floor(turn / SITUATIONS.length)] as string).split("");
-    const spares = [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
+    const machines = (grows ? "abc" : (LAYOUTS[Math.floor(turn / SITUATIONS.length)] as string)).split("");
+    const shards = grows ? GROWTH_SHARDS : SHARDS;
+    const spares = grows ? machines : [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
     const profile = drawProfile(world.random.stream("profile"), MACHINES);
     this.#world = world;
     this.#random = world.random.stream(MACHINES);
-    this.#situation = SITUATIONS[turn % SITUATIONS.length] as (typeof SITUATIONS)[number];
+    this.#situation = grows ? GROWTH : (SITUATIONS[turn % SITUATIONS.length] as Situation);
     const isOld = this.#situation === "upgrade";
     this.#cluster = new Cluster(world, {
       nodes: machines.length,
-      shards: SHARDS,
+      shards,
       spares: spares.length,
-      plan: isOld ? oldPlan(machines) : newPlan(machines),
+      plan: isOld ? oldPlan(machines, shards) : newPlan(machines, shards),
       machines: [...machines, ...spares],
       newDirectoryLevels: isOld ? RollingUpgrade.createdAt(OLD_LEVEL) : NEW_DIRECTORY,
       sabotage,
@@ -140,7 +151,8 @@ class Run {
     return this.#clients.operations;
   }
 
-  readonly #situations: Readonly<Record<(typeof SITUATIONS)[number], () => void>> = {
+  readonly #situations: Readonly<Record<Situation, () => void>> = {
+    growth: () => this.#grow(),
     clock: () => this.#setLargestClockAhead(),
     loss: () => {
       const lost = this.#pickMachine();
@@ -171,6 +183,28 @@ class Run {
       this.#awaitDeparture(removed);
     },
   };
+
+  /** A machine fails during the moves to the new nodes, and another during the moves into copysets. */
+  #grow(): void {
+    const placement = this.#placement;
+    const disturbUntil = (what: string, isReached: () => boolean): void => {
+      this.#runFor(this.#random.between(0, REACTION_MS / 2));
+      this.#outage(this.#pickMachine());
+      this.#until(what, () => placement.isSpread && isReached(), "replicas converge to the planned placement");
+    };
+    const shardsOn = ({ info }: SimHost): number =>
+      placement.map.shards.filter(({ replicas }) => replicas.some(({ node }) => node === info.id)).length;
+    for (const spare of this.#cluster.spares) this.#join(spare, spare.name);
+    this.#until("parallel moves", () => placement.checkMoves() > 1);
+    disturbUntil("even nodes", () => this.#hosts.every((host) => shardsOn(host) >= GROWTH_SHARDS / 2 - 1));
+    this.#order("rebalance the replicas", (draft) => {
+      const { targets } = planCopysets(draft.map);
+      if (targets.length > 0) this.#world.coverage.count("machines: moves into copysets");
+      draft.set({ targets });
+      return undefined;
+    });
+    disturbUntil("two copysets", () => planCopysets(placement.map).copysetsBefore === 2);
+  }
 
   #setLargestClockAhead(): void {
     const wrong = this.#hosts.filter(({ info }) => info.machine === "a");
@@ -311,6 +345,7 @@ class Run {
           `${what}: not within ${LIVENESS_MS} ms. ${this.#placement.describe()}. ${problems.join(" ")}`,
         );
       }
+      if (this.#situation === GROWTH) this.#placement.checkMoves();
       world.run(world.nowMs + POLL_MS);
     }
   }

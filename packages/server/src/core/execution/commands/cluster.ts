@@ -161,10 +161,11 @@ export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster",
       },
       {
         name: "cluster|rebalance",
-        syntax: "CLUSTER REBALANCE [BY <BYTES | LOAD>] [RATE bytes-per-second] [DRYRUN]",
+        syntax: "CLUSTER REBALANCE <[BY <BYTES | LOAD>] [RATE bytes-per-second] [DRYRUN] | REPLICAS [DRYRUN | CANCEL]>",
         summary:
           "Starts moving slots to even out the size and load of the shards. Replies like CLUSTER RESHARD. Used by " +
-          "`sherd cluster rebalance`.",
+          "`sherd cluster rebalance`. REPLICAS moves replicas into copysets instead, and replies with the number of moves " +
+          "and the numbers of copysets before and after.",
         since: "",
         arity: -2,
         flags: ["admin", "stale"],

@@ -6,7 +6,7 @@
  * - `operator-commands.ts` and `join.ts` decide which nodes are members. `controller.ts` then plans how replicas move.
  * - `placement.ts` chooses the nodes for replicas, by the rules in `spread.ts` and the machines in `machines.ts`.
  *   `balancer.ts` improves an existing placement, and `copysets.ts` plans a new one at an operator's request.
- * - `reshard.ts` plans how slots move.
+ * - `reshard.ts` plans how slots move, and `shard-count.ts` recommends a number of shards.
  * - `directory-levels.ts` has the format levels that are recorded in a node's data directory.
  *
  * The first version of the map is called the bootstrap plan. Every initial node computes it from the same cluster file.
@@ -37,7 +37,7 @@ export {
   toMismatchStatus,
 } from "./comparison.ts";
 export { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
-export { type CopysetPlan, planCopysets } from "./copysets.ts";
+export { planCopysets } from "./copysets.ts";
 export {
   DirectoryLevels,
   LEVEL_1_DIRECTORY,
@@ -111,6 +111,7 @@ export {
   type PipelineOrder,
   pipelineOrderOf,
 } from "./settings.ts";
+export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";
 export { Spread } from "./spread.ts";

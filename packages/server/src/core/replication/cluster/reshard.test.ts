@@ -79,6 +79,11 @@ describe("changing the number of shards", () => {
     expect(counts).toEqual([5, 5, 5, 5, 5, 5, 6, 6, 6]);
   });
 
+  it("keeps shards on disjoint nodes when it merges", () => {
+    const map = carryOut(carryOut(oneShard(12), shards(16)), shards(4));
+    expect(new Set(map.shards.flatMap(({ replicas }) => replicas.map(({ node }) => node))).size).toBe(12);
+  });
+
   it("does not reuse the ids of a removed shard", () => {
     const one = carryOut(carryOut(oneShard(), shards(2)), {
       kind: "range",

@@ -7,6 +7,7 @@ import {
   type SlotRange,
 } from "../../base/index.ts";
 import { joinRanges, layoutOf } from "./layout.ts";
+import { Counts } from "./loads.ts";
 import { type MapEdit, placeNewShards } from "./map-edit.ts";
 import { lastGroupOf, placementsOf, shardInfoOf } from "./membership.ts";
 import { evenOut, type Owners, ownersOf, rangesOf, shiftSlots, slotCountOf } from "./slot-balance.ts";
@@ -39,6 +40,9 @@ interface Target {
   readonly target: readonly SlotAssignment[];
   readonly newShards?: readonly (readonly NodeId[])[];
 }
+
+/** Each shard that remains after a merge is chosen among this many, which bounds the computation. */
+const MERGE_CANDIDATES_MAX = 256;
 
 const BUSY = "slots are still being moved; wait until that is done, or run `sherd cluster reshard --cancel`";
 
@@ -113,7 +117,7 @@ const problemOfRange = ({ from, to }: SlotRange): string | undefined =>
 function toShardCount(map: ClusterMap, count: number, isUp: (node: NodeId) => boolean): Target | string {
   if (!(count >= 1 && count <= SLOT_COUNT)) return `the number of shards must be between 1 and ${SLOT_COUNT}`;
   const spare = (map.slotlessShards ?? []).filter(({ group }) => group !== map.coordinator);
-  const groups = [...largestFirst(map.shards, count), ...spare].slice(0, count).map(({ group }) => group);
+  const groups = [...shardsToKeep(map, count), ...spare].slice(0, count).map(({ group }) => group);
   const newShards = placeNewShards(map, count - groups.length, isUp);
   if (newShards === undefined) return "too few nodes are reachable for a new shard to have a quorum";
   if (newShards.length > 0 && mostGroupsOnOneNode(map, newShards) > GROUPS_PER_NODE_MAX) {
@@ -127,6 +131,25 @@ function toShardCount(map: ClusterMap, count: number, isUp: (node: NodeId) => bo
   const owners: Owners = ownersOf(layoutOf(map));
   shiftSlots(owners, new Uint8Array(SLOT_COUNT).fill(1), new Map(groups.map((group, at) => [group, quotaAt(at)])), 0);
   return { target: rangesOf(owners), newShards };
+}
+
+/** Chooses the largest shards. Among those of one size, give or take a slot, it spreads the choice over the nodes. */
+function shardsToKeep(map: ClusterMap, count: number): ShardInfo[] {
+  const sorted = largestFirst(map.shards, count);
+  if (count >= sorted.length) return sorted;
+  const loads = new Counts(map);
+  const loadOf = ({ replicas }: ShardInfo): number => replicas.reduce((sum, { node }) => sum + loads.on(node), 0);
+  const dropped = [...sorted];
+  for (let kept = 0; kept < count; kept += 1) {
+    const slotsMin = slotCountOf(dropped[0]?.slots ?? []) - 1;
+    const next = dropped
+      .slice(0, MERGE_CANDIDATES_MAX)
+      .filter(({ slots }) => slotCountOf(slots) >= slotsMin)
+      .reduce((best, shard) => (loadOf(shard) < loadOf(best) ? shard : best));
+    dropped.splice(dropped.indexOf(next), 1);
+    for (const { node } of next.replicas) loads.add(node, 1);
+  }
+  return sorted.filter((shard) => !dropped.includes(shard));
 }
 
 /**

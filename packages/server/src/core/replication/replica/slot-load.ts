@@ -1,4 +1,4 @@
-import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
+import { hasMultiSlotFlag, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { type HotKey, HotKeys } from "./hot-keys.ts";
@@ -22,6 +22,8 @@ interface Request {
  * counts are not replicated, so they begin again at a new leader.
  */
 export class SlotLoad {
+  /** The requests with keys in several slots. With more shards, they could cross shards. */
+  multiSlotRequests = 0;
   readonly #counters: SlotCounters = new SlotCounters();
   /**
    * The time over which commands were counted, as of the last decay. It is the divisor of `commandsPerSecond`, so it
@@ -37,6 +39,8 @@ export class SlotLoad {
     let bytes = spec.name.length + FRAMING_BYTES * (args.length + 2);
     for (let i = 0; i < args.length; i += 1) bytes += (args[i] as Uint8Array).length;
     this.#counters.addRequest(slot, bytes);
+    // WATCH has the flag even with one key.
+    if (hasMultiSlotFlag(slot) && spec.name !== "watch") this.multiSlotRequests += 1;
     // The arguments of EXEC are encoded commands, not keys.
     if (this.#hotKeys !== undefined && spec.name !== "exec") this.#hotKeys.count(slot, args);
   }

@@ -14,6 +14,7 @@ import {
 import type { NodeApi } from "../../node/index.ts";
 import type { ReshardOrder, SlotMove } from "../../replication/cluster/index.ts";
 import { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "../keyspace/index.ts";
+import { rebalanceReplicas } from "./rebalance-replicas.ts";
 
 /** A move could not keep to a much lower rate, because it copies at least one chunk of about 1 MiB every 30 s. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
@@ -88,6 +89,7 @@ function weightsOf(slots: StatsBySlot, measures: readonly Measure[]): Float64Arr
 
 function rebalance(node: NodeApi, args: readonly Uint8Array[]): Reply | AsyncReply {
   const [first, by] = args.slice(0, 2).map(word);
+  if (first === "replicas") return rebalanceReplicas(node, args.slice(1));
   const hasMeasure = first === "by" && (by === "bytes" || by === "load");
   const options = parseOptions(args.slice(hasMeasure ? 2 : 0));
   if ("type" in options) return options;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { slot, withMultiSlotFlag } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
 import type { CommandSpec } from "../../execution/commands/index.ts";
 import { SlotLoad } from "../../replication/replica/index.ts";
@@ -51,16 +52,17 @@ test("one hour is kept, in order even if the clock is set back", () => {
 });
 
 test("the last ten minutes are counted, with the coordinator's requests and the atomic reads", () => {
-  const { node, statistics, history, sample } = start();
+  const { node, statistics, slotLoad, history, sample } = start();
   const idle = node.inspect();
   for (let at = 1; at <= 12 * 6 + 1; at += 1) {
     const counts = { coordinator: { ...idle.coordinator, requests: 2 * at }, atomicReads: { reads: at, conflicts: 0 } };
     node.inspect = () => ({ ...idle, ...counts });
+    for (const one of [slot(1), withMultiSlotFlag(slot(1))]) slotLoad.countRequest({ spec: GET, slot: one }, []);
     for (let calls = 0; calls < 5; calls += 1) statistics.record(GET, "ok", 3);
     sample(at * HISTORY_SAMPLE_MS);
   }
   expect(history.minutes).toEqual(
-    Array.from({ length: 10 }, (_, at) => ({ endMs: (at + 3) * 60_000, requests: 30, crossShard: 18 })),
+    Array.from({ length: 10 }, (_, at) => ({ endMs: (at + 3) * 60_000, requests: 30, crossShard: 18, multiSlot: 6 })),
   );
   sample(4 * 60_000);
   expect(history.minutes.map(({ endMs }) => endMs)).toEqual([180_000, 240_000]);

@@ -36,6 +36,8 @@ export interface MinuteCounts {
   readonly requests: number;
   /** The requests that this node has run as the coordinator, and its clients' atomic reads of several shards. */
   readonly crossShard: number;
+  /** The requests with keys in several slots that this node has run as a leader. Older releases lack it. */
+  readonly multiSlot?: number | undefined;
   /** The requests that have joined others at the coordinator under `ordered-pipelines no`. Older releases lack it. */
   readonly joined?: number;
   /** The requests that have waited instead, because the coordinator was saturated. Older releases lack it. */
@@ -47,7 +49,7 @@ export interface HistorySources {
   readonly statistics: CommandStatistics;
   /** The durations of gRPC calls. */
   readonly calls: ReadonlyMap<string, DurationHistogram>;
-  readonly slotLoad: { commandsByRange(slotsPerRange: number): number[] };
+  readonly slotLoad: { readonly multiSlotRequests: number; commandsByRange(slotsPerRange: number): number[] };
 }
 
 interface Totals {
@@ -56,6 +58,7 @@ interface Totals {
   readonly crossShard: number;
   readonly joined: number;
   readonly saturatedStalls: number;
+  readonly multiSlot: number;
   readonly errors: number;
   readonly durations: DurationHistogram;
   readonly writtenBytes: number;
@@ -126,6 +129,7 @@ export class History {
         endMs,
         requests: now.requests - before.requests,
         crossShard: now.crossShard - before.crossShard,
+        multiSlot: now.multiSlot - before.multiSlot,
         joined: now.joined - before.joined,
         saturatedStalls: now.saturatedStalls - before.saturatedStalls,
       },
@@ -151,6 +155,7 @@ export class History {
       crossShard: coordinator.requests + atomicReads.reads,
       joined: pathCounts.joinedByDefault,
       saturatedStalls: pathCounts.stalls.saturated,
+      multiSlot: slotLoad.multiSlotRequests,
       errors,
       durations,
       writtenBytes: wal.writtenBytes + store.engineWrittenBytes,
