@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bootCounter, clusterId, directoryId, nodeId } from "../../base/index.ts";
+import { bootCounter, clusterId, directoryId, LEVEL_NEWEST, nodeId } from "../../base/index.ts";
 import {
   announceNode,
   type ClusterMap,
@@ -8,6 +8,7 @@ import {
   type UserInfo,
 } from "../../replication/cluster/index.ts";
 import { LocalMap } from "./local-map.ts";
+import { MapChanges } from "./map-changes.ts";
 
 const base = emptyMap(clusterId("ab".repeat(20)));
 const user = (name: string): UserInfo => ({ name, rules: "on" });
@@ -82,4 +83,20 @@ test("only a few of the peers with a newer map are asked for it, and others if t
   expect(hear("987654321", 5)).toBe("9876");
   local.update({ ...base, version: 5 });
   expect(hear("1", 6)).toBe("1");
+});
+
+test("a node whose map is not current does not announce its start for each of a hundred links", () => {
+  let announcements = 0;
+  const changes = new MapChanges(info(3), {
+    env: { monotonicMs: () => 0, random32: () => 0 },
+    map: localMapOf(base),
+    levels: { minPeerLevel: LEVEL_NEWEST },
+    hints: { reachableLeader: () => info(1, "b").id, isUp: () => true },
+    routing: { route: () => void (announcements += 1) },
+    recovery: { isHalted: false, refusal: undefined },
+  });
+  for (let link = 0; link < 100; link += 1) changes.linkUp();
+  expect(announcements).toBe(4);
+  changes.retry();
+  expect(announcements).toBe(5);
 });
