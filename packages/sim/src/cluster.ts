@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { latin1 } from "sherd/core/base";
+import { latin1, SEEDS_MAX } from "sherd/core/base";
 import { LuaRuntimes } from "sherd/core/execution/scripting";
 import { KEY_WAIT } from "sherd/core/execution/state-machine";
 import {
@@ -132,7 +132,7 @@ export class Cluster {
     this.spares = spares.map((info) => {
       const spare = host(info, emptyMap(this.plan.clusterId));
       spare.installed = false;
-      spare.seeds = planned.map(({ addresses }) => `${addresses.host}:${addresses.peerPort}`);
+      spare.seeds = planned.slice(0, SEEDS_MAX).map(({ addresses }) => `${addresses.host}:${addresses.peerPort}`);
       return spare;
     });
   }
