@@ -1,11 +1,12 @@
 /**
  * Runs the main documented use of unmodified Redis libraries in three setups: on the RESP port with one shard, on the
  * RESP port with five shards, and on the cluster port for libraries that accept a cluster client.
+ * SHERD_TEST_ORDERED_PIPELINES=slot runs them with that value of the setting `ordered-pipelines`.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { execPath } from "node:process";
+import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
@@ -42,6 +43,12 @@ async function place(shards: number, nodes = 3): Promise<Place> {
   const { file } = await TestCluster.start({ shards, nodes });
   const [node] = file.nodes;
   if (node === undefined) throw new Error("the cluster has no node");
+  const order = env["SHERD_TEST_ORDERED_PIPELINES"];
+  if (order !== undefined) {
+    const connection = await RespConnection.open({ host: node.host, port: node.respPort });
+    expect(await connection.call(["CONFIG", "SET", "ordered-pipelines", order])).toBe("OK");
+    connection.destroy();
+  }
   return { host: node.host, port: `${node.respPort}`, clusterPort: `${node.clusterPort}` };
 }
 

@@ -32,6 +32,7 @@ import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts"
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
+  FIRST_ORDER_MODES_SEED,
   fuzzedKeysOf,
   HashOrderClient,
   ModelledClients,
@@ -270,7 +271,11 @@ class Run {
       this.#options.commandNames?.some(asksForBlobs) ?? this.#world.random.stream("has blobs").chance(0.4);
     const omitsOthers = this.#options.commandNames?.includes("multi") === false;
     const clients = { hasPipelines, hasBlobs, omitsOthers, hasMigrations, movingSlot: this.#movingKeys?.slot };
-    const options = { ...clients, isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
+    const modes = {
+      hasOrderModes: hasPipelines && this.#options.seed >= FIRST_ORDER_MODES_SEED,
+      hasMoves: this.#hasMoves,
+    };
+    const options = { ...clients, ...modes, isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
     return new TransactionClients(this.#world, { ...options, hosts: this.#hosts, recorder: this.#recorder });
   }
 

@@ -7,6 +7,7 @@ import {
   LEVEL_NEWEST,
   latin1Bytes,
   META_GROUP,
+  type NodeId,
   observeCoverage,
 } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
@@ -103,6 +104,25 @@ describe("the coordinator's shard", () => {
     expect(new Client(scenario, 2).ask("config get ordered-pipelines atomic-multi*")).toBe(
       '["atomic-multi-key-commands" "yes" "ordered-pipelines" "yes"]',
     );
+  });
+
+  test.each([4, 5])("orders by slot and reports saturation only from level 5 on: level %i", (level) => {
+    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level });
+    const { hosts } = scenario.cluster;
+    const client = new Client(scenario, 0);
+    expect(client.ask("sherd.option ordered-pipelines slot")).toBe("OK");
+    expect(client.ask("config set ordered-pipelines slot")).toContain(level === 5 ? "OK" : "SHERD_LEVEL_NOT_YET");
+    scenario.runFor(1_000);
+    expect(new Client(scenario, 2).ask("config get ordered-pipelines")).toContain(level === 5 ? '"slot"' : '"no"');
+    const { node, process } = hosts[0] as SimHost;
+    process?.run(() => {
+      for (const sender of [1, 2, 3, 4]) node?.components.saturation.onRequest(sender as NodeId);
+      for (let batches = 0; batches < 3; batches += 1) node?.components.saturation.onBatch(1_000, 1e9);
+    });
+    const saturated = (): number => hosts.filter((host) => host.node?.isCoordinatorSaturated).length;
+    scenario.runFor(1_000);
+    expect(saturated()).toBe(level === 5 ? hosts.length : 0);
+    scenario.waitUntil("the report has expired", () => saturated() === 0);
   });
 
   test("raises its level before the shards, and serves requests meanwhile", () => {

@@ -49,6 +49,7 @@ import { readBugs } from "./read-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
+import { slotOrderBugs } from "./slot-order-bugs.ts";
 import {
   batchIsTorn,
   deletionsLost,
@@ -454,6 +455,7 @@ export const bugs: readonly Bug[] = [
   ...fullDiskBugs,
   ...readBugs,
   ...pipelineBugs,
+  ...slotOrderBugs,
   ...moveBugs,
   ...clockBugs,
   ...machineBugs,

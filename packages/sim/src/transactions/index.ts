@@ -21,4 +21,5 @@ export {
   type WorkloadOptions,
   watchAndRead,
 } from "./exchange.ts";
+export { OrderModes } from "./order-modes.ts";
 export { type TransactionClient, TransactionWorkloads } from "./workloads.ts";

@@ -1,17 +1,22 @@
-import { hashTagOfSlot, type Slot } from "sherd/core/base";
+import { hashTagOfSlot, SLOT_COUNT, type Slot, utf8Bytes } from "sherd/core/base";
+import { slotOfKey } from "sherd/core/execution/commands";
 import type { SimHost } from "../node/index.ts";
 import {
   BlobWorkloads,
+  OrderModes,
   type TransactionClient,
   TransactionWorkloads,
   type WorkloadOptions,
 } from "../transactions/index.ts";
-import type { World } from "../world/index.ts";
+import type { Random, World } from "../world/index.ts";
+import { changeOrderModes } from "./order-operator.ts";
 import { awaitRunners, ProgramRunner } from "./program-runner.ts";
 import type { Recorder } from "./recorder.ts";
 import { OVER_LIMITS } from "./requester.ts";
 
 const FIRST_LEADER_TERM = 2;
+/** The clients of `OrderModes` use this many slots, evenly spaced, so that some of them share a shard. */
+const ORDERED_SLOTS = 6;
 
 export interface TransactionOptions {
   readonly hosts: readonly SimHost[];
@@ -23,12 +28,25 @@ export interface TransactionOptions {
   readonly hasMigrations: boolean;
   /** Some clients send deep, mixed pipelines. */
   readonly hasPipelines: boolean;
+  /** Further clients send pipelines in each mode of `ordered-pipelines`, and an operator changes that setting. */
+  readonly hasOrderModes: boolean;
+  readonly hasMoves: boolean;
   /** Some clients use JSON documents and Bloom filters. */
   readonly hasBlobs: boolean;
   /** Only the clients of `hasPipelines` and `hasBlobs` run, so that they send more. */
   readonly omitsOthers: boolean;
   /** The slot that moves most often, if there is one. */
   readonly movingSlot: Slot | undefined;
+}
+
+function orderModesOf(random: Random, shared: WorkloadOptions, options: TransactionOptions): OrderModes {
+  const { hosts, hasMoves, movingSlot } = options;
+  const tags = Array.from({ length: ORDERED_SLOTS }, (_, at) =>
+    hashTagOfSlot(((movingSlot ?? 0) + Math.floor((at * SLOT_COUNT) / ORDERED_SLOTS)) % SLOT_COUNT),
+  );
+  const shardOf = (tag: string): number | undefined =>
+    hosts.find(({ node }) => node !== undefined)?.node?.shardOf(slotOfKey(utf8Bytes(tag)));
+  return new OrderModes(random, shared, tags, hasMoves ? () => undefined : shardOf);
 }
 
 /** Runs the workloads of `transactions/` on simulated connections, from the moment at which there is a coordinator. */
@@ -39,6 +57,7 @@ export class TransactionClients {
   readonly #options: TransactionOptions;
   readonly #workloads: TransactionWorkloads;
   readonly #blobs: BlobWorkloads | undefined;
+  readonly #orderModes: OrderModes | undefined;
   readonly #runners: readonly ProgramRunner[];
   readonly #thinkMs: number;
   #hosts: readonly SimHost[];
@@ -64,11 +83,15 @@ export class TransactionClients {
     };
     this.#workloads = new TransactionWorkloads(random, shared);
     if (options.hasBlobs) this.#blobs = new BlobWorkloads(random, shared, hashTagOfSlot(options.movingSlot ?? 0));
+    if (options.hasOrderModes) this.#orderModes = orderModesOf(random, shared, options);
     const { clients, exporter, migrator, pipeliners } = this.#workloads;
     const others = options.omitsOthers ? [] : [...clients, exporter, ...(options.hasMigrations ? [migrator] : [])];
-    this.#runners = [...others, ...(options.hasPipelines ? pipeliners : []), ...(this.#blobs?.clients ?? [])].map(
-      (client) => this.#runnerOf(client),
-    );
+    this.#runners = [
+      ...others,
+      ...(options.hasPipelines ? pipeliners : []),
+      ...(this.#blobs?.clients ?? []),
+      ...(this.#orderModes?.clients ?? []),
+    ].map((client) => this.#runnerOf(client));
   }
 
   #runnerOf(client: TransactionClient): ProgramRunner {
@@ -78,6 +101,7 @@ export class TransactionClients {
   /** `onLibrary` is called once, when the first function library has been loaded. */
   start(onLibrary: () => void): void {
     this.#onLibrary = onLibrary;
+    if (this.#orderModes !== undefined) changeOrderModes(this.#world, this.#options.hosts, () => this.#isStopped);
     for (const runner of this.#runners) this.#repeat(runner);
   }
 
@@ -115,5 +139,6 @@ export class TransactionClients {
   check(): void {
     this.#workloads.check();
     this.#blobs?.check();
+    this.#orderModes?.check();
   }
 }

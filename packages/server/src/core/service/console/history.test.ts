@@ -56,13 +56,21 @@ test("the last ten minutes are counted, with the coordinator's requests and the 
   const idle = node.inspect();
   for (let at = 1; at <= 12 * 6 + 1; at += 1) {
     const counts = { coordinator: { ...idle.coordinator, requests: 2 * at }, atomicReads: { reads: at, conflicts: 0 } };
-    node.inspect = () => ({ ...idle, ...counts });
     for (const one of [slot(1), withMultiSlotFlag(slot(1))]) slotLoad.countRequest({ spec: GET, slot: one }, []);
+    const stalls = { ...idle.pathCounts.stalls, saturated: at };
+    node.inspect = () => ({ ...idle, ...counts, pathCounts: { ...idle.pathCounts, stalls, joinedByDefault: 4 * at } });
     for (let calls = 0; calls < 5; calls += 1) statistics.record(GET, "ok", 3);
     sample(at * HISTORY_SAMPLE_MS);
   }
   expect(history.minutes).toEqual(
-    Array.from({ length: 10 }, (_, at) => ({ endMs: (at + 3) * 60_000, requests: 30, crossShard: 18, multiSlot: 6 })),
+    Array.from({ length: 10 }, (_, at) => ({
+      endMs: (at + 3) * 60_000,
+      requests: 30,
+      crossShard: 18,
+      multiSlot: 6,
+      joined: 24,
+      saturatedStalls: 6,
+    })),
   );
   sample(4 * 60_000);
   expect(history.minutes.map(({ endMs }) => endMs)).toEqual([180_000, 240_000]);

@@ -111,7 +111,7 @@ export class ShardOrder {
   }
 
   /** A request that is ordered by slot and one that is not would miss their conflict, so they never overlap. */
-  changesMode({ slots }: InFlightRequest): boolean {
+  changesMode({ slots }: Pick<InFlightRequest, "slots">): boolean {
     return this.#total > 0 && this.#isBySlot !== (slots !== undefined);
   }
 
