@@ -9,14 +9,21 @@ import { patched } from "./cross-shard-bugs.ts";
 const DELAY_MS = 150;
 
 /** Delays all writes to every second shard alike, as a slow link would. */
-const slowWrites = (): Sabotage => ({
+const slowWrites = (delayMs = DELAY_MS): Sabotage => ({
   node: (node, { world, process }) =>
     replaceMethods(node, {
       execute(request) {
         if (request instanceof InFlightRequest && request.isLogged && request.group % 2 === 1)
-          world.after(DELAY_MS, () => process.run(() => node.execute(request)));
+          world.after(delayMs, () => process.run(() => node.execute(request)));
         else node.execute(request);
       },
+    }),
+});
+
+const slowCoordinator = (): Sabotage => ({
+  node: (node, { world, process }) =>
+    replaceMethods(node, {
+      coordinate: (request) => world.after(DELAY_MS, () => process.run(() => node.coordinate(request))),
     }),
 });
 
@@ -104,6 +111,7 @@ export const slotOrderBugs: readonly Bug[] = [
     name: "slot-order-omits-shard",
     what: "later requests to a shard overtake one that has gone to the coordinator, if they use other slots",
     make: () => miscounted(() => ({ ownGroup: SEVERAL_SHARDS })),
+    timing: slowCoordinator,
   },
   {
     ...BY_SLOT,
@@ -144,7 +152,7 @@ export const slotOrderBugs: readonly Bug[] = [
     name: "slot-order-ignores-move",
     what: "a request goes to its slot's new shard while earlier ones are on their way to the old shard",
     make: ignoresMoves,
-    timing: slowWrites,
+    timing: () => slowWrites(4 * DELAY_MS),
     profile: "moves",
   },
   {

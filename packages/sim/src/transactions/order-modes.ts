@@ -12,7 +12,7 @@ type Mode = (typeof MODES)[number];
 const APPENDS_MAX = 48;
 const PIPELINE_MAX = 12;
 const WATCH_PROBABILITY = 0.15;
-const SCRIPT_PROBABILITY = 0.1;
+const SCRIPT_PROBABILITY = 0.3;
 
 interface Drawn {
   readonly steps: readonly ListStep[];
@@ -66,7 +66,7 @@ export class OrderModes {
       const behind = transactions.filter((_, at) => this.#areOrdered(all[at] as Drawn, drawn, mode));
       transactions.push(this.#begin(`${client} ${drawn.request.how}`, drawn.steps, behind));
     }
-    const how = random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 4) } : {};
+    const how = random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 6) } : {};
     const results = yield* send(
       this.#options,
       all.map(({ request }) => request.request),

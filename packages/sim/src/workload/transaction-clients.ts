@@ -86,9 +86,10 @@ export class TransactionClients {
     if (options.hasOrderModes) this.#orderModes = orderModesOf(random, shared, options);
     const { clients, exporter, migrator, pipeliners } = this.#workloads;
     const others = options.omitsOthers ? [] : [...clients, exporter, ...(options.hasMigrations ? [migrator] : [])];
+    const hasPipeliners = options.hasPipelines && !(options.hasOrderModes && options.omitsOthers);
     this.#runners = [
       ...others,
-      ...(options.hasPipelines ? pipeliners : []),
+      ...(hasPipeliners ? pipeliners : []),
       ...(this.#blobs?.clients ?? []),
       ...(this.#orderModes?.clients ?? []),
     ].map((client) => this.#runnerOf(client));
