@@ -9,12 +9,12 @@ import { patched } from "./cross-shard-bugs.ts";
 const DELAY_MS = 150;
 
 /** Delays all writes to every second shard alike, as a slow link would. */
-const slowWrites = (delayMs = DELAY_MS): Sabotage => ({
+const slowWrites = (): Sabotage => ({
   node: (node, { world, process }) =>
     replaceMethods(node, {
       execute(request) {
         if (request instanceof InFlightRequest && request.isLogged && request.group % 2 === 1)
-          world.after(delayMs, () => process.run(() => node.execute(request)));
+          world.after(DELAY_MS, () => process.run(() => node.execute(request)));
         else node.execute(request);
       },
     }),
@@ -152,7 +152,7 @@ export const slotOrderBugs: readonly Bug[] = [
     name: "slot-order-ignores-move",
     what: "a request goes to its slot's new shard while earlier ones are on their way to the old shard",
     make: ignoresMoves,
-    timing: () => slowWrites(4 * DELAY_MS),
+    timing: slowWrites,
     profile: "moves",
   },
   {

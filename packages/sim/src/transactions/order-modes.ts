@@ -11,6 +11,7 @@ type Mode = (typeof MODES)[number];
 
 const APPENDS_MAX = 48;
 const PIPELINE_MAX = 12;
+const STEADY_GAP_MS = 30;
 const WATCH_PROBABILITY = 0.15;
 const SCRIPT_PROBABILITY = 0.3;
 
@@ -18,6 +19,16 @@ interface Drawn {
   readonly steps: readonly ListStep[];
   readonly request: ListRequest;
 }
+
+const setupFor = (mode: Mode): TransactionClient["setup"] => [
+  ...setupOf(LIST_DATABASE),
+  ["sherd.option", "ordered-pipelines", mode],
+];
+
+const asCommand = (steps: readonly ListStep[]): Drawn => ({
+  steps,
+  request: { how: "command", request: steps.map(commandOf), repliesOf: (reply) => [reply] },
+});
 
 const tagOf = ({ key }: ListStep): string => key.slice(key.indexOf("{") + 1, key.indexOf("}"));
 
@@ -46,10 +57,20 @@ export class OrderModes {
       const own = random.stream(name);
       return {
         name,
-        setup: [...setupOf(LIST_DATABASE), ["sherd.option", "ordered-pipelines", mode]],
+        setup: setupFor(mode),
         next: () => (own.chance(WATCH_PROBABILITY) ? this.#watch(name, own) : this.#pipeline(name, own, mode)),
       };
     });
+  }
+
+  /** Writes steadily to the first tag, so that it has requests in flight whenever that slot moves. */
+  steadyWriter(random: Random): TransactionClient {
+    const name = "order-steady";
+    const own = random.stream(name);
+    const draw = (): Drawn => asCommand([this.#drawStep(own, true, this.#tags[0])]);
+    const next = (): Program =>
+      this.#send(name, Array.from({ length: 2 * PIPELINE_MAX }, draw), "slot", { gapMs: STEADY_GAP_MS });
+    return { name, setup: setupFor("slot"), next };
   }
 
   check(): void {
@@ -61,12 +82,15 @@ export class OrderModes {
     const all = Array.from({ length: 2 + random.below(PIPELINE_MAX - 1) }, () =>
       this.#draw(random, random.chance(singleShare), random.chance(writeShare)),
     );
+    yield* this.#send(client, all, mode, random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 6) } : {});
+  }
+
+  *#send(client: string, all: readonly Drawn[], mode: Mode, how: { readonly gapMs?: number }): Program {
     const transactions: ListTransaction[] = [];
     for (const drawn of all) {
       const behind = transactions.filter((_, at) => this.#areOrdered(all[at] as Drawn, drawn, mode));
       transactions.push(this.#begin(`${client} ${drawn.request.how}`, drawn.steps, behind));
     }
-    const how = random.chance(0.5) ? { gapMs: 2 ** random.between(-2, 6) } : {};
     const results = yield* send(
       this.#options,
       all.map(({ request }) => request.request),
@@ -121,15 +145,14 @@ export class OrderModes {
 
   #draw(random: Random, isSingle: boolean, isWrite: boolean): Drawn {
     const steps = Array.from({ length: isSingle ? 1 : 2 }, () => this.#drawStep(random, isWrite));
-    if (isSingle) return { steps, request: { how: "command", request: steps.map(commandOf), repliesOf: (it) => [it] } };
+    if (isSingle) return asCommand(steps);
     if (random.chance(SCRIPT_PROBABILITY)) return { steps, request: drawRequest(random, steps) };
     const request = asTransaction(steps);
     if (isWrite || random.chance(0.3)) return { steps, request };
     return { steps, request: { ...request, how: "MGET", request: [["mget", ...steps.map(({ key }) => key)]] } };
   }
 
-  #drawStep(random: Random, isAppend: boolean): ListStep {
-    const tag = random.pick(this.#tags);
+  #drawStep(random: Random, isAppend: boolean, tag = random.pick(this.#tags)): ListStep {
     const appends = this.#appends.get(tag) ?? 0;
     const key = `s{${tag}}order${Math.floor(appends / APPENDS_MAX)}`;
     if (!isAppend) return { key, read: undefined };

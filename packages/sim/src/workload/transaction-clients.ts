@@ -92,6 +92,7 @@ export class TransactionClients {
       ...(hasPipeliners ? pipeliners : []),
       ...(this.#blobs?.clients ?? []),
       ...(this.#orderModes?.clients ?? []),
+      ...(options.hasMoves && this.#orderModes !== undefined ? [this.#orderModes.steadyWriter(random)] : []),
     ].map((client) => this.#runnerOf(client));
   }
 
