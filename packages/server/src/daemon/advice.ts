@@ -12,7 +12,7 @@ import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
 
 /** A change that would make the cluster faster. It is not a problem, and affects neither health nor exit codes. */
 export interface Advice {
-  readonly kind: "fewer-shards" | "more-shards";
+  readonly kind: "fewer-shards" | "more-shards" | "slot-order";
   /** A description for people. Its wording may change between releases. */
   readonly text: string;
   readonly command: string;

@@ -1,5 +1,6 @@
 import { type ClusterMap, pipelineOrderOf } from "../core/replication/cluster/index.ts";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
+import type { Advice } from "./advice.ts";
 
 /** A minute counts if the requests that have joined others reach both this number and this share of all requests. */
 const JOINED_REQUESTS = 6_000;
@@ -7,8 +8,23 @@ const JOINED_SHARE = 0.1;
 /** It also counts if connections have waited this often instead of joining. Each wait delays many requests. */
 const SATURATED_STALLS = 600;
 
-/** Whether `ordered-pipelines slot` would have helped in two consecutive minutes. `minutes` has those of all nodes. */
-export function needsSlotOrder(map: ClusterMap, minutes: readonly MinuteCounts[]): boolean {
+const SLOT_ORDER: Advice = {
+  kind: "slot-order",
+  text: "Recently, many requests were held up by cross-shard requests on their connections. Send those on a second connection, or order them only with requests for the same hash slots.",
+  command: "CONFIG SET ordered-pipelines slot",
+  manual: "docs/guide/guarantees.md#transactions-on-a-shared-connection",
+};
+
+export function pipelineAdviceFor(
+  map: ClusterMap,
+  reports: Iterable<{ readonly minutes?: readonly MinuteCounts[] | undefined }>,
+): Advice[] {
+  const minutes = [...reports].flatMap((report) => report.minutes ?? []);
+  return needsSlotOrder(map, minutes) ? [SLOT_ORDER] : [];
+}
+
+/** Whether two consecutive minutes count. `minutes` has those of all nodes. */
+function needsSlotOrder(map: ClusterMap, minutes: readonly MinuteCounts[]): boolean {
   // An operator who has chosen `yes` needs more order, not less.
   if (pipelineOrderOf(map) !== false) return false;
   const counts = (endMs: number): boolean => {

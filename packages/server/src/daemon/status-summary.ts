@@ -23,6 +23,7 @@ import {
 import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "./advice.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
+import { pipelineAdviceFor } from "./pipeline-advice.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 import { type LossSummary, summarizeSurvival } from "./survival.ts";
 
@@ -228,7 +229,7 @@ function summarizeSizing(
   const isKnown = dataSize?.isComplete === true && stayingNodesOf(map).every((node) => replies.has(node));
   return {
     dataSize,
-    advice: adviceFor(map, replies, dataSize?.bytes ?? 0),
+    advice: [...adviceFor(map, replies, dataSize?.bytes ?? 0), ...pipelineAdviceFor(map, replies.values())],
     recommendedShards: isKnown ? recommendationFor(map, replies, dataSize.bytes) : undefined,
   };
 }
