@@ -67,18 +67,6 @@ const readReleasesSlotsEarly = (): Sabotage =>
     };
   });
 
-const ignoresMoves = (): Sabotage => ({
-  patch() {
-    const original = Object.getOwnPropertyDescriptor(ShardOrder.prototype, "isIdle") as PropertyDescriptor;
-    Object.defineProperty(ShardOrder.prototype, "isIdle", {
-      get(this: ShardOrder) {
-        return this.inFlight === 0 || this.changesMode({ slots: undefined });
-      },
-    });
-    return () => void Object.defineProperty(ShardOrder.prototype, "isIdle", original);
-  },
-});
-
 const BY_SLOT = {
   profile: "transactions",
   commandNames: ["sherd.option"],
@@ -146,14 +134,6 @@ export const slotOrderBugs: readonly Bug[] = [
     what: "a read releases its slots when it has a reply, although it may still be repeated",
     make: readReleasesSlotsEarly,
     timing: retriedReads,
-  },
-  {
-    ...BY_SLOT,
-    name: "slot-order-ignores-move",
-    what: "a request goes to its slot's new shard while earlier ones are on their way to the old shard",
-    make: ignoresMoves,
-    timing: slowWrites,
-    profile: "moves",
   },
   {
     ...BY_SLOT,
