@@ -2,6 +2,7 @@
  * npm run bench -- PROGRAM [OPTIONS] runs one of these benchmarks.
  *
  *   published   applications, large commands, SET and GET beside Valkey, Kvrocks and etcd: the published figures
+ *   scale       the estimated capacity of 3, 6 and 12 nodes, beside Valkey
  *   cluster     three nodes on this host under redis-benchmark
  *   redis       this build compared with Redis Cluster
  *   cross-shard transactions and BullMQ over several shards, and their effect on single-key commands
@@ -25,6 +26,7 @@
  */
 const PROGRAMS: Readonly<Record<string, string>> = {
   published: "./published/main.js",
+  scale: "./scale/main.js",
   cluster: "./cluster/main.js",
   redis: "./redis/main.js",
   "cross-shard": "./cross-shard/main.js",

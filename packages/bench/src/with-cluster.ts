@@ -7,6 +7,7 @@ import { MEMORY_BUDGET_BYTES_MIN } from "sherd/core/base";
 interface ClusterOptions {
   readonly nodes?: number;
   readonly shards?: number;
+  readonly replicas?: number;
   /** A directory that is kept. If it holds the cluster of an earlier run, that cluster is started again. */
   readonly directory?: string | undefined;
   /** The path of another build's `bin/sherd.cjs`. */
@@ -20,8 +21,8 @@ export async function withCluster<Result>(
   options: ClusterOptions,
   use: (cluster: ProcessCluster) => Promise<Result>,
 ): Promise<Result> {
-  const { nodes = 3, shards = 5, directory, cli, args = [] } = options;
-  const planned = await ProcessCluster.plan({ nodes, shards });
+  const { nodes = 3, shards = 5, replicas = Math.min(3, nodes), directory, cli, args = [] } = options;
+  const planned = await ProcessCluster.plan({ nodes, shards, replicas });
   const file = { ...planned, cluster: clusterIdIn(directory) ?? planned.cluster };
   // The nodes share half of the host's memory, as under `sherd start`. A variable sets the budget, because an argument
   // can override it and older builds ignore it. With a given cache size, each node chooses a budget that fits it.

@@ -47,9 +47,12 @@ export function cpuSecondsOf(processIds: readonly number[]): number {
   return processIds.reduce((sum, id) => sum + cpuSecondsIn(`/proc/${id}/stat`), 0);
 }
 
-/** Returns the CPU time of this process's main thread, in seconds. */
-export function mainThreadCpuSeconds(): number {
-  return cpuSecondsIn(`/proc/self/task/${process.pid}/stat`);
+/** Returns the CPU time of a process's main thread, in seconds. */
+export function mainThreadCpuSeconds(processId: number = process.pid): number {
+  const thread = `/proc/${processId}/task/${processId}`;
+  // The scheduler counts nanoseconds instead of clock ticks, but not every kernel reports them.
+  if (!existsSync(`${thread}/schedstat`)) return cpuSecondsIn(`${thread}/stat`);
+  return Number.parseInt(readFileSync(`${thread}/schedstat`, "utf8"), 10) / 1e9;
 }
 
 function cpuSecondsIn(statFile: string): number {

@@ -15,9 +15,9 @@ const TICK = 0.25;
 const LEGEND_STEP = 130;
 const COLORS = { sherd: "#2563a8", oneShard: "#7fb0e3", kvrocks: "#5a9a68", etcd: "#d98a1f" } as const;
 
-const text = (x: number, y: number, content: string, anchor = "start"): string =>
+export const text = (x: number, y: number, content: string, anchor = "start"): string =>
   `<text x="${x.toFixed(1)}" y="${y}" text-anchor="${anchor}">${content}</text>`;
-const bar = (x: number, y: number, width: number, color: string): string =>
+export const bar = (x: number, y: number, width: number, color: string): string =>
   `<rect x="${x}" y="${y}" width="${width.toFixed(1)}" height="${BAR - 2}" fill="${color}"/>`;
 
 const barsOf = (load: LoadResult): { system: keyof typeof COLORS; ratio: number }[] =>
@@ -53,15 +53,16 @@ export function chartOf(results: Results): string {
     text(AXIS_FROM + LEGEND_STEP * at + 17, 48, SYSTEMS[system as keyof typeof COLORS]),
   ]);
   const title = "Operations per second, relative to Valkey with appendfsync always";
-  const height = y + 16;
+  return svgOf(title, y + 16, [...legend, ...grid, ...rows]);
+}
+
+export function svgOf(title: string, height: number, elements: readonly string[]): string {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" font-family="sans-serif" font-size="12" fill="#222">`,
     `<title>${title}</title>`,
     `<rect width="${WIDTH}" height="${height}" fill="#fff"/>`,
     `<g font-size="14" font-weight="bold">${text(16, 25, title)}</g>`,
-    ...legend,
-    ...grid,
-    ...rows,
+    ...elements,
     "</svg>\n",
   ].join("\n");
 }

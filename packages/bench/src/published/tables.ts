@@ -29,12 +29,12 @@ import {
 const NOT_MEASURED = "The stored results do not have these figures.";
 const REASON_CHARACTERS_MAX = 160;
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `|${cells.map((cell) => (cell ? ` ${cell} ` : " ")).join("|")}|`;
   return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
 }
 
-const paragraphs = (...texts: readonly string[]): string => texts.filter((text) => text !== "").join("\n\n");
+export const paragraphs = (...texts: readonly string[]): string => texts.filter((text) => text !== "").join("\n\n");
 const headsOf = (systems: readonly System[]): string[] => systems.map((system) => SYSTEMS[system]);
 const inMs = (ms: number | undefined): string => (ms === undefined ? "" : `${figure(ms)} ms`);
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { freePorts } from "@sherd/testkit";
+import { SLOT_COUNT } from "sherd/core/base";
 
 const run = promisify(execFile);
 const HOST = "127.0.0.1";
-const CLUSTER_SERVERS = 6;
 const START_MS_MAX = 30_000;
 const POLL_MS = 100;
 
@@ -35,14 +35,28 @@ export class RedisServers {
     this.#servers = servers;
   }
 
-  /** Starts a cluster of three primaries with one replica each. */
-  static async cluster(flavor: Flavor, data: string): Promise<RedisServers> {
-    const busPorts = await freePorts(CLUSTER_SERVERS);
+  /** Starts a cluster in which each primary has `replicas` replicas. */
+  static async cluster(flavor: Flavor, data: string, primaries = 3, replicas = 1): Promise<RedisServers> {
+    const busPorts = await freePorts(primaries * (1 + replicas));
     const options = busPorts.map((busPort) => ({ "cluster-enabled": "yes", "cluster-port": busPort }));
+    // `redis-cli --cluster create` refuses fewer than three primaries.
     return RedisServers.#start(flavor, data, options, async (ports) => {
-      const nodes = ports.map((port) => `${HOST}:${port}`);
-      await run("redis-cli", ["--cluster", "create", ...nodes, "--cluster-replicas", "1", "--cluster-yes"]);
-      for (const port of ports) await until(flavor, port, ["cluster", "info"], "cluster_state:ok");
+      const configure = (port: number, ...args: unknown[]): Promise<void> =>
+        until(flavor, port, ["cluster", ...args.map(String)], "OK");
+      const firstSlotOf = (primary: number): number => Math.round((SLOT_COUNT * primary) / primaries);
+      for (const [at, port] of ports.entries()) {
+        await configure(port, "set-config-epoch", at + 1);
+        if (at < primaries) await configure(port, "addslotsrange", firstSlotOf(at), firstSlotOf(at + 1) - 1);
+        if (at > 0) await configure(port, "meet", HOST, ports[0], busPorts[0]);
+      }
+      for (const [at, port] of ports.slice(primaries).entries()) {
+        const { stdout } = await run("redis-cli", ["-p", String(ports[at % primaries]), "cluster", "myid"]);
+        await configure(port, "replicate", stdout.trim());
+      }
+      for (const [at, port] of ports.entries()) {
+        await until(flavor, port, ["cluster", "info"], "cluster_state:ok");
+        if (at >= primaries) await until(flavor, port, ["info", "replication"], "master_link_status:up");
+      }
     });
   }
 

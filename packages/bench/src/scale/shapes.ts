@@ -1,0 +1,105 @@
+/** Starts a cluster of a given shape, and measures its loads. */
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { using } from "../published/servers.ts";
+import { RedisServers } from "../redis/servers.ts";
+import { withCluster } from "../with-cluster.ts";
+import { fillSessions, LOAD_NAMES, LOADS, type LoadName, type Ports } from "./loads.ts";
+import type { LoadResult, LoadResults, Sample, Shape } from "./results.ts";
+import { type Target, underLoad, warmUp } from "./sampling.ts";
+
+export interface Plan {
+  /** The length of a sample on up to six nodes. More nodes get longer samples, because each has less of the CPU. */
+  readonly seconds: number;
+  readonly rounds: number;
+  readonly loads: readonly LoadName[];
+}
+
+const REPLICAS = 3;
+/** These limits keep a run of all shapes within about a quarter of an hour. */
+const SHAPE_WARM_UP_SAMPLES_MAX = 12;
+const LOAD_WARM_UP_SAMPLES_MAX = 6;
+const LOADS_OF: Readonly<Record<Shape["kind"], readonly LoadName[]>> = {
+  sherd: LOAD_NAMES.filter((name) => name !== "scripts"),
+  valkey: ["cluster"],
+  check: ["cluster", "scripts"],
+};
+
+export function parseShape(name: string): Shape {
+  const [, nodes, shards] = /^([1-9]\d?)x([1-9]\d{0,2})$/.exec(name) ?? [];
+  if (nodes !== undefined) return { kind: "sherd", nodes: Number(nodes), shards: Number(shards) };
+  const [, kind, digits] = /^(valkey|check)-([1-9]\d?)$/.exec(name) ?? [];
+  const count = Number(digits);
+  if (kind === "check") return { kind, nodes: count, shards: count };
+  if (kind === "valkey" && count % REPLICAS === 0) return { kind, nodes: count, shards: count / REPLICAS };
+  throw new RangeError(
+    `--only takes NODESxSHARDS, check-NODES or valkey-NODES, not "${name}". NODES is below 100, and for Valkey a multiple of ${REPLICAS}`,
+  );
+}
+
+function withTarget<Result>({ kind, nodes, shards }: Shape, use: (target: Target) => Promise<Result>): Promise<Result> {
+  if (kind !== "valkey") {
+    return withCluster({ nodes, shards, ...(kind === "check" && { replicas: 1 }) }, (cluster) =>
+      use({ nodes: cluster.file.nodes, processIds: cluster.pids }),
+    );
+  }
+  return using(
+    (data) => RedisServers.cluster("valkey", data, shards, REPLICAS - 1),
+    (servers) => {
+      const ports = { respPort: servers.port, clusterPort: servers.port };
+      return use({ nodes: Array.from({ length: nodes }, () => ports), processIds: servers.processIds() });
+    },
+  );
+}
+
+/** Confines the nodes and this process to one core, so that they compete for it as the nodes of a large shape do. */
+async function onOneCore<Result>({ processIds }: Target, use: () => Promise<Result>): Promise<Result> {
+  const allowed = /Cpus_allowed_list:\s*(\S+)/.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
+  if (allowed === undefined) throw new Error("/proc/self/status does not list the cores that this process may use");
+  const confineTo = (cores: string): void => {
+    for (const id of [process.pid, ...processIds]) execFileSync("taskset", ["-apc", cores, String(id)]);
+  };
+  try {
+    confineTo(String(Number.parseInt(allowed, 10)));
+    return await use();
+  } finally {
+    confineTo(allowed);
+  }
+}
+
+async function measureLoad(shape: Shape, target: Target, name: LoadName, plan: Plan): Promise<LoadResult> {
+  const seconds = plan.seconds * Math.max(1, Math.sqrt(shape.nodes / 6));
+  const { result, errors } = await underLoad(target, LOADS[name], async (sample) => {
+    const rounds = async (): Promise<Sample[]> => {
+      const samples: Sample[] = [];
+      while (samples.length < plan.rounds) samples.push(await sample(seconds));
+      return samples;
+    };
+    await warmUp(() => sample(seconds / 2), LOAD_WARM_UP_SAMPLES_MAX);
+    const samples = await rounds();
+    return shape.kind === "check" ? { samples, confined: await onOneCore(target, rounds) } : { samples };
+  });
+  return { ...result, errors };
+}
+
+export const measureShape = (
+  shape: Shape,
+  plan: Plan,
+  report: (name: LoadName, result: LoadResult) => void,
+): Promise<LoadResults> =>
+  withTarget(shape, async (target) => {
+    await fillSessions(target.nodes[0] as Ports);
+    // Each new kind of load makes V8 compile parts of a node again, so all kinds run before any is measured.
+    const kinds: readonly LoadName[] = shape.kind === "sherd" ? ["hot-second", "sessions"] : LOADS_OF[shape.kind];
+    const seconds = plan.seconds * Math.max(1, shape.nodes / 4);
+    for (const name of shape.kind === "valkey" ? [] : kinds) {
+      await underLoad(target, LOADS[name], (sample) => warmUp(() => sample(seconds), SHAPE_WARM_UP_SAMPLES_MAX));
+    }
+    const results: LoadResults = {};
+    for (const name of plan.loads.filter((load) => LOADS_OF[shape.kind].includes(load))) {
+      const result = await measureLoad(shape, target, name, plan);
+      results[name] = result;
+      report(name, result);
+    }
+    return results;
+  });
