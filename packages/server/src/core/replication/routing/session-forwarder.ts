@@ -180,14 +180,16 @@ export class SessionForwarder {
     // The timeouts below are checked against this earlier time, which extends them all.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     for (const session of this.#allSessions()) {
-      this.#failTimedOutWrites(session, delayedNowMs);
+      if (session.writes.length > 0) this.#failTimedOutWrites(session, delayedNowMs);
       // The shard expires a session that has been idle for `sessionIdleMs`, and a write that is retried in an expired
       // session has an unknown outcome. This node therefore drops an idle session after half that time.
       if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
         session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
       if (seemsLost(session, delayedNowMs)) this.#rewind(session);
-      this.retarget(session.group);
+      // A node has a session with every shard, and most are idle. Their next write looks up the leader.
+      if (session.writes.length === 0 && !session.isOpening) session.target = undefined;
+      else this.retarget(session.group);
     }
     // Many additions and deletions make V8 replace a Map's hash table. The old tables keep the writes in them alive
     // across minor garbage collections. Recreating the Map prevents that (docs/inside/speed.md).
