@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { type ClusterSpec, ProcessCluster } from "@sherd/testkit";
+import { type ClusterSpec, ProcessCluster, sherd } from "@sherd/testkit";
 import { MEMORY_BUDGET_BYTES_MIN } from "sherd/core/base";
 
 interface ClusterOptions {
@@ -23,7 +23,11 @@ export async function withCluster<Result>(
 ): Promise<Result> {
   const { nodes = 3, shards = 5, replicas = Math.min(3, nodes), directory, cli, args = [] } = options;
   const planned = await ProcessCluster.plan({ nodes, shards, replicas });
-  const file = { ...planned, cluster: clusterIdIn(directory) ?? planned.cluster };
+  const file = {
+    ...planned,
+    assignment: await assignmentOf(planned),
+    cluster: clusterIdIn(directory) ?? planned.cluster,
+  };
   // The nodes share half of the host's memory, as under `sherd start`. A variable sets the budget, because an argument
   // can override it and older builds ignore it. With a given cache size, each node chooses a budget that fits it.
   const budgetMib = Math.floor(Math.max(totalmem() / 2 / nodes, MEMORY_BUDGET_BYTES_MIN) / 2 ** 20);
@@ -40,6 +44,15 @@ export async function withCluster<Result>(
   } finally {
     await cluster.dispose();
   }
+}
+
+/** Returns the nodes on which `sherd plan` starts each group, if there is a choice. */
+async function assignmentOf({ nodes, shards, replicas }: ClusterSpec): Promise<unknown> {
+  if (nodes.length === replicas) return undefined;
+  const hosts = nodes.map(({ name }, at) => `${name}=127.0.0.${at + 1}`).join(",");
+  const { code, output } = await sherd("plan", "--nodes", hosts, "--shards", `${shards}`, "--replicas", `${replicas}`);
+  if (code !== 0) throw new Error(`sherd plan has failed: ${output}`);
+  return (JSON.parse(output) as { assignment?: unknown }).assignment;
 }
 
 /** Returns the id of the cluster that an earlier run has left in the directory. */

@@ -7,6 +7,7 @@ import { type Application, connectFor, type Load, type Ports } from "./loads.ts"
 import { capacityOf, type Sample } from "./results.ts";
 
 export interface Target {
+  /** The node to which each application server connects. */
   readonly nodes: readonly Ports[];
   readonly processIds: readonly number[];
 }

@@ -19,6 +19,8 @@ const REPLICAS = 3;
 /** These limits keep a run of all shapes within about a quarter of an hour. */
 const SHAPE_WARM_UP_SAMPLES_MAX = 12;
 const LOAD_WARM_UP_SAMPLES_MAX = 6;
+/** A check must keep its nodes busy. A single application server would take turns with its node. */
+const CHECK_APPLICATIONS_PER_NODE = 4;
 const LOADS_OF: Readonly<Record<Shape["kind"], readonly LoadName[]>> = {
   sherd: LOAD_NAMES.filter((name) => name !== "scripts"),
   valkey: ["cluster"],
@@ -39,8 +41,9 @@ export function parseShape(name: string): Shape {
 
 function withTarget<Result>({ kind, nodes, shards }: Shape, use: (target: Target) => Promise<Result>): Promise<Result> {
   if (kind !== "valkey") {
+    const applications = kind === "check" ? CHECK_APPLICATIONS_PER_NODE : 1;
     return withCluster({ nodes, shards, ...(kind === "check" && { replicas: 1 }) }, (cluster) =>
-      use({ nodes: cluster.file.nodes, processIds: cluster.pids }),
+      use({ nodes: Array.from({ length: applications }, () => cluster.file.nodes).flat(), processIds: cluster.pids }),
     );
   }
   return using(

@@ -1,0 +1,64 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { ROOT } from "../published/pages.ts";
+import { pagesOf, RESULTS_FILE } from "./pages.ts";
+import type { LoadResult, Results, Sample, ShapeResult } from "./results.ts";
+import { warmUp } from "./sampling.ts";
+import { parseShape } from "./shapes.ts";
+
+const sample = (busiestMs: number, mainMs = 900): Sample => ({
+  operations: 1_000,
+  seconds: 2,
+  p99Ms: 7,
+  busiestMs,
+  mainMs,
+  allMs: 1_000,
+});
+
+const shape = (name: string, busiestMs: number, more: Partial<LoadResult> = {}): [string, ShapeResult] => [
+  name,
+  {
+    ...parseShape(name),
+    version: "sherd 1",
+    machine: { processors: 2, model: "a model", node: "26", stolenPercent: 0 },
+    loads: { cluster: { samples: [sample(busiestMs - 1), sample(busiestMs + 1)], errors: {}, ...more } },
+  },
+];
+
+test("each system is compared with its own three nodes, and errors and the check are shown", () => {
+  const pages = pagesOf(
+    Object.fromEntries([
+      shape("12x4", 40, { errors: { TRYAGAIN: 3 } }),
+      shape("3x1", 100),
+      shape("valkey-3", 20),
+      shape("valkey-12", 5),
+      shape("check-1", 100, { confined: [sample(1_000)] }),
+    ]),
+  );
+  const page = pages.get("docs/run/capacity.md");
+  expect(page).toContain("| sessions, cluster client | 10,000 (1.0) | 25,000 (2.5) |");
+  expect(page).toContain("| Valkey: sessions, cluster client | 50,000 (1.0) | 200,000 (4.0) |");
+  expect(page).toContain("| sessions, cluster client | 500 / 7 | 500 / 7 |");
+  expect(page).toContain("| sessions, cluster client | 1 | 1,000/s | 500/s | 0.50 |");
+  expect(page).toContain("3 operations failed with `TRYAGAIN`");
+  expect(pages.get("docs/run/capacity.svg")).toContain(">2.5<");
+});
+
+test("a warm-up outlasts a level estimate while V8 compiles, but not its limit", async () => {
+  const samples = [sample(100), sample(100, 500), sample(50), sample(50), sample(50)];
+  const takenWith = async (samplesMax: number): Promise<number> => {
+    let taken = 0;
+    await warmUp(() => Promise.resolve(samples[taken++] as Sample), samplesMax);
+    return taken;
+  };
+  expect([await takenWith(5), await takenWith(2)]).toEqual([4, 2]);
+});
+
+test.each(["", "12", "0x1", "3x0", "valkey-4", "check-0"])("the shape %j is refused", (name) => {
+  expect(() => parseShape(name)).toThrow("--only takes");
+});
+
+test("the page shows the stored results (npm run bench -- scale --render)", () => {
+  const results = JSON.parse(readFileSync(ROOT + RESULTS_FILE, "utf8")) as Results;
+  for (const [path, content] of pagesOf(results)) expect(readFileSync(ROOT + path, "utf8"), path).toBe(content);
+});
