@@ -19,7 +19,7 @@ import { pagesOf, RESULTS_FILE } from "./pages.ts";
 import { capacityOf, type LoadResult, type Results, rateOf, totalOf } from "./results.ts";
 import { measureShape, type Plan, parseShape } from "./shapes.ts";
 
-const SHAPES = "3x1,3x5,6x2,6x6,12x4,12x12,12x24,valkey-3,valkey-6,valkey-12,check-1,check-2";
+const SHAPES = "3x1,3x5,6x2,12x4,12x24,valkey-3,valkey-6,valkey-12,check-1,check-2";
 
 const { values } = parseArgs({
   options: {

@@ -3,6 +3,7 @@ import { loggedReadOf, mayBeLong } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
+import { ReadWriteMix } from "./read-write-mix.ts";
 import { type InFlightRequest, type ShardOrder, spansShards, TO_COORDINATOR } from "./requests/index.ts";
 
 /**
@@ -14,6 +15,8 @@ const BATCH_ROUND_TRIPS = 4;
 const RECENT_REQUESTS = 16;
 /** The share of a connection's requests that change shards is a moving average over about this many requests. */
 const AVERAGED_REQUESTS = 256;
+/** Logging all reads of a mixed pipeline costs a tenth more CPU time with 5 shards, and saves a third with 24. */
+const MANY_SHARDS = 12;
 
 type NodeView = Pick<
   NodeApi,
@@ -22,7 +25,7 @@ type NodeView = Pick<
 
 /**
  * Lets a connection's request take the path of earlier ones, so that it need not wait for them (docs/inside/reads.md):
- * - A read behind a write to its shard is logged.
+ * - A read behind a write to its shard is logged, and so are all reads if they often conflict with writes.
  * - A request behind a cross-shard request joins it at the coordinator.
  * - A deep pipeline that keeps changing shards goes to the coordinator, unless it is ordered by slot.
  *
@@ -35,6 +38,7 @@ export class PathChooser {
   readonly #order: ShardOrder;
   readonly #node: NodeView;
   readonly #scripts: Dispatcher["scripts"];
+  readonly #mix: ReadWriteMix = new ReadWriteMix();
   #isDeep = false;
   /** The number of requests that have waited for other shards since the connection last ran out of input. */
   #waits = 0;
@@ -74,7 +78,9 @@ export class PathChooser {
     if (request.isWrite) return;
     // In a deep pipeline, a write is likely to follow. It would have to wait for a read that is not logged.
     const isAmongWrites = isDeep && request.group === TO_COORDINATOR && this.#sinceWrite < RECENT_REQUESTS;
-    if ((isAmongWrites || order.hasWritesTo(request.group)) && this.#mayLog(request)) request.isLogged = true;
+    const isMixed = this.#mix.logsReads && !spansShards(request.group);
+    if ((isAmongWrites || isMixed || order.hasWritesTo(request.group)) && this.#mayLog(request))
+      request.isLogged = true;
   }
 
   onStarted(request: InFlightRequest, isOrdered: boolean): void {
@@ -88,6 +94,7 @@ export class PathChooser {
     this.#changeShare += ((isChange ? 1 : 0) - this.#changeShare) / AVERAGED_REQUESTS;
     // The average would otherwise decay to a subnormal number, with which arithmetic is slow.
     if (this.#changeShare < Number.EPSILON) this.#changeShare = 0;
+    this.#mix.onStarted(request.isWrite, this.#order.isIdle);
     this.#lastGroup = group;
     this.#hasStalled = false;
     this.#isWaiting = false;
@@ -122,6 +129,9 @@ export class PathChooser {
     if (reason === undefined) return;
     this.#hasStalled = true;
     this.#node.pathCounts.stalls[this.#sparesCoordinator && reason !== "read_write" ? "saturated" : reason] += 1;
+    // A cluster client's connection uses only the few shards that this node leads.
+    const hasManyShards = !request.redirect && this.#node.map.shards.length >= MANY_SHARDS;
+    if (reason === "read_write" && hasManyShards) this.#mix.onStalled();
   }
 
   #changesShards(group: GroupId, isOrdered: boolean): boolean {
