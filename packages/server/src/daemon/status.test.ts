@@ -1,10 +1,12 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, expect, test } from "vitest";
-import { type ClusterId, clusterId, index, type NodeId, term } from "../core/base/index.ts";
+import { afterEach, expect, onTestFinished, test } from "vitest";
+import { type ClusterId, clusterId, groupId, index, type NodeId, term } from "../core/base/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
-import type { ClusterMap } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, type Membership, membershipOf } from "../core/replication/cluster/index.ts";
+import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
+import { startHttp } from "../front/http/index.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapToJson } from "./plan-json.ts";
 import { askCluster } from "./status.ts";
@@ -166,4 +168,34 @@ test("only the first node has to send the map", async () => {
   const { nodes } = await askCluster("127.0.0.1", ports[1] as number);
   expect(nodes.map(({ state }) => state)).toEqual(["ready", "ready", "ready"]);
   expect(senders).toEqual([1]);
+});
+
+test("a rebalance of the replicas is pending even while no replica is moving", async () => {
+  const node = new FakeNode({ shards: 1 });
+  const front = await startHttp(node, { host: "127.0.0.1", port: 0 });
+  onTestFinished(() => front.close());
+  let shown: unknown;
+  const answer = (at: number) => () => ({ ...statusOf(plan, ids[at] as NodeId), map: shown });
+  const ports: number[] = [await serve(answer(0)), await serve(answer(1)), await serve(answer(2))];
+  const plan: ClusterMap = bootstrapPlan(fileWith(ports, 1));
+  const ids = [...plan.nodes.keys()];
+  const isRebalancing = async (targets: Membership["targets"]): Promise<boolean> => {
+    node.map = { ...plan, membership: { ...membershipOf(plan), targets } };
+    shown = ((await (await fetch(`http://127.0.0.1:${front.port}/status`)).json()) as { map: unknown }).map;
+    return (await askCluster("127.0.0.1", ports[0] as number)).rebalancing;
+  };
+  expect(await isRebalancing(undefined)).toBe(false);
+  expect(await isRebalancing([{ group: groupId(1), nodes: ids.slice(2) }])).toBe(true);
+});
+
+test.for([false, true, "slot"])("the advice knows that ordered-pipelines is %s", async (orderedPipelines) => {
+  const minutes = [60_000, 120_000].map((endMs) => ({ endMs, requests: 10_000, crossShard: 0, joined: 10_000 }));
+  const port: number = await serve(() => ({
+    ...statusOf(map, [...map.nodes.keys()][0] as NodeId),
+    minutes,
+    map: { ...clusterMapToJson(map), settings: { orderedPipelines } },
+  }));
+  const map: ClusterMap = bootstrapPlan(fileWith([port], 1));
+  const { advice } = await askCluster("127.0.0.1", port);
+  expect(advice.some(({ kind }) => kind === "slot-order")).toBe(orderedPipelines === false);
 });

@@ -12,12 +12,18 @@ import { type ClusterStatus, type NodeReport, summarize } from "./status-summary
 /** The body of a node's `GET /status`: its status and its copy of the cluster map. */
 type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
+interface MapDetails extends Pick<ClusterMap, "settings"> {
+  readonly membership?: Pick<Membership, "copies" | "leaving" | "targets">;
+}
+
 const integer = z.int().min(0);
 /**
- * The part of the membership that `/status` shows. It is absent until the membership changes, and in 0.2.0 and older.
+ * The parts of the map that `/status` shows beyond `clusterMapSchema`. The membership is absent until it changes, and in
+ * 0.2.0 and older.
  */
-const membershipSchema = z.object({
+const mapDetailsSchema = z.object({
   map: z.object({
+    settings: z.looseObject({}).optional(),
     membership: z
       .object({
         copies: integer,
@@ -30,6 +36,7 @@ const membershipSchema = z.object({
             why: z.string(),
           }),
         ),
+        targets: z.array(z.object({ group: integer, nodes: z.array(z.string()) })).optional(),
       })
       .optional(),
   }),
@@ -132,9 +139,10 @@ async function askNode(
     const parsed = replySchema.parse(json);
     const reply = parsed as unknown as StatusReply;
     if (parsed.map === undefined && known !== undefined) return { ...reply, map: known };
-    const shown = membershipSchema.parse(json).map.membership as Pick<Membership, "copies" | "leaving"> | undefined;
-    if (shown === undefined) return reply;
-    return { ...reply, map: { ...reply.map, membership: { ...membershipOf(reply.map), ...shown } } };
+    const { membership: shown, ...details } = mapDetailsSchema.parse(json).map as unknown as MapDetails;
+    const map = { ...reply.map, ...details };
+    if (shown === undefined) return { ...reply, map };
+    return { ...reply, map: { ...map, membership: { ...membershipOf(map), ...shown } } };
   } catch (error) {
     // The codes of Node's HTTP parser start with HPE_.
     const socketError = (error as Error).cause as NodeJS.ErrnoException | undefined;

@@ -176,7 +176,7 @@ function statusBody(node: NodeApi, request: IncomingMessage, traffic: Traffic | 
       settings,
       reshard: node.map.reshard,
       // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
-      membership: membership && { copies: membership.copies, leaving: membership.leaving },
+      membership: membership && { copies: membership.copies, leaving: membership.leaving, targets: membership.targets },
     },
   };
 }
