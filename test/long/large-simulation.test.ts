@@ -8,6 +8,8 @@ import type { TrafficCounts } from "../../packages/sim/src/large/traffic.ts";
 
 const MAIN = fileURLToPath(new URL("../../packages/sim/dist/large/main.js", import.meta.url));
 const NODES = Number(process.env["SHERD_TEST_NODES"] ?? 100);
+/** All nodes share one heap. */
+const HEAP_FLAGS = ["--max-semi-space-size=128", "--max-old-space-size=8000"];
 
 interface Phase {
   readonly phase: string;
@@ -17,7 +19,7 @@ interface Phase {
 }
 
 test(`${NODES} simulated nodes grow, lose a zone and are restarted, and no acknowledged write is lost`, async () => {
-  const child = spawn(process.execPath, [MAIN, `${NODES}`], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, [...HEAP_FLAGS, MAIN, `${NODES}`], { stdio: ["ignore", "pipe", "inherit"] });
   onTestFinished(() => void child.kill());
   const closed = once(child, "close");
   const phases = new Map<string, Phase>();
