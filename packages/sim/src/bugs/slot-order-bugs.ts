@@ -1,5 +1,5 @@
 import { hashSlotOf } from "sherd/core/base";
-import { keysOf, slotOfKey } from "sherd/core/execution/commands";
+import { keysOf, needsCoordinator, type Reply, slotOfKey } from "sherd/core/execution/commands";
 import { InFlightRequest, SEVERAL_SHARDS, ShardOrder, SlotOrder } from "sherd/core/service/connection";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { FIRST_ORDER_MODES_SEED } from "../workload/index.ts";
@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 const DELAY_MS = 150;
+const ESCALATION_DELAY_MS = 600;
 
 /** Delays all writes to every second shard alike, as a slow link would. */
 const slowWrites = (): Sabotage => ({
@@ -24,6 +25,22 @@ const slowCoordinator = (): Sabotage => ({
   node: (node, { world, process }) =>
     replaceMethods(node, {
       coordinate: (request) => world.after(DELAY_MS, () => process.run(() => node.coordinate(request))),
+    }),
+});
+
+/** Delays the escalations of writes, so that a node learns a slot's new shard before the old one has replied. */
+const lateEscalations = (): Sabotage => ({
+  node: (node, { world, process }) =>
+    replaceMethods(node, {
+      execute(request) {
+        if (!(request instanceof InFlightRequest) || !request.isLogged || request.slots === undefined)
+          return node.execute(request);
+        const complete = (reply: Reply): void => {
+          if (!needsCoordinator(reply)) return request.complete(reply);
+          world.after(ESCALATION_DELAY_MS, () => process.run(() => request.complete(reply)));
+        };
+        node.execute(replaceMethods(request, { complete }));
+      },
     }),
 });
 
@@ -66,6 +83,18 @@ const readReleasesSlotsEarly = (): Sabotage =>
       encoded() {},
     };
   });
+
+const ignoresMoves = (): Sabotage => ({
+  patch() {
+    const original = Object.getOwnPropertyDescriptor(ShardOrder.prototype, "isIdle") as PropertyDescriptor;
+    Object.defineProperty(ShardOrder.prototype, "isIdle", {
+      get(this: ShardOrder) {
+        return this.inFlight === 0 || this.changesMode({ slots: undefined });
+      },
+    });
+    return () => void Object.defineProperty(ShardOrder.prototype, "isIdle", original);
+  },
+});
 
 const BY_SLOT = {
   profile: "transactions",
@@ -134,6 +163,15 @@ export const slotOrderBugs: readonly Bug[] = [
     what: "a read releases its slots when it has a reply, although it may still be repeated",
     make: readReleasesSlotsEarly,
     timing: retriedReads,
+  },
+  {
+    ...BY_SLOT,
+    name: "slot-order-ignores-move",
+    what: "a request goes to its slot's new shard while the old shard may still escalate earlier ones",
+    make: ignoresMoves,
+    timing: lateEscalations,
+    profile: "moves",
+    breaks: ["strict serializability", "every write to a moving slot takes effect once"],
   },
   {
     ...BY_SLOT,
