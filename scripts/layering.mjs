@@ -38,7 +38,17 @@ const mayImport = {
   upgrade: ["env", "commands", "state-machine", "cluster", "replica"],
   leadership: ["env", "admission", "raft", "wal", "cluster", "messages", "replica", "upgrade"],
   routing: ["env", "admission", "commands", "state-machine", "cluster", "messages", "replica", "leadership"],
-  coordinator: ["recovery", "env", "commands", "scripting", "state-machine", "cross-shard", "cluster", "replica"],
+  coordinator: [
+    "recovery",
+    "env",
+    "commands",
+    "scripting",
+    "state-machine",
+    "cross-shard",
+    "cluster",
+    "replica",
+    "messages",
+  ],
   comparison: ["env", "store", "btree", "commands", "state-machine", "cluster", "messages", "replica"],
   archive: [
     "env",
@@ -109,6 +119,7 @@ const mayImport = {
     "tracking",
   ],
   "connection/state": [
+    "cluster",
     "event-log",
     "admission",
     "commands",

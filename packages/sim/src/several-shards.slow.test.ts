@@ -116,7 +116,7 @@ describe("the coordinator's shard", () => {
     expect(new Client(scenario, 2).ask("config get ordered-pipelines")).toContain(level === 5 ? '"slot"' : '"no"');
     const { node, process } = hosts[0] as SimHost;
     process?.run(() => {
-      for (const sender of [1, 2, 3, 4]) node?.components.saturation.onRequest(sender as NodeId);
+      for (const sender of ["1", "2", "3", "4"]) node?.components.saturation.onRequest(sender as NodeId);
       for (let batches = 0; batches < 3; batches += 1) node?.components.saturation.onBatch(1_000, 1e9);
     });
     const saturated = (): number => hosts.filter((host) => host.node?.isCoordinatorSaturated).length;

@@ -165,6 +165,17 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   };
 }
 
+/** Constructs the parts of command handling that look at this node's replicas. */
+function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
+  const { env, raft, map, replicas, admission } = base;
+  const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
+  const writeCosts = new WriteCostEstimator({ env, admission, ...lookup });
+  const progressCommand = createProgressCommand({ raft, ...lookup });
+  const commandOf = (opcode: number): CommandSpec | undefined =>
+    opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
+  return { writeCosts, progressCommand, commandOf };
+}
+
 /**
  * Constructs the components of a node (dependency injection by hand). Each component declares the fields that it needs
  * in an interface of its own, and receives an object with everything that has been constructed before it. A component
@@ -173,12 +184,8 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
 export function wireNode(options: NodeOptions): NodeComponents {
   const { self, levels } = options;
   const base = sharedState(options, (group): boolean => hints.hasActiveLeader(group));
-  const { env, raft, map, replicas, warnings, admission } = base;
-  const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
-  const writeCosts = new WriteCostEstimator({ env, admission, ...lookup });
-  const progressCommand = createProgressCommand({ raft, ...lookup });
-  const commandOf = (opcode: number): CommandSpec | undefined =>
-    opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
+  const { env, map, warnings } = base;
+  const { writeCosts, progressCommand, commandOf } = wireCommands(options, base);
   const onLeaderChange = (group: GroupId): void => {
     base.leaderEvents.onLeaderChange(group);
     coordinator.checkLeadership();

@@ -8,14 +8,14 @@ const BUSY = { senders: 12, queued: 1_000, batchMs: 30, batches: 20 };
 function after({ senders, queued, batchMs, batches }: typeof BUSY) {
   const clock = { nowMs: 0 };
   const saturation = new CoordinatorSaturation({
-    self: 1 as NodeId,
+    self: "1" as NodeId,
     env: { monotonicMs: () => clock.nowMs },
     links: { isUp: () => false, send: () => expect.unreachable() },
     map: { current: { nodes: new Map() } as unknown as ClusterMap },
     upgrade: { levels: { inForce: LEVEL_NEWEST } },
   });
   for (let batch = 0; batch < batches; batch += 1) {
-    for (let sender = 1; sender <= senders; sender += 1) saturation.onRequest(sender as NodeId);
+    for (let sender = 1; sender <= senders; sender += 1) saturation.onRequest(`${sender}` as NodeId);
     clock.nowMs += batchMs;
     saturation.onBatch(queued, 10);
   }

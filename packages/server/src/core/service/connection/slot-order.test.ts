@@ -13,7 +13,7 @@ function cluster(mode = "slot") {
     node,
     client,
     admin,
-    send: (commands: string): void => void client.pipeline(...commands.split("; ").map((it) => it.split(" "))),
+    send: (commands: string): void => client.pipeline(...commands.split("; ").map((it) => it.split(" "))),
     /** The requests that the node has. A star marks those at the coordinator. */
     running(): string {
       node.iterate();
