@@ -66,10 +66,9 @@ export class Results {
     this.#taken += 1;
     Atomics.store(this.#shared, resultIndex, PENDING);
     work(resultIndex);
-    while (Atomics.load(this.#shared, resultIndex) === PENDING) {
-      requireDiskWorker(this.#shared);
-      wait();
-    }
+    while (Atomics.load(this.#shared, resultIndex) === PENDING && Atomics.load(this.#shared, ENDED) === 0) wait();
+    // The worker may have reported its result and exited between those two loads.
+    if (Atomics.load(this.#shared, resultIndex) === PENDING) requireDiskWorker(this.#shared);
     this.#taken -= 1;
     return Atomics.load(this.#shared, resultIndex);
   }
