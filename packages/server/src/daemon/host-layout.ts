@@ -53,7 +53,7 @@ export function checkNodeCount(nodes: number): void {
 
 /**
  * Returns the `existing` nodes, followed by the `listed` ones and by as many more as give each host `nodesPerHost`. All
- * of them declare their machine, whose name is the host's address unless it has one. Throws SHERD_CONFIG_INVALID.
+ * of them declare their machine. An unnamed machine is named after its host's address. Throws SHERD_CONFIG_INVALID.
  */
 export function layOutNodes(
   existing: readonly ClusterFileNode[],

@@ -74,7 +74,7 @@ export async function grow(request: AgentClient, desired: GrowRequest): Promise<
   );
   if (running.length > 0) {
     warn(
-      `Running nodes keep their memory budgets. When the replicas have moved, divide the memory anew with \`sherd machine restart ${running.map(labelOf).join(" ")}\`.`,
+      `Running nodes keep their memory budgets. When the replicas have moved, divide the memory again with \`sherd machine restart ${running.map(labelOf).join(" ")}\`.`,
     );
   }
   return startNew(request, machines, location);

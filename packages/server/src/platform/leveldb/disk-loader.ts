@@ -8,7 +8,7 @@ type Worker = Pick<DiskWorker, "load" | "takeLoaded">;
 export class DiskLoader implements PageCacheLoader {
   /**
    * These files postpone closing a descriptor that is being read, because its number could be given to any other file
-   * of the process. Removals wait for that, since closing a removed file would make this thread free its blocks.
+   * of the process. A file is removed only after it is closed, because otherwise this thread would free its blocks.
    */
   readonly files: Files;
   readonly #disk: Files;

@@ -7,7 +7,7 @@ const WINDOW_AGE_MS_MAX = 60_000;
 /** A write and its sync may each complete during an iteration. */
 const ITERATIONS_PER_WRITE = 2;
 
-/** Of two middle values, it returns the higher one. */
+/** Returns the median, or the higher of the two middle values if the count is even. */
 export const upperMedian = (values: readonly number[]): number | undefined =>
   values.toSorted((left, right) => left - right)[values.length >> 1];
 
