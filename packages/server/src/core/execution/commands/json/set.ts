@@ -37,6 +37,10 @@ import {
   selectForWrite,
 } from "./edits.ts";
 
+/** A write to the root does not read the old document. */
+const isPlainRoot = (path: Uint8Array | undefined): boolean =>
+  path?.length === 1 && "$.".includes(String.fromCharCode(path[0] as number));
+
 const NOT_AT_ROOT = err("new objects must be created at the root");
 const NOT_STATIC = err("wrong static path");
 export const OUT_OF_BOUNDS: Reply = err("index out of bounds");
@@ -160,6 +164,7 @@ export const jsonSetCommands: readonly CommandSpec[] = defineCommands("json", [
     name: "json.set",
     syntax: "JSON.SET key path value [NX | XX]",
     summary: "Replaces the matching values, adds a member to an object, or creates a document at the root path.",
+    duration: (args) => !isPlainRoot(args[1]),
     opcode: 652,
     arity: -4,
     replies: ["simple", "nil"],
