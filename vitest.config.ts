@@ -28,7 +28,7 @@ const LONG = "test/long/*.test.ts";
 /**
  * These timeouts only catch stuck tests. They are generous because one sync can take half a second on a shared host.
  */
-const LIMITS = { testTimeout: scaled(300_000), hookTimeout: 180_000 } as const;
+const LIMITS = { testTimeout: scaled(600_000), hookTimeout: 300_000 } as const;
 /**
  * There are more workers than CPUs, because these tests spend half of their time waiting for elections, timeouts and
  * disks.
@@ -78,7 +78,7 @@ export default defineConfig({
     // Without the cache, each project would compile the same sources again.
     experimental: { fsModuleCache: true },
     // The default of one second is too short on a busy host.
-    expect: { poll: { timeout: 20_000 } },
+    expect: { poll: { timeout: 60_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
       inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW] }),

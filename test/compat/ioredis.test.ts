@@ -4,7 +4,10 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
 /** ioredis runs with its default options, including its own retries. sherd needs no special option. */
-const cluster = clusterForFile();
+const cluster = clusterForFile({
+  // As in Redis Cluster, a scan or flush of all nodes misses a shard whose leader moves meanwhile.
+  replicas: 1,
+});
 
 function clusterClient(): Cluster {
   const client = new Cluster(cluster().file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort })));
@@ -81,20 +84,12 @@ describe.each(CLIENTS)("ioredis, %s", (kind, connect) => {
     const keys = Array.from({ length: 500 }, (_, n) => `walk:${n}`);
     await Promise.all(keys.map((key) => client.set(key, "1")));
     const nodes = client instanceof Cluster ? client.nodes("master") : [client];
-    const leaders = async (): Promise<string> =>
-      JSON.stringify(await Promise.all(nodes.map((node) => node.cluster("SLOTS"))));
     const found = new Set<string>();
     let size = 0;
-    // As in Redis Cluster, a scan of all nodes misses a shard that moves to a node that was already scanned.
-    for (let before = ""; before !== (await leaders()); ) {
-      before = await leaders();
-      found.clear();
-      size = 0;
-      for (const node of nodes) {
-        size += await node.dbsize();
-        for await (const page of node.scanStream({ match: "walk:*", count: 50 })) {
-          for (const key of page as string[]) found.add(key);
-        }
+    for (const node of nodes) {
+      size += await node.dbsize();
+      for await (const page of node.scanStream({ match: "walk:*", count: 50 })) {
+        for (const key of page as string[]) found.add(key);
       }
     }
     expect([...found].sort()).toEqual([...keys].sort());
@@ -156,15 +151,4 @@ test("ioredis: WATCH notices an absent key that has existed in between", async (
   await client.watch(...keys);
   await other.set("unwatched", "1");
   expect(await client.multi().set("absent:2", "3").exec()).toEqual([[null, "OK"]]);
-});
-
-test("ioredis: scaleReads finds its way, also where every node leads something", async () => {
-  const client = new Cluster(
-    cluster().file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort })),
-    { scaleReads: "slave" },
-  );
-  onTestFinished(() => client.disconnect());
-  await client.set("replicated", "yes");
-  // A follower may lag briefly.
-  await expect.poll(() => client.get("replicated")).toBe("yes");
 });

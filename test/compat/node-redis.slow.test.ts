@@ -74,7 +74,7 @@ describe.each([2, 3] as const)("node-redis, RESP%i", (RESP) => {
     expect(await client.echo("hello")).toBe("hello");
     expect(await client.info("server")).toContain("redis_version:");
     expect(await client.configGet("maxclients")).toHaveProperty("maxclients");
-    expect(await client.wait(1, 1_000)).toBeGreaterThanOrEqual(1);
+    expect(await client.wait(1, 60_000)).toBeGreaterThanOrEqual(1);
   });
 
   test("walks over all keys", async () => {

@@ -13,7 +13,8 @@ describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   let address: string;
   let forwarding: string;
   beforeAll(async () => {
-    const cluster = await TestCluster.shared({ fixedLeaders: true });
+    // The cluster tools need a stable slot map, and a change of leader resets the counters of --hotkeys.
+    const cluster = await TestCluster.shared({ replicas: 1, fixedLeaders: true });
     const [node] = cluster.file.nodes;
     if (node === undefined) throw new Error("three nodes were asked for");
     respPort = String(node.respPort);

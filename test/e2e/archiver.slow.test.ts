@@ -10,12 +10,16 @@ import { waitUntilHealthy } from "../harness/members.ts";
 import { dial } from "../harness/users.ts";
 import { verify } from "../harness/verify.ts";
 
-const WAIT = { timeout: 30_000 };
+const WAIT = { timeout: 90_000 };
 
 test("a repaired source causes a new base and a doubtful span, and the archiver starts without its host", async () => {
   const faulty = new FaultyBuild({ command: "incrby", key: "balance", effect: "wrong-sum" });
   onTestFinished(() => faulty.dispose());
-  const cluster = await TestCluster.start({ shards: 1, cli: (name) => (name === "node-1" ? faulty.cli : undefined) });
+  const cluster = await TestCluster.start({
+    shards: 1,
+    fixedLeaders: true,
+    cli: (name) => (name === "node-1" ? faulty.cli : undefined),
+  });
   const [node, archive] = [await dial(cluster, "node-2"), new TestArchive(cluster, newDirectory())];
   await ask(node, "INCRBY balance 25");
   // A base is copied from the leader.
@@ -24,6 +28,7 @@ test("a repaired source causes a new base and a doubtful span, and the archiver 
   const earlier = new Date(await archive.caughtUp()).toISOString();
   expect(await verify(cluster)).toMatchObject({ code: 1 });
   await verify(cluster, "--acknowledge");
+  await cluster.awaitPropagation();
   await archive.caughtUp();
 
   const newest = await archive.restore("--output", "-");

@@ -1,6 +1,8 @@
 /** Tests the behaviour of @sherd/client's `connect` that depends on real nodes. */
+
 import { bytesCodec, type Client, connect } from "@sherd/client";
-import { beforeAll, expect, test } from "vitest";
+import { Cluster } from "ioredis";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 
 let cluster: TestCluster;
@@ -71,7 +73,7 @@ test("a command that waits for others lets no other call wait", async () => {
   expect(await client.command(["BLPOP", "nothing", "0.01"])).toBeNull();
   await client.command(["RPUSH", "queue", "first"]);
   expect(await popped).toEqual(["queue", "first"]);
-  const waiting = client.command(["BLPOP", "queue", "0"], { timeoutMs: 50 });
+  const waiting = client.command(["BLPOP", "queue", "0"], { timeoutMs: 1_000 });
   await expect(waiting).rejects.toMatchObject({ name: "Timeout", mayHaveHappened: true });
 });
 
@@ -115,4 +117,13 @@ test("a program that only knows forwarding ports works as well", async () => {
   );
   await other.put("through", "v");
   expect(await client.get("through")).toBe("v");
+});
+
+test("ioredis: scaleReads finds its way, also where every node leads something", async () => {
+  const seeds = cluster.file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort }));
+  const ioredis = new Cluster(seeds, { scaleReads: "slave" });
+  onTestFinished(() => ioredis.disconnect());
+  await ioredis.set("replicated", "yes");
+  // A follower may lag briefly.
+  await expect.poll(() => ioredis.get("replicated")).toBe("yes");
 });

@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
 import { SHERD_CLI } from "@sherd/testkit";
@@ -17,7 +17,11 @@ require(${JSON.stringify(SHERD_CLI)});`;
 test("one wrong clock expires nothing, and TTLs work again after all clocks were wrong", async () => {
   const cli = (name: string): string => join(cluster.directory, `${name}.cjs`);
   const setClocks = (names: readonly string[], days: number): void => {
-    for (const name of names) writeFileSync(`${cli(name)}.days`, `${days}`);
+    for (const name of names) {
+      // A node must never read the file while it is empty.
+      writeFileSync(`${cli(name)}.new`, `${days}`);
+      renameSync(`${cli(name)}.new`, `${cli(name)}.days`);
+    }
   };
   const cluster: TestCluster = await TestCluster.create({ shards: 2, cli });
   for (const name of cluster.names) writeFileSync(cli(name), WRAPPER);

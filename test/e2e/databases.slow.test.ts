@@ -72,7 +72,7 @@ test.skipIf(redisVersion() === undefined)(
   async () => {
     const redis = await RedisOracle.start();
     onTestFinished(() => redis.stop());
-    const cluster = await TestCluster.start({ shards: 1 });
+    const cluster = await TestCluster.start({ shards: 1, fixedLeaders: true });
     const connect = async (): Promise<Asker> => {
       const [node] = cluster.file.nodes;
       if (node === undefined) throw new Error("nodes were asked for");

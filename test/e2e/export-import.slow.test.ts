@@ -29,7 +29,8 @@ let port = 0;
 let node: RespConnection;
 
 beforeAll(async () => {
-  cluster = await TestCluster.shared();
+  // A change of leader can lose keyspace events.
+  cluster = await TestCluster.shared({ replicas: 1 });
   port = cluster.node("node-1").respPort;
 });
 afterAll(() => cluster.dispose());
@@ -95,6 +96,7 @@ const record = (key: string, value: string | string[], expiresAtMs?: number): Da
 async function write(rules: string, existing: Existing, records: readonly DataRecord[]) {
   const user = `reset on >secret ~* +@all ${rules}`.split(" ");
   expect(await node.call(["ACL", "SETUSER", "loader", ...user])).toBe("OK");
+  await cluster.awaitPropagation();
   const address = { host: "127.0.0.1", port, credentials: { username: "loader", password: "secret" } };
   const store = await Store.open(address, { timeoutMs: 60_000, notify: () => undefined });
   try {
@@ -140,6 +142,7 @@ test("a batch is right and sends each key's events, also if its keys are no long
   const listener = await RespConnection.open({ host: "127.0.0.1", port, resp: 3, onPush });
   onTestFinished(() => listener.destroy());
   await node.call(["CONFIG", "SET", "notify-keyspace-events", "KA"]);
+  await cluster.awaitPropagation();
   onTestFinished(async () => void (await node.call(["CONFIG", "SET", "notify-keyspace-events", ""])));
   listener.send(["PSUBSCRIBE", "__keyspace@0__:*"], () => undefined);
   await expect.poll(() => events).toHaveLength(1);
@@ -200,6 +203,7 @@ test("an import warns if the target may evict its keys", async () => {
   expect(await sherd("export", ...args)).toMatchObject({ code: 0 });
   for (const ceiling of ["1gb", "0"]) {
     expect(await node.call(["CONFIG", "SET", "max-data-size", ceiling, "maxmemory-policy", "allkeys-lru"])).toBe("OK");
+    await cluster.awaitPropagation();
     const { code, output } = await sherd("import", ...args, "--replace");
     expect([code, output.includes("evicts keys")], output).toEqual([0, ceiling !== "0"]);
   }

@@ -11,7 +11,7 @@ test("SIGTERM transfers leadership first, so no client sees an error", async () 
   const load = new Load(cluster);
   load.start();
   await load.acknowledge(500);
-  const leaders = await cluster.leaders();
+  const leaders = await cluster.allLeaders();
   const leaving = leaders.get(1) as string;
   const shards = [...leaders].filter(([, leader]) => leader === leaving).map(([shard]) => shard);
   const ended = await cluster.terminate(leaving);
@@ -27,8 +27,7 @@ test("SIGTERM transfers leadership first, so no client sees an error", async () 
 
 test("a leader paused by SIGSTOP is replaced, and serves no stale read when it resumes", async () => {
   const cluster = await TestCluster.start();
-  const leaders = await cluster.leaders();
-  const paused = leaders.get(1) as string;
+  const paused = await cluster.leaderOf(1);
   const other = cluster.names.find((name) => name !== paused) as string;
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };
   const at = (name: string): RespConnection => {

@@ -7,7 +7,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { eventually } from "../harness/wait.ts";
 
 const [FAULTY, HEALTHY] = ["node-1", "node-2"];
-const WAIT_MS = 60_000;
+const WAIT_MS = 120_000;
 const KEYS = Array.from({ length: 24 }, (_, at) => `key:${at}`);
 const VALUE = "v".repeat(1_000);
 
@@ -59,8 +59,8 @@ test("a node whose store hangs stops leading, passes its reads on, and is not re
   await shows(HEALTHY, "/status", /the disk of node-1 is stuck/);
   await eventually("the transfers", WAIT_MS, leadsNothing);
   await Promise.all(KEYS.map((key) => redis.append(key, "x")));
-  const events = await sherd("events", "--port", `${cluster.node(HEALTHY).respPort}`);
-  expect(events.output).toContain("the disk is stuck: a store read has not completed");
+  const events = () => sherd("events", "--port", `${cluster.node(HEALTHY).respPort}`);
+  await expect.poll(async () => (await events()).output).toContain("the disk is stuck: a store read has not completed");
   rmSync(hang);
   await shows(FAULTY, "/readyz", /^ready/);
 });

@@ -56,7 +56,8 @@ const SAME = [
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.shared({ shards: 4, fixedLeaders: true });
+  // The replies on the cluster port depend on which node leads.
+  cluster = await TestCluster.shared({ shards: 4, replicas: 1, fixedLeaders: true });
   return () => cluster.dispose();
 });
 

@@ -39,13 +39,18 @@ async function writeThenRead(socket: Socket): Promise<void> {
 }
 
 test.each([
-  ["the leader's RESP port", true, "respPort"],
-  ["the leader's cluster port", true, "clusterPort"],
-  ["a node that forwards", false, "respPort"],
-] as const)("a pipeline that is written whole before it is read is answered through %s", async (_, leads, port) => {
+  ["the leader's RESP port", true],
+  ["a node that forwards", false],
+] as const)("a pipeline that is written whole before it is read is answered through %s", async (_, leads) => {
   const leader = await cluster.leaderOf(1);
   const node = cluster.node(cluster.names.find((name) => (name === leader) === leads) as string);
-  await writeThenRead(connect({ host: node.host, port: node[port] }));
+  await writeThenRead(connect({ host: node.host, port: node.respPort }));
+});
+
+test("a pipeline that is written whole before it is read is answered through the cluster port", async () => {
+  // With more replicas, a change of leader would turn the remaining replies into redirections.
+  const { host, clusterPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  await writeThenRead(connect({ host, port: clusterPort }));
 });
 
 test("a pipeline that is written whole before it is read is answered over TLS", async () => {

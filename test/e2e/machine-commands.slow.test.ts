@@ -5,6 +5,7 @@ import { TestCluster } from "../harness/cluster.ts";
 
 test("a command on a machine lists its nodes, and changes all of them or none", async () => {
   const cluster = await TestCluster.start({ shards: 1, replicas: 2, hosts: ["127.0.0.1", "127.0.0.2", "127.0.0.2"] });
+  await cluster.awaitPropagation();
   const command = (...args: string[]) =>
     runCli(register, ["cluster", ...args, "--yes", "--http-port", `${cluster.node("node-1").httpPort}`]);
   const leaving = async () => (await cluster.status()).nodes.filter((node) => node.leaving).map(({ name }) => name);

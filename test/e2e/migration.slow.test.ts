@@ -19,7 +19,7 @@ let port = 0;
 let node: RespConnection;
 
 beforeAll(async () => {
-  cluster = await TestCluster.shared();
+  cluster = await TestCluster.shared({ fixedLeaders: true });
   port = cluster.firstNode.respPort;
 });
 afterAll(() => cluster.dispose());
@@ -71,8 +71,8 @@ withValkey("a copy stores true expiry times, and expiry is visibly suspended unt
   await copier.signal("SIGKILL");
 
   expect(JSON.stringify(await cluster.status())).toMatch(/expiry is suspended in all databases/);
-  const metrics = await fetch(`http://127.0.0.1:${cluster.firstNode.httpPort}/metrics`);
-  expect(await metrics.text()).toMatch(/^sherd_expiry_suspended_databases 16$/m);
+  const metrics = () => fetch(`http://127.0.0.1:${cluster.firstNode.httpPort}/metrics`);
+  await expect.poll(async () => (await metrics()).text()).toMatch(/^sherd_expiry_suspended_databases 16$/m);
   const file = join(source.directory, "export.jsonl");
   expect(await sherd("export", file, "--port", `${port}`)).toMatchObject(exits(0, /unfinished migration/));
   expect(readFileSync(file, "utf8")).toMatch(/^.*"expirySuspended":\[0,1,[^]*"overdue"/);
@@ -103,6 +103,7 @@ withValkey("the copier does not hold up the source's shutdown", async () => {
 test("an import that is refused leaves expiry on, and one that fails says that it is suspended", async () => {
   const run = importerOf(["SET a 1", "LPUSH b 1"]);
   await askAll(node, "ACL SETUSER importer on >secret ~* +@all -lpush", "SET foreign 1");
+  await cluster.awaitPropagation();
   expect(await run()).toMatchObject(exits(2, /must be empty/));
   expect(await askAll(node, "DEL foreign", "SHERD.EXPIRY STATUS")).toEqual([1, []]);
   expect(await run()).toMatchObject(exits(2, /Expiry stays suspended.*SHERD.EXPIRY RESUME/));
@@ -133,6 +134,7 @@ test.each([
     `HPEXPIREAT h ${SOON_MS + 1} GT FIELDS 2 near kept`,
   ];
   await ask(node, `ACL SETUSER importer on >secret ~* +@all ${rule}`);
+  await cluster.awaitPropagation();
   expect(await importerOf(lines)()).toMatchObject(exits(0, output));
   expect(await askAll(node, "GET renewed", "PEXPIRETIME renewed", "EXISTS gone")).toEqual(["2", SOON_MS, 0]);
   expect(await ask(node, "HPEXPIRETIME h FIELDS 4 far near none kept")).toEqual([

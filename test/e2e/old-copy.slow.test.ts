@@ -35,6 +35,8 @@ test("a copy from an earlier run is refused however often it is started", async 
   const restore = copyDirectory(cluster, "node-2");
   for (let starts = 0; starts < 2; starts += 1) {
     await cluster.start("node-2");
+    // A node is ready once it has a quorum, but both other nodes must have seen this start.
+    await cluster.awaitPropagation();
     await cluster.kill("node-2");
   }
   restore();
@@ -49,7 +51,7 @@ test("a copy from an earlier run is refused however often it is started", async 
 });
 
 test("after a copy has formed a quorum with a lagging node, the status says so, both sides are saved, and either can be chosen", async () => {
-  const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
+  const cluster = await TestCluster.start({ nodes: 3, shards: 1, fixedLeaders: true });
   const intact = await cluster.leaderOf(1);
   const [restored, lagging] = cluster.names.filter((name) => name !== intact) as [string, string];
   await cluster.kill(lagging);
@@ -114,4 +116,4 @@ test("after a copy has formed a quorum with a lagging node, the status says so, 
   expect(exported("chosen-stopped.jsonl", ...resp)).toEqual(keys);
   expect(sherd("cluster", "verify", "--acknowledge", ...http)).toMatchObject({ status: 0 });
   expect(sherd("cluster", "verify", "--list", ...http)).toMatchObject({ status: 0, stdout: "No mismatches.\n" });
-}, 180_000);
+});

@@ -34,6 +34,8 @@ test("operator commands work with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LAT
   const cluster = await TestCluster.start({ nodes: 1, args: () => ["--enable-debug-command", "local"] });
   const redis = client(cluster, "node-1");
   const operator = client(cluster, "node-1");
+  // The monitor must not see the clients' handshakes.
+  await Promise.all([redis.ping(), operator.ping()]);
   const monitor = await operator.monitor();
   onTestFinished(() => monitor.disconnect());
   const seen = once(monitor, "monitor");

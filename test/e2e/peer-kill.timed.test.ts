@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
+import { freePortRange } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import {
   bootCounter,
@@ -60,7 +61,7 @@ async function startChild(port: number, boot: number, peer: NodeInfo): Promise<{
 test("after kill -9 of a process, the network alone tells its peer that it is down, and then gone", async () => {
   const network = await bindNetwork({ host: HOST, port: 0, log: () => undefined });
   const here = info(HERE, network.port);
-  let { child, port } = await startChild(0, 1, here);
+  let { child, port } = await startChild(await freePortRange(1), 1, here);
   const watched = new Watched();
   const env = {
     checksum: (bytes: Uint8Array, seed = 0) => crc32(bytes, seed),

@@ -9,7 +9,7 @@ import { TestCluster } from "../harness/cluster.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.shared({ fixedLeaders: true });
+  cluster = await TestCluster.shared({ replicas: 1, fixedLeaders: true });
   return () => cluster.dispose();
 });
 
@@ -167,5 +167,5 @@ test("a subscriber that does not read is closed and logged; another on the same 
   lazy.resume();
   await closed;
   expect(await observer.info("stats")).toContain("pubsub_subscribers_closed:1");
-  expect(cluster.log("node-1")).toContain("a subscriber that does not read its messages was closed");
+  await expect.poll(() => cluster.log("node-1")).toContain("a subscriber that does not read its messages was closed");
 });

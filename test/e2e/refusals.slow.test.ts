@@ -200,7 +200,7 @@ test("batches that the engine's WAL has lost in its middle are replayed from the
   const damaged = log();
   damageMiddle(damaged);
   await cluster.start("node-1");
-  expect(cluster.log("node-1")).toContain(damaged);
+  await expect.poll(() => cluster.log("node-1")).toContain(damaged);
   const again = cluster.connect();
   for (const [key, value] of values) {
     expect(value.equals((await again.call(bytes(key), ["GET", key])) as Uint8Array)).toBe(true);

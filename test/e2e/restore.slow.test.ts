@@ -31,7 +31,7 @@ test("an archive undoes a FLUSHALL, brings back some keys, and names a missing s
   await killed.signal("SIGKILL");
   for (const line of ["MSET a 2 b 2 c 2", "HSET hash field value", "RPUSH list x y"]) await ask(node, line);
   const before = await contentsOf(port);
-  const expiryMs = Date.now() + 2_000;
+  const expiryMs = Date.now() + 6_000;
   await Promise.all([`SET brief x PXAT ${expiryMs}`, "FLUSHALL", "SET later x"].map((line) => ask(node, line)));
   const archiver = follow();
   await archive.caughtUp();

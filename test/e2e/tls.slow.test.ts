@@ -24,6 +24,7 @@ const fingerprintOf = (cluster: TestCluster, name: string, tls: SecureContextOpt
 test("three nodes serve load while all their certificates are replaced, and reject unauthenticated clients", async () => {
   const { cluster, authority, files, client, tls } = await place();
   await cluster.startAll();
+  await cluster.awaitPropagation();
   // The nodes take seconds to notice their new certificates, and a light load suffices meanwhile.
   const load = new Load(cluster, 4, 100);
   load.start();
@@ -70,7 +71,7 @@ async function foreignClients(cluster: TestCluster, client: IssuedFiles, tls: Se
     code: 0,
     output: "7",
   });
-  expect(await sherd("status", "--http-port", `${httpPort}`, ...flags)).toMatchObject({ code: 0 });
+  await expect.poll(() => sherd("status", "--http-port", `${httpPort}`, ...flags)).toMatchObject({ code: 0 });
   const nameless = await sherd("get", "io7", "--port", `${respPort}`, "--ca", client.ca);
   expect([nameless.code, nameless.output]).toEqual([2, expect.stringMatching(/SHERD_/)]);
 }

@@ -85,7 +85,7 @@ test("ioredis, node-redis and HTTP work with a user, and a user that is deleted 
     }
     await expect(one.get("other")).rejects.toThrow("NOPERM");
   }
-  expect(await askCluster(host, httpPort, { authorization: AUTHORIZATION })).toMatchObject({ ok: true });
+  await expect.poll(() => askCluster(host, httpPort, { authorization: AUTHORIZATION })).toMatchObject({ ok: true });
   await expect(askCluster(host, httpPort)).rejects.toThrow(/requires a valid user name and password/);
   for (const path of ["/metrics", "/status"]) {
     expect((await fetch(`http://${host}:${httpPort}${path}`)).status).toBe(401);

@@ -10,7 +10,11 @@ import { verify } from "../harness/verify.ts";
 test("a replica that has computed 26 instead of 25 is found and rebuilt, and stays listed until acknowledged", async () => {
   const faulty = new FaultyBuild({ command: "incrby", key: "balance", effect: "wrong-sum" });
   onTestFinished(() => faulty.dispose());
-  const cluster = await TestCluster.start({ shards: 1, cli: (name) => (name === "node-1" ? faulty.cli : undefined) });
+  const cluster = await TestCluster.start({
+    shards: 1,
+    fixedLeaders: true,
+    cli: (name) => (name === "node-1" ? faulty.cli : undefined),
+  });
   const { host, respPort: port, httpPort } = cluster.node("node-1");
   const redis = new Redis({ host, port });
   onTestFinished(() => redis.disconnect());
@@ -23,14 +27,15 @@ test("a replica that has computed 26 instead of 25 is found and rebuilt, and sta
   );
   expect(found.code).toBe(1);
   const file = /mismatches\/\S+/.exec(found.output)?.[0] as string;
-  const saved = cluster.names.map((name): unknown =>
-    JSON.parse(readFileSync(join(cluster.dataOf(name), file), "utf8")),
-  );
-  expect(saved).toMatchObject(["26", "25", "25"].map((value) => ({ key: "balance", value })));
+  const saved = () =>
+    cluster.names.map((name): unknown => JSON.parse(readFileSync(join(cluster.dataOf(name), file), "utf8")));
+  await expect.poll(saved).toMatchObject(["26", "25", "25"].map((value) => ({ key: "balance", value })));
+  await cluster.awaitPropagation();
   await waitUntilHealthy(cluster);
+  await expect.poll(() => cluster.status()).toMatchObject({ rebalancing: false });
   expect(await redis.get("balance")).toBe("25");
 
-  expect(await get("/metrics")).toMatch(/^sherd_replica_mismatches 1$/m);
+  await expect.poll(() => get("/metrics")).toMatch(/^sherd_replica_mismatches 1$/m);
   expect(await get("/status")).not.toContain("balance");
   expect((await cluster.status()).comparison?.mismatches).toMatchObject([{ outcome: "rebuilt", nodes: ["node-1"] }]);
   const backup = await sherd("backup", join(cluster.directory, "backups"), "--port", `${port}`);
@@ -42,7 +47,8 @@ test("a replica that has computed 26 instead of 25 is found and rebuilt, and sta
   expect(await verify(cluster, "--acknowledge")).toMatchObject({ code: 0 });
   expect(await verify(cluster)).toMatchObject({ code: 0, output: expect.stringContaining("2 of 2 groups") });
   expect((await cluster.status()).comparison).toEqual({ lastCompleteAtMs: expect.any(Number), mismatches: [] });
-  expect(await get("/metrics")).toMatch(/^sherd_replica_check_age_seconds \d/m);
-  const logs = cluster.names.map((name) => cluster.log(name)).join("");
-  for (const kind of ["mismatch", "replica-rebuilt", "mismatch-acknowledged"]) expect(logs).toContain(`"${kind}"`);
+  await expect.poll(() => get("/metrics")).toMatch(/^sherd_replica_check_age_seconds \d/m);
+  const logs = () => cluster.names.map((name) => cluster.log(name)).join("");
+  for (const kind of ["mismatch", "replica-rebuilt", "mismatch-acknowledged"])
+    await expect.poll(logs).toContain(`"${kind}"`);
 });

@@ -1,17 +1,21 @@
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { ClusterConnections, RespConnection } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
 import { expect, onTestFinished } from "vitest";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
-import { askCluster } from "../../packages/server/src/daemon/status.ts";
-import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import { askCluster, askNode } from "../../packages/server/src/daemon/status.ts";
+import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
 import { Forwarders, type ReplyTimeout } from "./forwarders.ts";
 import { startNewCluster } from "./setup-retry.ts";
 import { eventually } from "./wait.ts";
 
 const LOG_TAIL_CHARACTERS = 6_000;
 const ELECTION_MS_MAX = 30_000;
+const PROPAGATION_MS_MAX = 60_000;
+const PLACEMENT_MS_MAX = 30_000;
+const PLACEMENT_POLL_MS = 100;
 
 export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" | "runner"> {
   /** The parent of the data directories. The default is inside the cluster's temporary directory. */
@@ -20,7 +24,10 @@ export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" |
    * The TLS options with which this process connects to the nodes. The caller must enable TLS on the nodes in `args`.
    */
   readonly tls?: SecureContextOptions;
-  /** Leaders do not follow the traffic. A test needs this if it relies on which node leads while it sends a load. */
+  /**
+   * Leaders start at their preferred replicas and do not follow the traffic. An election or a slow disk can still move
+   * them, so a test that fails if a leader moves needs `replicas: 1`.
+   */
   readonly fixedLeaders?: boolean;
 }
 
@@ -73,6 +80,33 @@ export class TestCluster extends ProcessCluster {
     const reply = await connection.call(["CONFIG", "SET", "leaders-follow-traffic", "no"]);
     connection.close();
     expect(reply).toBe("OK");
+    await this.awaitPropagation();
+    await this.#awaitPreferredLeaders();
+  }
+
+  /** The nodes rightly leave the leaders where they are while disks are slow, so the end of the wait is no failure. */
+  async #awaitPreferredLeaders(): Promise<void> {
+    const deadlineMs = performance.now() + PLACEMENT_MS_MAX;
+    while (performance.now() < deadlineMs) {
+      if (allGroupsOf(await this.status()).every(({ leader, replicas }) => leader === replicas[0]?.node)) return;
+      await sleep(PLACEMENT_POLL_MS);
+    }
+    console.warn(`the leaders were not at their preferred replicas after ${PLACEMENT_MS_MAX} ms`);
+  }
+
+  /** Waits until all nodes are connected to each other and have the same map, which has the settings and the users. */
+  async awaitPropagation(): Promise<void> {
+    const { nodes } = this.file;
+    await eventually("connected nodes with the same map", PROPAGATION_MS_MAX, async () => {
+      const versions = new Set<number>();
+      for (const { host, httpPort } of nodes) {
+        const reply = await askNode(host, httpPort, { tls: this.#tls });
+        if (reply instanceof Error) throw reply;
+        if (reply.peers.filter(({ up }) => up).length < nodes.length - 1) return undefined;
+        versions.add(reply.map.version);
+      }
+      return versions.size === 1 || undefined;
+    });
   }
 
   /** Returns the status that `sherd status` would show, queried through the first running node. */
@@ -91,6 +125,14 @@ export class TestCluster extends ProcessCluster {
       if (group.slots.length > 0 && group.leader !== undefined) leaders.set(group.group, group.leader);
     }
     return leaders;
+  }
+
+  /** Like `leaders`, but it waits until each of the initial shards has one. */
+  allLeaders(): Promise<Map<number, string>> {
+    return eventually("a leader of each shard", ELECTION_MS_MAX, async () => {
+      const leaders = await this.leaders();
+      return leaders.size === this.file.shards ? leaders : undefined;
+    });
   }
 
   /** Returns the leader of a shard. It waits for one, because a busy host can cause an election at any time. */

@@ -17,7 +17,7 @@ export async function failOver(kills: number): Promise<void> {
   for (let kill = 0; kill < kills; kill += 1) {
     await load.acknowledge(200);
     // The victim must lead a shard, or there would be no failover.
-    const leaders = await cluster.leaders();
+    const leaders = await cluster.allLeaders();
     const victims = [...new Set(leaders.values())].sort();
     const victim = victims[kill % victims.length] as string;
     const shards = [...leaders].filter(([, leader]) => leader === victim).map(([shard]) => shard);

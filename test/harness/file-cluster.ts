@@ -1,12 +1,12 @@
 import { RespConnection } from "@sherd/client";
 import { beforeAll, beforeEach, expect } from "vitest";
-import { TestCluster } from "./cluster.ts";
+import { TestCluster, type TestClusterOptions } from "./cluster.ts";
 
 /** Starts one cluster for all tests of a file, and deletes all keys before each test. Call it outside of any test. */
-export function clusterForFile(): () => TestCluster {
+export function clusterForFile(options: TestClusterOptions = {}): () => TestCluster {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.shared({ fixedLeaders: true });
+    cluster = await TestCluster.shared({ fixedLeaders: true, ...options });
     return () => cluster.dispose();
   });
   beforeEach(async () => {

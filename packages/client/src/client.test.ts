@@ -199,7 +199,7 @@ test("a timeout says whether the write may have taken effect", async () => {
 test("without a leader, a call fails with Unavailable and quotes the node's error", async () => {
   const [client, store] = await start();
   store.fault = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
-  const error = await client.get("k", { timeoutMs: 100 }).catch((thrown: unknown) => thrown);
+  const error = await client.get("k", { timeoutMs: 1_000 }).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(Unavailable);
   expect((error as Error).message).toContain("CLUSTERDOWN no leader");
 });

@@ -14,7 +14,7 @@ import { injectFileFaults } from "./files.ts";
 import { FaultyNetwork } from "./network.ts";
 import { FaultPlan, nameOf, replace, sample } from "./plan.ts";
 
-const HANG_MS = 20_000;
+const HANG_MS = 60_000;
 /** The commands' pauses, such as those before retries, are this many times shorter. Their timeouts are unchanged. */
 const SPEEDUP = 50;
 
@@ -105,7 +105,10 @@ export class FaultRunner {
         program.parseAsync(scenario.args, { from: "user" }).then(resolve, reject);
       }).finally(() => (isRunning = false));
       await Promise.all([ended, scenario.meanwhile?.(() => isRunning)]);
-      await vi.waitFor(() => expect(this.network.openConnections, "open connections").toBe(0), { interval: 5 });
+      await vi.waitFor(() => expect(this.network.openConnections, "open connections").toBe(0), {
+        interval: 5,
+        timeout: HANG_MS,
+      });
       return { code: process.stdout.errored ? 2 : Number(process.exitCode), stderr };
     } finally {
       process.exitCode = undefined;

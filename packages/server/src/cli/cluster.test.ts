@@ -26,16 +26,18 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
   const asked: string[] = [];
   let level = LEVEL_1;
   const resp = createServer((socket) =>
-    socket.on("data", (bytes) => {
-      const argv = bytes
-        .toString()
-        .split("\r\n")
-        .filter((word) => /^[^*$]/.test(word));
-      if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
-      asked.push(argv.join(" "));
-      if (reply === "+OK") level = LEVEL_NEWEST;
-      socket.write(`${reply}\r\n`);
-    }),
+    socket
+      .on("error", () => socket.destroy())
+      .on("data", (bytes) => {
+        const argv = bytes
+          .toString()
+          .split("\r\n")
+          .filter((word) => /^[^*$]/.test(word));
+        if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
+        asked.push(argv.join(" "));
+        if (reply === "+OK") level = LEVEL_NEWEST;
+        socket.write(`${reply}\r\n`);
+      }),
   );
   const respPort = await listening(resp);
   let map: ClusterMap | undefined;

@@ -135,7 +135,9 @@ test("names invented by clients create no new series", async () => {
   client.close();
   const after = parse(await scrape());
   expect(after.get('sherd_commands_total{command="unknown",result="rejected"}')).toBe(101);
-  const ours = (lines: Page): number => [...lines.keys()].filter((line) => line.startsWith("sherd_")).length;
+  // The age of the replica check appears by itself, when the first check has ended.
+  const ours = (lines: Page): number =>
+    [...lines.keys()].filter((line) => line.startsWith("sherd_") && line !== "sherd_replica_check_age_seconds").length;
   expect(ours(after)).toBe(ours(page));
   expect(before).toBeGreaterThan(0);
 });

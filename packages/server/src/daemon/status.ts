@@ -128,7 +128,7 @@ const isSameCluster = (one: StatusReply, other: StatusReply): boolean =>
 
 const originalIdOf = ({ firstClusterId, map }: StatusReply): string => firstClusterId ?? map.clusterId;
 
-async function askNode(
+export async function askNode(
   host: string,
   port: number,
   options: AskOptions,

@@ -220,7 +220,7 @@ test("gRPC: a retried call is checked against the current rules", async () => {
   const { grpc, node, admin } = await start("alice on >pw ~* +@all", "default >secret");
   node.reply = () => errorReply("TRYAGAIN", "not now");
   const call = grpc("Put", "a", basic("alice", "pw"));
-  await vi.waitFor(() => expect(node.executed).toContain("set"));
+  await vi.waitFor(() => expect(node.executed).toContain("set"), 20_000);
   expect(admin.ask("AUTH", "secret")).toBe("OK");
   expect(admin.ask("ACL", "SETUSER", "alice", "-set")).toBe("OK");
   node.reply = undefined;

@@ -1,6 +1,7 @@
 import { keySlot } from "@sherd/client";
 import { afterEach, expect, test } from "vitest";
 import { FakeServer, slotsReply } from "../../../../client/src/testing/fake-server.ts";
+import { freePort } from "../../daemon/testing/one-node.ts";
 import { storeHandler } from "../testing/fake-stores.ts";
 import { formatFailover, runFailover } from "./failover.ts";
 import type { Kill } from "./failover-analysis.ts";
@@ -34,7 +35,7 @@ class FakeCluster implements LocalNodes {
   }
 
   async start(): Promise<this> {
-    for (let at = 0; at < 3; at += 1) await this.#startNode(at, 0);
+    for (let at = 0; at < 3; at += 1) await this.#startNode(at, await freePort());
     return this;
   }
 

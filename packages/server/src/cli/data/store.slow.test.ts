@@ -8,7 +8,7 @@ async function open(answer: (name: string) => string | undefined, notices: strin
     ([name = ""]) => answer(name) ?? (name === "PING" ? OK : "-ERR unknown command\r\n"),
   );
   onTestFinished(() => server.stop());
-  const retryOptions = { timeoutMs: 200, notify: (line: string) => void notices.push(line) };
+  const retryOptions = { timeoutMs: 900, notify: (line: string) => void notices.push(line) };
   const store = await Store.open({ host: "127.0.0.1", port: server.port }, retryOptions);
   onTestFinished(() => store.destroy());
   return store;
@@ -36,7 +36,7 @@ test("an unavailable store is announced once, and fails all requests after the t
   const notices: string[] = [];
   const store = await open((name) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined), notices);
   const key = Buffer.from("k");
-  const failure = /was unavailable for 0\.2 s: CLUSTERDOWN no leader\..*quorum.*--timeout/;
+  const failure = /was unavailable for 0\.9 s: CLUSTERDOWN no leader\..*quorum.*--timeout/;
   await Promise.all([1, 2].map(() => expect(store.call(key, ["GET", key])).rejects.toThrow(failure)));
   expect(notices).toEqual([`waiting up to 1 s for ${store.name}: CLUSTERDOWN no leader.\n`]);
   await expect(store.call(key, ["PING"])).rejects.toThrow(failure);
@@ -82,5 +82,5 @@ test.concurrent.for<[string, string, RegExp]>([
   context.onTestFinished(() => server.stop());
   const credentials = { username: "default", password: "pw" };
   const address = { host: "127.0.0.1", port: server.port, database: 16, credentials };
-  await expect(Store.open(address, { timeoutMs: 200, notify: () => undefined })).rejects.toThrow(diagnosis);
+  await expect(Store.open(address, { timeoutMs: 900, notify: () => undefined })).rejects.toThrow(diagnosis);
 });

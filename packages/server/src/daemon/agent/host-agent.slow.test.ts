@@ -11,7 +11,8 @@ import type { NodeReport, NodeState } from "./protocol.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
-const PORT_SHIFT = 13_000;
+/** The agent checks that the ports are free, so they are below those that `freePorts` gives to other tests. */
+const PORT_SHIFT = 4_000;
 const file = checkClusterFile(
   {
     cluster: "d".repeat(40),

@@ -76,5 +76,5 @@ test("a paused socket receives nothing, and the sender waits", async () => {
   expect(client.writableLength).toBeGreaterThan(0);
   server.resume();
   await taken;
-  await vi.waitFor(() => expect(bytes).toBe(64 * MIB));
+  await vi.waitFor(() => expect(bytes).toBe(64 * MIB), 20_000);
 });

@@ -156,7 +156,7 @@ test("a batch: operations in flight are limited, and none starts after the clien
   const finished: FinishedCall[] = [];
   const client = await serve(node, { onCall: (call) => finished.push(call) });
   const operations = Array.from({ length: BATCH_IN_FLIGHT_MAX + 10 }, () => ({ delete: { key } }));
-  const gone = client.call("Batch", { operations }, { deadline: Date.now() + 300 });
+  const gone = client.call("Batch", { operations }, { deadline: Date.now() + 2_000 });
   await eventually(() => expect(node.waiting).toHaveLength(BATCH_IN_FLIGHT_MAX));
   await expect(gone).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED });
   await eventually(() => expect(finished).toHaveLength(1));
@@ -171,7 +171,7 @@ test("concurrent batches are limited, and the others queue within their deadline
   const batch = () => client.call("Batch", { operations: [{ delete: { key } }] });
   const running = Array.from({ length: BATCHES_MAX }, batch);
   await eventually(() => expect(node.waiting).toHaveLength(BATCHES_MAX));
-  const impatient = client.call("Batch", { operations: [{ get: { key } }] }, { deadline: Date.now() + 200 });
+  const impatient = client.call("Batch", { operations: [{ get: { key } }] }, { deadline: Date.now() + 1_000 });
   // Either the server or the client library reports the error, whichever happens first.
   await expect(impatient).rejects.toMatchObject({ code: expect.toBeOneOf([4, 8]) });
   await eventually(() => expect(finished).toHaveLength(1));

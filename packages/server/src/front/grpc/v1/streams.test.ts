@@ -42,7 +42,7 @@ test("scan: covers all shards, and resumes an interrupted stream after its last 
   const names = Array.from({ length: 2_000 }, (_, n) => `key:${n}`).sort();
   const operations = names.map((name) => ({ put: { key: Buffer.from(name) } }));
   for (let at = 0; at < names.length; at += 1_000)
-    await client.call("Batch", { operations: operations.slice(at, at + 1_000) });
+    await client.call("Batch", { operations: operations.slice(at, at + 1_000) }, { deadline: Date.now() + 60_000 });
   const scan = (from: string) => pagesOf(client.stream<Page>("Store", "Scan", { from }));
   expect(keysIn((await scan("0")).pages)).toEqual(names);
 
