@@ -1,4 +1,5 @@
 /** Checks that links between pages, and pages that messages name, exist. */
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -113,4 +114,10 @@ test("the pages and sections that released versions refer to still exist", () =>
   expect(headingsOf(join(root, "docs/run/operations.md"))).toEqual(
     expect.arrayContaining(["A damaged node", "A lost node", "Corrupt data"]),
   );
+});
+
+test("`npm run suites` describes every long suite", () => {
+  const listing = execFileSync(process.execPath, [join(root, "scripts/list-suites.mjs")], { encoding: "utf8" });
+  const suites = readdirSync(join(root, "test/long")).filter((name) => name.endsWith(".test.ts"));
+  expect(listing.match(/^\S+(?=\n +\S)/gm)).toEqual(suites.sort().map((name) => name.split(".")[0]));
 });

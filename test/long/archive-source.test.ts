@@ -1,3 +1,7 @@
+/**
+ * Nodes give an archiver their logs and snapshots after a leader is killed, keep leased entries across a restart, and
+ * check its permissions.
+ */
 import { readFileSync } from "node:fs";
 import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";

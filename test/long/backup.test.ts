@@ -1,3 +1,7 @@
+/**
+ * While clients move money between accounts, a leader is killed and slots move, every export has the same total. It
+ * prints the clients' p99 latency. Backups are verified, rotated and restored. `SHERD_TEST_DATA_MIB` sets the size.
+ */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

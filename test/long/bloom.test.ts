@@ -1,4 +1,9 @@
-/** Bloom filters on a real node. The keys a, b and c are in different shards. */
+/**
+ * Bloom filters work in RESP3, with ACL rules and notifications, and in transactions and scripts across shards. They
+ * survive a kill.
+ *
+ * The keys a, b and c are in different shards.
+ */
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";

@@ -1,3 +1,4 @@
+/** A new cluster bootstraps although a minority of its nodes is down. */
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

@@ -1,3 +1,6 @@
+/**
+ * The simulator finds each deliberate bug outside the profile `crashes`, and nothing in the same run without the bug.
+ */
 import { bugs } from "../../packages/sim/src/bugs/index.ts";
 import { testBugs } from "../harness/bugs.ts";
 

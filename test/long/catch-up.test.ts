@@ -1,3 +1,4 @@
+/** A node that has missed more than the WAL keeps catches up from a snapshot. */
 import { expect, test } from "vitest";
 import { LEVEL_2_VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/storage/wal/log.ts";

@@ -1,3 +1,4 @@
+/** A short `npm run chaos` passes, and detects a single falsified reply. */
 import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import type { Caller } from "../../packages/chaos/src/clients/index.ts";

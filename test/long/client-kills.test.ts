@@ -1,4 +1,4 @@
-/** Tests the client library's guarantee that a write takes effect once, even while nodes are killed. */
+/** Increments and compareAndSet of `@sherd/client` take effect once while nodes are killed. */
 import { connect } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

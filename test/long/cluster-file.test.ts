@@ -1,3 +1,6 @@
+/**
+ * Nodes that are started by hand from the output of `sherd plan` form a cluster, and reject a node with another file.
+ */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

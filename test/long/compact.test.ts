@@ -1,3 +1,4 @@
+/** `sherd cluster compact` converts the SSTables of all nodes, in both directions. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

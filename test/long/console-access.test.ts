@@ -1,4 +1,4 @@
-/** Checks who may use the console, and for what. */
+/** The console obeys ACL rules, works over TLS, and refuses other web pages (needs Debian's `chromium`). */
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Runs commands in the console, and watches the cluster's load, events and backups. */
+/** The console runs commands, and shows load, events and backups (needs Debian's `chromium`). */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** Reshards a cluster in the console, and watches its failures. */
+/**
+ * The console reshards, and shows 100 shards, killed nodes, a stopped shard and a replica that differs (needs Debian's
+ * `chromium`).
+ */
 
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** Shows and edits JSON documents and Bloom filters in the console. */
+/** The console shows and edits JSON documents and Bloom filters (needs Debian's `chromium`). */
 
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** Searches, samples and deletes keys in the console. */
+/** The console searches and samples 90,000 keys, and deletes only those of its preview (needs Debian's `chromium`). */
 
 import { describe, expect, test } from "vitest";
 import { checkLayout, expectText } from "../harness/browser.ts";

@@ -1,4 +1,7 @@
-/** Shows and edits values in the console. SHERD_TEST_MEMBERS sets the size of the large values. */
+/**
+ * The console shows and edits strings and collections (needs Debian's `chromium`). `SHERD_TEST_MEMBERS` sets the size
+ * of its large values.
+ */
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkLayout, expectText } from "../harness/browser.ts";

@@ -1,3 +1,7 @@
+/**
+ * Six nodes rebalance their replicas and take the recommended number of shards, and the simulator moves replicas under
+ * faults.
+ */
 import { fileURLToPath } from "node:url";
 import { SHERD_CLI } from "@sherd/testkit";
 import { Redis } from "ioredis";

@@ -1,3 +1,4 @@
+/** A corrupt row is never served, and the node's other replicas continue. */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Tests cross-shard requests with each kind of client, on real nodes. */
+/** Pipelines, `@sherd/client` and gRPC use keys of several shards, in order and with the replies of Redis. */
 import { connect } from "@sherd/client";
 import fc from "fast-check";
 import { Cluster, Redis } from "ioredis";

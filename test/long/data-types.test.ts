@@ -1,4 +1,7 @@
-/** HyperLogLogs, geospatial indexes, SORT and the newer options on real nodes with five shards. */
+/**
+ * HyperLogLogs, geospatial commands and SORT give Valkey's replies on five shards, also after export and import.
+ * `SHERD_TEST_MEMBERS` sets the size.
+ */
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

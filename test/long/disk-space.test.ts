@@ -1,3 +1,4 @@
+/** Deleted data gives its disk space back. `SHERD_TEST_DATA_MIB` sets how much is written. */
 import { randomBytes } from "node:crypto";
 import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";

@@ -1,3 +1,4 @@
+/** `startNode` starts, fails and closes cleanly, picks free ports, and works however Node was started. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { execPath } from "node:process";

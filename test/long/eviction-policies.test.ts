@@ -1,3 +1,4 @@
+/** In the simulator, each policy evicts the right keys and not many more than needed, with events and invalidations. */
 import { encodeCommand } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
 import { concatBytes } from "../../packages/server/src/core/base/index.ts";

@@ -1,3 +1,7 @@
+/**
+ * A cache writes ten times `max-data-size` beside BullMQ while a leader is killed, without an error or a lost lock, on
+ * a bounded disk. Requests succeed during eviction with a cold cache.
+ */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

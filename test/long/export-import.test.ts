@@ -1,3 +1,6 @@
+/**
+ * Export, import and copy keep every byte and TTL, also while leaders are killed or move, and give up without a quorum.
+ */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+/** Export, import and copy transfer very large values in bounded memory, also when they are interrupted. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";

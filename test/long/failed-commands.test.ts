@@ -1,3 +1,7 @@
+/**
+ * A command that throws or kills the process stops only its shard, also in an embedded node. It is retried or skipped,
+ * or its replicas are rebuilt.
+ */
 import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execPath } from "node:process";

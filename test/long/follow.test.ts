@@ -1,3 +1,7 @@
+/**
+ * `sherd copy --follow` follows a Redis and a Redis Cluster under load, over TLS and across failovers while the copier
+ * is killed, and both sides end with the same data. It also finishes a copy of 0.3.0 (needs npm).
+ */
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+/** Hundreds of megabytes that are read at once through a follower's node all arrive. */
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

@@ -1,4 +1,4 @@
-/** Runs the frameworks with the settings that docs/use/frameworks.md gives. */
+/** The frameworks in docs/use/frameworks.md work (needs PyPI and npm). */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

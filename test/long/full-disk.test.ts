@@ -1,3 +1,7 @@
+/**
+ * A nearly full disk refuses writes that add data, and accepts them again after scattered deletes. Refused scripts do
+ * not fill it.
+ */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";

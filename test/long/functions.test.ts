@@ -1,3 +1,7 @@
+/**
+ * Functions give the replies of Valkey on one shard and on five, and survive restarts, moves of slots, export, import
+ * and copy.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

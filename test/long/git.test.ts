@@ -1,3 +1,4 @@
+/** npm installs sherd from the git repository (needs npm). */
 import { fileURLToPath } from "node:url";
 import { test } from "vitest";
 import { installAndUse, TIMEOUT } from "../harness/install.ts";

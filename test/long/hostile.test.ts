@@ -1,3 +1,4 @@
+/** `npm run hostile` passes at a small scale. */
 import { expect, test } from "vitest";
 import { attacks, runHostile } from "../../packages/chaos/src/hostile/index.ts";
 

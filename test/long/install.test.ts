@@ -1,4 +1,4 @@
-/** Installs sherd from its tarball as a user does, and checks that the one package contains everything. */
+/** npm installs sherd from its tarball, and the one package contains everything (needs npm). */
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

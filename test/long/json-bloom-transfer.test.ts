@@ -1,3 +1,7 @@
+/**
+ * JSON documents and Bloom filters keep every byte and TTL in exports, RDB files, copies, backups, a reshard and a
+ * crash, and large ones take bounded memory. Older targets are reported (needs npm).
+ */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** JSON documents on real nodes. */
+/**
+ * JSON commands agree with Kvrocks, and work through any node, across shards, and with events and users. Documents of
+ * 64 MiB and of depth 128 survive a restart (needs `kvrocks`).
+ */
 import { fileURLToPath } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { loadSync, type MethodDefinition, type ServiceDefinition } from "@grpc/proto-loader";

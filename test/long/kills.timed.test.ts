@@ -1,4 +1,4 @@
-/** Repeats the failover scenarios of test/e2e with many more kills. */
+/** The failovers of `test/e2e` pass many times in a row. */
 import { test } from "vitest";
 import { countOnce } from "../harness/exactly-once.ts";
 import { failOver } from "../harness/failover.ts";

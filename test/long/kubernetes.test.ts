@@ -1,4 +1,7 @@
-/** Renders the Helm chart, and runs its commands and probes as processes. It needs `helm` on the PATH, but no Kubernetes. */
+/**
+ * The Helm chart renders, and its pods bootstrap, change addresses, join, lose a volume and stop in turns as processes.
+ * Alerts fire for its pods (needs `helm` and `promtool`).
+ */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";

@@ -1,4 +1,9 @@
-/** Takes 24 real nodes through their life, and prints what each phase costs. Loopback addresses stand in for six hosts. */
+/**
+ * 24 real nodes bootstrap, grow, lose a zone and restart without losing a write. It prints what each phase costs (needs
+ * `chromium`). `SHERD_TEST_NODES` sets the size, to a multiple of 6 from 12 on.
+ *
+ * Loopback addresses stand in for six hosts.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuSecondsOf, memoryMib, sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";

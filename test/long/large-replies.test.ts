@@ -1,3 +1,4 @@
+/** Replies of 512 MiB arrive through any node, and many at once stay within the memory budget. */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";

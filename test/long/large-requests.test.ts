@@ -1,3 +1,4 @@
+/** The largest commands, transactions, values and keys work through any node, and disturb no other client. */
 import { connect, RespConnection, RespError, type RespValue } from "@sherd/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";

@@ -1,4 +1,9 @@
-/** Runs 100 simulated nodes, in a process of their own, because the test runner's module loader would slow them down. */
+/**
+ * 100 simulated nodes bootstrap, grow, lose a zone and restart without losing a write. It prints what each phase costs.
+ * `SHERD_TEST_NODES` sets the size.
+ *
+ * The nodes run in a process of their own, because the test runner's module loader would slow them down.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";

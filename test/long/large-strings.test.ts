@@ -1,3 +1,4 @@
+/** Strings of 512 MiB, elements of 128 MiB and a Bloom filter survive restarts, export and import. */
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+/** Commands over many large values use bounded memory. */
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { COMMAND_LIMITS } from "../../packages/server/src/core/execution/state-machine/index.ts";

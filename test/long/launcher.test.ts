@@ -1,3 +1,4 @@
+/** `sherd start` restarts a killed node, and its nodes exit when it is killed. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

@@ -1,7 +1,10 @@
 /**
- * Runs the main documented use of unmodified Redis libraries in three setups: on the RESP port with one shard, on the
- * RESP port with five shards, and on the cluster port for libraries that accept a cluster client.
- * SHERD_TEST_ORDERED_PIPELINES=slot runs them with that value of the setting `ordered-pipelines`.
+ * Libraries for locks, rate limits, caches and queues, and the JSON and Bloom APIs of four clients, work unchanged on
+ * five shards (needs npm, PyPI, Go, Maven, and Debian's `ruby-sidekiq`, `php-redis` and `php-laravel-framework`).
+ * `SHERD_TEST_ORDERED_PIPELINES=slot` runs them in that mode.
+ *
+ * Each runs its main documented use in three setups: on the RESP port with one shard, on the RESP port with five
+ * shards, and on the cluster port if it accepts a cluster client.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

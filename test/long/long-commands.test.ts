@@ -1,3 +1,4 @@
+/** Commands on uncached rows cost little more than on cached ones, and long commands cause no election and no error. */
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";

@@ -1,4 +1,8 @@
-/** Loses whole hosts of a cluster with three nodes per host. Loopback addresses stand in for the hosts. */
+/**
+ * Nine nodes on three hosts lose each host in turn with its disks, and no acknowledged write.
+ *
+ * Loopback addresses stand in for the hosts.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

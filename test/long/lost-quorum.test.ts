@@ -1,4 +1,7 @@
-/** `sherd cluster recover` and `sherd export --data` after a majority of the nodes is lost. */
+/**
+ * A cluster that has lost two of three or three of five nodes is exported from its directories, and recovered in place
+ * (needs npm).
+ */
 import { createHash, randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,8 @@
-/** Tests clusters on host agents. Loopback addresses stand in for the hosts. */
+/**
+ * A cluster on host agents serves while agents and nodes die, and while hosts join and leave.
+ *
+ * Loopback addresses stand in for the hosts.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Tests the output of the commands that change a cluster's members. */
+/** The command line reports draining, removal and a missing quorum correctly. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

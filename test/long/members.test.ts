@@ -1,3 +1,4 @@
+/** A lost disk, and then every node in turn, is replaced while clients continue. */
 import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SherdProcess } from "@sherd/testkit";

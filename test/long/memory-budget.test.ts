@@ -1,3 +1,4 @@
+/** RSS stays within the smallest memory budget during a load of 1 GiB, reads and FLUSHALL. */
 import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

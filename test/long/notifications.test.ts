@@ -1,4 +1,7 @@
-/** Keyspace notifications and client-side caching on real processes, compared with Valkey where it has the same feature. */
+/**
+ * Keyspace events equal Valkey's on one shard and on five, and caches are invalidated through expiry, moves and a
+ * failover.
+ */
 
 import { RespConnection } from "@sherd/client";
 import { RespError, type RespValue } from "@sherd/client/protocol";

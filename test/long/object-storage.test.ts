@@ -1,3 +1,7 @@
+/**
+ * Objects, exports, imports and dated backups work in an S3 bucket, with multipart uploads and paged listings (needs
+ * SeaweedFS' `weed`).
+ */
 import { randomBytes, randomUUID } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { AbortMultipartUploadCommand, ListMultipartUploadsCommand, ListPartsCommand } from "@aws-sdk/client-s3";

@@ -1,4 +1,7 @@
-/** The order of small hashes and of small sets of integers, on real nodes with five shards. */
+/**
+ * Small hashes and sets of integers have Valkey's order on five shards, also after copies, moves of slots, exports and
+ * backups.
+ */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

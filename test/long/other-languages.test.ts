@@ -1,3 +1,4 @@
+/** redis-py, go-redis and the gRPC examples work (needs PyPI and Go). */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

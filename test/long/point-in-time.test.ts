@@ -1,3 +1,7 @@
+/**
+ * Restores from S3 to 20 random times and to before a FLUSHALL are exact, after killed leaders and archivers, reshards
+ * and an outage of the store. It prints the archive's lag (needs `weed`).
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

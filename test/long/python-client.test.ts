@@ -1,3 +1,4 @@
+/** The client in `examples/python` works (needs PyPI). */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,7 @@
+/**
+ * RDB and append-only files, `redis-cli --rdb` and MIGRATE keep all data. `SHERD_TEST_RDB_SAMPLES` names a directory of
+ * further files, and `SHERD_TEST_REDIS` a further server, also for `follow`.
+ */
 import { execFile, spawnSync } from "node:child_process";
 import {
   copyFileSync,

@@ -1,4 +1,4 @@
-/** Runs the README's first commands verbatim, in order. */
+/** The first commands of the README work as printed. */
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+/** A replica with corrupt rows is rebuilt from the others. */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,9 @@
-/** `export --data` and `check --data` after a node has stopped a replica. The keys a and b are in the shards 3 and 1. */
+/**
+ * `export --data` and `check --data` handle a replica that has stopped at a command, a skipped command and a commit
+ * that throws.
+ *
+ * The keys a and b are in the shards 3 and 1.
+ */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

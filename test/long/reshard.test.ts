@@ -1,4 +1,9 @@
-/** Slots move between real nodes while clients go on. Timings are printed and not asserted, because hosts differ. */
+/**
+ * Slots move while clients go on and nodes are killed, and the rate is printed. `SHERD_TEST_DATA_MIB` sets the size
+ * (needs npm).
+ *
+ * Timings are printed and not asserted, because hosts differ.
+ */
 
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";

@@ -1,6 +1,8 @@
 /**
- * Runs unmodified clients that are configured for Sentinel with the addresses of three nodes, and kills the node that
- * they use, twice. Each program writes numbered keys, and has no code to reconnect.
+ * Clients that are configured for Sentinel go on while their node is killed (needs PyPI, Go, Maven and `ruby-sidekiq`).
+ *
+ * Each unmodified client knows three nodes, writes numbered keys, and has no code to reconnect. Its node is killed
+ * twice.
  */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

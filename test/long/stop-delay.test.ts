@@ -1,3 +1,4 @@
+/** With `stopWaitSeconds`, nodes that get SIGTERM together take turns, and none waits beyond its limit. */
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask, dial } from "../harness/users.ts";

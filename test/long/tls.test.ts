@@ -1,3 +1,4 @@
+/** A node with a certificate of another CA is rejected, and `sherd start` passes certificates to its nodes. */
 import { join } from "node:path";
 import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";

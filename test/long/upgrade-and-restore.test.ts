@@ -1,3 +1,7 @@
+/**
+ * A small cluster of the last release is upgraded under load, and its backups and archives from before and after are
+ * restored (needs npm).
+ */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";

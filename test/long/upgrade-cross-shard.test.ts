@@ -1,6 +1,8 @@
 /**
- * Requests over several shards in a cluster that 0.2.0 has created. Its shards hash members with different seeds, so a
- * collection that moves or is merged must be ordered again.
+ * A cluster upgraded from 0.2.0, with large collections, gives the replies of Redis to requests over several shards
+ * (needs npm).
+ *
+ * Its shards hash members with different seeds, so a collection that moves or is merged must be ordered again.
  */
 
 import { RespError, type RespValue } from "@sherd/client/protocol";

@@ -1,3 +1,4 @@
+/** A cluster that runs 0.1.0 and has lost a disk is upgraded and then repaired (needs npm). */
 import { rmSync } from "node:fs";
 import { sherd } from "@sherd/testkit";
 import { LEVEL_NEWEST } from "sherd/core/base";

@@ -1,3 +1,4 @@
+/** Clusters of every earlier release, built from git, are upgraded and rolled back under load (needs npm). */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";

@@ -1,3 +1,4 @@
+/** ACL users are enforced on every node, also after all nodes were killed. */
 import { expect, test } from "vitest";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { TestCluster } from "../harness/cluster.ts";
