@@ -236,7 +236,7 @@ const CONFIGURATION_INTRODUCTION = [
   "",
   "- The column *commands* says which of the three commands accept a setting. `sherd start` and `sherd machine` pass the",
   "  settings that are the same for every node on to the nodes that they run.",
-  "- The [cluster file](../guide/install.md#the-cluster-file) is not the configuration file.",
+  "- The [cluster file](install.md#the-cluster-file) is not the configuration file.",
   "- *The previous value* is the one that `sherd start` last used with the same data directory.",
 ];
 

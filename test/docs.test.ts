@@ -21,6 +21,8 @@ function* filesIn(directory: string): Generator<string> {
 const files = [...filesIn(root)];
 const pages = files.filter((path) => path.endsWith(".md"));
 const textOf = (path: string): string => readFileSync(path, "utf8");
+/** A page with the title "Moved" only keeps an old link working. */
+const currentPages = pages.filter((path) => !textOf(path).startsWith("# Moved\n"));
 const withoutCode = (text: string): string =>
   text.replaceAll(/^```.*?^```$/gms, "").replaceAll(/`[^`\n]*`/g, (code) => code.replaceAll(/[[\]()]/g, ""));
 
@@ -44,6 +46,9 @@ interface Link {
   readonly anchor: string | undefined;
 }
 
+const isBroken = ({ to, anchor }: Omit<Link, "from">): boolean =>
+  !existsSync(to) || (anchor !== undefined && !headingsOf(to).map(anchorOf).includes(anchor));
+
 const links: Link[] = pages.flatMap((from) =>
   [...withoutCode(textOf(from)).matchAll(/\]\(([^)\s]+)\)/g)].flatMap(([, target]) => {
     const [path, anchor] = `${target}`.split("#");
@@ -54,9 +59,7 @@ const links: Link[] = pages.flatMap((from) =>
 
 test("every link leads to a file, and to a heading where it names one", () => {
   expect(links.length).toBeGreaterThan(50);
-  const broken = links.filter(
-    ({ to, anchor }) => !existsSync(to) || (anchor !== undefined && !headingsOf(to).map(anchorOf).includes(anchor)),
-  );
+  const broken = links.filter(isBroken);
   expect(
     broken.map(({ from, to, anchor }) => `${relative(root, from)}: ${relative(root, to)}#${anchor ?? ""}`),
   ).toEqual([]);
@@ -83,37 +86,51 @@ test("every page of the manual can be reached from the README", () => {
   for (const page of reached) {
     for (const { from, to } of links) if (from === page && to.endsWith(".md")) reached.add(to);
   }
-  const manual = pages.filter((path) => relative(root, path).startsWith("docs"));
+  const manual = currentPages.filter((path) => relative(root, path).startsWith("docs"));
   expect(manual.filter((path) => !reached.has(path)).map((path) => relative(root, path))).toEqual([]);
 });
 
 test("the index lists every page of the manual but the formats, which have their own", () => {
   const index = join(root, "docs/README.md");
   const listed = new Set(links.filter(({ from }) => from === index).map(({ to }) => to));
-  const unlisted = pages.filter((path) => !listed.has(path)).map((path) => relative(root, path));
+  const unlisted = currentPages.filter((path) => !listed.has(path)).map((path) => relative(root, path));
   expect(unlisted.filter((path) => /^docs\/(?!formats\/|README)/.test(path))).toEqual([]);
 });
 
 test("the pages and sections that released versions refer to still exist", () => {
   const released = [
+    "formats/snapshot.md",
+    "formats/store.md",
+    "guide/backup.md",
+    "guide/security.md",
+    "guide/sizing.md#how-many-shards",
+    "operations.md#a-damaged-node",
     "run/backup.md",
     "run/configuration.md",
     "run/data.md",
+    "run/failed-commands.md",
     "run/install.md",
     "run/kubernetes.md",
     "run/machines.md",
     "run/migrate.md",
-    "run/operations.md",
+    "run/object-storage.md",
+    "run/operations.md#a-damaged-node",
+    "run/operations.md#a-lost-node",
+    "run/operations.md#corrupt-data",
+    "run/operations.md#volume-snapshots",
     "run/recovery.md",
     "run/security.md",
     "run/upgrade.md",
+    "run/verify.md",
+    "security.md",
     "use/commands.md",
     "use/limits.md",
   ];
-  expect(released.filter((page) => !existsSync(join(root, "docs", page)))).toEqual([]);
-  expect(headingsOf(join(root, "docs/run/operations.md"))).toEqual(
-    expect.arrayContaining(["A damaged node", "A lost node", "Corrupt data"]),
-  );
+  const missing = released.filter((target) => {
+    const [page, anchor] = target.split("#");
+    return isBroken({ to: join(root, "docs", `${page}`), anchor });
+  });
+  expect(missing).toEqual([]);
 });
 
 test("`npm run suites` describes every long suite", () => {

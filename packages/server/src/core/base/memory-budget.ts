@@ -1,5 +1,5 @@
 /**
- * The memory budget of a node, and the limits that follow from it. docs/run/sizing.md explains them to operators.
+ * The memory budget of a node, and the limits that follow from it. docs/run/scaling.md explains them to operators.
  *
  * The budget limits what a node admits and caches. Nodes of one cluster may have different budgets, so the state
  * machine must never use it.

@@ -124,7 +124,7 @@ function memoryFields({ serverInfo, clients, status }: InfoSources): Field[] {
 }
 
 /**
- * The memory budget and its users (docs/run/sizing.md). `maxmemory` stays 0, because the budget does not limit data.
+ * The memory budget and its users (docs/run/scaling.md). `maxmemory` stays 0, because the budget does not limit data.
  */
 function budgetFields(
   { budget, budgetUse }: InfoSources["serverInfo"],
