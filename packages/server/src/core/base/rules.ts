@@ -215,6 +215,9 @@ const FIRST_LEVELS = {
   // Level 5: slow and stuck disks
   /** Nodes tell each other the state and the sync latency of their disks. */
   reportsDiskHealth: 5,
+  // Level 5: restarts
+  /** A restarted node tells its peers which leadership it accepts next. */
+  pacesLeaderReturn: 5,
   // Level 5: copysets
   /** The membership can name the nodes to which an operator's rebalance moves each shard. */
   hasReplicaTargets: 5,

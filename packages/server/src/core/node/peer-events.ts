@@ -163,6 +163,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.dataSize.receive(message.sizes);
       case MessageTag.diskReport:
         return deps.diskMonitor.receive(from, message.report);
+      case MessageTag.returnNotice:
+        return deps.leadership.onReturnNotice(from, message.notice, deps.env.monotonicMs());
       case MessageTag.coordinatorSaturated:
         return deps.saturation.onReport();
       case MessageTag.mapRequest:
