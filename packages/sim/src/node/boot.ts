@@ -358,6 +358,7 @@ class LateEvents implements LogHandler, PeersHandler {
     this.#components?.logEvents.onTruncated(group, index);
   };
 
+  readonly onWritten: LogHandler["onWritten"] = () => this.#components?.logEvents.onWritten();
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => {
     this.#options.world.coverage.count("log write slow");
     this.#components?.logEvents.onSlowWrite(runningMs);

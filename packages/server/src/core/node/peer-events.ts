@@ -123,6 +123,7 @@ export class PeerEvents implements PeerLinksHandler {
         const replica = deps.replicas.get(message.group);
         if (replica === undefined || replica.stopped !== undefined || deps.stoppedReplicas.ignores(replica, from))
           return;
+        replica.messagesReceived += 1;
         return deps.raft.step(replica.group, message.message);
       }
       case MessageTag.transfer: {

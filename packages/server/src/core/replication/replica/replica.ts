@@ -51,6 +51,8 @@ export class Replica implements ReplicaView, StateEvents {
   term: Term = toTerm(0);
   /** The commit index (see `ReplicaView.committed`). It is 0 until the Raft core first reports one in this process. */
   committed: Index = toIndex(0);
+  /** The number of Raft messages from peers. */
+  messagesReceived = 0;
   /** The number of leader changes that this replica has seen. */
   leaderChanges = 0;
   /** A term has begun whose leader is not known yet. Some replica is campaigning, perhaps for a leadership transfer. */
@@ -101,6 +103,11 @@ export class Replica implements ReplicaView, StateEvents {
 
   get applied(): Index {
     return this.#state.stateMachine.applied.index;
+  }
+
+  /** True if the Raft core has not delivered all committed entries. It delivers only those that are durable here. */
+  get awaitsCommittedEntries(): boolean {
+    return this.applied + this.#state.applier.length < this.committed;
   }
 
   /** The applied index that the store has durably flushed. */
