@@ -2,6 +2,7 @@ import {
   coverageProbe,
   type GroupId,
   type Index,
+  META_GROUP,
   NO_REPLICA,
   type ReplicaId,
   SherdError,
@@ -193,7 +194,7 @@ export class Replica implements ReplicaView, StateEvents {
    */
   applyAndServe(): boolean {
     if (this.stopped !== undefined || this.commandStop !== undefined) return false;
-    const before = this.applied;
+    const { index: before, term: termBefore } = this.stateMachine.applied;
     const wasInDoubt = !this.leads && this.requests.hasWritesInDoubt;
     let isOutOfTime = false;
     try {
@@ -206,6 +207,8 @@ export class Replica implements ReplicaView, StateEvents {
     if (this.applied > before) {
       this.#node.admission.foregroundLoad.entries += this.applied - before;
       this.#node.raft.applied(this.group, this.applied);
+      // The coordinator and the Raft core have already run in this iteration. They act on a new map or term.
+      if (this.group === META_GROUP || this.stateMachine.applied.term !== termBefore) this.wake();
     }
     if (this.#state.applier.stop !== undefined) this.#stopAtCommand();
     if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.onWritesResolved(this);
@@ -306,6 +309,8 @@ export class Replica implements ReplicaView, StateEvents {
     if (at === undefined) return;
     this.configurations += 1;
     this.#node.raft.applied(this.group, at);
+    // The Raft core leaves a joint configuration when it gets this report, which does not ask for a call by itself.
+    this.#node.env.requestIteration();
     this.wake();
   }
 
