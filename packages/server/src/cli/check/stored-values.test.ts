@@ -137,6 +137,28 @@ test("the pages of strings and of split elements are checked too", async () => {
   ]);
 });
 
+test("a document's chunks must exist and match their summaries", async () => {
+  const [log, replica] = [new Entries().raise(), new Replica(1 << 30)];
+  log.add(`json.set {k}doc $ [${"1234,".repeat(16_000)}0]`);
+  replica.apply(log);
+  replica.flush();
+  expect(await check(replica)).toEqual({ problems: [], checked: { keys: 1, values: 1, pages: 10 } });
+  const [key, value] = (await pagesOf(replica))[3] as [Uint8Array, Uint8Array];
+  // The text stays valid, but has one element less.
+  const made = value.slice();
+  made[made.indexOf(",".charCodeAt(0), 100)] = "7".charCodeAt(0);
+  const { env } = replica.world;
+  new DataView(made.buffer).setUint32(
+    made.length - 4,
+    env.checksum(made.subarray(0, -4), env.checksum(key.subarray(4))),
+    true,
+  );
+  write(replica, (batch) => batch.put(key, made));
+  expect((await check(replica)).problems).toEqual(["{k}doc: its page 19 does not match its summary"]);
+  write(replica, (batch) => batch.delete(key));
+  expect((await check(replica)).problems).toEqual(["{k}doc: its page 19 is missing or corrupt"]);
+});
+
 test("a leaked page is reported as a note", async () => {
   const replica = filled();
   const [[key, value]] = (await pagesOf(replica)) as [[Uint8Array, Uint8Array]];

@@ -48,6 +48,8 @@ export const COVERAGE_PROBES = [
   "forward: write timed out before it was sent",
   "forward: write with an unknown outcome retried",
   "forward: writes without a reply sent again",
+  "json: chunks edited",
+  "json: chunks merged",
   "keyspace: clear or swap waits for locks",
   "leadership: given to the node with the traffic",
   "leadership: given to the preferred replica",

@@ -204,6 +204,8 @@ const FIRST_LEVELS = {
   // Level 5: JSON paths and serialized values
   /** A JSON path fails if it has an operator that is not supported, or compares several values at once. */
   refusesAmbiguousJsonPaths: 5,
+  /** A large JSON document is stored in chunks, and the paths of one command share an index. */
+  hasChunkedJson: 5,
   /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 81. */
   acceptsRdbVersion81: 5,
   // Level 5: escalation
