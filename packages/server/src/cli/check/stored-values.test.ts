@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, LEVEL_2, latin1, SLOT_COUNT } from "../../core/base/index.ts";
+import { groupId, LEVEL_2, LEVEL_4, latin1, SLOT_COUNT } from "../../core/base/index.ts";
 import type { Engine } from "../../core/env/index.ts";
 import { Entries, Replica } from "../../core/execution/state-machine/testing/replica.ts";
 import { TestCluster } from "../../core/replication/coordinator/testing/cluster.ts";
@@ -236,7 +236,7 @@ test.each([
   [/^k: .*Bloom filter/, "bf.insert k capacity 100000 items a"],
 ])("a value whose pages are intact, but are those of a string, is reported: %s", async (problem, command) => {
   const [replica, other] = [command, `set k ${"y".repeat(1_100_002)}`].map((line) => {
-    const [log, one] = [new Entries().raise(), new Replica(1 << 30)];
+    const [log, one] = [new Entries().raise(LEVEL_4), new Replica(1 << 30)];
     log.add(line, "json.set small $ {}", "bf.add tiny a");
     one.apply(log);
     one.flush();
