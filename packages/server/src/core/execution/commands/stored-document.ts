@@ -32,6 +32,8 @@ import type { CommandContext } from "./types.ts";
 
 /** A command that misses a chunk after this many loads fetches all of them, which bounds its restarts. */
 const READ_AHEAD_FROM_LOADS = 6;
+/** Up to this length, one fetch of all chunks is cheaper than several of one, above all for the coordinator. */
+const FETCHED_WHOLE_BYTES_MAX: number = 256 * 1024;
 /** An index of a blob pays off from this many paths on, unless the blob is shorter than this share of a chunk. */
 const INDEXED_PATHS_MIN = 4;
 const INDEXED_CHUNK_SHARE_MIN: number = 1 / 8;
@@ -73,7 +75,10 @@ class ChunkPages implements ChunkSource {
     for (const chunk of unread) {
       chunk.bytes = this.#context.pages.page(this.#slot, this.id, chunk.page as number);
       if (chunk.bytes !== undefined) continue;
-      this.readAhead(this.#loads > READ_AHEAD_FROM_LOADS ? this.stored : unread);
+      const length = this.stored.reduce((sum, { summary }) => sum + summary.length, 0);
+      const fetchesAll = this.#loads > READ_AHEAD_FROM_LOADS || length <= FETCHED_WHOLE_BYTES_MAX;
+      // Nearly every path needs the last chunk.
+      this.readAhead(fetchesAll ? this.stored : [...unread, ...this.stored.slice(-1)]);
       abortCommand();
     }
   }

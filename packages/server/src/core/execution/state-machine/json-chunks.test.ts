@@ -78,11 +78,13 @@ test("replies and charges do not depend on the cache, also in transactions and s
 test.each([
   [`json.get ${TAG}0`, 2],
   [`json.get ${TAG}0 $.m399`, 8],
+  [`json.get ${TAG}short $.m399`, 2],
   [`json.mget ${TAG}0 ${TAG}1 ${TAG}2 $.m399`, 2],
 ])("a cold %s needs at most %i fetches", (line, fetchesMax) => {
   const shard = new Shard(0, 64);
-  const members = Array.from({ length: 400 }, (_, at) => `"m${at}":${at}`);
+  const members = Array.from({ length: 400 }, (_, at) => `"m${at}":"${`${at}`.padEnd(700, "x")}"`);
   for (const key of [0, 1, 2]) shard.run(`json.set ${TAG}${key} $ {${members.join()}}`);
+  shard.run(`json.set ${TAG}short $ {${members.slice(-100).join()}}`);
   shard.flush();
   const fetch = vi.spyOn(shard.keyspace, "fetch");
   expect(shard.read(line)).toContain("399");
