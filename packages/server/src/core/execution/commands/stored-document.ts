@@ -1,6 +1,6 @@
 /** Chooses between the stored forms of a JSON document, a blob or chunks, and hides them from all commands. */
 
-import { coverageProbe, rulesAt, type Slot } from "../../base/index.ts";
+import { coverageProbe, type Paging, rulesAt, type Slot } from "../../base/index.ts";
 import {
   allOf,
   CHUNK_BYTE_WORK,
@@ -38,10 +38,12 @@ const FETCHED_WHOLE_BYTES_MAX: number = 256 * 1024;
 const INDEXED_PATHS_MIN = 4;
 const INDEXED_CHUNK_SHARE_MIN: number = 1 / 8;
 
+const scaleOf = ({ editedRowBytesMax, stringPageBytes }: Paging): number =>
+  Math.max(editedRowBytesMax, stringPageBytes);
 /** These are 8 KiB and 64 KiB, unless a test has lowered the sizes of pages. */
-const chunkBytesOf = ({ pages }: CommandContext): number => pages.paging.editedRowBytesMax / 2;
+const chunkBytesOf = ({ pages }: CommandContext): number => scaleOf(pages.paging) / 2;
 const blobBytesMaxOf = ({ pages, level }: CommandContext): number =>
-  rulesAt(level).hasChunkedJson ? 4 * pages.paging.editedRowBytesMax : Number.POSITIVE_INFINITY;
+  rulesAt(level).hasChunkedJson ? 4 * scaleOf(pages.paging) : Number.POSITIVE_INFINITY;
 
 export const chargeOf =
   (context: CommandContext): Charge =>

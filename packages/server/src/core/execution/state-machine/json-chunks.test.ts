@@ -18,7 +18,7 @@ class Shard extends Replica {
   readonly #log = new Entries().raise();
 
   constructor(cacheBytes: number, editedRowBytesMax: number) {
-    super(cacheBytes, { paging: { ...PAGING, editedRowBytesMax } }, 65_536, {
+    super(cacheBytes, { paging: { ...PAGING, editedRowBytesMax, stringPageBytes: 4 } }, 65_536, {
       lua: testLua,
       shardOf: () => groupId(1),
       onEffect: () => undefined,

@@ -11,7 +11,7 @@ import type { Reply } from "../types.ts";
 
 function rowsWithChunksOf(chunkBytes: number): Rows {
   const rows = new Rows();
-  rows.pages.paging = { ...PAGING, editedRowBytesMax: 2 * chunkBytes };
+  rows.pages.paging = { ...PAGING, editedRowBytesMax: 2 * chunkBytes, stringPageBytes: 2 };
   return rows;
 }
 
