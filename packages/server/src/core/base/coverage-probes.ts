@@ -121,6 +121,7 @@ export const COVERAGE_PROBES = [
   "restart: commit index beyond the log's end",
   "restart: log reset to the store's applied index",
   "restore: value with pages",
+  "router: finish deferred",
   "router: no leader for too long",
   "router: waits for writes in doubt",
   "router: write follows forwarded writes in flight",
