@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { LEVEL_4, LEVEL_5, latin1, PAGING, SeededRandom } from "../../../base/index.ts";
+import { LEVEL_4, LEVEL_5, PAGING, SeededRandom } from "../../../base/index.ts";
 import { scaled } from "../../../base/testing/scale.ts";
 import { CHUNKS_MAX, ChunkedText, Summarizer } from "../../../json/index.ts";
 import { chunksOf, idOf, isChunkedBlob } from "../../../storage/btree/index.ts";
