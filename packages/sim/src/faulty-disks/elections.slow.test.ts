@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FIRST_DISK_MONITOR_SEED } from "../node/boot.ts";
 import { Scenario } from "../testing/scenario.ts";
 
-test.each([500, 1_800])("a shard elects and keeps a leader although all syncs take %i ms", (syncMs) => {
+test.each([400, 500, 1_800])("a shard elects and keeps a leader although all syncs take %i ms", (syncMs) => {
   const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
   const { hosts, elections } = scenario.cluster;
   const writeFor = (seconds: number): void => {

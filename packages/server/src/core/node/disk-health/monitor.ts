@@ -36,6 +36,8 @@ const STALLED_TRANSFER_MS = 250;
 const SLOW_TRANSFER_MS = 5_000;
 /** In an election, the candidate and then a voter each wait for the WAL write in flight and for their own. */
 const SYNCS_PER_ELECTION = 4;
+/** Even on idle disks, a transfer's target and then a voter must sync, and the leader waits only one election timeout. */
+const SYNCS_PER_TRANSFER_MIN = 2;
 /** The latency may be out of date, so it must not delay an election for long. */
 const ELECTION_SLOWDOWN_MAX = 16;
 /** Each state is recorded in the event log at most once in this time. */
@@ -144,7 +146,7 @@ export class DiskMonitor {
     this.#state = this.#findState(nowMs);
     this.#backoff.tick(nowMs, this.#state !== "ok");
     eligibility.diskUnhealthy = this.#backoff.remainingMs > 0;
-    eligibility.electionsAreSlow = (this.#latency.ms ?? 0) >= ELECTION_TICKS * TICK_MS;
+    eligibility.electionsAreSlow = SYNCS_PER_TRANSFER_MIN * (this.#latency.ms ?? 0) >= ELECTION_TICKS * TICK_MS;
     eligibility.diskStalled = this.isStalled;
     if (this.#state !== before) {
       hints.send();
