@@ -22,7 +22,7 @@ const mayImport = {
   raft: ["env"],
   wal: ["env", "raft"],
   store: ["env"],
-  btree: ["json"],
+  btree: [],
   json: [],
   bloom: [],
   rdb: ["json", "bloom"],

@@ -29,5 +29,4 @@ export const MessageTag = {
   dataSizes: 79,
   diskReport: 83,
   coordinatorSaturated: 86,
-  returnNotice: 88,
 } as const;

@@ -106,7 +106,7 @@ export class World {
       env,
       disk,
       options,
-      { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
+      { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
       ready,
     );
   }
