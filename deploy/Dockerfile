@@ -1,10 +1,10 @@
 # Build it in the repository's root: docker build --file deploy/Dockerfile --tag sherd .
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm ci --no-audit --no-fund && npm pack --pack-destination /
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /sherd-*.tgz /
 RUN npm install --global --ignore-scripts --no-audit --no-fund /sherd-*.tgz \
   && rm -r /sherd-*.tgz /root/.npm \

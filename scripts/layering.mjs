@@ -22,7 +22,7 @@ const mayImport = {
   raft: ["env"],
   wal: ["env", "raft"],
   store: ["env"],
-  btree: [],
+  btree: ["json"],
   json: [],
   bloom: [],
   rdb: ["json", "bloom"],

@@ -96,7 +96,7 @@ async function bare(path: string, zeroed: boolean): Promise<Result> {
 
 function open(directory: string, options: LogOptions): Promise<Log> {
   const disk = openPlatformDisk(directory, env);
-  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
+  const handler = { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
   return new Promise((resolve) => openLog(env, disk, options, handler, resolve));
 }
 

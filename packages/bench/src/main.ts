@@ -7,6 +7,7 @@
  *   redis       this build compared with Redis Cluster
  *   cross-shard transactions and BullMQ over several shards, and their effect on single-key commands
  *   json        reads and writes of JSON documents beside Kvrocks
+ *   json-edits  the CPU time of JSON commands, optionally beside another build
  *   keys        throughput, memory and crash recovery time of three nodes as the number of keys grows
  *   idle        CPU usage of idle nodes
  *   compare     this build compared with another build
@@ -31,6 +32,7 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   redis: "./redis/main.js",
   "cross-shard": "./cross-shard/main.js",
   json: "./json.js",
+  "json-edits": "./json-edits.js",
   keys: "./keys.js",
   idle: "./idle.js",
   compare: "./cluster/compare.js",

@@ -4,13 +4,15 @@
 // take up to 32 threads (platform/thread-pool.ts).
 process.env.UV_THREADPOOL_SIZE ??= "48";
 
+// V8 may drop or change any flag, so later versions of Node get none. The compilers keep their defaults in all versions,
+// because no other setting has warmed a node up faster (docs/inside/speed.md).
+const TESTED_NODE_MAX = 26;
+
 // After an idle period, V8 starts a full garbage collection whenever the heap has grown by 30 %. A node's heap is small,
 // and buffers in flight count toward it, so under load that caused a pause of 10 ms or more every second. 300 % is the
 // factor that V8 itself uses for a busy program.
-const { setFlagsFromString } = require("node:v8");
-setFlagsFromString("--heap-growing-percent=300");
-// A command passes through more short functions than V8 inlines by default.
-setFlagsFromString("--max-inlined-bytecode-size=1000");
-setFlagsFromString("--max-inlined-bytecode-size-cumulative=2500");
+if (Number.parseInt(process.versions.node, 10) <= TESTED_NODE_MAX) {
+  require("node:v8").setFlagsFromString("--heap-growing-percent=300");
+}
 
 void import(`../${require("./build.cjs").folder()}/cli/main.js`);

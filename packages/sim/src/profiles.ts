@@ -299,6 +299,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.3,
   },
+  "leader-return": {
+    what: "a node restarts under load, and must take its leaderships back one at a time",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   "full-disks": {
     what: "all disks are nearly full at times, with crashes, retries and requests over several shards",
     faults: ["crash", "cut", "transfer leader"],
@@ -373,7 +380,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
 
 /** Seeds below this one skip the profiles of `ONLY_IN_HIGH_SEEDS`, so that the cached seeds keep their profiles. */
 const ALL_PROFILES_SEED_MIN = 2000n;
-const ONLY_IN_HIGH_SEEDS = ["machines", "growth", "faulty-disks"];
+const ONLY_IN_HIGH_SEEDS = ["machines", "growth", "faulty-disks", "leader-return"];
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {

@@ -5,23 +5,13 @@
  */
 
 import { readFileSync } from "node:fs";
-import { encodeCommand } from "@sherd/client/protocol";
-import { TickClock } from "sherd/core/node";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
-import { expect, onTestFinished, test } from "vitest";
-import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
-import { patched } from "./bugs/cross-shard-bugs.ts";
-import type { Sabotage, SimHost } from "./node/index.ts";
+import { expect, test } from "vitest";
 import { COSTS, CostCounter } from "./testing/cost-counter.ts";
-import { Scenario } from "./testing/scenario.ts";
-import { ClientConnection } from "./workload/connection.ts";
-import { Random } from "./world/index.ts";
+import { SteadyScenario } from "./testing/steady-scenario.ts";
 
 const FILE = "./request-costs.txt";
 const UPDATE = "If that is intended, run `npx vitest run request-costs -u`, and give the reason in the commit.";
 const REPETITIONS = 10;
-/** This outlasts the work that follows a reply. */
-const SETTLE_MS = 30;
 
 /** The first node leads all groups. The keys a, b and c are in three shards. */
 const REQUESTS = [
@@ -31,35 +21,10 @@ const REQUESTS = [
   { name: "cross-shard batch", node: 0, command: "mset a 1 b 1 c 1", reply: "OK" },
 ] as const;
 
-const install = (hooks: Sabotage): void => onTestFinished(hooks.patch!());
-
-function moveLeadersTo(scenario: Scenario, target: SimHost): void {
-  for (const replica of target.node!.replicas()) {
-    const { node, process } = scenario.cluster.hosts.find((host) => host.node!.replicaOf(replica.group)!.leads)!;
-    process!.run(() => {
-      node!.raft.transferLeader(replica.group, replica.id);
-      node!.requestIteration();
-    });
-    scenario.waitUntil("the transfer", () => replica.leads);
-  }
-  scenario.runFor(SETTLE_MS);
-}
-
-function repeat(scenario: Scenario, request: (typeof REQUESTS)[number]): void {
-  const { world, cluster } = scenario;
-  const [name = "", ...args] = request.command.split(" ");
-  const replies: string[] = [];
-  const host = cluster.hosts[request.node]!;
-  const connection = ClientConnection.open(world, world.random.stream("clients"), host, false, {
-    onReply: (reply) => void replies.push(shown(reply)),
-    onBroken: () => undefined,
-  })!;
-  for (let sent = 1; sent <= REPETITIONS; sent += 1) {
-    connection.send(encodeCommand([name, ...args]));
-    scenario.waitUntil(`the reply to the ${request.name}`, () => replies.length === sent);
-    expect(replies.at(-1)).toContain(request.reply);
-  }
-  scenario.runFor(SETTLE_MS);
+function repeat(scenario: SteadyScenario, { node, command, reply }: (typeof REQUESTS)[number]): void {
+  const client = scenario.connect(node);
+  for (let count = 0; count < REPETITIONS; count += 1) expect(client.ask(command)).toContain(reply);
+  scenario.settle();
 }
 
 const lineOf = (label: string, cells: readonly string[]): string =>
@@ -78,12 +43,11 @@ function differences(before: string, after: string): string[] {
 }
 
 test("a lone request causes the recorded work on each node", async () => {
-  install(patched(Random, () => ({ between: (low, high) => (low + high) / 2, chance: () => false })));
   const counter = new CostCounter();
-  const scenario = new Scenario(1n, counter.hooks, {}, 0, NEW_DIRECTORY, {}, 3);
+  const scenario = new SteadyScenario(counter.hooks);
   const { hosts } = scenario.cluster;
-  install(patched(TickClock, () => ({ onTimer: () => undefined })));
-  moveLeadersTo(scenario, hosts[0]!);
+  scenario.stopTicks();
+  scenario.gatherLeaders();
   let table = lineOf("per request", ["node 1", "node 2", "node 3"]);
   for (const request of REQUESTS) {
     // The first requests open sessions and fill caches.

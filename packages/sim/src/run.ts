@@ -18,6 +18,7 @@ import { EVICTION, playEviction } from "./eviction/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
+import { LEADER_RETURN, playLeaderReturn } from "./leader-return/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
 import { GROWTH, MACHINES, playGrowth, playMachines } from "./machines/index.ts";
@@ -121,6 +122,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
+    if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);
     if (options.profile === MACHINES) return runScripted(options, playMachines);

@@ -51,7 +51,8 @@ class StallScenario extends Scenario {
             },
           }),
       },
-      {},
+      // The pipeline of `writeColdKey` can fill a whole entry, which must fit into a frame.
+      { frameBytesMax: 384 * 1024 },
       0,
       undefined,
       { store: { cacheBytesMax: 64 * 1024 } },

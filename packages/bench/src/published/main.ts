@@ -13,6 +13,7 @@ import { inspect, parseArgs } from "node:util";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { measureApplications } from "./applications.ts";
+import { measureCurve } from "./curve.ts";
 import { measureFailovers } from "./failover.ts";
 import { pagesOf, RESULTS_FILE, ROOT } from "./pages.ts";
 import { requireBundle, versionOf } from "./programs.ts";
@@ -37,6 +38,7 @@ interface PartPlan {
 
 const PARTS: Readonly<Record<string, PartPlan>> = {
   applications: { peers: ["Valkey", "Kvrocks"], measure: measureApplications },
+  curve: { peers: ["Valkey"], measure: measureCurve },
   commands: { peers: ["Valkey", "Kvrocks"], measure: measureStalls },
   cluster: { peers: ["Valkey"], measure: measureClusterClient },
   plain: { peers: ["Valkey", "Kvrocks", "etcd"], measure: measurePlainClient },

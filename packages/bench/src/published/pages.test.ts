@@ -44,6 +44,17 @@ test("applications are summed up by geometric means, and a failure is shown with
   expect(pages.get("docs/run/performance.md")).toContain('- "two" fails on Kvrocks: `ERR no`');
 });
 
+test("the page shows the curve, and says which rates never were level", () => {
+  const rates = [100, 400, 600, ...Array.from({ length: 15 }, () => 1_000)];
+  const pageOf = (measurements: Measurements) => pagesOf({ curve: part(measurements) }).get("docs/run/performance.md");
+  expect(pageOf({ curve: { rates, isLevel: true } })).toContain("half of that in second 3, and 90 % in second 4");
+  expect(pageOf({ curve: { rates, isLevel: false } })).toContain("still rising after 18 s");
+  const load = { name: "SET", isHeadline: false, rounds: [{ sherd: sample(1) }] };
+  expect(pageOf({ loads: [{ ...load, section: "plain", stillRising: ["sherd"] }] })).toContain(
+    '"SET" was still rising',
+  );
+});
+
 test("large commands show their time and the waits of other clients", () => {
   const rounds = [
     { sherd: { tookMs: 912, waitMs: 800, otherShardWaitMs: 61.4 }, valkey: { tookMs: 300, waitMs: 200 } },

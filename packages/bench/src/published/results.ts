@@ -1,4 +1,5 @@
 import type { Machine } from "../machine.ts";
+import type { WarmUp } from "./level.ts";
 
 /** The systems, with their names in the tables, in the order of the columns. */
 export const SYSTEMS = {
@@ -41,6 +42,8 @@ export interface LoadResult extends Row<Sample> {
   readonly section: Section;
   /** The README's tables have this load. */
   readonly isHeadline: boolean;
+  /** The systems whose rate was still rising at the end of their warm-up. */
+  readonly stillRising?: readonly System[];
 }
 
 /** One run of one large command against one system. */
@@ -58,7 +61,12 @@ export interface FailoverResult {
   readonly kills: readonly { readonly gapMs: number }[];
 }
 
+/** A curve's final rate is the median of this many seconds. */
+export const CURVE_WINDOW_SECONDS = 15;
+
 export interface Measurements {
+  /** The rate of a new cluster in each second. */
+  readonly curve?: WarmUp;
   readonly loads?: readonly LoadResult[];
   readonly commands?: readonly Row<Timing>[];
   readonly failovers?: readonly FailoverResult[];

@@ -1,5 +1,6 @@
 import { cpuSecondsOf } from "@sherd/testkit";
 import { untilIdle } from "./idle.ts";
+import { untilLevel } from "./level.ts";
 import {
   type BySystem,
   type LoadResult,
@@ -49,11 +50,18 @@ export class Turns<Measurement> {
   }
 
   /** Round 0 is the warm-up, of which only a failure is kept. */
-  async take(round: number, system: System, measure: () => Promise<Measurement>): Promise<void> {
-    if (system in this.#failures) return;
-    try {
+  take(round: number, system: System, measure: () => Promise<Measurement>): Promise<void> {
+    return this.attempt(system, async () => {
       const measurement = await measure();
       if (round > 0) this.#rounds[round - 1] = { ...this.#rounds[round - 1], [system]: measurement };
+    });
+  }
+
+  /** Runs `work` unless the system has failed before, and records its failure. */
+  async attempt(system: System, work: () => Promise<void>): Promise<void> {
+    if (system in this.#failures) return;
+    try {
+      await work();
     } catch (error) {
       this.#failures[system] = (error as Error).message;
       for (const measurements of this.#rounds) delete measurements[system];
@@ -75,8 +83,19 @@ export function inTime<Result>(work: Promise<Result>, plannedSeconds = 0): Promi
   });
 }
 
-/** The length of a warm-up, as a fraction of a round. Only sherd has to compile its code. */
-const warmUpOf = (system: System): number => (system === "sherd" || system === "oneShard" ? 1 / 2 : 1 / 8);
+/** A sample of a warm-up lasts half a round. */
+const WARM_UP_WINDOW = 2;
+const WARM_UP_SAMPLES_MAX = 20;
+
+/** Returns false if the rate was still rising at the limit. Only sherd has to compile its code. */
+async function warmUp(system: System, runner: Runner, roundSeconds: number): Promise<boolean> {
+  if (system !== "sherd" && system !== "oneShard") {
+    await sample(runner, roundSeconds / 8, 0);
+    return true;
+  }
+  const rate = async (): Promise<number> => (await sample(runner, roundSeconds / 2, 0)).perSecond;
+  return (await untilLevel(rate, WARM_UP_WINDOW, WARM_UP_SAMPLES_MAX)).isLevel;
+}
 
 /**
  * The systems take turns, after a warm-up. Their order is fixed, because a longer pause would make
@@ -91,13 +110,18 @@ export async function measureLoads(
   for (const { name, isHeadline, runners } of loads) {
     process.stderr.write(`${section}: ${name}\n`);
     const turns = new Turns<Sample>(name);
-    for (let round = 0; round <= plan.rounds; round += 1) {
-      for (const [system, runner] of Object.entries(runners) as [System, Runner][]) {
-        const seconds = round === 0 ? plan.seconds * warmUpOf(system) : plan.seconds;
-        await turns.take(round, system, () => sample(runner, seconds, round));
-      }
+    const systems = Object.entries(runners) as [System, Runner][];
+    const stillRising: System[] = [];
+    for (const [system, runner] of systems) {
+      await turns.attempt(system, async () => {
+        if (!(await warmUp(system, runner, plan.seconds))) stillRising.push(system);
+      });
     }
-    results.push({ section, isHeadline, ...turns.row });
+    for (let round = 1; round <= plan.rounds; round += 1) {
+      for (const [system, runner] of systems)
+        await turns.take(round, system, () => sample(runner, plan.seconds, round));
+    }
+    results.push({ section, isHeadline, ...turns.row, ...(stillRising.length > 0 && { stillRising }) });
   }
   return results;
 }

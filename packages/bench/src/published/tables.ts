@@ -13,7 +13,9 @@ import {
   spreadsOf,
   systemsOf,
 } from "./figures.ts";
+import type { WarmUp } from "./level.ts";
 import {
+  CURVE_WINDOW_SECONDS,
   type FailoverResult,
   type LoadResult,
   type Measurements,
@@ -28,6 +30,7 @@ import {
 
 const NOT_MEASURED = "The stored results do not have these figures.";
 const REASON_CHARACTERS_MAX = 160;
+const CURVE_SECONDS = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 45, 60, 90];
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `|${cells.map((cell) => (cell ? ` ${cell} ` : " ")).join("|")}|`;
@@ -75,7 +78,25 @@ export function ratesTable(loads: readonly LoadResult[], control: System = "valk
     each(load, "p99Ms", "ms"),
   ]);
   const head = ["", ...headsOf(systems), `sherd / ${SYSTEMS[control]}`, "spread", "CPU time per operation", "p99"];
-  return paragraphs(table(head, rows), reasonsOf(loads));
+  const rising = loads.flatMap(({ name, stillRising = [] }) =>
+    stillRising.map((system) => `- The rate of "${name}" was still rising after the warm-up of ${SYSTEMS[system]}.`),
+  );
+  return paragraphs(table(head, rows), reasonsOf(loads), rising.join("\n"));
+}
+
+function curveTable(curve: WarmUp | undefined): string {
+  if (curve === undefined) return "";
+  const { rates, isLevel } = curve;
+  const final = median(rates.slice(-CURVE_WINDOW_SECONDS));
+  const secondOf = (share: number): number => rates.findIndex((rate) => rate >= share * final) + 1;
+  const seconds = CURVE_SECONDS.filter((second) => second <= rates.length);
+  const shown = seconds.map((second) => figure(rates[second - 1] as number));
+  return paragraphs(
+    table(["second", ...seconds.map(String)], [["requests", ...shown]]),
+    isLevel
+      ? `The rate levels off at ${figure(final)}/s. It first reaches half of that in second ${secondOf(0.5)}, and 90 % in second ${secondOf(0.9)}.`
+      : `The rate was still rising after ${rates.length} s, at ${figure(final)}/s.`,
+  );
 }
 
 function applicationsSummary(loads: readonly LoadResult[]): string {
@@ -122,10 +143,11 @@ function failoverTable(failovers: readonly FailoverResult[]): string {
 }
 
 /** Formats the measurements of one part for the terminal. */
-export const reportOf = ({ loads = [], commands = [], failovers = [] }: Measurements): string =>
+export const reportOf = ({ loads = [], commands = [], failovers = [], curve }: Measurements): string =>
   paragraphs(
     ratesTable(loads.map((load) => ({ ...load, name: labelOf(load) }))),
     applicationsSummary(loads),
+    curveTable(curve),
     commandsTable(commands),
     failoverTable(failovers),
   );
@@ -180,6 +202,7 @@ export function blocksOf(results: Results, chartFile: string): Record<string, st
     applications: paragraphs(applicationsSummary(applications), ratesTable(applications)),
     overview: `![The rates as fractions of Valkey's](${chartFile})`,
     conditions: paragraphs(conditionsTable(parts), agreement(loadsIn(results, ...PUBLISHED_SECTIONS))),
+    curve: curveTable(results["curve"]?.curve),
     commands: commandsTable(results["commands"]?.commands ?? []),
     failover: failoverTable(results["failover"]?.failovers ?? []),
     headlines: headlines(results, Object.values(results)),

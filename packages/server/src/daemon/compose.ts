@@ -306,6 +306,7 @@ class EventForwarder implements LogHandler, PeersHandler {
 
   readonly onTruncated: LogHandler["onTruncated"] = (group, index) =>
     this.#components?.logEvents.onTruncated(group, index);
+  readonly onWritten: LogHandler["onWritten"] = () => this.#components?.logEvents.onWritten();
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#components?.logEvents.onSlowWrite(runningMs);
   readonly onFlushNeeded: LogHandler["onFlushNeeded"] = (groups) => this.#components?.logEvents.onFlushNeeded(groups);
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);

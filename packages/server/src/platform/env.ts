@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { randomInt } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { deflateRaw, inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
 import { SherdError } from "../core/base/index.ts";
@@ -19,7 +19,7 @@ export function platformEnv(options: HostEnvOptions): Env {
   return {
     monotonicMs: () => performance.now(),
     wallMs: () => Date.now(),
-    random32: () => randomBytes(4).readUInt32LE(0),
+    random32: () => randomInt(2 ** 32),
     checksum: (bytes, seed = 0) => zlibCrc32(bytes, seed),
     latin1: (bytes) => Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length),
     deflate: (bytes, done) => {

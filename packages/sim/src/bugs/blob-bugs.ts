@@ -1,5 +1,6 @@
 import { databaseOf, latin1, withDatabaseNumber } from "sherd/core/base";
 import { type CommandContext, type Handler, type Reply, slotOfKey } from "sherd/core/execution/commands";
+import { Summarizer } from "sherd/core/json";
 import { isInlineBlob, PagedString } from "sherd/core/storage/btree";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -44,6 +45,15 @@ const withoutLastPage =
     return run(replaceMethods(context, { pages: replaceMethods(context.pages, { putPage }) }), slot, args);
   };
 
+/** Only the length that JSON.ARRAPPEND returns shows this, because the text stays intact. */
+const commasUncounted = (): Sabotage =>
+  patched(Summarizer, ({ next }) => ({
+    next(bytes) {
+      const summary = next.call(this, bytes);
+      return summary.state === 0 || summary.lowestDepth < 2 ? summary : { ...summary, commas: 0 };
+    },
+  }));
+
 /** BF.INSERT sets bits by writing single bytes. */
 const bitsOverwritten = (): Sabotage =>
   patched(PagedString, ({ write }) => ({
@@ -81,6 +91,15 @@ export const blobBugs: readonly Bug[] = [
     commandNames: ["json.set"],
     startsNew: true,
     breaks: "every page belongs to exactly one value",
+  },
+  {
+    name: "json-commas-uncounted",
+    what: "the summary of a chunk that starts within a string of an array counts no commas",
+    make: commasUncounted,
+    profile: "crashes",
+    commandNames: ["json.mget"],
+    startsNew: true,
+    breaks: "strict serializability",
   },
   {
     name: "bloom-bits-overwritten",

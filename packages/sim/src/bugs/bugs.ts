@@ -17,6 +17,7 @@ import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
+import { leaderReturnBugs } from "./leader-return-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
 import { levelBugs } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
@@ -460,6 +461,7 @@ export const bugs: readonly Bug[] = [
   ...clockBugs,
   ...machineBugs,
   ...diskHealthBugs,
+  ...leaderReturnBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...memberBugs,

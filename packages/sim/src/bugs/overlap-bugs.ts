@@ -9,6 +9,7 @@ import {
   UNREPORTED_VERSION,
 } from "sherd/core/execution/state-machine";
 import { FetchPolicy } from "sherd/core/replication/coordinator";
+import { FinishDeferral } from "sherd/core/replication/routing";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -71,6 +72,15 @@ const earlierBatchDiscarded = (): Sabotage =>
     },
   }));
 
+const unlockedWhenQueued = (): Sabotage =>
+  patched(FinishDeferral, ({ submit }) => ({
+    submit(replica, finish, args) {
+      const { lockingBatch } = replica.stateMachine;
+      if (lockingBatch !== undefined) lockingBatch.reads.blocksKey = () => false;
+      submit.call(this, replica, finish, args);
+    },
+  }));
+
 const QUIET = { profile: "fault-free", commandNames: ["multi"], startsNew: true } as const;
 
 export const overlapBugs: readonly Bug[] = [
@@ -97,5 +107,13 @@ export const overlapBugs: readonly Bug[] = [
     timing: () => provoked("finish"),
     ...QUIET,
     breaks: "strict serializability",
+  },
+  {
+    name: "queued-finish-unlocks",
+    what: "reads ignore a batch's locks once its finish is queued, so they miss an acknowledged write",
+    make: unlockedWhenQueued,
+    timing: () => provoked(),
+    ...QUIET,
+    breaks: ["strict serializability", "the bank's total never changes"],
   },
 ];

@@ -44,6 +44,8 @@ export const FIRST_COUNTING_SEED = 100n;
 export const FIRST_BACKPRESSURE_SEED = 1_000n;
 /** Lower seeds run without the disk monitor, except in the profile `faulty-disks`, so stalled nodes keep leading. */
 export const FIRST_DISK_MONITOR_SEED = 2_000n;
+/** In lower seeds, except in the profile `leader-return`, a restarted node accepts all its leaderships at once. */
+export const FIRST_LEADER_RETURN_SEED = 4_000n;
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
@@ -59,6 +61,7 @@ export interface BootOptions extends SimHostOptions {
   readonly clocks: Clocks;
   readonly disk: Disk;
   readonly diskOperations: (() => readonly DiskOperation[]) | undefined;
+  readonly skipsLeaderReturn: boolean;
   readonly engine: ObservedEngine;
   readonly applyMarker: ApplyMarker;
   /** The highest format level that this release supports. */
@@ -243,6 +246,7 @@ export class Boot {
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
         skipsFetchesEagerly: sizes.skipsFetchesEagerly,
+        skipsLeaderReturn: this.#options.skipsLeaderReturn,
         countsOnlyWithCeiling: world.seed < FIRST_COUNTING_SEED,
         comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,
@@ -354,6 +358,7 @@ class LateEvents implements LogHandler, PeersHandler {
     this.#components?.logEvents.onTruncated(group, index);
   };
 
+  readonly onWritten: LogHandler["onWritten"] = () => this.#components?.logEvents.onWritten();
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => {
     this.#options.world.coverage.count("log write slow");
     this.#components?.logEvents.onSlowWrite(runningMs);

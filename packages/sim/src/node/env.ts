@@ -76,6 +76,10 @@ export class SimEnv implements Env {
     this.#later(COMPRESS_MS, () => done(plain));
   }
 
+  get isIterationRequested(): boolean {
+    return this.#passWanted;
+  }
+
   requestIteration(): void {
     this.#process.request("requestIteration");
     if (this.#passWanted) return;

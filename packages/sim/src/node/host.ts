@@ -18,7 +18,14 @@ import { SimDisk } from "../disk/index.ts";
 import { type EngineKind, FIRST_SLOW_READS_SEED, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, FIRST_BACKPRESSURE_SEED, FIRST_DISK_MONITOR_SEED, type JoinState } from "./boot.ts";
+import {
+  BOOTSTRAPPED,
+  Boot,
+  FIRST_BACKPRESSURE_SEED,
+  FIRST_DISK_MONITOR_SEED,
+  FIRST_LEADER_RETURN_SEED,
+  type JoinState,
+} from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -125,6 +132,8 @@ export class SimHost {
   installed = true;
   /** Whether the next process watches the ages of its disk operations, and exchanges sync latencies. */
   monitorsDisk: boolean;
+  /** Whether the next process takes its leaderships back one at a time. */
+  pacesLeaderReturn: boolean;
   /** The name by which the cluster knows the node. */
   label: string;
   /** The cluster map from which the data directory was created. */
@@ -158,6 +167,7 @@ export class SimHost {
     this.#info = options.info;
     this.name = options.info.name;
     this.label = this.name;
+    this.pacesLeaderReturn = options.world.seed >= FIRST_LEADER_RETURN_SEED;
     this.monitorsDisk = options.world.seed >= FIRST_DISK_MONITOR_SEED;
     this.plan = options.plan;
     this.#hosts.add(options.info.addresses.host);
@@ -370,6 +380,7 @@ export class SimHost {
       clocks: this.clocks,
       disk: sabotage?.disk?.(mounted, { world: this.#world, process }) ?? mounted,
       engine: this.#makeEngine(process),
+      skipsLeaderReturn: !this.pacesLeaderReturn,
       diskOperations: this.monitorsDisk ? () => this.disk.operations.inFlight : undefined,
       applyMarker: this.#openMarker(process),
       releaseLevel: this.releaseLevel,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, LEVEL_2, latin1, SLOT_COUNT } from "../../core/base/index.ts";
+import { groupId, LEVEL_2, LEVEL_4, latin1, SLOT_COUNT } from "../../core/base/index.ts";
 import type { Engine } from "../../core/env/index.ts";
 import { Entries, Replica } from "../../core/execution/state-machine/testing/replica.ts";
 import { TestCluster } from "../../core/replication/coordinator/testing/cluster.ts";
@@ -137,6 +137,28 @@ test("the pages of strings and of split elements are checked too", async () => {
   ]);
 });
 
+test("a document's chunks must exist and match their summaries", async () => {
+  const [log, replica] = [new Entries().raise(), new Replica(1 << 30)];
+  log.add(`json.set {k}doc $ [${"1234,".repeat(16_000)}0]`);
+  replica.apply(log);
+  replica.flush();
+  expect(await check(replica)).toEqual({ problems: [], checked: { keys: 1, values: 1, pages: 10 } });
+  const [key, value] = (await pagesOf(replica))[3] as [Uint8Array, Uint8Array];
+  // The text stays valid, but has one element less.
+  const made = value.slice();
+  made[made.indexOf(",".charCodeAt(0), 100)] = "7".charCodeAt(0);
+  const { env } = replica.world;
+  new DataView(made.buffer).setUint32(
+    made.length - 4,
+    env.checksum(made.subarray(0, -4), env.checksum(key.subarray(4))),
+    true,
+  );
+  write(replica, (batch) => batch.put(key, made));
+  expect((await check(replica)).problems).toEqual(["{k}doc: its page 19 does not match its summary"]);
+  write(replica, (batch) => batch.delete(key));
+  expect((await check(replica)).problems).toEqual(["{k}doc: its page 19 is missing or corrupt"]);
+});
+
 test("a leaked page is reported as a note", async () => {
   const replica = filled();
   const [[key, value]] = (await pagesOf(replica)) as [[Uint8Array, Uint8Array]];
@@ -214,7 +236,7 @@ test.each([
   [/^k: .*Bloom filter/, "bf.insert k capacity 100000 items a"],
 ])("a value whose pages are intact, but are those of a string, is reported: %s", async (problem, command) => {
   const [replica, other] = [command, `set k ${"y".repeat(1_100_002)}`].map((line) => {
-    const [log, one] = [new Entries().raise(), new Replica(1 << 30)];
+    const [log, one] = [new Entries().raise(LEVEL_4), new Replica(1 << 30)];
     log.add(line, "json.set small $ {}", "bf.add tiny a");
     one.apply(log);
     one.flush();

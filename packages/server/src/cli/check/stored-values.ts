@@ -288,14 +288,14 @@ class TreeCheck implements ValueCheck {
   async #tree(root: number, leaf: Uint8Array | undefined, members: number, checkLeaf?: LeafCheck): Promise<void> {
     this.#checkLeaf = checkLeaf;
     this.#last = undefined;
-    const [page] = leaf === undefined ? await this.#pagesOf([root]) : [leaf];
+    const [page] = leaf === undefined ? await this.pagesOf([root]) : [leaf];
     const found = await this.#subtree(root, page as Uint8Array);
     if (leaf === undefined && found !== members)
       throw new CorruptValue(`its element count is ${members}, but it has ${found} elements`);
   }
 
   async stringPages(): Promise<void> {
-    for (const map of await this.#pagesOf(topPagesOf(this.head).map(({ page }) => page)))
+    for (const map of await this.pagesOf(topPagesOf(this.head).map(({ page }) => page)))
       await this.#visit(
         pagesBelow(map, false).map(({ page }) => page),
         PAGES_AT_ONCE,
@@ -305,7 +305,7 @@ class TreeCheck implements ValueCheck {
   async stringRange(from: number, to: number): Promise<Uint8Array> {
     // `stringPages` has counted these pages.
     const { pages } = this;
-    const bytes = await readStringRange(this.head, from, to, (numbers) => this.#pagesOf(numbers));
+    const bytes = await readStringRange(this.head, from, to, (numbers) => this.pagesOf(numbers));
     this.pages = pages;
     return bytes;
   }
@@ -314,7 +314,7 @@ class TreeCheck implements ValueCheck {
     throw new CorruptValue(what);
   }
 
-  async #pagesOf(numbers: readonly number[]): Promise<readonly Uint8Array[]> {
+  async pagesOf(numbers: readonly number[]): Promise<readonly Uint8Array[]> {
     const pages: Uint8Array[] = [];
     await this.#visit(numbers, PAGES_AT_ONCE, (page) => pages.push(page));
     return pages;
@@ -348,7 +348,7 @@ class TreeCheck implements ValueCheck {
       return entries;
     }
     let sum = 0;
-    const below = await this.#pagesOf(children.map((child) => child.page));
+    const below = await this.pagesOf(children.map((child) => child.page));
     for (const [at, child] of children.entries()) {
       const childPage = below[at] as Uint8Array;
       const found = inspectPage(childPage).height === height - 1 ? await this.#subtree(child.page, childPage) : -1;

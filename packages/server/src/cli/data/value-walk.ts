@@ -1,11 +1,13 @@
 import { assert, type Slot } from "../../core/base/index.ts";
 import {
   childrenOf,
+  chunksOf,
   type Element,
   elementAt,
   entryCountOf,
   heightOf,
   idOf,
+  isChunkedBlob,
   mappedPages,
   type OverflowPages,
   overflowOf,
@@ -134,8 +136,9 @@ export class ValueWalk {
     }
   }
 
-  /** The pieces of a string that is stored in pages. */
+  /** The pieces of a string or blob that is stored in pages. */
   async *stringPieces(): AsyncGenerator<Uint8Array> {
+    if (isChunkedBlob(this.head)) return yield* this.#chunkPieces();
     const length = pagedStringLength(this.head);
     const mapNumbers = mappedPages(rootsOf(this.head)[0]?.leaf as Uint8Array);
     const maps = new Map((await this.#load(mapNumbers, 0)).map((map, at) => [mapNumbers[at] as number, map]));
@@ -143,6 +146,22 @@ export class ValueWalk {
       const to = Math.min(length, from + CHUNK_BYTES);
       await this.#reserve(to - from);
       yield await readStringRange(this.head, from, to, (numbers) => this.#load(numbers, 0), maps);
+    }
+  }
+
+  async *#chunkPieces(): AsyncGenerator<Uint8Array> {
+    const chunks = chunksOf(this.head);
+    const numbers: number[] = [];
+    let bytes = 0;
+    for (const [at, { page, summary }] of chunks.entries()) {
+      numbers.push(page);
+      bytes += summary.length;
+      const next = chunks[at + 1];
+      if (next !== undefined && bytes + next.summary.length <= CHUNK_BYTES) continue;
+      const piece = Buffer.concat(await this.#load(numbers.splice(0), bytes));
+      if (piece.length !== bytes) throw new UnreadableKey(CORRUPT_VALUE_REASON);
+      yield piece;
+      bytes = 0;
     }
   }
 

@@ -204,6 +204,8 @@ const FIRST_LEVELS = {
   // Level 5: JSON paths and serialized values
   /** A JSON path fails if it has an operator that is not supported, or compares several values at once. */
   refusesAmbiguousJsonPaths: 5,
+  /** A large JSON document is stored in chunks, and the paths of one command share an index. */
+  hasChunkedJson: 5,
   /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 81. */
   acceptsRdbVersion81: 5,
   // Level 5: escalation
@@ -215,6 +217,9 @@ const FIRST_LEVELS = {
   // Level 5: slow and stuck disks
   /** Nodes tell each other the state and the sync latency of their disks. */
   reportsDiskHealth: 5,
+  // Level 5: restarts
+  /** A restarted node tells its peers which leadership it accepts next. */
+  pacesLeaderReturn: 5,
   // Level 5: copysets
   /** The membership can name the nodes to which an operator's rebalance moves each shard. */
   hasReplicaTargets: 5,

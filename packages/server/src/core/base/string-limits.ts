@@ -24,7 +24,7 @@ export interface Paging {
    * must be a power of two.
    */
   readonly rowBytesMax: number;
-  /** A longer string is converted to pages when a command changes a part of it. */
+  /** A longer string is converted to pages when a command changes a part of it. JSON chunks scale with this too. */
   readonly editedRowBytesMax: number;
   /** The size of a string's pages. A power of two, and at least 4. */
   readonly stringPageBytes: number;

@@ -1,7 +1,8 @@
 /**
  * JSON documents as canonical text (docs/formats/values.md). No tree of objects is ever built: a value is an offset
  * into the text, a read is a slice, and a write is a list of edits. `path/` has JSONPath, and `regex/` the regular
- * expressions of its filters (docs/use/json.md).
+ * expressions of its filters (docs/use/json.md). Commands use a `JsonText`, which is one array, or for a large document
+ * a list of chunks that are loaded on demand (`chunks/`).
  *
  * Invariants:
  * - Only `canonicalJson` validates JSON. Every other function expects canonical text, and the offset of a value in it.
@@ -12,6 +13,10 @@
  * This folder knows nothing about commands or storage.
  */
 
+export { type Chunk, type ChunkSource, KeyBudget } from "./chunks/chunk-list.ts";
+export { ChunkedText } from "./chunks/chunked-text.ts";
+export { CHUNK_BYTE_WORK, CHUNKS_MAX, splitIntoChunks } from "./chunks/rewrite.ts";
+export { Summarizer } from "./chunks/summary.ts";
 export { equalValues } from "./equality.ts";
 export { formatJson, type JsonFormat } from "./format.ts";
 export { type Charge, checkDocumentLength, JSON_BYTES_MAX, JSON_DEPTH_MAX, JsonError, SCAN_WORK } from "./limits.ts";
@@ -24,4 +29,5 @@ export type { JsonPath } from "./path/syntax.ts";
 export { type Edit, splice } from "./splice.ts";
 export { encodeString, stringAt } from "./strings.ts";
 export { Char } from "./syntax.ts";
+export { allOf, FlatText, type JsonText, type Range } from "./text.ts";
 export { Children, depthOf, endOf, type JsonType, typeAt } from "./values.ts";

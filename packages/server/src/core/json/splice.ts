@@ -8,13 +8,18 @@ export interface Edit {
   readonly bytes: Uint8Array;
 }
 
+export function lengthAfter(lengthBefore: number, edits: readonly Edit[]): number {
+  let length = lengthBefore;
+  for (const { start, end, bytes } of edits) length += bytes.length - (end - start);
+  return length;
+}
+
 /**
  * Returns a copy of the text with the edits, which must not overlap. They may be in any order, and insertions at the
  * same offset keep theirs. Throws a `JsonError` if the result would be too long for a document.
  */
 export function splice(text: Uint8Array, edits: readonly Edit[]): Uint8Array {
-  let length = text.length;
-  for (const { start, end, bytes } of edits) length += bytes.length - (end - start);
+  const length = lengthAfter(text.length, edits);
   checkDocumentLength(length);
   const sorted = edits.length < 2 ? edits : [...edits].sort((a, b) => a.start - b.start || a.end - b.end);
   const out = smallBytes(length);

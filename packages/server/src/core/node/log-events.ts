@@ -1,5 +1,5 @@
 import type { GroupId, Index } from "../base/index.ts";
-import type { Env } from "../env/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { LeaderEligibility, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
@@ -9,6 +9,7 @@ import type { DiskMonitor } from "./disk-health/index.ts";
 
 interface LogEventsDependencies {
   readonly env: Env;
+  readonly links: Pick<PeerLinks, "writeQueued">;
   readonly raft: RaftCore;
   readonly store: Store;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -24,6 +25,11 @@ export class LogEvents implements LogHandler {
 
   constructor(deps: LogEventsDependencies) {
     this.#deps = deps;
+  }
+
+  /** Sends the acknowledgements that have waited for the write. Those of all groups share one frame per peer. */
+  onWritten(): void {
+    this.#deps.links.writeQueued();
   }
 
   onTruncated(group: GroupId, index: Index): void {

@@ -116,15 +116,19 @@ export class PeerEvents implements PeerLinksHandler {
     }
   }
 
+  #step(from: NodeId, group: GroupId, message: Uint8Array): void {
+    const { replicas, stoppedReplicas, raft } = this.#deps;
+    const replica = replicas.get(group);
+    if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
+    replica.messagesReceived += 1;
+    raft.step(group, message);
+  }
+
   #dispatch(from: NodeId, message: PeerMessage): void {
     const deps = this.#deps;
     switch (message.tag) {
-      case MessageTag.raft: {
-        const replica = deps.replicas.get(message.group);
-        if (replica === undefined || replica.stopped !== undefined || deps.stoppedReplicas.ignores(replica, from))
-          return;
-        return deps.raft.step(replica.group, message.message);
-      }
+      case MessageTag.raft:
+        return this.#step(from, message.group, message.message);
       case MessageTag.transfer: {
         const replica = deps.replicas.get(message.group);
         // Drop a chunk that was meant for an earlier replica of the group on this node.
@@ -163,6 +167,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.dataSize.receive(message.sizes);
       case MessageTag.diskReport:
         return deps.diskMonitor.receive(from, message.report);
+      case MessageTag.returnNotice:
+        return deps.leadership.onReturnNotice(from, message.notice, deps.env.monotonicMs());
       case MessageTag.coordinatorSaturated:
         return deps.saturation.onReport();
       case MessageTag.mapRequest:

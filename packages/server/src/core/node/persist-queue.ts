@@ -1,11 +1,14 @@
 import type { GroupId } from "../base/index.ts";
 import { coverageProbe } from "../base/index.ts";
-import type { HardState, OutMessage, RaftCore, Ready } from "../raft/index.ts";
+import type { Env } from "../env/index.ts";
+import { type HardState, type OutMessage, type RaftCore, type Ready, Role } from "../raft/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 
 interface PendingReady {
   readonly ready: Ready;
+  /** The value of `Replica.messagesReceived` when the Ready arrived. */
+  readonly messagesReceived: number;
   durable: boolean;
 }
 
@@ -21,6 +24,7 @@ interface PendingReady {
  */
 export class PersistQueue {
   readonly #group: GroupId;
+  readonly #env: Pick<Env, "requestIteration">;
   readonly #raft: RaftCore;
   readonly #log: Log;
   readonly #replica: Replica;
@@ -36,13 +40,13 @@ export class PersistQueue {
 
   constructor(
     replica: Replica,
-    raft: RaftCore,
-    log: Log,
+    { env, raft, log }: { readonly env: Env; readonly raft: RaftCore; readonly log: Log },
     hardState: HardState,
     sendMessages: (group: GroupId, messages: readonly OutMessage[]) => void,
   ) {
     this.#group = replica.group;
     this.#replica = replica;
+    this.#env = env;
     this.#raft = raft;
     this.#log = log;
     this.#hardState = hardState;
@@ -64,7 +68,7 @@ export class PersistQueue {
 
   #write(ready: Ready): void {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
-    const pending: PendingReady = { ready, durable: false };
+    const pending: PendingReady = { ready, messagesReceived: this.#replica.messagesReceived, durable: false };
     this.#pending.push(pending);
     // `mustSync` is false if at most the commit index has changed. That index can wait for the group's next write.
     if (!ready.mustSync && ready.entries.length === 0) return this.#onDurable(pending);
@@ -86,11 +90,27 @@ export class PersistQueue {
   #onDurable(pending: PendingReady): void {
     pending.durable = true;
     while (this.#pending[0]?.durable === true) {
-      const { ready } = this.#pending.shift() as PendingReady;
+      const { ready, messagesReceived } = this.#pending.shift() as PendingReady;
       if (this.#replica.stopped !== undefined) continue;
-      this.#raft.persisted(this.#group, ready.number);
+      const canWait = !this.#mayAllowApplying(ready, messagesReceived);
+      this.#raft.persisted(this.#group, ready.number, canWait);
+      if (!canWait) this.#env.requestIteration();
       if (ready.snapshot !== undefined) this.#raft.applied(this.#group, ready.snapshot.index);
       this.#sendMessages(this.#group, ready.messagesAfterPersist);
     }
+  }
+
+  /**
+   * Whether the Raft core may have entries to apply once it learns that the Ready is durable. If not, the report needs
+   * no iteration of its own. The Raft core still gets it before any later input, so only the timing depends on this.
+   */
+  #mayAllowApplying(ready: Ready, messagesReceived: number): boolean {
+    if (ready.snapshot !== undefined) return true;
+    if (ready.entries.length === 0) return false;
+    const replica = this.#replica;
+    if (replica.awaitsCommittedEntries) return true;
+    if (replica.role !== Role.leader) return false;
+    // The leader's own write completes a quorum only if a follower has already replied, or if none is needed.
+    return replica.messagesReceived !== messagesReceived || replica.stateMachine.applied.confState.voters.length <= 1;
   }
 }

@@ -133,9 +133,8 @@ export class ReplicaHost implements HostingNode {
     const replica = new Replica(this, keyspace, failures);
     // The Raft core reports the term only when it changes, so the initial term is set here.
     replica.term = start.hardState.term;
-    const persistQueue = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
+    const persistQueue = new PersistQueue(replica, this, start.hardState, (group, messages) => {
       for (const message of messages) raftEvents.onMessage(group, message);
-      this.env.requestIteration();
     });
     replicas.set(keyspace.group, replica);
     persistQueues.set(keyspace.group, persistQueue);

@@ -56,9 +56,10 @@ export class ReplicaScheduler {
    */
   applyAndServe(): void {
     const runnable = this.#runnable;
+    this.#willApplyInThisIteration = false;
+    if (runnable.size === 0) return;
     this.#runnable = new Set();
     this.#lastWoken = undefined;
-    this.#willApplyInThisIteration = false;
     const deferred: Schedulable[] = [];
     const leadersFirst = this.#doNewLeadersHavePriority();
     let isOutOfTime = false;

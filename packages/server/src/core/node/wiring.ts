@@ -22,6 +22,7 @@ import {
   ExecutionLoad,
   LeaderEligibility,
   LeaderHints,
+  LeaderReturn,
   Leadership,
   Quiescence,
   Traffic,
@@ -165,6 +166,15 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   };
 }
 
+/** A node that has restarted or joined takes its leaderships one at a time. The nodes of a new cluster do not. */
+function wireLeadership(
+  { self, skipsLeaderReturn }: NodeOptions,
+  deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade">,
+): Leadership {
+  const isReturning = self.bootCounter > 1 && skipsLeaderReturn !== true;
+  return new Leadership({ ...deps, leaderReturn: isReturning ? new LeaderReturn(deps) : undefined });
+}
+
 /** Constructs the parts of command handling that look at this node's replicas. */
 function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
   const { env, raft, map, replicas, admission } = base;
@@ -202,7 +212,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   );
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
-  const leadership = new Leadership({ ...base, hints });
+  const leadership = wireLeadership(options, { ...base, hints, upgrade });
   const saturation = new CoordinatorSaturation({ ...base, upgrade });
   const coordinator: Coordinator = new Coordinator({
     ...base,

@@ -86,7 +86,7 @@ export class WasmRaftCore implements RaftCore {
   #isInExec = false;
   /** The number of ticks since the last activity in each group. */
   readonly #idleTicks: Map<GroupId, number> = new Map();
-  /** True if a command was queued since the last `exec` began. `Command.applied` can wait, so it does not count. */
+  /** True if a command that cannot wait was queued since the last `exec` began. */
   #hasQueuedCommands = false;
   #lastExecHeader: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
   readonly #nodeBytesMax: number;
@@ -204,12 +204,12 @@ export class WasmRaftCore implements RaftCore {
     out.block(message);
   }
 
-  persisted(group: GroupId, readyNumber: number): void {
-    this.#queueCommand(Command.persisted, group).u64(readyNumber);
+  persisted(group: GroupId, readyNumber: number, canWait = false): void {
+    this.#queueCommand(Command.persisted, group, canWait).u64(readyNumber);
   }
 
   applied(group: GroupId, index: Index): void {
-    this.#queueCommand(Command.applied, group).u64(index);
+    this.#queueCommand(Command.applied, group, true).u64(index);
   }
 
   applyConfChange(group: GroupId, entry: Entry): void {
@@ -263,6 +263,7 @@ export class WasmRaftCore implements RaftCore {
 
   exec(events: RaftEvents): boolean {
     assert(!this.#isInExec, "exec is not nested, and not called again after it failed");
+    if (this.#commands.length === 0 && !this.#lastExecHeader.more) return false;
     this.#isInExec = true;
     this.#announcePayloads();
     this.#hasQueuedCommands = false;
@@ -318,8 +319,8 @@ export class WasmRaftCore implements RaftCore {
     out.u64(added.end);
   }
 
-  #queueCommand(kind: number, group: GroupId): ByteWriter {
-    if (kind !== Command.applied) this.#hasQueuedCommands = true;
+  #queueCommand(kind: number, group: GroupId, canWait = false): ByteWriter {
+    if (!canWait) this.#hasQueuedCommands = true;
     if (!BACKGROUND_COMMANDS.has(kind)) this.#idleTicks.delete(group);
     const out = this.#commands;
     out.u8(kind);

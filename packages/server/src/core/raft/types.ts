@@ -262,8 +262,11 @@ export interface RaftCore {
    * snapshot, so the caller must be able to install the snapshot when the Ready arrives.
    */
   stepSnapshot(group: GroupId, receivedIndex: Index, message: Uint8Array): void;
-  /** Reports that the writes of a Ready are durable. Call it before sending the Ready's messages. */
-  persisted(group: GroupId, readyNumber: number): void;
+  /**
+   * Reports that the writes of a Ready are durable. Call it before sending the Ready's messages. With `canWait`, the
+   * report does not make a running `exec` ask for another call.
+   */
+  persisted(group: GroupId, readyNumber: number, canWait?: boolean): void;
   /** Reports the applied index, which must not exceed the entries that have been delivered and are durable. */
   applied(group: GroupId, index: Index): void;
   /**

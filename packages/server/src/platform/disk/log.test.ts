@@ -33,7 +33,7 @@ function open(directory: string, options: LogOptions): Promise<Log> {
       throw error;
     },
   } as unknown as Env;
-  const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
+  const handler = { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
   const disk = openPlatformDisk(directory, env);
   return new Promise((resolve) => openLog(env, disk, options, handler, resolve));
 }

@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from "node:util";
 import { InvalidFilter } from "../../../core/bloom/index.ts";
+import { Summarizer } from "../../../core/json/index.ts";
 import { InvalidRdb, type ValueType } from "../../../core/rdb/index.ts";
-import { blobLengthOf, inlineBlobOf } from "../../../core/storage/btree/index.ts";
+import { blobLengthOf, chunksOf, inlineBlobOf, isChunkedBlob, topPagesOf } from "../../../core/storage/btree/index.ts";
 import { UnreadableKey } from "../source.ts";
 import { ChunkedValue } from "../value.ts";
 import type { ValueCheck } from "./transfer-type.ts";
@@ -27,15 +29,34 @@ export function inlineValueOf(type: ValueType, head: Uint8Array): ChunkedValue |
   return bytes && new ChunkedValue(type, [[bytes]]);
 }
 
+/** Verifies that a document's head row describes its chunks, and returns its text. */
+async function checkChunks(value: ValueCheck): Promise<Uint8Array> {
+  const chunks = chunksOf(value.head);
+  const numbers = chunks.map(({ page }) => page);
+  const mapped = topPagesOf(value.head).map(({ page }) => page);
+  const sorted = numbers.toSorted((one, other) => one - other);
+  if (!isDeepStrictEqual(sorted, mapped)) value.reject("its page map does not list exactly its chunks");
+  const pages = await value.pagesOf(numbers);
+  const summarizer = new Summarizer();
+  for (const [at, { page, summary }] of chunks.entries()) {
+    if (!isDeepStrictEqual(summarizer.next(pages[at] as Uint8Array), summary))
+      value.reject(`its page ${page} does not match its summary`);
+  }
+  const [text, length] = [Buffer.concat(pages), blobLengthOf(value.head)];
+  if (text.length !== length) value.reject(`its length is ${length}, but its chunks have ${text.length} bytes`);
+  return text;
+}
+
 /** Verifies a blob's pages, and passes at least its last `tailBytes` bytes to `validate`. */
 export async function checkBlob(
   value: ValueCheck,
   tailBytes: number,
   validate: (tail: Uint8Array, length: number) => void,
 ): Promise<void> {
-  const [length, inline] = [blobLengthOf(value.head), inlineBlobOf(value.head)];
-  if (inline === undefined) await value.stringPages();
-  const tail = inline ?? (await value.stringRange(Math.max(0, length - tailBytes), length));
+  const length = blobLengthOf(value.head);
+  const whole = isChunkedBlob(value.head) ? await checkChunks(value) : inlineBlobOf(value.head);
+  if (whole === undefined) await value.stringPages();
+  const tail = whole ?? (await value.stringRange(Math.max(0, length - tailBytes), length));
   try {
     validate(tail, length);
   } catch (error) {

@@ -68,5 +68,7 @@ export interface ValueCheck {
   stringPages(): Promise<void>;
   /** Reads the range `[from, to)` from those pages. */
   stringRange(from: number, to: number): Promise<Uint8Array>;
+  /** Reads pages that no other method has visited. */
+  pagesOf(numbers: readonly number[]): Promise<readonly Uint8Array[]>;
   reject(what: string): never;
 }

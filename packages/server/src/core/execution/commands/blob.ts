@@ -1,6 +1,6 @@
 /**
  * How commands read and write blobs, the byte arrays that hold JSON documents and Bloom filters (`btree/blob-head.ts`).
- * A blob moves into pages at the same sizes as a string.
+ * A blob moves into pages at the same sizes as a string. Documents may be in chunks instead (`stored-document.ts`).
  *
  * All work is charged. Unless stated otherwise, the command aborts if a page is not in memory or a limit is exceeded.
  * Later writes never change returned bytes, so a reply may refer to them. The caller must not change them either.
@@ -14,6 +14,7 @@ import {
   INLINE_BLOB_HEADER_BYTES,
   inlineBlobHead,
   inlineBlobOf,
+  isChunkedBlob,
   isInlineBlob,
   type PagedString,
 } from "../../storage/btree/index.ts";
@@ -60,7 +61,7 @@ export function prefetchBlobs(
   let bytes = 0;
   let isComplete = true;
   for (const [at, row] of rows.entries()) {
-    if (row === null || isInlineBlob(row.payload)) continue;
+    if (row === null || isInlineBlob(row.payload) || isChunkedBlob(row.payload)) continue;
     const blob = openPaged(context, slot, keys[at] as Uint8Array, row);
     bytes += blob.length;
     if (bytes > BLOB_BYTES_MAX) break;

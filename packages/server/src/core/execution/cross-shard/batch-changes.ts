@@ -15,7 +15,7 @@ import {
 } from "../state-machine/index.ts";
 import type { BatchDependencies, CrossShardBatch } from "./batch.ts";
 import { TEMPORARY_ROW, valueName } from "./batch-rows.ts";
-import { type CachedKey, valueIdOf } from "./remote-row-cache.ts";
+import { type CachedKey, type KnownPages, valueIdOf } from "./remote-row-cache.ts";
 import type { RequestResult } from "./types.ts";
 
 /** The part of a batch that concerns one shard. */
@@ -128,15 +128,18 @@ export function cacheWrites(
 }
 
 /** Returns the known pages of a written row: the value's cached pages, updated with the batch's writes. */
-function pagesOf({ rows }: CrossShardBatch, { slot }: CachedKey, row: Row | null): CachedKey["pages"] {
+function pagesOf({ rows }: CrossShardBatch, { slot }: CachedKey, row: Row | null): KnownPages | undefined {
   const valueId = valueIdOf(row);
   if (valueId === 0) return undefined;
-  const pages = rows.ownerOf(slot, valueId)?.pages ?? new Map<number, Uint8Array | null>();
-  for (const [number, bytes] of rows.values.get(valueName(slot, valueId))?.pages ?? []) {
-    if (bytes === null) pages.delete(number);
-    else pages.set(number, bytes);
+  const owner = rows.ownerOf(slot, valueId);
+  const byNumber = owner?.pages ?? new Map<number, Uint8Array | null>();
+  let bytes = owner?.pageBytes ?? 0;
+  for (const [number, page] of rows.values.get(valueName(slot, valueId))?.pages ?? []) {
+    bytes += (page?.length ?? 0) - (byNumber.get(number)?.length ?? 0);
+    if (page === null) byNumber.delete(number);
+    else byNumber.set(number, page);
   }
-  return pages;
+  return { byNumber, bytes };
 }
 
 export function setVersions(cachedKeys: readonly CachedKey[], versionOf: (slot: Slot) => number): void {

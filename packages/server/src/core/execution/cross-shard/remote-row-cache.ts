@@ -18,6 +18,15 @@ function mapKeyIn(slot: Slot, name: string): string {
 export const valueIdOf = (row: Row | RowMetadata | null): number =>
   row === null || row.kind === RowKind.string || !hasPayload(row) ? 0 : idOf(row.payload);
 
+const payloadBytesOf = (row: Row | RowMetadata | null): number =>
+  row !== null && hasPayload(row) ? row.payload.length : 0;
+
+/** The cached pages of a value. Their size is kept up to date, because a long list may have thousands of them. */
+export interface KnownPages {
+  readonly byNumber: Map<number, Uint8Array | null>;
+  readonly bytes: number;
+}
+
 interface CachedValue {
   /** The row as the shard stores it. A long string may be cached without its payload. */
   row: Row | RowMetadata;
@@ -89,6 +98,10 @@ export class CachedKey {
     return this.value?.bytes ?? 0;
   }
 
+  get pageBytes(): number {
+    return this.bytes - payloadBytesOf(this.row);
+  }
+
   get wantedPages(): Set<number> | undefined {
     return this.value?.wantedPages;
   }
@@ -146,11 +159,11 @@ export class RemoteRowCache {
   }
 
   /** Replaces the row and all cached pages. `pages` are the known pages of the new row. */
-  setRow(cachedKey: CachedKey, row: Row | RowMetadata | null, pages?: Map<number, Uint8Array | null>): void {
-    let bytes = row !== null && hasPayload(row) ? row.payload.length : 0;
-    for (const page of pages?.values() ?? []) bytes += page?.length ?? 0;
+  setRow(cachedKey: CachedKey, row: Row | RowMetadata | null, pages?: KnownPages): void {
+    const bytes = payloadBytesOf(row) + (pages?.bytes ?? 0);
     this.bytes -= cachedKey.bytes;
-    cachedKey.value = row === null ? undefined : { row, pages, bytes, wantedPages: cachedKey.wantedPages };
+    cachedKey.value =
+      row === null ? undefined : { row, pages: pages?.byNumber, bytes, wantedPages: cachedKey.wantedPages };
     this.bytes += cachedKey.bytes;
     cachedKey.isGuess = false;
   }

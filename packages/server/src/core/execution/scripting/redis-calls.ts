@@ -119,7 +119,7 @@ export class RedisCalls implements CallHandler {
    * placeholder, or nil if there is none. A loop that would fail on nil can then continue and find more missing rows.
    * The index is the opcode, and `#repliedOpcodes` lists the items that are set.
    */
-  readonly #lastReplies: (Reply | undefined)[] = Array.from({ length: OPCODE_MAX + 1 }, () => undefined);
+  readonly #lastReplies: (Reply | undefined)[] = new Array<undefined>(OPCODE_MAX + 1).fill(undefined);
   readonly #repliedOpcodes: number[] = [];
   readonly #speculation: Speculation = new Speculation();
   #current: ScriptRun | undefined;

@@ -241,7 +241,7 @@ export interface FirstArgumentVisitor {
 export class EntryDecoder {
   #input: ByteReader = new ByteReader(new Uint8Array(0));
   #commandsLeft = 0;
-  #location = "";
+  #location: string | (() => string) = "";
   logTimeMs = 0;
   readonly command: DecodedCommand = {
     opcode: 0,
@@ -257,7 +257,7 @@ export class EntryDecoder {
   };
 
   /** `location` names the group and the index, for the error about an entry that cannot be decoded. */
-  open(data: Uint8Array, location: string): void {
+  open(data: Uint8Array, location: string | (() => string)): void {
     this.#location = location;
     this.#input = new ByteReader(data);
     if (data.length < HEADER_BYTES) throw this.#unreadable("shorter than its header");
@@ -349,6 +349,7 @@ export class EntryDecoder {
   }
 
   #unreadable(why: string): SherdError {
-    return new SherdError("SHERD_ENTRY_UNREADABLE", `${this.#location}: ${why}.`);
+    const location = typeof this.#location === "string" ? this.#location : this.#location();
+    return new SherdError("SHERD_ENTRY_UNREADABLE", `${location}: ${why}.`);
   }
 }

@@ -220,7 +220,7 @@ export class ShardStateMachine implements StateMachine {
    */
   #openEntry(entry: Entry): void {
     const decoder = this.#decoder;
-    decoder.open(entry.data, this.#locationOf(entry));
+    decoder.open(entry.data, () => this.#locationOf(entry));
     for (let left = this.applied.commandsApplied; left > 0; left -= 1) decoder.next();
     this.#hasNextCommand = decoder.next();
     this.#openIndex = entry.index;

@@ -29,15 +29,17 @@ export interface Match {
 export const MATCHES_MAX = 1_000_000;
 /** The work of skipping a child, of applying a selector, and of a condition or a match. */
 const CHILD_WORK = 96;
-const SELECTOR_WORK = 64;
+export const SELECTOR_WORK = 64;
 const CONDITION_WORK = 256;
-const MATCH_WORK = 128;
+export const MATCH_WORK = 128;
 
 /** The evaluation of a path or an operand, which stops when it has the wanted number of matches. */
-interface Search {
+export interface Search {
   readonly steps: readonly Step[];
   readonly wanted: number;
   readonly matches: Match[];
+  /** What the calls of `selectWithin` have found out about ambiguous names. */
+  confirmed?: Set<AmbiguousName | PropertyName> | undefined;
 }
 
 /** Two matches show that an operand has no single value. */
@@ -58,9 +60,38 @@ export function select(path: JsonPath, text: Uint8Array, charge: Charge, wanted:
   for (const steps of path.absoluteOperands)
     selection.absoluteMatches.push(selection.find(steps, root, OPERAND_MATCHES));
   const matches = selection.find(path.steps, root, Math.min(wanted, MATCHES_MAX + 1));
+  checkMatchCount(matches);
+  return matches;
+}
+
+export function checkMatchCount(matches: readonly Match[]): void {
   if (matches.length > MATCHES_MAX)
     throw new JsonError(`the path matches more than ${MATCHES_MAX} values; narrow it with a slice or a filter`);
-  return matches;
+}
+
+/**
+ * Continues a search from the step at `position` in `value`, whose bytes are `text`. No operand may start at `$`.
+ * `document` returns the whole text, which only an ambiguous name needs.
+ */
+export function selectWithin(
+  search: Search,
+  position: number,
+  value: Match,
+  text: Uint8Array,
+  charge: Charge,
+  document: () => Uint8Array,
+): void {
+  const { matches } = search;
+  const first = matches.length;
+  const selection = new Selection(text, charge, document);
+  selection.confirmed = search.confirmed;
+  selection.applyStep(search, position, 0, value.depth);
+  search.confirmed = selection.confirmed;
+  const base = value.start;
+  for (let at = first; base > 0 && at < matches.length; at += 1) {
+    const { start, end, memberStart, depth } = matches[at] as Match;
+    matches[at] = { start: base + start, end: base + end, memberStart: base + memberStart, depth };
+  }
 }
 
 /**
@@ -71,12 +102,15 @@ class Selection {
   readonly absoluteMatches: Match[][] = [];
   readonly #text: Uint8Array;
   readonly #charge: Charge;
+  /** It is set if `#text` may be only a part of the document. */
+  readonly #document: (() => Uint8Array) | undefined;
   /** The ambiguous names that have turned out to be names of members. */
-  #confirmed: Set<AmbiguousName | PropertyName> | undefined;
+  confirmed: Set<AmbiguousName | PropertyName> | undefined;
   /** The last pattern that was taken from the document. */
   #compiled: { readonly pattern: Uint8Array; readonly regex: Regex } | undefined;
 
-  constructor(text: Uint8Array, charge: Charge) {
+  constructor(text: Uint8Array, charge: Charge, document?: () => Uint8Array) {
+    this.#document = document;
     this.#text = text;
     this.#charge = charge;
   }
@@ -84,12 +118,12 @@ class Selection {
   find(steps: readonly Step[], from: Match, wanted: number): Match[] {
     if (steps.length === 0) return [from];
     const search: Search = { steps, wanted, matches: [] };
-    this.#applyStep(search, 0, from.start, from.depth);
+    this.applyStep(search, 0, from.start, from.depth);
     return search.matches;
   }
 
   /** Applies the step at `position`, and all later ones, to the value at `start`. */
-  #applyStep(search: Search, position: number, start: number, depth: number): void {
+  applyStep(search: Search, position: number, start: number, depth: number): void {
     const type = typeAt(this.#text, start);
     const { selectors, isRecursive, property } = search.steps[position] as Step;
     if (property !== undefined) this.#refuseProperty(property, search.steps, position, start);
@@ -103,7 +137,7 @@ class Selection {
     }
     if (!isRecursive) return;
     for (const child = new Children(this.#text, start); child.next(); this.#skip(child)) {
-      this.#applyStep(search, position, child.start, depth + 1);
+      this.applyStep(search, position, child.start, depth + 1);
       if (isDone(search)) return;
     }
   }
@@ -116,7 +150,7 @@ class Selection {
       const { index } = child;
       if (index >= from && (index - from) % stride === 0 && this.#accepts(selector, child, depth)) {
         this.#charge(MATCH_WORK + (child.start - child.memberStart) * SCAN_WORK);
-        if (position + 1 < search.steps.length) this.#applyStep(search, position + 1, child.start, depth);
+        if (position + 1 < search.steps.length) this.applyStep(search, position + 1, child.start, depth);
         else search.matches.push(this.#matchOf(child, depth));
         if (selector.kind === "name" || index + stride >= to || isDone(search)) return;
       }
@@ -127,7 +161,7 @@ class Selection {
 
   /** Throws if the object at `start` has an operand for the name's operator, and no object has the name itself. */
   #refuseExpression(key: Uint8Array, name: AmbiguousName, start: number): void {
-    if (this.#confirmed?.has(name) === true) return;
+    if (this.confirmed?.has(name) === true) return;
     for (const child = new Children(this.#text, start); child.next(); this.#skip(child)) {
       const offset = operatorAfter(this.#text, child, key, name);
       if (offset === undefined) continue;
@@ -135,14 +169,14 @@ class Selection {
         const problem = `the operator '${name.operators.get(offset)}' is not supported here; if it is part of a name, quote the name, as in ['a-1']`;
         throw errorAt("path", name.at + offset, problem);
       }
-      (this.#confirmed ??= new Set()).add(name);
+      (this.confirmed ??= new Set()).add(name);
       return;
     }
   }
 
   /** Throws if the value at `start` has the property, and no object under the preceding name has such a member. */
   #refuseProperty(property: PropertyName, steps: readonly Step[], position: number, start: number): void {
-    if (this.#confirmed?.has(property) === true) return;
+    if (this.confirmed?.has(property) === true) return;
     const { at, index } = property;
     const type = typeAt(this.#text, start);
     const hasProperty =
@@ -152,13 +186,14 @@ class Selection {
       .map(onlySelectorOf)
       .flatMap((selector) => (selector?.kind === "name" ? [selector.key] : []));
     if (!this.#hasMembersAnywhere(keys)) throw errorAt("path", at, index === undefined ? NO_LENGTH : NO_DOTTED_INDEX);
-    (this.#confirmed ??= new Set()).add(property);
+    (this.confirmed ??= new Set()).add(property);
   }
 
   /** Whether the document has these members, each directly within the previous one. */
   #hasMembersAnywhere(keys: readonly Uint8Array[]): boolean {
     const steps = keys.map((key, at): Step => ({ selectors: [{ kind: "name", key }], isRecursive: at === 0 }));
-    return this.find(steps, rootOf(this.#text), 1).length > 0;
+    const text = this.#document?.() ?? this.#text;
+    return new Selection(text, this.#charge).find(steps, rootOf(text), 1).length > 0;
   }
 
   #rangeOf(selector: Selector, start: number): typeof ALL_CHILDREN {
@@ -239,6 +274,11 @@ class Selection {
   }
 }
 
-const rootOf = (text: Uint8Array): Match => ({ start: 0, end: text.length, memberStart: 0, depth: 0 });
+export const rootOf = (text: { readonly length: number }): Match => ({
+  start: 0,
+  end: text.length,
+  memberStart: 0,
+  depth: 0,
+});
 const ALL_CHILDREN = { from: 0, to: Number.MAX_SAFE_INTEGER, stride: 1 };
-const isDone = ({ matches, wanted }: Search): boolean => matches.length >= wanted;
+export const isDone = ({ matches, wanted }: Search): boolean => matches.length >= wanted;

@@ -328,6 +328,7 @@ export class BatchAttempt {
     for (const [group, { reads, assumedScripts, changes, mayGrow }] of parts) {
       yield* this.yieldIfLarge();
       this.shardsToFinish.add(group);
+      this.#shards.notePrepare(group, isUnfetched);
       const unfetched = isUnfetched
         ? { previous: this.#shards.lastCommitOf(group), scripts: assumedScripts }
         : undefined;

@@ -15,6 +15,8 @@ import {
   type BatchId,
   compareBatchIds,
   type Decisions,
+  FETCH,
+  FETCH_CODEC,
   FINISH,
   FINISH_CODEC,
   FINISH_REPLY_CODEC,
@@ -33,6 +35,7 @@ const CONTENDED_MS = 1_000;
 /** For this long after a shard has reported a nearly full disk, the requests that add data to it fail. */
 const DISK_FULL_MS = 1_000;
 const NO_SLOT = toSlot(0);
+const EMPTY_FETCH = FETCH_CODEC.encode({ keys: [], scripts: [] });
 /** The maximum size of a message to a shard. It leaves 1 KiB of the transport's and the log's limit for headers. */
 export const MESSAGE_BYTES_MAX: number = ASSEMBLED_BYTES_MAX - 1024;
 const MESSAGE_TOO_LARGE = err(
@@ -57,6 +60,8 @@ class Participant {
   finishInFlight: BatchId | undefined;
   /** Whether the next batch may begin before the reply to the pending `finish`, because that cannot bring any news. */
   mayOverlap = false;
+  /** Whether the shard's leader may defer the `finish`, because the batch has skipped its fetch (`FinishDeferral`). */
+  mayDeferFinish = false;
   isDown = false;
   /** The cached keys that the last committed batch has written. The reply to its `finish` has their new version. */
   written: { readonly batch: BatchId; readonly keys: readonly CachedKey[] } | undefined;
@@ -126,7 +131,7 @@ export class Participants implements Shards {
       participant.needsReport = false;
     }
     this.resendFinishes();
-    if (!this.#haveAllFinished(overlaps)) yield () => this.#haveAllFinished(overlaps);
+    if (!this.#haveAllFinished(overlaps)) yield* this.#demandFinishes(overlaps);
     this.#hasLostShard = false;
     for (const participant of this.#byGroup.values()) {
       if (!participant.isReachableAgain || participant.pendingFinish !== undefined) continue;
@@ -143,8 +148,22 @@ export class Participants implements Shards {
 
   /** Waits until every shard that is up has finished the previous batch. Returns false if one has gone down instead. */
   *awaitFinishes(): Task<boolean> {
-    if (!this.#haveAllFinished(false)) yield () => this.#haveAllFinished(false);
+    if (!this.#haveAllFinished(false)) yield* this.#demandFinishes(false);
     return !this.#hasLostShard;
+  }
+
+  /** Waits for the pending finishes. Any request makes a leader propose a deferred one, and an empty fetch costs least. */
+  *#demandFinishes(overlaps: boolean): Task<void> {
+    for (const [group, participant] of this.#byGroup) {
+      if (!participant.mayDeferFinish || participant.finishInFlight === undefined) continue;
+      participant.mayDeferFinish = false;
+      this.#send({ group, spec: FETCH, args: [EMPTY_FETCH] }, () => {});
+    }
+    yield () => this.#haveAllFinished(overlaps);
+  }
+
+  notePrepare(group: GroupId, isUnfetched: boolean): void {
+    this.#participantOf(group).mayDeferFinish = isUnfetched;
   }
 
   lastCommitOf(group: GroupId): BatchId {

@@ -16,6 +16,7 @@ export { type ClockState, ClusterClock } from "./cluster-clock.ts";
 export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export { LeaderEligibility } from "./leader-eligibility.ts";
+export { LeaderReturn } from "./leader-return.ts";
 export { Leadership } from "./leadership.ts";
 export { Quiescence } from "./quiescence.ts";
 export { Traffic, type TrafficLimits } from "./traffic.ts";

@@ -8,16 +8,19 @@ import {
   preferredLeader,
   type ReplicaInfo,
 } from "../cluster/index.ts";
-import type { DiskReport } from "../messages/index.ts";
+import type { DiskReport, ReturnNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
+import type { LeaderReturn } from "./leader-return.ts";
 import type { Traffic } from "./traffic.ts";
 
 /** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
 const FAILOVER_RANK_DELAY_MS = 50;
 /** Interval at which a leader checks whether the preferred replica should lead instead. */
 const LEADER_BALANCE_TICKS = 40;
+/** A restarted node's last notice may be lost, so the earlier ones expire. */
+const NOTICE_MS = 5_000;
 
 /** The parts of the node that `Leadership` depends on. */
 export interface LeadershipDependencies {
@@ -31,11 +34,18 @@ export interface LeadershipDependencies {
   /** Whether this node itself may lead. */
   readonly eligibility: LeaderEligibility;
   readonly traffic: Traffic;
+  /** Set if this node has been restarted. */
+  readonly leaderReturn?: LeaderReturn | undefined;
 }
 
 /** Ticks between two campaigns to replace a leader whose process has exited. */
 const RETRY_TICKS = 3;
 const ATTEMPTS_MAX = 5;
+
+interface ReturningNode {
+  invited: GroupId | undefined;
+  readonly expiresMs: number;
+}
 
 interface Failover {
   readonly rank: number;
@@ -48,12 +58,13 @@ interface Failover {
  * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
  *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
  * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
- *   replica that the cluster map prefers.
+ *   replica that the cluster map prefers. A restarted node gets only the one that it invites (see `LeaderReturn`).
  * - It transfers leaderships away before a shutdown, or when the disk is slow.
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
   readonly #failovers: Map<GroupId, Failover> = new Map();
+  readonly #returning: Map<NodeId, ReturningNode> = new Map();
 
   constructor(deps: LeadershipDependencies) {
     this.#deps = deps;
@@ -129,9 +140,34 @@ export class Leadership {
       if (replica.role === Role.leader && !replica.serves) this.#transferToAnyMember(replica);
     }
     const hasWindowEnded = this.#deps.traffic.tick(nowMs, this.#leads);
+    this.#deps.leaderReturn?.tick(nowMs);
+    for (const [node, returning] of this.#returning) {
+      if (nowMs >= returning.expiresMs) this.#returning.delete(node);
+      else this.#answerInvitation(node, returning);
+    }
     if (this.#deps.eligibility.electionsAreSlow) return;
-    if (hasWindowEnded) this.#followTraffic();
-    if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
+    const { replicas } = this.#deps;
+    if (hasWindowEnded) for (const replica of replicas.values()) this.#followTraffic(replica);
+    if (count % LEADER_BALANCE_TICKS === 0) for (const replica of replicas.values()) this.#balance(replica);
+  }
+
+  onReturnNotice(from: NodeId, notice: ReturnNotice, nowMs: number): void {
+    if (notice === "all") {
+      this.#returning.delete(from);
+      return;
+    }
+    const returning = { invited: notice === "none" ? undefined : notice, expiresMs: nowMs + NOTICE_MS };
+    this.#returning.set(from, returning);
+    this.#answerInvitation(from, returning);
+  }
+
+  /** Under load a follower has all entries only at times, so this is tried again on every tick. */
+  #answerInvitation(from: NodeId, { invited }: ReturningNode): void {
+    const { replicas, eligibility, map } = this.#deps;
+    const replica = invited === undefined ? undefined : replicas.get(invited);
+    if (replica === undefined || eligibility.electionsAreSlow) return;
+    if (this.#memberWithTraffic(replica)?.node === from) this.#followTraffic(replica);
+    else if (preferredLeader(map.current, replica.group)?.node === from) this.#balance(replica);
   }
 
   readonly #leads = (group: GroupId): boolean => this.#deps.replicas.get(group)?.leads === true;
@@ -155,6 +191,11 @@ export class Leadership {
   #eligibleMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
     const { map, hints } = this.#deps;
     if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
+    return this.#stayingMemberOn(node, group);
+  }
+
+  #stayingMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
+    const { map } = this.#deps;
     if (map.current.membership?.leaving.some((leaving) => leaving.node === node) === true) return undefined;
     return membersOf(map.current, group).find((member) => member.node === node && member.leaves === undefined);
   }
@@ -180,31 +221,35 @@ export class Leadership {
     return map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
   }
 
-  #followTraffic(): void {
-    const { replicas, raft, traffic } = this.#deps;
-    for (const replica of replicas.values()) {
-      if (!replica.leads || this.#hasLongWork(replica) || this.#keepsForOwnClients(replica)) continue;
-      const member = this.#memberWithTraffic(replica);
-      if (member === undefined || !this.#canTakeOver(member, replica)) continue;
-      coverageProbe("leadership: given to the node with the traffic");
-      traffic.forget(replica.group);
-      raft.transferLeader(replica.group, member.replica);
-    }
+  #followTraffic(replica: Replica): void {
+    if (!replica.leads || this.#hasLongWork(replica) || this.#keepsForOwnClients(replica)) return;
+    const member = this.#memberWithTraffic(replica);
+    if (member === undefined || !this.#tryTransfer(replica, member)) return;
+    coverageProbe("leadership: given to the node with the traffic");
+    this.#deps.traffic.forget(replica.group);
   }
 
-  /**
-   * Transfers each of this node's leaderships to the group's preferred replica, unless the traffic decides its place.
-   */
-  #balance(): void {
-    const { self, replicas, map, raft } = this.#deps;
-    for (const replica of replicas.values()) {
-      if (!replica.leads || this.#hasLongWork(replica)) continue;
-      if (this.#keepsForOwnClients(replica) || this.#memberWithTraffic(replica) !== undefined) continue;
-      const preferred = preferredLeader(map.current, replica.group);
-      if (preferred === undefined || preferred.node === self || !this.#canTakeOver(preferred, replica)) continue;
-      coverageProbe("leadership: given to the preferred replica");
-      raft.transferLeader(replica.group, preferred.replica);
-    }
+  /** Transfers the leadership to the group's preferred replica, unless the traffic decides its place. */
+  #balance(replica: Replica): void {
+    const { self, map } = this.#deps;
+    if (!replica.leads || this.#hasLongWork(replica)) return;
+    if (this.#keepsForOwnClients(replica) || this.#memberWithTraffic(replica) !== undefined) return;
+    const preferred = preferredLeader(map.current, replica.group);
+    if (preferred === undefined || preferred.node === self || !this.#tryTransfer(replica, preferred)) return;
+    coverageProbe("leadership: given to the preferred replica");
+  }
+
+  /** Starts a transfer if the member is ready for it. A leader that must go does not wait for an invitation. */
+  #tryTransfer(leader: Replica, member: ReplicaInfo): boolean {
+    const { self, raft, eligibility } = this.#deps;
+    if (!this.#canTakeOver(member, leader)) return false;
+    const returning = this.#returning.get(member.node);
+    const mayStay = !eligibility.isIneligible && this.#stayingMemberOn(self, leader.group) !== undefined;
+    // A failed transfer blocks writes for a while, so an invitation is good for only one attempt.
+    if (returning?.invited === leader.group) returning.invited = undefined;
+    else if (returning !== undefined && mayStay) return false;
+    raft.transferLeader(leader.group, member.replica);
+    return true;
   }
 
   /** Whether the member is up, eligible and caught up with the leader. */

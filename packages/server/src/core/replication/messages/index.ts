@@ -17,5 +17,6 @@ export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
 export { encodeQuery, type QueryMessage } from "./query.ts";
 export * from "./reply-transfer.ts";
+export { encodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 export { encodeStopReports, type ReportedStop, type StopReport } from "./stop-reports.ts";
 export { MessageTag } from "./tags.ts";

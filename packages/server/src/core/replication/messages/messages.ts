@@ -31,6 +31,7 @@ import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts"
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
+import { decodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 import { decodeStopReports, type StopReport } from "./stop-reports.ts";
 import { MessageTag } from "./tags.ts";
 
@@ -117,6 +118,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.history; readonly history: HistoryReport; readonly message: Uint8Array }
   | { readonly tag: typeof MessageTag.historyRequest; readonly group: GroupId }
   | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
+  | { readonly tag: typeof MessageTag.returnNotice; readonly notice: ReturnNotice }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.coordinatorSaturated }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
@@ -168,6 +170,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, group: groupId(input.u32()) };
     case MessageTag.diskReport:
       return { tag, report: decodeDiskReport(input) };
+    case MessageTag.returnNotice:
+      return { tag, notice: decodeReturnNotice(input) };
     case MessageTag.mapRequest:
     case MessageTag.coordinatorSaturated:
       return { tag };

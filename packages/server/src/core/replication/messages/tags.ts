@@ -29,4 +29,5 @@ export const MessageTag = {
   dataSizes: 79,
   diskReport: 83,
   coordinatorSaturated: 86,
+  returnNotice: 88,
 } as const;

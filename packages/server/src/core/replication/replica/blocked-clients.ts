@@ -103,6 +103,10 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#stateMachine = stateMachine;
   }
 
+  get isEmpty(): boolean {
+    return this.#waiters.size === 0;
+  }
+
   /** Handles a poll. A poll whose remaining time is 0 withdraws an earlier one. */
   add(pollSlot: Slot, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const nowMs = this.#env.monotonicMs();

@@ -99,6 +99,10 @@ export class ReadServer {
     return this.#awaitingCallback.size + this.#logTimeWaits.size + this.#locked.length + this.#awaitingAdmission;
   }
 
+  get hasBlockedClients(): boolean {
+    return !this.#keyReads.blockedClients.isEmpty;
+  }
+
   get hasLockedReads(): boolean {
     return this.#locked.length > 0;
   }

@@ -103,12 +103,22 @@ export class ReplicaRequests {
     return this.#readServer;
   }
 
+  /** Whether any read or blocked client is waiting here. */
+  get hasReaders(): boolean {
+    return this.#readQueue.size + this.#readServer.size > 0 || this.#readServer.hasBlockedClients;
+  }
+
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
+    this.queueWrite(request, args);
+    this.#replica.wake();
+  }
+
+  /** Adds a write that is proposed only when something else wakes the replica. */
+  queueWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
     const { level } = this.#replica.stateMachine;
     const isOverCeiling = this.#node.dataSize?.isFull === true;
     this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), isOverCeiling);
-    this.#replica.wake();
   }
 
   submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {

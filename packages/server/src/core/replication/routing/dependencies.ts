@@ -12,7 +12,7 @@ export interface RoutingDependencies {
   readonly self: NodeId;
   /** The node's name, for error messages. */
   readonly name: string;
-  readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
+  readonly env: Pick<Env, "monotonicMs" | "requestIteration" | "setTimer">;
   readonly clock: Pick<
     ClusterClock,
     "timeMs" | "isKnown" | "isSettling" | "noteLowerings" | "mayStepAhead" | "isFarAhead"
@@ -24,7 +24,7 @@ export interface RoutingDependencies {
   readonly hints: Pick<LeaderHints, "reachableLeader">;
   /** The replies for the shards that have stopped at a failed command. */
   readonly stoppedShards?: ReadonlyMap<GroupId, ErrorReply>;
-  readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled">;
+  readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled" | "shuttingDown">;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
   readonly log: { hasRoomFor(bytes: number): boolean };

@@ -103,7 +103,7 @@ beforeEach(() => {
   map = {};
   let number = 0;
   const dependencies = {
-    env: { monotonicMs: () => now, requestIteration: () => {} },
+    env: { monotonicMs: () => now, requestIteration: () => {}, setTimer: () => {} },
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     map: { current: map as ClusterMap, shardOf: () => GROUP } as ForwardDependencies["map"],
     largeRequests: LARGE,

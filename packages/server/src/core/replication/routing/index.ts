@@ -18,6 +18,7 @@
  *
  * This folder does not track leaders (`leadership/` does) or run commands (`replica/` does).
  */
+export { FINISH_DELAY_MS_MAX, FinishDeferral } from "./finish-deferral.ts";
 export { REFUSAL_NOT_LOGGED } from "./forward-receiver.ts";
 export { type LocalReadCompletion, LocalReads, type ReadPart } from "./local-read.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";

@@ -26,11 +26,12 @@ import {
   observing,
   type Reply,
 } from "../../execution/commands/index.ts";
-import { FETCH, isFromCoordinator } from "../../execution/state-machine/index.ts";
+import { FETCH, FINISH, isFromCoordinator } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, membersOf } from "../cluster/index.ts";
 import type { OverdueCheck, PendingRequest, Replica, Request } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
+import { FinishDeferral } from "./finish-deferral.ts";
 import { ForwardedRequest, Refusal } from "./forward-receiver.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { countedBytesOf } from "./limits.ts";
@@ -102,6 +103,7 @@ export class Router {
   readonly #arrivals: Pick<ArrivalClock, "nowMs">;
   readonly #forwarder: RouterForwarder;
   readonly #timeGuard: TimeGuard;
+  readonly #finishes: FinishDeferral;
   readonly #queues: Map<GroupId, PendingRequest[]> = new Map();
   #waiting = 0;
   #waitingBytes = 0;
@@ -111,6 +113,7 @@ export class Router {
     this.#arrivals = arrivals;
     this.#forwarder = forwarder;
     this.#timeGuard = new TimeGuard(dependencies);
+    this.#finishes = new FinishDeferral(dependencies);
   }
 
   get waiting(): number {
@@ -297,6 +300,7 @@ export class Router {
   #submitToLocalLeader(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     const { coordinator } = this.#dependencies;
     const isCoordinated = coordinator.handles(replica.group, request);
+    if (!isCoordinated && request.spec !== FINISH) this.#finishes.onRequest(request);
     const canSubmit = isCoordinated
       ? coordinator.canSubmit
       : replica.requests.canSubmit || isFromCoordinator(request.spec.opcode);
@@ -313,6 +317,7 @@ export class Router {
     refusal ??= this.#timeGuard.errorFor(replica.stateMachine, request, args);
     if (refusal !== undefined) this.#refuseAsLeader(replica, request, refusal, arrivedMs);
     else if (isCoordinated) coordinator.submit(request, args, arrivedMs);
+    else if (request.spec === FINISH) this.#finishes.submit(replica, request, args);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
     // FETCH is the internal command with which the coordinator reads rows. A stale read is enough, because the shard
     // checks the versions of those rows again in the two-phase commit.

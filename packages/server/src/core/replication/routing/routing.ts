@@ -19,7 +19,7 @@ import {
   replyBytes,
   replyMemoryBytes,
 } from "../../execution/commands/index.ts";
-import { isClientCommand, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import { isClientCommand, PREPARE, PREPARE_DENY_OOM, SESSION_ERROR } from "../../execution/state-machine/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -48,6 +48,10 @@ const NOT_FORWARDED = err(
  * that the session cannot return the write's reply. Unlike INDETERMINATE, it does not make the sender retry.
  */
 const WRITE_REPLY_NOT_FORWARDED = errorReply(SESSION_ERROR.acknowledged, NOT_FORWARDED.text);
+
+/** Leaders move to the node that sends most of these requests. A cross-shard batch counts as one of the coordinator's. */
+const attractsLeader = (opcode: number): boolean =>
+  isClientCommand(opcode) || opcode === PREPARE.opcode || opcode === PREPARE_DENY_OOM.opcode;
 
 export interface RoutingCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -91,6 +95,8 @@ export class Routing {
    * passed.
    */
   #tracingUntilMs: number | undefined;
+  /** The running iteration will still write the links, so a message that is queued there needs no further one. */
+  #willWriteLinks = false;
 
   constructor(
     dependencies: RoutingDependencies,
@@ -165,7 +171,7 @@ export class Routing {
   /** Routes a request that originates on this node. */
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (request.traced === true) this.#trace();
-    if (!request.allowStale && isClientCommand(request.spec.opcode))
+    if (!request.allowStale && attractsLeader(request.spec.opcode))
       this.#dependencies.traffic.countLocal(group, request.redirect);
     this.#router.route(group, request, args);
   }
@@ -194,7 +200,7 @@ export class Routing {
     if (forward.traced === true) this.#trace();
     const request = this.#forwardReceiver.receive(from, forward);
     if (from === this.#dependencies.self) return this.#router.routeSelfForwarded(forward.group, request, forward.args);
-    if (isClientCommand(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
+    if (attractsLeader(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
     this.#router.route(forward.group, request, forward.args);
   }
 
@@ -218,6 +224,7 @@ export class Routing {
    * iteration, before the replicas run.
    */
   beginIteration(): void {
+    this.#willWriteLinks = true;
     this.#arrivals.invalidate();
     const replies = this.#selfReplies;
     this.#selfReplies = [];
@@ -229,6 +236,7 @@ export class Routing {
 
   /** The node calls this at the end of each iteration, after it has written to the links. */
   endIteration(): void {
+    this.#willWriteLinks = false;
     this.#arrivals.invalidate();
     this.#replyFlow.pump();
     this.replySender.pump();
@@ -252,7 +260,10 @@ export class Routing {
     else if (isLargeRequest(forward.args, this.#dependencies.largeRequests)) {
       this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
-    } else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+    } else {
+      this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+      if (this.#willWriteLinks) return;
+    }
     this.#dependencies.env.requestIteration();
   }
 
@@ -265,6 +276,7 @@ export class Routing {
     else if (heldReplyBytes === undefined) {
       const tooLarge = repeatable ? NOT_FORWARDED : WRITE_REPLY_NOT_FORWARDED;
       this.#replyFlow.send(to, bytes > WHOLE_REPLY_BYTES_MAX ? { id, reply: tooLarge } : response, repeatable);
+      if (this.#willWriteLinks && this.#replyFlow.heldBytes === 0) return;
     } else {
       this.replySender.hold(to, id, reply as Reply, heldReplyBytes);
       this.#replyFlow.send(to, { ...response, reply: undefined, heldReplyBytes }, false);

@@ -195,6 +195,7 @@ test.each([
   ["a union", [["SUNIONSTORE", "c", "{c}1", "{c}2"]]],
   ["a transaction with SORT", [["MULTI"], ["SORT", "c", "STORE", "c"], ["EXEC"]]],
   ["an edit of a JSON document", [["JSON.NUMINCRBY", "c", "$.n", "1"]]],
+  ["JSON.SET of a member", [["JSON.SET", "c", "n", "1"]]],
   ["a transaction with a large pop", [["MULTI"], ["LPOP", "c", "5000"], ["EXEC"]]],
   ["a new script", [["EVAL", "return 1", "1", "c"]]],
 ])("%s may exceed the coordinator's limits, so it waits and runs on its shard", (_, commands) => {
@@ -203,6 +204,12 @@ test.each([
   expect(paths(node)).toEqual(["msetnx coordinated"]);
   step(node);
   expect(paths(node)).toEqual([expect.not.stringContaining("coordinated")]);
+});
+
+test.each(["$", "."])("JSON.SET of a whole document at %s joins a cross-shard request", (root) => {
+  const { node, client } = cluster();
+  client.pipeline(["MSETNX", "a", "1", "b", "1"], ["JSON.SET", "c", root, "{}"]);
+  expect(paths(node)).toEqual(["msetnx coordinated", "json.set coordinated"]);
 });
 
 test("a frequent script joins a cross-shard request", () => {

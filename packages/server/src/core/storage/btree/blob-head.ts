@@ -2,6 +2,7 @@
  * A blob is a byte array that holds a JSON document or a Bloom filter (docs/formats/values.md). Its row is always a
  * head row (`head-row.ts`), so the code that copies, moves and frees pages needs to know nothing about blobs.
  * - An inline blob has no flags and no trees, and its bytes are the type-specific data.
+ * - A large document is in chunks from format level 5 on (`chunked-head.ts`).
  * - Any other blob has the head row and the pages of a large string (`paged-string.ts`).
  */
 

@@ -40,6 +40,7 @@ export { abortCommand, CommandAborted } from "./abort.ts";
 export { blobLengthOf, INLINE_BLOB_HEADER_BYTES, inlineBlobHead, inlineBlobOf, isInlineBlob } from "./blob-head.ts";
 export { BufferedCollection } from "./buffered-collection.ts";
 export { bulkLoadInSteps } from "./bulk-load.ts";
+export { chunksOf, encodeChunks, isChunkedBlob, type StoredChunk } from "./chunked-head.ts";
 export type { Cursor } from "./cursor.ts";
 export { ElementBatch } from "./element-batch.ts";
 export { ElementList } from "./element-list.ts";

@@ -9,7 +9,7 @@
  *   u32 length of the string | u8 log2 of the page size
  */
 
-import { ByteWriter, bytesEqual, EMPTY_BYTES, u32At } from "../../base/index.ts";
+import { assert, ByteWriter, bytesEqual, EMPTY_BYTES, u32At } from "../../base/index.ts";
 import { type EncodedChanges, HAS_UNSHARED_ID, HAS_VALUE_ID, ID_AND_NEXT_PAGE_BYTES, idOf } from "./head-row.ts";
 import { putU32 } from "./page.ts";
 import { allocatePage, copyOf } from "./page-allocator.ts";
@@ -76,6 +76,7 @@ export class PagedString {
     this.#id = head === undefined ? 0 : idOf(head);
     this.length = head === undefined ? 0 : pagedStringLength(head);
     this.#shift = head === undefined ? Math.log2(newPageBytes) : (head[head.length - 1] as number);
+    assert(this.#shift !== 0, "a document in chunks is not opened as a string");
     this.pageBytes = 1 << this.#shift;
     this.#root = head === undefined ? EMPTY_ROOT : head.subarray(ROOT_AT, head.length - TYPE_DATA_BYTES);
   }

@@ -396,6 +396,7 @@ class WriteAheadLog implements Log {
     // Start the next write before the callbacks run, to keep the disk busy.
     this.startWrite();
     for (const done of frame.done) done();
+    this.#handler.onWritten();
     this.#frames.recycle(frame);
     this.#closeWhenIdle();
   }

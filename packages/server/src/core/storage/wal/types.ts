@@ -14,6 +14,8 @@ export interface RecoveredGroup {
 }
 
 export interface LogHandler {
+  /** Called after the `done` callbacks of each disk write. */
+  onWritten(): void;
   /** Called when the WAL has dropped the group's entries up to `index`. The handler must tell the Raft core. */
   onTruncated(group: GroupId, index: Index): void;
   /**

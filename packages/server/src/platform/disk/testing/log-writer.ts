@@ -20,7 +20,7 @@ const env = {
   },
 } as unknown as Env;
 
-const handler = { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
+const handler = { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {} };
 openLog(env, openPlatformDisk(root, env), { segmentBytes: 1024 * 1024 }, handler, (log) => {
   const group = groupId(1);
   const next = (): void => {

@@ -1,29 +1,30 @@
 /** The commands on arrays. */
 
 import { ByteWriter } from "../../../base/index.ts";
-import { Char, canonicalJson, checkDocumentLength, depthOf, equalValues, type Match } from "../../../json/index.ts";
+import {
+  Char,
+  Children,
+  canonicalJson,
+  checkDocumentLength,
+  depthOf,
+  equalValues,
+  type Match,
+} from "../../../json/index.ts";
 import { ReplyError } from "../abort.ts";
 import { arg } from "../collections/arguments.ts";
 import { defineCommands } from "../define.ts";
 import { bulk, integer } from "../replies.ts";
 import { type CommandSpec, NIL, type Reply, ZERO } from "../types.ts";
+import { OUT_OF_BOUNDS } from "./assignments.ts";
 import { checkForm, growingWrite, indexIn, READ, write } from "./declare.ts";
 import { type Args, type JsonKey, NO_SUCH_KEY, onKey } from "./document.ts";
-import { checkDepth, insertion, type Range, removal, removalWithComma } from "./edits.ts";
-import { changeMatches, childrenOf, countChildren, readMatches } from "./matches.ts";
-import { OUT_OF_BOUNDS } from "./set.ts";
+import { checkDepth, insertion, removal, removalWithComma } from "./edits.ts";
+import { changeMatches, readMatches, scanned } from "./matches.ts";
 
 /** A negative index counts from the end, and stops at the first element. */
 const fromStart = (index: number, length: number): number => (index < 0 ? Math.max(0, length + index) : index);
 /** Like `fromStart`, and also stops at the last element. */
 const clamped = (index: number, length: number): number => Math.min(fromStart(index, length), length - 1);
-
-/** The element must exist. */
-function elementAt(key: JsonKey, match: Match, index: number): Range {
-  const children = childrenOf(key, match);
-  for (let at = 0; at <= index; at += 1) children.next();
-  return children;
-}
 
 /** Inserts the values before `index`, or at the end. */
 function insert(key: JsonKey, source: Uint8Array, values: Args, index?: number): Reply {
@@ -39,11 +40,11 @@ function insert(key: JsonKey, source: Uint8Array, values: Args, index?: number):
   out.u8(Char.comma);
   const betweenCommas = out.view();
   return changeMatches(key, source, "array", (match, edits) => {
-    const length = countChildren(key, match);
+    const length = key.text.countChildren(match);
     if (index !== undefined && Math.abs(index) > length) throw new ReplyError(OUT_OF_BOUNDS);
     checkDepth(match.depth + 1 + depth);
     const at = fromStart(index ?? length, length);
-    if (at < length) edits.push(insertion(elementAt(key, match, at).start, betweenCommas.subarray(1)));
+    if (at < length) edits.push(insertion(key.text.elementAt(match, at).start, betweenCommas.subarray(1)));
     else edits.push(insertion(match.end - 1, betweenCommas.subarray(length === 0 ? 1 : 0, -1)));
     return integer(length + values.length);
   });
@@ -51,34 +52,35 @@ function insert(key: JsonKey, source: Uint8Array, values: Args, index?: number):
 
 const pop = (key: JsonKey, args: Args): Reply =>
   changeMatches(key, args[1], "array", (match, edits) => {
-    const length = countChildren(key, match);
+    const length = key.text.countChildren(match);
     if (length === 0) return NIL;
-    const { start, end } = elementAt(key, match, clamped(indexIn(args, 2, -1), length));
+    const { start, end } = key.text.elementAt(match, clamped(indexIn(args, 2, -1), length));
     edits.push(removalWithComma(key.text, start, end));
-    return bulk(key.text.slice(start, end));
+    return bulk(key.text.read({ start, end }));
   });
 
 const trim = (key: JsonKey, args: Args): Reply =>
   changeMatches(key, args[1], "array", (match, edits) => {
-    const length = countChildren(key, match);
+    const length = key.text.countChildren(match);
     const [first, last] = [fromStart(indexIn(args, 2), length), clamped(indexIn(args, 3), length)];
     if (first > last) {
       edits.push(removal(match.start + 1, match.end - 1));
       return ZERO;
     }
-    edits.push(removal(match.start + 1, elementAt(key, match, first).start));
-    edits.push(removal(elementAt(key, match, last).end, match.end - 1));
+    edits.push(removal(match.start + 1, key.text.elementAt(match, first).start));
+    edits.push(removal(key.text.elementAt(match, last).end, match.end - 1));
     return integer(last - first + 1);
   });
 
 function find(key: JsonKey, args: Args): Reply {
   const value = canonicalJson(arg(args, 2), key.charge);
   const read = (match: Match): Reply => {
-    const length = countChildren(key, match);
+    const length = key.text.countChildren(match);
     const [from, to] = [clamped(indexIn(args, 3), length), fromStart(indexIn(args, 4) || length, length)];
-    for (const children = childrenOf(key, match); children.next() && children.index < to; ) {
+    const text = scanned(key, match);
+    for (const children = new Children(text, 0); children.next() && children.index < to; ) {
       const { index, start } = children;
-      if (index >= from && equalValues(key.text, start, value, 0, key.charge, true)) return integer(index);
+      if (index >= from && equalValues(text, start, value, 0, key.charge, true)) return integer(index);
     }
     return integer(-1);
   };
@@ -151,7 +153,7 @@ export const jsonArrayCommands: readonly CommandSpec[] = defineCommands("json", 
     replies: ["array", "integer", "nil"],
     check: checkForm("json.arrlen", 2),
     run: onKey((key, args) =>
-      readMatches(key, args[1], { type: "array", read: (match) => integer(countChildren(key, match)) }),
+      readMatches(key, args[1], { type: "array", read: (match) => integer(key.text.countChildren(match)) }),
     ),
   },
 ]);

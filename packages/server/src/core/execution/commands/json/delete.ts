@@ -1,7 +1,7 @@
 /** The commands that delete or empty values. */
 
 import { latin1Bytes } from "../../../base/index.ts";
-import { type Edit, type Match, numberAt, typeAt } from "../../../json/index.ts";
+import { type Edit, type JsonText, type Match, numberAt } from "../../../json/index.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { integer } from "../replies.ts";
 import { type CommandSpec, ONE, type Reply, ZERO } from "../types.ts";
@@ -21,7 +21,7 @@ import {
 const ZERO_TEXT = latin1Bytes("0");
 
 /** Neighbors are removed together, so that no comma is removed twice. The matches must be sorted and disjoint. */
-function removalsOf(text: Uint8Array, matches: readonly Match[]): Edit[] {
+function removalsOf(text: JsonText, matches: readonly Match[]): Edit[] {
   const runs: { start: number; end: number }[] = [];
   for (const { memberStart, end } of matches) {
     const last = runs.at(-1);
@@ -34,7 +34,7 @@ function removalsOf(text: Uint8Array, matches: readonly Match[]): Edit[] {
 function deleteMatches(key: JsonKey, args: Args): Reply {
   const path = key.path(args[1]);
   if (!key.exists) return ZERO;
-  const matches = path.isRoot ? [] : outermost(selectForWrite(path, key.text, key.charge), key.charge);
+  const matches = path.isRoot ? [] : outermost(selectForWrite(path, key.text), key.charge);
   if (path.isRoot || matches[0]?.start === 0) {
     key.delete();
     return ONE;
@@ -48,11 +48,11 @@ function deleteMatches(key: JsonKey, args: Args): Reply {
 
 function clear(key: JsonKey, args: Args): Reply {
   const edits: Edit[] = [];
-  for (const match of outermost(selectForWrite(key.path(args[1]), key.text, key.charge), key.charge)) {
+  for (const match of outermost(selectForWrite(key.path(args[1]), key.text), key.charge)) {
     const { start, end } = match;
-    const type = typeAt(key.text, start);
+    const type = key.text.typeOf(match);
     if ((type === "array" || type === "object") && end - start > EMPTY_LENGTH) edits.push(removal(start + 1, end - 1));
-    if ((type === "integer" || type === "number") && Number(numberAt(key.text, start)) !== 0)
+    if ((type === "integer" || type === "number") && Number(numberAt(key.text.view(match), 0)) !== 0)
       edits.push(replacement(match, ZERO_TEXT));
   }
   saveEdits(key, edits);

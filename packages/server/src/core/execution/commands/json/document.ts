@@ -1,12 +1,11 @@
-/** How the JSON commands load and store a document, which is a blob of canonical text (`core/json`). */
+/** How the JSON commands load and store a document, which is canonical text (`core/json`). */
 
 import { latin1Bytes, rulesAt, type Slot } from "../../../base/index.ts";
-import { type Charge, JsonError, type JsonPath, parsePath } from "../../../json/index.ts";
+import { JsonError, type JsonPath, type JsonText, parsePath } from "../../../json/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
 import { orAbort, ReplyError } from "../abort.ts";
-import { putBlob, readBlob } from "../blob.ts";
-import { chargeOrAbort } from "../collections/budget.ts";
 import { err, WRONG_TYPE } from "../errors.ts";
+import { StoredDocument } from "../stored-document.ts";
 import type { CommandContext, Handler, Reply } from "../types.ts";
 
 export type Args = readonly Uint8Array[];
@@ -16,31 +15,27 @@ export const LEGACY_ROOT: Uint8Array = latin1Bytes(".");
 export const NO_SUCH_KEY: Reply = err("could not perform this operation on a key that doesn't exist");
 
 /** A key that holds a document or does not exist. The constructor looks the key up. */
-export class JsonKey {
-  readonly context: CommandContext;
-  readonly charge: Charge;
-  readonly #slot: Slot;
-  readonly #key: Uint8Array;
-  readonly #row: Row | null;
-  #text: Uint8Array | undefined;
+export class JsonKey extends StoredDocument {
+  #text: JsonText | undefined;
 
   constructor(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null = orAbort(context.get(slot, key))) {
+    super(context, slot, key, row);
     if (row !== null && row.kind !== RowKind.json) throw new ReplyError(WRONG_TYPE);
-    this.context = context;
-    this.charge = chargeOf(context);
-    this.#slot = slot;
-    this.#key = key;
-    this.#row = row;
   }
 
   get exists(): boolean {
-    return this.#row !== null;
+    return this.row !== null;
   }
 
   /** The document as it was before the command. The command fails if there is none. */
-  get text(): Uint8Array {
-    if (this.#row === null) throw new ReplyError(NO_SUCH_KEY);
-    return (this.#text ??= readBlob(this.context, this.#slot, this.#key, this.#row));
+  get text(): JsonText {
+    if (this.row === null) throw new ReplyError(NO_SUCH_KEY);
+    return (this.#text ??= this.open());
+  }
+
+  /** Announces that this many paths will be evaluated in `text`. */
+  expectPaths(count: number): void {
+    this.#text = this.forPaths(this.text, count);
   }
 
   path(source: Uint8Array = LEGACY_ROOT): JsonPath {
@@ -52,29 +47,15 @@ export class JsonKey {
     return parsePath(source, this.charge, rulesAt(this.context.level), true);
   }
 
-  /** Stores the document and keeps the TTL. */
-  save(text: Uint8Array): void {
-    putBlob(
-      this.context,
-      this.#slot,
-      this.#key,
-      RowKind.json,
-      this.#row,
-      text,
-      this.#row?.expiresAtMs ?? 0,
-      this.#text,
-    );
+  /** Stores the document and keeps the TTL. This must be the command's first write. */
+  save(text: JsonText): void {
+    this.put(this.prepare(text));
   }
 
   delete(): void {
-    this.context.delete(this.#slot, this.#key);
+    this.context.delete(this.slot, this.key);
   }
 }
-
-export const chargeOf =
-  (context: CommandContext): Charge =>
-  (work) =>
-    chargeOrAbort(context, work);
 
 /** Documents and paths are parsed by the handler and not by `check`, because only a handler's work is limited. */
 export const withJsonErrors =

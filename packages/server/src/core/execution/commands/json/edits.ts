@@ -1,17 +1,16 @@
 /** A write is a list of edits of the document's text, which are applied together or not at all. */
 
-import { bytesEqual, EMPTY_BYTES } from "../../../base/index.ts";
+import { EMPTY_BYTES } from "../../../base/index.ts";
 import {
   Char,
   type Charge,
-  checkDocumentLength,
   depthOf,
   type Edit,
   JSON_DEPTH_MAX,
   type JsonPath,
+  type JsonText,
   type Match,
-  select,
-  splice,
+  type Range,
 } from "../../../json/index.ts";
 import { ReplyError } from "../abort.ts";
 import { err } from "../errors.ts";
@@ -31,10 +30,8 @@ const TOO_DEEP = err(
   `recursion limit exceeded: the JSON document would be nested more than ${JSON_DEPTH_MAX} levels deep`,
 );
 
-export type Range = Pick<Match, "start" | "end">;
-
-export function selectForWrite(path: JsonPath, text: Uint8Array, charge: Charge): Match[] {
-  const matches = select(path, text, charge, WRITTEN_MATCHES_MAX + 1);
+export function selectForWrite(path: JsonPath, text: JsonText): Match[] {
+  const matches = text.select(path, WRITTEN_MATCHES_MAX + 1);
   if (matches.length > WRITTEN_MATCHES_MAX) throw new ReplyError(TOO_MANY_MATCHES);
   return matches;
 }
@@ -44,9 +41,9 @@ export const removal = (start: number, end: number): Edit => ({ start, end, byte
 export const replacement = ({ start, end }: Range, bytes: Uint8Array): Edit => ({ start, end, bytes });
 
 /** Removes consecutive members or elements together with one adjacent comma, if there is one. */
-export function removalWithComma(text: Uint8Array, start: number, end: number): Edit {
-  if (text[end] === Char.comma) return removal(start, end + 1);
-  return removal(text[start - 1] === Char.comma ? start - 1 : start, end);
+export function removalWithComma(text: JsonText, start: number, end: number): Edit {
+  if (text.byteAt(end) === Char.comma) return removal(start, end + 1);
+  return removal(text.byteAt(start - 1) === Char.comma ? start - 1 : start, end);
 }
 
 export function checkDepth(depth: number): void {
@@ -70,14 +67,8 @@ export function outermost<Item extends Range>(ranges: readonly Item[], charge: C
 }
 
 /** Returns the edited text, or `text` itself if the edits change nothing. An edit within another has no effect. */
-export function edited(text: Uint8Array, edits: readonly Edit[], charge: Charge): Uint8Array {
-  const disjoint = outermost(edits, charge);
-  const length = disjoint.reduce((sum, { start, end, bytes }) => sum + bytes.length - (end - start), text.length);
-  checkDocumentLength(length);
-  charge(length);
-  const isSame = disjoint.every(({ start, end, bytes }) => bytesEqual(text.subarray(start, end), bytes));
-  return isSame ? text : splice(text, disjoint);
-}
+export const edited = (text: JsonText, edits: readonly Edit[], charge: Charge): JsonText =>
+  text.withEdits(outermost(edits, charge));
 
 export function saveEdits(key: JsonKey, edits: readonly Edit[]): void {
   const text = edited(key.text, edits, key.charge);

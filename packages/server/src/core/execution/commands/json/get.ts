@@ -2,7 +2,6 @@
 
 import {
   concatBytes,
-  copyPart,
   EMPTY_BYTES,
   latin1Bytes,
   mapKeyOf,
@@ -10,10 +9,9 @@ import {
   type Slot,
   smallBytes,
 } from "../../../base/index.ts";
-import { Char, encodeString, formatJson, type JsonPath, parsePath, select } from "../../../json/index.ts";
+import { allOf, Char, encodeString, formatJson, type JsonPath, parsePath } from "../../../json/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { ReplyError, toCheck } from "../abort.ts";
-import { prefetchBlobs } from "../blob.ts";
 import { arg } from "../collections/arguments.ts";
 import { rowsOf } from "../collections/collection.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
@@ -22,9 +20,10 @@ import { wrongArity } from "../errors.ts";
 import { word } from "../keywords.ts";
 import { array, bulk, REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import { replyTooLarge } from "../reply-errors.ts";
+import { chargeOf, withDocuments } from "../stored-document.ts";
 import { type CommandContext, type CommandSpec, NIL, type Reply } from "../types.ts";
 import { READ } from "./declare.ts";
-import { type Args, chargeOf, JsonKey, LEGACY_ROOT, onKey, withJsonErrors } from "./document.ts";
+import { type Args, JsonKey, LEGACY_ROOT, onKey, withJsonErrors } from "./document.ts";
 import { EMPTY_LENGTH } from "./edits.ts";
 import { noSuchPath } from "./matches.ts";
 
@@ -40,11 +39,10 @@ function checkReplyLength({ replyBytesMax }: CommandContext, bytes: number): voi
 /** Returns the text of the first match for a legacy path, and otherwise that of an array of all matches. */
 function textOfMatches(key: JsonKey, path: JsonPath, isLegacy: boolean): Uint8Array | undefined {
   const { text } = key;
-  if (isLegacy && path.isRoot) return text;
-  const matches = select(path, text, key.charge, isLegacy ? 1 : undefined);
+  if (isLegacy && path.isRoot) return text.read(allOf(text));
+  const matches = text.select(path, isLegacy ? 1 : undefined);
   const [first] = matches;
-  // A view of a small part would keep the whole document in memory.
-  if (isLegacy) return first && text.slice(first.start, first.end);
+  if (isLegacy) return first && text.read(first);
   const length = Math.max(
     EMPTY_LENGTH,
     matches.reduce((sum, { start, end }) => sum + end - start + 1, 1),
@@ -53,10 +51,10 @@ function textOfMatches(key: JsonKey, path: JsonPath, isLegacy: boolean): Uint8Ar
   key.charge(length);
   const joined = smallBytes(length);
   let at = 0;
-  for (const { start, end } of matches) {
+  for (const match of matches) {
     joined[at] = Char.comma;
-    copyPart(joined, at + 1, text, start, end);
-    at += 1 + end - start;
+    text.copyTo(joined, at + 1, match);
+    at += 1 + match.end - match.start;
   }
   joined[0] = Char.openBracket;
   joined[length - 1] = Char.closeBracket;
@@ -72,6 +70,7 @@ function requiredText(key: JsonKey, source: Uint8Array, path: JsonPath, isLegacy
 /** Returns an object with a member for each distinct path. Only one parsed path is held at a time. */
 function textOfPaths(key: JsonKey, sources: Args): Uint8Array {
   const isLegacy = sources.every((source) => key.path(source).isLegacy);
+  if (rulesAt(key.context.level).hasChunkedJson) key.expectPaths(sources.length);
   const parts: Uint8Array[] = [];
   const seen = new Set<string>();
   let length = CLOSE_OBJECT.length;
@@ -120,14 +119,15 @@ function get(key: JsonKey, args: Args): Reply {
 function getMany(context: CommandContext, slot: Slot, args: Args): Reply {
   const rows = rowsOf(context, slot, args.slice(0, -1)).map((row) => (row?.kind === RowKind.json ? row : null));
   const path = parsePath(arg(args, rows.length), chargeOf(context), rulesAt(context.level));
-  prefetchBlobs(context, slot, args, rows);
-  const replies = new ReplyItems(context);
-  for (const [at, row] of rows.entries()) {
-    const key = row !== null ? new JsonKey(context, slot, arg(args, at), row) : undefined;
-    const text = key && textOfMatches(key, path, path.isLegacy);
-    replies.add(text === undefined ? NIL : bulk(text));
-  }
-  return array(replies.items);
+  return withDocuments(context, slot, args, rows, () => {
+    const replies = new ReplyItems(context);
+    for (const [at, row] of rows.entries()) {
+      const key = row !== null ? new JsonKey(context, slot, arg(args, at), row) : undefined;
+      const text = key && textOfMatches(key, path, path.isLegacy);
+      replies.add(text === undefined ? NIL : bulk(text));
+    }
+    return array(replies.items);
+  });
 }
 
 export const jsonGetCommands: readonly CommandSpec[] = defineCommands("json", [

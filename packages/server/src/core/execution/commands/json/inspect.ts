@@ -1,23 +1,22 @@
 /** The commands that describe values: their types, members, structure and size. */
 
-import { type Match, numberAt, stringAt, typeAt } from "../../../json/index.ts";
+import { Children, type Match, numberAt, type Range, stringAt, typeAt } from "../../../json/index.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { defineCommands, helpCommand } from "../define.ts";
 import { array, bulk, bulkText, byProtocol, integer } from "../replies.ts";
 import { type CommandSpec, NIL, type Reply, ZERO } from "../types.ts";
 import { checkForm, READ } from "./declare.ts";
 import { type Args, type JsonKey, onKey } from "./document.ts";
-import type { Range } from "./edits.ts";
-import { chargeScan, childrenOf, countChildren, ITEM_WORK_BYTES, readMatches } from "./matches.ts";
+import { chargeScan, ITEM_WORK_BYTES, readMatches, scanned } from "./matches.ts";
 import { numberReply } from "./scalars.ts";
 
 const simple = (text: string): Reply => ({ type: "simple", text });
 
 /** The string is copied, because a view would keep the whole document in memory. */
-const stringReply = (key: JsonKey, at: number): Reply => bulk(stringAt(key.text, at).slice());
+const stringReply = (text: Uint8Array, at: number): Reply => bulk(stringAt(text, at).slice());
 
 function types(key: JsonKey, args: Args): Reply {
-  const read = ({ start }: Match): Reply => bulkText(typeAt(key.text, start));
+  const read = (match: Match): Reply => bulkText(key.text.typeOf(match));
   const names = readMatches(key, args[1], { withoutKey: () => NIL, withoutMatch: NIL, read });
   const reply = byProtocol(names, array([names]));
   new ReplyItems(key.context).add(reply);
@@ -26,21 +25,22 @@ function types(key: JsonKey, args: Args): Reply {
 
 function memberNames(key: JsonKey, match: Match): Reply {
   const names = new ReplyItems(key.context);
-  for (const children = childrenOf(key, match); children.next(); ) {
+  const text = scanned(key, match);
+  for (const children = new Children(text, 0); children.next(); ) {
     key.charge(ITEM_WORK_BYTES);
-    names.add(stringReply(key, children.memberStart));
+    names.add(stringReply(text, children.memberStart));
   }
   return array(names.items);
 }
 
 /** Converts a value to nested replies. `all` receives a reply for each part, and thus enforces the limits early. */
-function structureOf(key: JsonKey, value: Range, all: ReplyItems): Reply {
+function structureOf(key: JsonKey, text: Uint8Array, value: Range, all: ReplyItems): Reply {
   const counted = (reply: Reply): Reply => {
     key.charge(ITEM_WORK_BYTES);
     all.add(reply);
     return reply;
   };
-  const type = typeAt(key.text, value.start);
+  const type = typeAt(text, value.start);
   switch (type) {
     case "null":
       return counted(NIL);
@@ -48,18 +48,19 @@ function structureOf(key: JsonKey, value: Range, all: ReplyItems): Reply {
       return counted(simple(String(value.end - value.start === "true".length)));
     case "integer":
     case "number":
-      return counted(numberReply(numberAt(key.text, value.start)));
+      return counted(numberReply(numberAt(text, value.start)));
     case "string":
       chargeScan(key, value);
-      return counted(stringReply(key, value.start));
+      return counted(stringReply(text, value.start));
     case "array":
     case "object": {
       const items: Reply[] = [];
       const reply = counted(array(items));
       items.push(counted(simple(type === "array" ? "[" : "{")));
-      for (const children = childrenOf(key, value); children.next(); ) {
-        if (type === "object") items.push(counted(stringReply(key, children.memberStart)));
-        items.push(structureOf(key, children, all));
+      chargeScan(key, value);
+      for (const children = new Children(text, value.start); children.next(); ) {
+        if (type === "object") items.push(counted(stringReply(text, children.memberStart)));
+        items.push(structureOf(key, text, children, all));
       }
       return reply;
     }
@@ -68,7 +69,9 @@ function structureOf(key: JsonKey, value: Range, all: ReplyItems): Reply {
 
 function structures(key: JsonKey, args: Args): Reply {
   const all = new ReplyItems(key.context);
-  return readMatches(key, args[1], { withoutKey: () => NIL, read: (match) => structureOf(key, match, all) });
+  const read = (match: Match): Reply =>
+    structureOf(key, key.text.view(match), { start: 0, end: match.end - match.start }, all);
+  return readMatches(key, args[1], { withoutKey: () => NIL, read });
 }
 
 const sizes = (key: JsonKey, args: Args): Reply =>
@@ -115,7 +118,7 @@ export const jsonInspectCommands: readonly CommandSpec[] = defineCommands("json"
       readMatches(key, args[1], {
         type: "object",
         withoutMatch: NIL,
-        read: (match) => integer(countChildren(key, match)),
+        read: (match) => integer(key.text.countChildren(match)),
       }),
     ),
   },

@@ -4,23 +4,14 @@
  * has the right type.
  */
 
-import {
-  Children,
-  type Edit,
-  type JsonPath,
-  type JsonType,
-  type Match,
-  SCAN_WORK,
-  select,
-  typeAt,
-} from "../../../json/index.ts";
+import { type Edit, type JsonPath, type JsonType, type Match, type Range, SCAN_WORK } from "../../../json/index.ts";
 import { ReplyError } from "../abort.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { err, errorReply, quoted } from "../errors.ts";
 import { array } from "../replies.ts";
 import { NIL, type Reply } from "../types.ts";
 import { type JsonKey, LEGACY_ROOT, NO_SUCH_KEY } from "./document.ts";
-import { type Range, saveEdits, selectForWrite } from "./edits.ts";
+import { saveEdits, selectForWrite } from "./edits.ts";
 
 /** The work of one item of a reply. */
 export const ITEM_WORK_BYTES = 256;
@@ -42,16 +33,10 @@ export const noSuchPath = (source: Uint8Array): Reply => err(`Path '${quoted(sou
 
 export const chargeScan = (key: JsonKey, { start, end }: Range): void => key.charge(SCAN_WORK * (end - start));
 
-/** Starts a charged pass over an array or object. */
-export function childrenOf(key: JsonKey, container: Range): Children {
-  chargeScan(key, container);
-  return new Children(key.text, container.start);
-}
-
-export function countChildren(key: JsonKey, container: Range): number {
-  let count = 0;
-  for (const children = childrenOf(key, container); children.next(); ) count += 1;
-  return count;
+/** Returns the text of a value, and charges for one pass over it. */
+export function scanned(key: JsonKey, value: Range): Uint8Array {
+  chargeScan(key, value);
+  return key.text.view(value);
 }
 
 export interface Reading {
@@ -68,9 +53,9 @@ export function readMatches(key: JsonKey, source: Uint8Array | undefined, readin
   const path = key.path(source);
   if (!key.exists) return reading.withoutKey?.(path) ?? (path.isLegacy ? NIL : NO_SUCH_KEY);
   const replies = new ReplyItems(key.context);
-  for (const match of select(path, key.text, key.charge, path.isLegacy ? 1 : undefined)) {
+  for (const match of key.text.select(path, path.isLegacy ? 1 : undefined)) {
     key.charge(ITEM_WORK_BYTES);
-    const found = typeAt(key.text, match.start);
+    const found = key.text.typeOf(match);
     const reply = isOfType(found, reading.type) ? reading.read(match) : undefined;
     if (path.isLegacy)
       return reply ?? errorReply("WRONGTYPE", `wrong type of path value - expected ${reading.type} but found ${found}`);
@@ -97,9 +82,9 @@ export function changeMatches(
   const edits: Edit[] = [];
   const replies = new ReplyItems(key.context);
   const replyAt = new Map<number, Reply>();
-  for (const match of selectForWrite(path, key.text, key.charge)) {
+  for (const match of selectForWrite(path, key.text)) {
     key.charge(2 * ITEM_WORK_BYTES);
-    if (isOfType(typeAt(key.text, match.start), type)) {
+    if (isOfType(key.text.typeOf(match), type)) {
       const item = replyAt.get(match.start) ?? change(match, edits, path);
       replyAt.set(match.start, item);
       replies.add(item);

@@ -13,7 +13,7 @@ import type { CommandSpec, Reply } from "../types.ts";
 import { checkForm, growingWrite, READ, write } from "./declare.ts";
 import { type Args, type JsonKey, onKey } from "./document.ts";
 import { insertion, replacement } from "./edits.ts";
-import { type Change, changeMatches, chargeScan, readMatches } from "./matches.ts";
+import { type Change, changeMatches, readMatches, scanned } from "./matches.ts";
 
 const OVERFLOW = err(
   "numeric overflow: the result is not a signed 64-bit integer; pass a number such as 2.0 to get a double",
@@ -59,7 +59,7 @@ function changeNumbers(key: JsonKey, args: Args, operator: Operator): Reply {
   const operand = numberAt(given, 0);
   const change: Change = (match, edits) => {
     key.charge(NUMBER_WORK_BYTES);
-    const result = calculate(numberAt(key.text, match.start), operator, operand);
+    const result = calculate(numberAt(key.text.view(match), 0), operator, operand);
     edits.push(replacement(match, encodeNumber(result)));
     return numberReply(result);
   };
@@ -70,10 +70,7 @@ function changeNumbers(key: JsonKey, args: Args, operator: Operator): Reply {
   });
 }
 
-function stringLength(key: JsonKey, match: Match): number {
-  chargeScan(key, match);
-  return stringAt(key.text, match.start).length;
-}
+const stringLength = (key: JsonKey, match: Match): number => stringAt(scanned(key, match), 0).length;
 
 function appendToStrings(key: JsonKey, args: Args): Reply {
   const given = canonicalJson(arg(args, args.length - 1), key.charge);
@@ -88,7 +85,7 @@ function appendToStrings(key: JsonKey, args: Args): Reply {
 
 const toggle = (key: JsonKey, args: Args): Reply =>
   changeMatches(key, args[1], "boolean", (match, edits, { isLegacy }) => {
-    const text = key.text[match.start] === TRUE_TEXT[0] ? FALSE_TEXT : TRUE_TEXT;
+    const text = key.text.byteAt(match.start) === TRUE_TEXT[0] ? FALSE_TEXT : TRUE_TEXT;
     edits.push(replacement(match, text));
     return isLegacy ? bulk(text) : integer(text === TRUE_TEXT ? 1 : 0);
   });

@@ -1,23 +1,31 @@
-import type { ValueSource } from "../../../rdb/index.ts";
+import { decodeTrailer } from "../../../bloom/index.ts";
 import { isInlineBlob } from "../../../storage/btree/index.ts";
-import { type BlobKind, blobLength, putBlob, readBlob } from "../blob.ts";
+import { RowKind } from "../../../storage/store/index.ts";
+import { blobLength, putBlob, readBlob } from "../blob.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
-import { DUMP_WORK_PER_BYTE, type StoredType } from "./stored-type.ts";
+import { DUMP_WORK_PER_BYTE, type StoredType, type StoredValue } from "./stored-type.ts";
 import { bytesBuilder, stringPagesBytes } from "./string.ts";
 
-/** Declares a type whose value is one byte array. Its RDB decoder must deliver that array, validated, in pieces. */
-export const blobType = (kind: BlobKind, name: string, toSource: (bytes: Uint8Array) => ValueSource): StoredType => ({
-  name,
+export const MODULE_TYPE: Pick<StoredType, "encoding" | "copy"> = {
   // Redis reports this for every type of a module.
   encoding: () => "raw",
-  pagesBytes: (value) => (isInlineBlob(value.row.payload) ? 0 : stringPagesBytes(value)),
   copy: "pages",
+};
+
+export const blobPagesBytes = (value: StoredValue): number =>
+  isInlineBlob(value.row.payload) ? 0 : stringPagesBytes(value);
+
+export const bloomType: StoredType = {
+  ...MODULE_TYPE,
+  name: "MBbloom--",
+  pagesBytes: blobPagesBytes,
   dump({ context, slot, key, row }) {
     chargeOrAbort(context, blobLength(row) * DUMP_WORK_PER_BYTE);
-    return toSource(readBlob(context, slot, key, row));
+    const bytes = readBlob(context, slot, key, row);
+    return { type: "bloom", filter: decodeTrailer(bytes), pieces: [bytes] };
   },
   restore: (into) =>
     bytesBuilder(into, (bytes, expiresAtMs) =>
-      putBlob(into.context, into.slot, into.key, kind, null, bytes, expiresAtMs),
+      putBlob(into.context, into.slot, into.key, RowKind.bloom, null, bytes, expiresAtMs),
     ),
-});
+};

@@ -1,22 +1,15 @@
 import { assert } from "../../../base/index.ts";
-import { decodeTrailer } from "../../../bloom/index.ts";
 import { VALUE_TYPES, type ValueType } from "../../../rdb/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
-import { blobType } from "./blob.ts";
+import { bloomType } from "./blob.ts";
 import { hashType } from "./hash.ts";
+import { jsonType } from "./json.ts";
 import { listType } from "./list.ts";
 import { setType } from "./set.ts";
 import { sortedSetType } from "./sorted-set.ts";
 import type { StoredType } from "./stored-type.ts";
 import { streamType } from "./stream.ts";
 import { stringType } from "./string.ts";
-
-const jsonType = blobType(RowKind.json, "ReJSON-RL", (text) => ({ type: "json", length: text.length, pieces: [text] }));
-const bloomType = blobType(RowKind.bloom, "MBbloom--", (bytes) => ({
-  type: "bloom",
-  filter: decodeTrailer(bytes),
-  pieces: [bytes],
-}));
 
 export const STORED_TYPES: Readonly<Record<ValueType, StoredType>> = {
   string: stringType,

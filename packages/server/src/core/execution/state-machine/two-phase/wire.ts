@@ -8,6 +8,7 @@ import {
   hasMultiSlotFlag,
   ShortInput,
   type Slot,
+  smallCopy,
   slot as toSlot,
 } from "../../../base/index.ts";
 
@@ -119,14 +120,22 @@ export interface Codec<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
+/** A message up to this size is encoded in a reused buffer and then copied. A larger one keeps its buffer. */
+const REUSED_BYTES: number = 16 * 1024;
+let spareWriter: ByteWriter | undefined;
+
 export const codec = <Message>(
   write: (out: ByteWriter, message: Message) => void,
   read: (input: ByteReader) => Message,
 ): Codec<Message> => ({
   encode(message) {
-    const out = new ByteWriter();
+    const out = spareWriter ?? new ByteWriter(REUSED_BYTES);
+    spareWriter = undefined;
+    out.reset();
     write(out, message);
-    return out.view();
+    if (out.raw.length > REUSED_BYTES) return out.view();
+    spareWriter = out;
+    return smallCopy(out.view());
   },
   decode: (bytes) => read(new ByteReader(bytes)),
 });

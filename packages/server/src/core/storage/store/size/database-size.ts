@@ -37,11 +37,13 @@ export class DatabaseSize {
   }
 
   add(slot: number, bytes: number): void {
+    this.isDirty = true;
+    // Many writes keep the length of their row, and the slot's counter is rarely in the CPU cache.
+    if (bytes === 0) return;
     const block = this.#blocks[slot >> BLOCK_BITS] ?? this.#addBlock(slot);
     const at = slot & (BLOCK_SLOTS - 1);
     block[at] = (block[at] as number) + bytes;
     this.total += bytes;
-    this.isDirty = true;
   }
 
   #addBlock(slot: number): Float64Array {

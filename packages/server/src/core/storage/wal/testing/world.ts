@@ -106,7 +106,7 @@ export class World {
       env,
       disk,
       options,
-      { onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
+      { onWritten: () => {}, onTruncated: () => {}, onSlowWrite: () => {}, onFlushNeeded: () => {}, ...handler },
       ready,
     );
   }

@@ -1,0 +1,101 @@
+/**
+ * Measures the CPU time that one node needs for JSON commands, and prints a Markdown table (docs/run/bench.md).
+ * `--beside` names another build's `bin/sherd.cjs`, which then gets a column too.
+ *
+ *   npm run bench -- json-edits [--beside PATH]
+ */
+import { parseArgs } from "node:util";
+import { cpuSecondsOf, type ProcessCluster } from "@sherd/testkit";
+import { Redis } from "ioredis";
+import { machineLine } from "./machine.ts";
+import { withCluster } from "./with-cluster.ts";
+
+type Command = readonly [string, ...string[]];
+
+interface Case {
+  readonly name: string;
+  readonly document: string;
+  /** They are sent in one pipeline. */
+  readonly commands: readonly Command[];
+}
+
+/** A case is repeated for this long, first to warm up. A slower case runs only once. */
+const ROUND_MS = 700;
+
+const record = (id: number): string =>
+  JSON.stringify({ id, name: `item ${id}`, tags: ["a", "b"], text: "x".repeat(62) });
+const documentOf = (length: number): string => `{"items":[${Array.from({ length }, (_, id) => record(id)).join()}]}`;
+const times = (length: number, make: (at: number) => Command): Command[] => Array.from({ length }, (_, at) => make(at));
+const [small, large] = [documentOf(9), documentOf(10_000)];
+const paths = Array.from({ length: 1_000 }, (_, at) => `$.items[${10 * at}].id`);
+
+const usualCases = (size: string, document: string, count: number, middle: number): Case[] => [
+  { name: `${count} gets, ${size}`, document, commands: times(count, () => ["JSON.GET", "k"]) },
+  { name: `${count} sets, ${size}`, document, commands: times(count, () => ["JSON.SET", "k", "$", document]) },
+  {
+    name: `${count} changes of one field, ${size}`,
+    document,
+    commands: times(count, (at) => ["JSON.SET", "k", `$.items[${middle}].id`, `${at}`]),
+  },
+];
+
+const CASES: readonly Case[] = [
+  ...usualCases("1 KB", small, 500, 4),
+  ...usualCases("1 MB", documentOf(8_400), 10, 4_200),
+  { name: "`JSON.GET` with 1,000 paths, 1.2 MB", document: large, commands: [["JSON.GET", "k", ...paths]] },
+  {
+    name: "`JSON.MSET` with 1,000 paths, 1.2 MB",
+    document: large,
+    commands: [["JSON.MSET", ...paths.flatMap((path) => ["k", path, "<round>"])]],
+  },
+  ...[500, 5_000].map(
+    (count): Case => ({
+      name: `an array from ${count.toLocaleString("en")} \`JSON.ARRAPPEND\``,
+      document: documentOf(0),
+      commands: [
+        ["JSON.CLEAR", "k", "$.items"],
+        ...times(count, (id) => ["JSON.ARRAPPEND", "k", "$.items", record(id)]),
+      ],
+    }),
+  ),
+];
+
+async function cpuMsOf({ firstNode, pids }: ProcessCluster, { document, commands }: Case): Promise<number> {
+  const client = new Redis(firstNode.respPort, "127.0.0.1");
+  let sent = 0;
+  const send = ([name, ...args]: Command): Promise<unknown> =>
+    client.callBuffer(
+      name,
+      args.map((arg) => (arg === "<round>" ? `${sent}` : arg)),
+    );
+  const repeat = async (): Promise<number> => {
+    const [sentBefore, cpuBefore, endMs] = [sent, cpuSecondsOf(pids), performance.now() + ROUND_MS];
+    for (; performance.now() < endMs; sent += 1) await Promise.all(commands.map(send));
+    return (1_000 * (cpuSecondsOf(pids) - cpuBefore)) / (sent - sentBefore);
+  };
+  try {
+    await send(["JSON.SET", "k", "$", document]);
+    const firstMs = await repeat();
+    return sent === 1 ? firstMs : await repeat();
+  } finally {
+    client.disconnect();
+  }
+}
+
+async function printRows(...clusters: readonly ProcessCluster[]): Promise<void> {
+  for (const one of CASES) {
+    const cells = [one.name];
+    for (const cluster of clusters)
+      cells.push(`${(await cpuMsOf(cluster, one)).toLocaleString("en", { maximumSignificantDigits: 2 })} ms`);
+    process.stdout.write(`| ${cells.join(" | ")} |\n`);
+  }
+}
+
+const { beside } = parseArgs({ options: { beside: { type: "string" } } }).values;
+process.stdout.write(
+  beside === undefined ? "| | CPU time |\n|---|---|\n" : "| | this build | the other |\n|---|---|---|\n",
+);
+await withCluster({ nodes: 1 }, (own) =>
+  beside === undefined ? printRows(own) : withCluster({ nodes: 1, cli: beside }, (other) => printRows(own, other)),
+);
+process.stdout.write(machineLine());
