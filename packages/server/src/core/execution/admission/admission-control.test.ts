@@ -197,6 +197,18 @@ test("expensive writes in flight are limited; later writes wait in order, howeve
   expect(pass()).toBe("large");
 });
 
+test("a client's reads pass its write that waits for capacity, since the write in flight may wait for them", () => {
+  const [a, b] = [connection("a", writesBytesMax), connection("b", 1)];
+  expect([a.ask(), a.ask(), b.ask()]).toEqual([true, false, false]);
+  wait("a", 0, 1, "first");
+  admission.enqueue(work("a", "second", 0), false);
+  expect([pass(), pass()]).toEqual(["first second", ""]);
+  admission.endWrite(writesBytesMax);
+  const next = pass();
+  admission.endWrite(next === "a" ? writesBytesMax : 1);
+  expect([next, pass()].sort()).toEqual(["a", "b"]);
+});
+
 test("under foreground load, a write that would fill the memtable waits for a flush, after which one write starts", () => {
   othersAsk();
   memtableBytes = memtableBytesMax;

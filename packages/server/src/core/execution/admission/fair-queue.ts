@@ -1,8 +1,9 @@
+import { coverageProbe } from "../../base/index.ts";
 import { LONG_WORK_MS, NEW_CLIENT_PRIORITY, REMEMBERED_CLIENTS_MIN } from "./limits.ts";
 
 /** A unit of work that waits for a time slice. */
 export interface ScheduledWork {
-  /** Identifies the client. The work of one client runs in order. */
+  /** Identifies the client. Its writes start in order, and so does its other work. */
   readonly client: unknown;
   /**
    * Called when the work gets its time slice, to run, start or abandon it. Returns false if the work would cost more
@@ -80,9 +81,21 @@ export class FairQueue {
     return this.#queue.some(({ waiting }) => waiting.some(({ work }) => matches(work)));
   }
 
-  /** Returns the position of the first client whose oldest work may start, or -1. */
+  /**
+   * Returns the position of the first client with work that may start, or -1. That work is then the client's next.
+   *
+   * Other work passes a client's writes while they cannot start. They may be waiting for a write in flight, and that
+   * write may be waiting for this work: an escalated write is sent again only after its connection's reads.
+   */
   find(mayBegin: (queued: QueuedWork) => boolean): number {
-    return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as QueuedWork));
+    return this.#queue.findIndex(({ waiting }) => {
+      if (mayBegin(waiting[0] as QueuedWork)) return true;
+      const other = waiting.findIndex(({ bytes }) => bytes === 0);
+      if (other <= 0 || !mayBegin(waiting[other] as QueuedWork)) return false;
+      coverageProbe("admission: work passes a waiting write");
+      waiting.unshift(...waiting.splice(other, 1));
+      return true;
+    });
   }
 
   /** Starts the time slice of the client at this position. */
