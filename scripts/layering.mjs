@@ -190,7 +190,10 @@ const outer = {
   platform: ["core"],
   front: ["core", "platform"],
   daemon: ["core", "platform", "front"],
-  cli: ["core", "platform", "front", "daemon"],
+  terminal: ["core"],
+  remote: ["core", "platform"],
+  transfer: ["core", "platform", "daemon", "terminal", "remote"],
+  cli: ["core", "platform", "front", "daemon", "terminal", "remote", "transfer"],
 };
 
 function* sources(folder) {
@@ -229,6 +232,7 @@ function problemInCore(file, target) {
 /** The same for a file outside core. */
 function problemOutside(file, target) {
   const from = relative(server, file).split("/");
+  if (target === "commander" && from[0] !== "cli") return "only cli may parse arguments";
   if (!target.startsWith(".") || from.length === 1) return undefined;
   const [into] = relative(server, resolve(dirname(file), target)).split("/");
   return into === from[0] || outer[from[0]]?.includes(into) ? undefined : `${from[0]} may not import ${into}`;

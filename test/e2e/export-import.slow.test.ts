@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { RespConnection, type RespPush } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { smallValue } from "../../packages/server/src/core/execution/commands/index.ts";
+import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import {
   ChunkedValue,
   type DataRecord,
@@ -13,9 +15,7 @@ import {
   Store,
   textOf,
   Writer,
-} from "../../packages/server/src/cli/data/index.ts";
-import { smallValue } from "../../packages/server/src/core/execution/commands/index.ts";
-import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
+} from "../../packages/server/src/transfer/data/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { contentsOf, writeEveryType } from "../harness/every-type.ts";

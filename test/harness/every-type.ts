@@ -1,7 +1,7 @@
 import { type RespConnection, RespError } from "@sherd/client";
 import { expect } from "vitest";
-import type { Sink } from "../../packages/server/src/cli/data/index.ts";
-import { digestOf } from "../../packages/server/src/cli/data/types/table.ts";
+import type { Sink } from "../../packages/server/src/transfer/data/index.ts";
+import { digestOf } from "../../packages/server/src/transfer/data/types/table.ts";
 
 const many = (count: number, item: (at: number) => string[]): string[] =>
   Array.from({ length: count }, (_, at) => item(at)).flat();

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { encodeCommand } from "@sherd/client";
 import { onTestFinished } from "vitest";
-import { CommandParser } from "../../packages/server/src/cli/rdb/index.ts";
+import { CommandParser } from "../../packages/server/src/transfer/rdb/index.ts";
 
 const ID = "5".repeat(40);
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CreateBucketCommand, DeleteObjectCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { freePorts } from "@sherd/testkit";
-import { awsEnvironment } from "../../packages/server/src/cli/objects/testing/environment.ts";
+import { awsEnvironment } from "../../packages/server/src/transfer/objects/testing/environment.ts";
 import { eventually } from "./wait.ts";
 
 const START_MS = 120_000;

@@ -5,12 +5,12 @@
 import { readFileSync } from "node:fs";
 import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { openArchivedCluster } from "../../packages/server/src/cli/archive/cluster.ts";
-import type { ArchivedCluster } from "../../packages/server/src/cli/archive/types.ts";
 import { type GroupId, groupId, index } from "../../packages/server/src/core/base/index.ts";
 import type { Entry } from "../../packages/server/src/core/raft/index.ts";
 import { allShardsOf } from "../../packages/server/src/core/replication/cluster/index.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { openArchivedCluster } from "../../packages/server/src/transfer/archive/cluster.ts";
+import type { ArchivedCluster } from "../../packages/server/src/transfer/archive/types.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ALICE, ask, dial } from "../harness/users.ts";
 import { eventually } from "../harness/wait.ts";

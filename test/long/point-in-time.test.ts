@@ -9,7 +9,7 @@ import { type RespConnection, RespError } from "@sherd/client";
 import { summarizeLatencies } from "@sherd/testkit";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { readStore, Store } from "../../packages/server/src/cli/data/index.ts";
+import { readStore, Store } from "../../packages/server/src/transfer/data/index.ts";
 import { TestArchive } from "../harness/archive.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";

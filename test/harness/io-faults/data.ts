@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { RespConnection } from "@sherd/client";
 import { expect } from "vitest";
-import { openInput, readInput, textOf } from "../../../packages/server/src/cli/data/index.ts";
-import { ByteStream, isRedisFile, readRdb } from "../../../packages/server/src/cli/rdb/index.ts";
+import { openInput, readInput, textOf } from "../../../packages/server/src/transfer/data/index.ts";
+import { ByteStream, isRedisFile, readRdb } from "../../../packages/server/src/transfer/rdb/index.ts";
 import { ask, contentsOf } from "../contents.ts";
 import { contentsOf as recordsOf } from "../every-type.ts";
 

@@ -1,9 +1,10 @@
 import { RespError, type RespValue } from "@sherd/client";
 import type { Command } from "commander";
 import { latin1Bytes, SherdError, utf8 } from "../core/base/index.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
-import { countOf } from "./output.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { countOf } from "../terminal/output.ts";
+import { runSubcommand } from "./exit.ts";
+import { addRespOptions, type RespOptions, respAddress } from "./options/options.ts";
 
 export function register(program: Command): void {
   const acl = program
@@ -39,7 +40,7 @@ async function rescue(directory: string): Promise<ExitCode> {
 /** Passwords are hashed in this process, so the cluster receives only hashes. */
 async function load(file: string, options: RespOptions): Promise<ExitCode> {
   const { readAclFile } = await import("../daemon/acl-file.ts");
-  const { openConnection } = await import("./target/resp.ts");
+  const { openConnection } = await import("../remote/resp.ts");
   const { users, warnings } = readAclFile(file);
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   const address = respAddress(options);

@@ -1,11 +1,12 @@
 import { type Command, Option } from "commander";
-import { backUpDated, type DatedOptions } from "./backup-dated.ts";
-import type { FollowOptions } from "./backup-follow.ts";
-import { EXIT, runSubcommand } from "./exit.ts";
-import { compressOption, usersOption } from "./exporting.ts";
-import { warnIfOtherUrl } from "./objects/index.ts";
-import { addRespOptions, integerIn } from "./options.ts";
-import { addTransferOptions } from "./transfer.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
+import { warnIfOtherUrl } from "../transfer/objects/index.ts";
+import { backUpDated, type DatedOptions } from "./backup/dated.ts";
+import type { FollowOptions } from "./backup/follow.ts";
+import { compressOption, usersOption } from "./copying/exporting.ts";
+import { addTransferOptions } from "./copying/transfer.ts";
+import { runSubcommand } from "./exit.ts";
+import { addRespOptions, integerIn } from "./options/options.ts";
 
 interface BackupOptions extends DatedOptions, FollowOptions {
   readonly follow?: true;
@@ -58,9 +59,9 @@ export function register(program: Command): void {
         command.error("error: --keep-days and --new-base need --follow", { exitCode: EXIT.error });
       warnIfOtherUrl(destination);
       return runSubcommand(async () => {
-        if (options.verify === true) return (await import("./backup-verify.ts")).verifyDestination(destination);
+        if (options.verify === true) return (await import("./backup/verify.ts")).verifyDestination(destination);
         if (options.follow === true)
-          return (await import("./backup-follow.ts")).backUpContinuously(destination, options);
+          return (await import("./backup/follow.ts")).backUpContinuously(destination, options);
         return backUpDated(destination, options);
       });
     });

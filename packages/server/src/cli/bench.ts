@@ -1,9 +1,10 @@
 import { type Command, Option } from "commander";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import type { LoadPlan } from "./bench/index.ts";
 import { PRESETS, type PresetName, type Workload } from "./bench/workload.ts";
-import { credentialsOf } from "./credentials.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { runSubcommand } from "./exit.ts";
+import { credentialsOf } from "./options/credentials.ts";
 import {
   addTargetOptions,
   freshSeed,
@@ -15,8 +16,8 @@ import {
   rangeOption,
   type TargetOptions,
   targetAddress,
-} from "./options.ts";
-import { clientTls } from "./tls-options.ts";
+} from "./options/options.ts";
+import { clientTls } from "./options/tls-options.ts";
 
 /**
  * Each worker has its own connections, one per node if it routes by slot. More workers would exhaust ports and memory.

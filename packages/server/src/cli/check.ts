@@ -1,7 +1,12 @@
 import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
+import { type TargetAddress } from "../remote/address.ts";
+import { describeReply, openTarget } from "../remote/index.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { formatNumber } from "../terminal/output.ts";
+import { startProgress } from "../terminal/progress.ts";
 import { type CheckPlan, checkData, type Difference, OwnKeys, runCheck } from "./check/index.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import {
   addTargetOptions,
@@ -9,13 +14,9 @@ import {
   integerIn,
   parsePort,
   parseSeed,
-  type TargetAddress,
   type TargetOptions,
   targetAddress,
-} from "./options.ts";
-import { formatNumber } from "./output.ts";
-import { startProgress } from "./progress.ts";
-import { describeReply, openTarget } from "./target/index.ts";
+} from "./options/options.ts";
 
 /** Bounds memory: the reference model is kept in this process and takes about 300 bytes per key. */
 const ITERATIONS_MAX = 10_000_000;
@@ -47,7 +48,7 @@ export function register(program: Command): void {
 
 async function run(options: CheckOptions): Promise<ExitCode> {
   if (options.data === undefined) return check(options);
-  const { checkLogs } = await import("./stopped/index.ts");
+  const { checkLogs } = await import("../transfer/stopped/index.ts");
   return (await checkData(options.data, checkLogs)) ? EXIT.ok : EXIT.no;
 }
 

@@ -2,17 +2,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
-import { registerCreate } from "./cluster-create.ts";
-import { registerGrow } from "./cluster-grow.ts";
-import { registerCompact } from "./compact.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { registerMembers, sendClusterCommand } from "./members.ts";
-import { registerRecover } from "./recover.ts";
-import { registerReshard } from "./reshard.ts";
-import { registerResume } from "./resume.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { table } from "../terminal/text-table.ts";
+import { registerCompact } from "./cluster/compact.ts";
+import { registerCreate } from "./cluster/create.ts";
+import { registerGrow } from "./cluster/grow.ts";
+import { registerMembers, sendClusterCommand } from "./cluster/members.ts";
+import { registerRecover } from "./cluster/recover.ts";
+import { registerReshard } from "./cluster/reshard.ts";
+import { registerResume } from "./cluster/resume.ts";
+import { registerVerify } from "./cluster/verify.ts";
+import { runSubcommand } from "./exit.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
-import { table } from "./text-table.ts";
-import { registerVerify } from "./verify.ts";
 
 interface UpgradeOptions extends StatusOptions {
   readonly finish?: boolean;

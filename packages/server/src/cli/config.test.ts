@@ -2,7 +2,7 @@ import { Command } from "commander";
 import { expect, test } from "vitest";
 import { resolveSettings, SETTINGS, type SettingName, settingNames } from "../daemon/settings/index.ts";
 import { asJson, asText } from "./config.ts";
-import { addSettingFlags, type SettingFlags } from "./settings.ts";
+import { addSettingFlags, type SettingFlags } from "./options/settings.ts";
 
 const resolved = (flags: SettingFlags, environment: Record<string, string> = {}) =>
   resolveSettings({ command: "node", flags, environment });

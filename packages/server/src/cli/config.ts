@@ -11,9 +11,10 @@ import {
   sourceText,
   textOf,
 } from "../daemon/settings/index.ts";
-import { EXIT, runSubcommand } from "./exit.ts";
-import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./settings.ts";
-import { table } from "./text-table.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
+import { table } from "../terminal/text-table.ts";
+import { runSubcommand } from "./exit.ts";
+import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./options/settings.ts";
 
 interface ConfigOptions extends SettingFlags {
   readonly json?: boolean;

@@ -1,15 +1,16 @@
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { addCredentialOptions, type CredentialOptions, credentialsOf, type Side } from "./credentials.ts";
-import type { Existing, Sink, Store } from "./data/index.ts";
-import { parseEndpoint } from "./endpoint.ts";
-import { addExistingOptions, type ExistingOptions, existingOf } from "./existing.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { addMigrationOptions, isMigration, type MigrationOptions, migrate } from "./migration.ts";
-import type { RespAddress } from "./options.ts";
-import { startProgress } from "./progress.ts";
-import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
-import { addTransferOptions, retryOptionsOf, withProgress } from "./transfer.ts";
+import type { RespAddress } from "../remote/address.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { startProgress } from "../terminal/progress.ts";
+import type { Existing, Sink, Store } from "../transfer/data/index.ts";
+import { addExistingOptions, type ExistingOptions, existingOf } from "./copying/existing.ts";
+import { addMigrationOptions, isMigration, type MigrationOptions, migrate } from "./copying/migration.ts";
+import { addTransferOptions, retryOptionsOf, withProgress } from "./copying/transfer.ts";
+import { runSubcommand } from "./exit.ts";
+import { addCredentialOptions, type CredentialOptions, credentialsOf, type Side } from "./options/credentials.ts";
+import { parseEndpoint } from "./options/endpoint.ts";
+import { addTlsOptions, clientTls, type TlsOptions } from "./options/tls-options.ts";
 
 /** The TLS and credential options exist once for each side, with names such as `fromUser`. */
 interface CopyOptions extends ExistingOptions, MigrationOptions {
@@ -46,7 +47,7 @@ function addressOf(options: CopyOptions, side: Side): RespAddress {
 }
 
 async function copyKeys(options: CopyOptions): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+  const data = await import("../transfer/data/index.ts");
   const [from, to] = [addressOf(options, "from"), addressOf(options, "to")];
   const source = await data.Store.open(from, retryOptionsOf(options));
   let target: Store | undefined;
@@ -60,7 +61,7 @@ async function copyKeys(options: CopyOptions): Promise<ExitCode> {
 }
 
 async function copyStore(source: Store, target: Store, existing: Existing): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+  const data = await import("../transfer/data/index.ts");
   const startedMs = performance.now();
   const only = source.address.database;
   const databases = [...(await data.databasesOf(source))];

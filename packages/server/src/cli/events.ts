@@ -2,9 +2,10 @@ import { RespError, type RespValue } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
 import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { addRespOptions, integerIn, type RespOptions, respAddress } from "./options.ts";
-import { table } from "./text-table.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { table } from "../terminal/text-table.ts";
+import { runSubcommand } from "./exit.ts";
+import { addRespOptions, integerIn, type RespOptions, respAddress } from "./options/options.ts";
 
 interface Options extends RespOptions {
   readonly count: number;
@@ -25,7 +26,7 @@ export function register(program: Command): void {
 }
 
 async function show(options: Options): Promise<ExitCode> {
-  const { openConnection } = await import("./target/resp.ts");
+  const { openConnection } = await import("../remote/resp.ts");
   const connection = await openConnection(respAddress(options));
   const filter = options.kind === undefined ? [] : ["KIND", options.kind];
   const reply = await connection

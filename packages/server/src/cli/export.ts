@@ -1,8 +1,9 @@
 import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../core/rdb/index.ts";
-import type { ExportFormat, ExportSource } from "./data/index.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import type { ExportFormat, ExportSource } from "../transfer/data/index.ts";
+import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import {
   compressOption,
   type ExportingOptions,
@@ -13,11 +14,11 @@ import {
   withSource,
   withStore,
   writeSource,
-} from "./exporting.ts";
+} from "./copying/exporting.ts";
+import { addTransferOptions } from "./copying/transfer.ts";
+import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import { warnIfOtherUrl } from "./objects/index.ts";
-import { addRespOptions } from "./options.ts";
-import { addTransferOptions } from "./transfer.ts";
+import { addRespOptions } from "./options/options.ts";
 
 interface ExportOptions extends ExportingOptions {
   readonly requireSnapshot?: true;
@@ -60,8 +61,8 @@ export function register(program: Command): void {
 
 async function exportStopped(directories: readonly string[], file: string, options: ExportOptions): Promise<ExitCode> {
   const [{ STANDARD }, { openStoppedNodes }] = await Promise.all([
-    import("./data/index.ts"),
-    import("./stopped/index.ts"),
+    import("../transfer/data/index.ts"),
+    import("../transfer/stopped/index.ts"),
   ]);
   let isInterrupted = false;
   const stop = (): void => {
@@ -89,11 +90,11 @@ export async function formatOf(file: string, options: FormatOptions): Promise<Ex
     throw new SherdError("SHERD_CONFIG_INVALID", "--rdb-target needs --format rdb.");
   if (!isRdb && options.format === undefined && /\.rdb(\.\w+)?$/.test(file))
     process.stderr.write(`${file} is written as JSON lines. For a file that Redis loads, add --format rdb.\n`);
-  return isRdb ? (await import("./rdb/index.ts")).rdbFormat(options.rdbTarget ?? "any") : undefined;
+  return isRdb ? (await import("../transfer/rdb/index.ts")).rdbFormat(options.rdbTarget ?? "any") : undefined;
 }
 
 async function exportStore(file: string, options: ExportOptions): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+  const data = await import("../transfer/data/index.ts");
   const requiresSnapshot = options.requireSnapshot === true ? "always" : undefined;
   // Standard output needs no cleanup, and a write to it may block forever, so there a signal simply ends the process.
   return withStore(options, file !== data.STANDARD, (store) => {
@@ -112,7 +113,7 @@ async function exportSource(
   file: string,
   options: ExportOptions,
 ): Promise<ExitCode> {
-  const data = await import("./data/index.ts");
+  const data = await import("../transfer/data/index.ts");
   const startedMs = performance.now();
   const format = await formatOf(file, options);
   const mayRepeat = await data.namingFile(file, async () => data.isReplaceable(file));

@@ -1,13 +1,14 @@
 import type { Command } from "commander";
-import { addExistingOptions, type ExistingOptions } from "./existing.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { type ImportJob, importKeys } from "./importing.ts";
-import { warnIfOtherUrl } from "./objects/index.ts";
-import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
-import { countOf, formatNumber } from "./output.ts";
-import { startProgress } from "./progress.ts";
-import type { RedisInput } from "./rdb/index.ts";
-import { addTransferOptions, retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./transfer.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { countOf, formatNumber } from "../terminal/output.ts";
+import { startProgress } from "../terminal/progress.ts";
+import { warnIfOtherUrl } from "../transfer/objects/index.ts";
+import type { RedisInput } from "../transfer/rdb/index.ts";
+import { addExistingOptions, type ExistingOptions } from "./copying/existing.ts";
+import { type ImportJob, importKeys } from "./copying/importing.ts";
+import { addTransferOptions, retryOptionsOf, skipUnsupportedOption, type TransferOptions } from "./copying/transfer.ts";
+import { runSubcommand } from "./exit.ts";
+import { addRespOptions, type RespOptions, respAddress } from "./options/options.ts";
 
 interface ImportOptions extends RespOptions, ExistingOptions, TransferOptions {
   readonly users?: true;
@@ -36,7 +37,7 @@ export function register(program: Command): void {
 }
 
 async function importFile(file: string, options: ImportOptions): Promise<ExitCode> {
-  const [data, rdb] = [await import("./data/index.ts"), await import("./rdb/index.ts")];
+  const [data, rdb] = [await import("../transfer/data/index.ts"), await import("../transfer/rdb/index.ts")];
   const startedMs = performance.now();
   const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
   const job = { name: "import", store, options, startedMs } as const;
@@ -59,7 +60,7 @@ interface Job extends ImportJob {
 
 /** A snapshot alone is imported like an export. Commands after it must be replayed. */
 async function importRedis(job: Job, input: RedisInput): Promise<ExitCode> {
-  const [data, replay] = [await import("./data/index.ts"), await import("./replay/index.ts")];
+  const [data, replay] = [await import("../transfer/data/index.ts"), await import("../transfer/replay/index.ts")];
   const notify = (text: string): void => void process.stdout.write(text);
   const options = {
     name: input.name,

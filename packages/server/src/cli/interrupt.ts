@@ -1,5 +1,5 @@
 import { onStopSignals } from "../daemon/stop-signals.ts";
-import { EXIT } from "./exit.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
 
 /**
  * Runs a `body` that must clean up before the process exits. The first SIGINT or SIGTERM calls `stop`, which should

@@ -5,8 +5,8 @@ import { Readable } from "node:stream";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { FakeServer } from "../../../client/src/testing/fake-server.ts";
 import { REQUEST_LIMITS } from "../core/base/index.ts";
+import { openTarget } from "../remote/index.ts";
 import { readValue, register } from "./kv.ts";
-import { openTarget } from "./target/index.ts";
 import { type GrpcStore, grpcStore, respStore } from "./testing/fake-stores.ts";
 import { type CliResult, runCli } from "./testing/run-cli.ts";
 

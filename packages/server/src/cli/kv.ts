@@ -1,10 +1,11 @@
 import type { Readable } from "node:stream";
 import type { Command } from "commander";
 import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../core/base/index.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { addTargetOptions, type TargetOptions, targetAddress } from "./options.ts";
-import { type KeyValueTarget, openTarget, replyOf, type TargetReply } from "./target/index.ts";
-import { describeBytes, sentence } from "./target/types.ts";
+import { type KeyValueTarget, openTarget, replyOf, type TargetReply } from "../remote/index.ts";
+import { describeBytes, sentence } from "../remote/types.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { runSubcommand } from "./exit.ts";
+import { addTargetOptions, type TargetOptions, targetAddress } from "./options/options.ts";
 
 export function register(program: Command): void {
   addTargetOptions(program.command("get"))

@@ -5,8 +5,8 @@ import { settingNames } from "../daemon/settings/index.ts";
 import { registerAgentCommands } from "./agent/commands.ts";
 import type { RunAgentOptions } from "./agent/run-agent.ts";
 import { runSubcommand } from "./exit.ts";
-import { integerIn } from "./options.ts";
-import { addSettingFlags, type SettingFlags, settingsOf } from "./settings.ts";
+import { integerIn } from "./options/options.ts";
+import { addSettingFlags, type SettingFlags, settingsOf } from "./options/settings.ts";
 
 interface MachineCommandOptions extends Omit<SettingFlags, "host">, Omit<RunAgentOptions, "storage"> {
   readonly storage?: string;

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from "commander";
 import { VERSION } from "../daemon/version.ts";
-import { EXIT } from "./exit.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
 
 interface Subcommand {
   register(program: Command): void;

@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { nodeOptions } from "../daemon/node-options.ts";
 import { requireSettings, settingNames } from "../daemon/settings/index.ts";
-import { addSettingFlags, type SettingFlags, settingsOf } from "./settings.ts";
+import { addSettingFlags, type SettingFlags, settingsOf } from "./options/settings.ts";
 
 interface NodeCommandOptions extends SettingFlags {
   readonly supervised?: boolean;

@@ -5,9 +5,10 @@ import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile 
 import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../daemon/host-layout.ts";
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
 import { userPath } from "../platform/user-path.ts";
-import { EXIT, runSubcommand } from "./exit.ts";
-import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "./layout-options.ts";
-import { integerIn } from "./options.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
+import { runSubcommand } from "./exit.ts";
+import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "./options/layout-options.ts";
+import { integerIn } from "./options/options.ts";
 
 interface PlanOptions extends HostLayout {
   readonly nodes?: readonly NamedHost[];

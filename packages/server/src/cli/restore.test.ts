@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { GroupId } from "../core/base/index.ts";
-import { choose, type Restorable } from "./restore-choice.ts";
-import { parseTime, timeText } from "./restore-time.ts";
+import { timeText } from "../terminal/output.ts";
+import { choose, type Restorable } from "../transfer/restore/choice.ts";
+import { parseTime } from "./backup/restore-time.ts";
 
 test.for([
   ["2027-01-12T09:41:07Z", "2027-01-12T09:41:07.000Z"],

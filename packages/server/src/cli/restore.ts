@@ -1,12 +1,12 @@
 import { type Command, Option } from "commander";
 import { DATABASES } from "../core/base/index.ts";
-import { addExistingOptions } from "./existing.ts";
+import { warnIfOtherUrl } from "../transfer/objects/index.ts";
+import type { RestoreOptions } from "./backup/restore-target.ts";
+import { parseTime } from "./backup/restore-time.ts";
+import { addExistingOptions } from "./copying/existing.ts";
+import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
-import { warnIfOtherUrl } from "./objects/index.ts";
-import { addRespOptions, integerIn } from "./options.ts";
-import type { RestoreOptions } from "./restore-target.ts";
-import { parseTime } from "./restore-time.ts";
-import { addTransferOptions } from "./transfer.ts";
+import { addRespOptions, integerIn } from "./options/options.ts";
 
 export function register(program: Command): void {
   const command = program
@@ -47,8 +47,8 @@ export function register(program: Command): void {
       for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
       return runSubcommand(async () =>
         options.list === true
-          ? (await import("./restore-source.ts")).list(source)
-          : (await import("./restore-target.ts")).restore(source, options),
+          ? (await import("./backup/restore-source.ts")).list(source)
+          : (await import("./backup/restore-target.ts")).restore(source, options),
       );
     },
   );

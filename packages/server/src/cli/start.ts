@@ -7,9 +7,10 @@ import type { ClusterFile, LocalCluster } from "../daemon/index.ts";
 import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { countOf, print } from "./output.ts";
-import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./settings.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { countOf, print } from "../terminal/output.ts";
+import { runSubcommand } from "./exit.ts";
+import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./options/settings.ts";
 
 export function register(program: Command): void {
   const command = program

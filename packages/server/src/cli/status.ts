@@ -10,14 +10,16 @@ import {
   needsUpgradeTo,
   type ReplicaSummary,
 } from "../daemon/status-summary.ts";
-import { addCredentialOptions, basicAuthorization, type CredentialOptions, credentialsOf } from "./credentials.ts";
-import { EXIT, runSubcommand } from "./exit.ts";
-import { parsePort } from "./options.ts";
-import { describeSize } from "./output.ts";
-import { describeProgress, describeRange } from "./reshard-text.ts";
-import { table } from "./text-table.ts";
-import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
-import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
+import { basicAuthorization } from "../remote/address.ts";
+import { diagnoseTlsMismatch } from "../remote/tls-mismatch.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
+import { describeRange, describeSize } from "../terminal/output.ts";
+import { table } from "../terminal/text-table.ts";
+import { describeProgress } from "./cluster/reshard-text.ts";
+import { runSubcommand } from "./exit.ts";
+import { addCredentialOptions, type CredentialOptions, credentialsOf } from "./options/credentials.ts";
+import { parsePort } from "./options/options.ts";
+import { addTlsOptions, clientTls, type TlsOptions } from "./options/tls-options.ts";
 
 export interface StatusOptions extends TlsOptions, CredentialOptions {
   readonly host: string;

@@ -8,10 +8,10 @@ import { TlsIdentity, type TlsPort } from "../platform/tls/index.ts";
 import { type IssuedFiles, TestAuthority } from "../platform/tls/testing/authority.ts";
 import { register as registerCheck } from "./check.ts";
 import { register as registerKv } from "./kv.ts";
+import { clientTls } from "./options/tls-options.ts";
 import { describeReady } from "./start.ts";
 import { register as registerStatus } from "./status.ts";
 import { runCli } from "./testing/run-cli.ts";
-import { clientTls } from "./tls-options.ts";
 
 const HOST = "127.0.0.1";
 

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../daemon/status-summary.ts";
-import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { integerIn } from "./options.ts";
+import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { runSubcommand } from "./exit.ts";
+import { integerIn } from "./options/options.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 
 interface WaitOptions extends StatusOptions {

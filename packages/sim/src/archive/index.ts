@@ -1,6 +1,6 @@
 /**
  * The profile `archive`. An archiver follows the cluster through its faults, and restores are compared with the clients'
- * writes. The decisions are those of `core/archive`. The object store and its layout (`cli/archive`) are not simulated.
+ * writes. The decisions are those of `core/archive`. The object store and its layout (`transfer/archive`) are not simulated.
  */
 export { Archiver } from "./archiver.ts";
 export { inputOf } from "./audit.ts";

@@ -18,7 +18,7 @@ const NO_REPLY = new Failure("TRYAGAIN", "no reply");
 
 type Args = readonly (string | number)[];
 
-/** Sends SHERD.ARCHIVE to the nodes, as `cli/archive/cluster.ts` does. A result is undefined if no node has provided it. */
+/** Sends SHERD.ARCHIVE to the nodes, as `transfer/archive/cluster.ts` does. A result is undefined if no node has provided it. */
 export class ArchivedNodes {
   readonly #world: World;
   readonly #random: Random;

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, removalBlocker } from "../../daemon/agent/index.ts";
-import { addCredentialOptions, type CredentialOptions } from "../credentials.ts";
-import { EXIT, type ExitCode, runSubcommand } from "../exit.ts";
-import { print } from "../output.ts";
-import { table } from "../text-table.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { print } from "../../terminal/output.ts";
+import { table } from "../../terminal/text-table.ts";
+import { runSubcommand } from "../exit.ts";
+import { addCredentialOptions, type CredentialOptions } from "../options/credentials.ts";
 import { describe, type FoundNode, findNodes, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import { type AgentClient, type AgentOptions, addAgentOptions, agentClient } from "./options.ts";
 import { readdress } from "./readdress.ts";

@@ -10,8 +10,9 @@ import {
 } from "../../daemon/agent/index.ts";
 import { hostSchema } from "../../daemon/cluster-file.ts";
 import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
-import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
-import { addTlsOptions, type ClientTls, clientTls, type TlsOptions } from "../tls-options.ts";
+import { type ClientTls } from "../../remote/address.ts";
+import { diagnoseTlsMismatch } from "../../remote/tls-mismatch.ts";
+import { addTlsOptions, clientTls, type TlsOptions } from "../options/tls-options.ts";
 
 /** The options of a subcommand that sends requests to host agents. */
 export interface AgentOptions extends TlsOptions {

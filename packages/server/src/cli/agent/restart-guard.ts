@@ -5,9 +5,9 @@ import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/status-summary.ts";
-import { type CredentialOptions, credentialsOf } from "../credentials.ts";
+import { type CredentialOptions, credentialsOf } from "../options/credentials.ts";
+import { clientTls, type TlsOptions } from "../options/tls-options.ts";
 import { clusterStatus } from "../status.ts";
-import { clientTls, type TlsOptions } from "../tls-options.ts";
 import { agentOf, describe, type FoundNode, labelOf } from "./nodes.ts";
 
 type Access = TlsOptions & CredentialOptions;

@@ -10,9 +10,9 @@ import { onStopSignals } from "../../daemon/stop-signals.ts";
 import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
 import type { TlsLog } from "../../platform/tls/index.ts";
 import { userPath } from "../../platform/user-path.ts";
-import { EXIT, type ExitCode } from "../exit.ts";
-import { print } from "../output.ts";
-import { printWarnings } from "../settings.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { print } from "../../terminal/output.ts";
+import { printWarnings } from "../options/settings.ts";
 
 export interface RunAgentOptions {
   readonly storage: string;

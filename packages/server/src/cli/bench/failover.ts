@@ -1,8 +1,7 @@
 import { ClusterConnections, type ClusterOptions, RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
-import type { Credentials } from "../credentials.ts";
-import { EXIT, type ExitCode } from "../exit.ts";
-import type { ClientTls } from "../tls-options.ts";
+import type { ClientTls, Credentials } from "../../remote/address.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import {
   findLostWrite,
   GapMeter,

@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../target/index.ts";
+import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../../remote/index.ts";
 import { Statistics } from "./statistics.ts";
 import { OperationSource, type Workload } from "./workload.ts";
 

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
 import { lockHolder } from "../../platform/disk/index.ts";
-import type { ClientTls } from "../tls-options.ts";
+import type { ClientTls } from "../../remote/address.ts";
 
 /** The timeout of a readiness request to a local node. */
 const READY_TIMEOUT_MS = 1_000;

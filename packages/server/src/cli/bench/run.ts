@@ -1,10 +1,10 @@
 import { SherdError } from "../../core/base/index.ts";
 import { VERSION } from "../../daemon/version.ts";
-import { EXIT, type ExitCode } from "../exit.ts";
+import type { TargetAddress } from "../../remote/address.ts";
+import { type KeyValueTarget, openTarget } from "../../remote/index.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { type Progress, startProgress } from "../../terminal/progress.ts";
 import { stoppable } from "../interrupt.ts";
-import type { TargetAddress } from "../options.ts";
-import { type Progress, startProgress } from "../progress.ts";
-import { type KeyValueTarget, openTarget } from "../target/index.ts";
 import { type LoadEvents, type LoadPlan, runLoad, type Stop } from "./load.ts";
 import { formatReport, hostInfo, makeReport } from "./report.ts";
 

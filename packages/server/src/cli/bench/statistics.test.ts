@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DELETED, DELETED_NOTHING, DELETED_UNKNOWN, MISSING, STORED } from "../target/types.ts";
+import { DELETED, DELETED_NOTHING, DELETED_UNKNOWN, MISSING, STORED } from "../../remote/types.ts";
 import { Statistics } from "./statistics.ts";
 
 test("the percentiles of a known distribution are correct, per operation and overall", () => {

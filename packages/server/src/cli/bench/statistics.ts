@@ -1,5 +1,5 @@
 import { build, type Histogram } from "hdr-histogram-js";
-import type { TargetReply } from "../target/index.ts";
+import type { TargetReply } from "../../remote/index.ts";
 import { OPERATIONS, type OperationName } from "./workload.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { SeededRandom } from "../../core/base/index.ts";
-import type { IntegerRange, Mix } from "../options.ts";
+import type { IntegerRange, Mix } from "../options/options.ts";
 import { randomText } from "../random-text.ts";
 
 export type OperationName = "put" | "get" | "delete";

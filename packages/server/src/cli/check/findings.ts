@@ -1,6 +1,6 @@
 import { latin1 } from "../../core/base/index.ts";
-import { countOf, formatNumber } from "../output.ts";
-import { describeBytes } from "../target/types.ts";
+import { describeBytes } from "../../remote/types.ts";
+import { countOf, formatNumber } from "../../terminal/output.ts";
 import type { ValueProblem, ValuesChecked } from "./stored-values.ts";
 
 /** Further lines of one severity are counted but not printed. */

@@ -13,4 +13,3 @@
 export { checkData } from "./data.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type CheckPlan, type Difference, runCheck } from "./run.ts";
-export { pageName } from "./stored-values.ts";

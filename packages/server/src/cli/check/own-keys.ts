@@ -1,4 +1,4 @@
-import { type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "../target/index.ts";
+import { type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "../../remote/index.ts";
 
 /** The number of keys that are deleted concurrently. */
 const REMOVED_AT_ONCE = 256;

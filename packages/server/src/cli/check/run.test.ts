@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DELETED_NOTHING, DELETED_UNKNOWN, MISSING } from "../target/types.ts";
+import { DELETED_NOTHING, DELETED_UNKNOWN, MISSING } from "../../remote/types.ts";
 import { type Fault, MapTarget } from "../testing/fake-stores.ts";
 import { type Difference, runCheck } from "./run.ts";
 

@@ -1,7 +1,7 @@
 import { SeededRandom } from "../../core/base/index.ts";
+import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../../remote/index.ts";
+import { isUnavailable } from "../../remote/types.ts";
 import { randomText } from "../random-text.ts";
-import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../target/index.ts";
-import { isUnavailable } from "../target/types.ts";
 import { ReferenceModel } from "./reference-model.ts";
 
 /** The lengths of keys and values, which are also the defaults of `sherd bench`. */

@@ -17,8 +17,9 @@ import {
   type StoredPart,
   type StoredRows,
 } from "../../core/storage/store/index.ts";
-import type { LeafCheck, ValueCheck } from "../data/index.ts";
-import { readStringRange, transferTypeOf } from "../data/index.ts";
+import type { LeafCheck, ValueCheck } from "../../transfer/data/index.ts";
+import { readStringRange, transferTypeOf } from "../../transfer/data/index.ts";
+import { pageName } from "../../transfer/data/page-name.ts";
 import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 
 /** The number of B+tree pages that are read in one batch. */
@@ -51,13 +52,6 @@ export interface ValuesChecked {
 
 /** Aborts the check of one corrupt value. */
 class CorruptValue extends Error {}
-
-export const pageName = (id: number, page: number): string => {
-  const bytes = Buffer.alloc(10);
-  bytes.writeUIntBE(id, 0, 6);
-  bytes.writeUInt32BE(page, 6);
-  return bytes.toString("latin1");
-};
 
 /**
  * Verifies all values that are stored in pages. It checks that each tree is complete, that its element counts

@@ -19,7 +19,7 @@ import {
   type ReplyHandler,
   STORED,
   type TargetReply,
-} from "../target/types.ts";
+} from "../../remote/types.ts";
 
 export type Operation =
   | { readonly name: "put"; readonly key: string; readonly value: string }

@@ -1,7 +1,7 @@
 /** Runs a subcommand inside the test's process and captures its output. */
 import { Command, CommanderError } from "commander";
 import { vi } from "vitest";
-import { EXIT } from "../exit.ts";
+import { EXIT } from "../../terminal/exit-codes.ts";
 
 export interface CliResult {
   readonly code: number;

@@ -1,0 +1,114 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { REPLICAS_PER_GROUP_MAX } from "../../core/base/index.ts";
+import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts";
+import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../daemon/cluster-file.ts";
+import type { HostLayout } from "../../daemon/host-layout.ts";
+import { REPLICAS_DEFAULT } from "../../daemon/local-cluster.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { countOf, formatNumber } from "../../terminal/output.ts";
+import { table } from "../../terminal/text-table.ts";
+import { ClusterCreation } from "../agent/create-cluster.ts";
+import { type AgentClient, agentClient, machinesOption } from "../agent/options.ts";
+import { runSubcommand } from "../exit.ts";
+import { stoppable } from "../interrupt.ts";
+import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "../options/layout-options.ts";
+import { integerIn, parsePort } from "../options/options.ts";
+import { addTlsOptions, type TlsOptions } from "../options/tls-options.ts";
+
+interface CreateOptions extends TlsOptions, HostLayout, Partial<Record<PortName, number>> {
+  readonly machines: readonly AgentAddress[];
+  readonly storageLoc: string;
+  readonly shards?: ShardCount;
+  readonly replicas: number;
+}
+
+/** Registers `sherd cluster create`. */
+export function registerCreate(cluster: Command): void {
+  const command = addTlsOptions(cluster.command("create"))
+    .description("create a cluster on hosts that run `sherd machine`; run it again to resume after an interruption")
+    .addOption(machinesOption().makeOptionMandatory())
+    .requiredOption(
+      "--storage-loc <name>",
+      "name of the cluster, and of its directory in each host's storage directory",
+      parseName,
+    )
+    .addOption(shardsOption())
+    .option(
+      "--replicas <number>",
+      "number of replicas per shard, placed on different hosts if there are enough",
+      integerIn(1, REPLICAS_PER_GROUP_MAX),
+      REPLICAS_DEFAULT,
+    );
+  addLayoutOptions(command, "--machines");
+  for (const which of PORT_NAMES) {
+    const flag = `--${which.replace("Port", "-port")} <number>`;
+    command.option(
+      flag,
+      `port of the first node on each host; further nodes get the next free ports (default: ${DEFAULT_PORTS[which]})`,
+      parsePort,
+    );
+  }
+  command.action((options: CreateOptions) => runSubcommand(() => create(options, agentClient(options))));
+}
+
+export function parseName(text: string): string {
+  const validated = nameSchema.safeParse(text);
+  if (validated.success) return validated.data;
+  throw new InvalidArgumentError(`Expected ${validated.error.issues[0]?.message}.`);
+}
+
+async function create(options: CreateOptions, request: AgentClient): Promise<ExitCode> {
+  const { machines, storageLoc: location, replicas, nodesPerHost, zones } = options;
+  const shards = initialShards(options, machines.length, replicas);
+  const ports = { ...DEFAULT_PORTS };
+  for (const which of PORT_NAMES) Object.assign(ports, options[which] !== undefined && { [which]: options[which] });
+  const creation = await ClusterCreation.plan(request, {
+    machines,
+    location,
+    shards,
+    replicas,
+    ports,
+    nodesPerHost,
+    zones,
+  });
+  process.stdout.write(describePlan(location, creation.file, machines.length));
+  let interrupted = false;
+  const stop = (): void => {
+    interrupted = true;
+  };
+  await stoppable(stop, async () => {
+    try {
+      await creation.create(() => interrupted);
+    } catch (error) {
+      process.stderr.write(`${await creation.undo()}\n`);
+      throw error;
+    }
+  });
+  process.stdout.write(describeNodes(creation.file));
+  return EXIT.ok;
+}
+
+/** Describes the planned cluster and which host failures it tolerates. */
+export function describePlan(location: string, file: ClusterFile, machines: number): string {
+  const shape = `${countOf(file.nodes.length, "node")} on ${countOf(machines, "host")}, ${countOf(file.shards, "shard")}, ${countOf(file.replicas, "replica")} per shard`;
+  const stopped = shardsStoppedBy(file);
+  const risks =
+    stopped.size === 0
+      ? ["The cluster tolerates the failure of any one host."]
+      : [
+          ...[...stopped].map(
+            ([host, shards]) =>
+              `If ${host} fails, ${formatNumber(shards)} of ${countOf(file.shards, "shard")} will be unavailable until it is back.`,
+          ),
+          `To avoid that, use ${REPLICAS_DEFAULT} replicas on at least ${REPLICAS_DEFAULT} hosts.`,
+        ];
+  return `Creating ${location}: ${shape}.\n${risks.join("\n")}\n`;
+}
+
+function describeNodes(file: ClusterFile): string {
+  const rows = file.nodes.map(({ name, host, ...ports }) => {
+    const { respPort, clusterPort, grpcPort, httpPort } = ports;
+    return [name, host, ...[respPort, clusterPort, grpcPort, httpPort].map(String)];
+  });
+  return `${["Ready.", ...table([["NODE", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"], ...rows])].join("\n")}\n`;
+}

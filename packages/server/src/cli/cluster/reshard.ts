@@ -1,0 +1,295 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  type GroupId,
+  latin1,
+  META_GROUP,
+  rulesAt,
+  SherdError,
+  SLOT_COUNT,
+  type SlotRange,
+} from "../../core/base/index.ts";
+import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../../core/replication/cluster/index.ts";
+import { bytesOfMoves } from "../../daemon/reshard-summary.ts";
+import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { countOf, describeRange, describeSize, print } from "../../terminal/output.ts";
+import { table } from "../../terminal/text-table.ts";
+import { runSubcommand } from "../exit.ts";
+import { parseShardCount, type ShardCount } from "../options/layout-options.ts";
+import { integerIn } from "../options/options.ts";
+import { addStatusOptions, clusterStatus, type StatusOptions } from "../status.ts";
+import { waitForCluster } from "../wait.ts";
+import { callCluster, describeRefusal } from "./members.ts";
+import { followMove } from "./reshard-follow.ts";
+import { describeDuration } from "./reshard-text.ts";
+
+interface MoveOptions extends StatusOptions {
+  readonly rate?: number;
+  readonly wait?: true;
+  readonly dryRun?: true;
+}
+
+interface ReshardOptions extends MoveOptions {
+  readonly shards?: ShardCount;
+  readonly cancel?: true;
+}
+
+interface RebalanceOptions extends MoveOptions {
+  readonly by?: string;
+  readonly replicas?: true;
+  readonly cancel?: true;
+}
+
+const MIB = 1024 * 1024;
+/** A plan with more moves is shortened, except in a dry run. */
+const MOVES_SHOWN_MAX = 20;
+
+function addMoveOptions(command: Command): Command {
+  return addStatusOptions(command)
+    .option(
+      "--rate <MiB/s>",
+      `limit for the data that is copied, at least 0.1 (default: ${RESHARD_BYTES_PER_SECOND / MIB})`,
+      parseRate,
+    )
+    .option("--wait", "show the progress until all slots have moved; interrupting this does not stop the move")
+    .addOption(new Option("--dry-run", "only show what would move").conflicts("wait"));
+}
+
+export function registerReshard(cluster: Command): void {
+  addMoveOptions(cluster.command("reshard"))
+    .description("change the number of shards without interrupting clients")
+    .option(
+      "--shards <number>",
+      'new number of shards, or "recommended" for what suits the nodes, the data and the recent requests',
+      parseShardCount,
+    )
+    .addOption(
+      new Option("--cancel", "stop moving slots; those that have moved stay").conflicts([
+        "shards",
+        "rate",
+        "wait",
+        "dryRun",
+      ]),
+    )
+    .action((options: ReshardOptions) => runSubcommand(() => reshard(options)));
+  addMoveOptions(cluster.command("move-slots").argument("<range>", "a slot or a range, such as 100-199", parseSlots))
+    .description("move a range of slots to another shard")
+    .requiredOption("--to <shard>", "number of that shard, as shown by `sherd status`", integerIn(1, 2 ** 32 - 1))
+    .action(({ from, to }: SlotRange, options: MoveOptions & { readonly to: number }) =>
+      runSubcommand(() =>
+        move(
+          options,
+          ["MOVE-SLOTS", `${from}`, `${to}`, `${options.to}`],
+          `Shard ${options.to} owns these slots already.`,
+        ),
+      ),
+    );
+  addMoveOptions(cluster.command("rebalance"))
+    .description("move slots so that the shards have about the same size and load")
+    .addOption(new Option("--by <measure>", "balance only the size, or only the load").choices(["bytes", "load"]))
+    .addOption(
+      new Option("--replicas", "move replicas instead of slots, so that the shards share few sets of nodes").conflicts([
+        "by",
+        "rate",
+      ]),
+    )
+    .addOption(new Option("--cancel", "with --replicas: start no further moves").conflicts(["wait", "dryRun"]))
+    .action((options: RebalanceOptions) => runSubcommand(() => rebalance(options)));
+}
+
+async function rebalance(options: RebalanceOptions): Promise<ExitCode> {
+  if (options.replicas === true) return rebalanceReplicas(options);
+  if (options.cancel === true) {
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      "--cancel needs --replicas. `sherd cluster reshard --cancel` stops moving slots.",
+    );
+  }
+  const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
+  return move(options, command, "Moving slots would not make the shards much more even.");
+}
+
+async function rebalanceReplicas(options: RebalanceOptions): Promise<ExitCode> {
+  const { cancel, dryRun, wait } = options;
+  const status = await clusterStatus(options);
+  const command = ["REBALANCE", "REPLICAS", ...(cancel ? ["CANCEL"] : []), ...(dryRun ? ["DRYRUN"] : [])];
+  const reply = await send(options, status, command);
+  if (reply === undefined) return EXIT.no;
+  if (cancel === true) {
+    print("Cancelled. The moves that have begun will be completed.");
+    return EXIT.ok;
+  }
+  const [moves = 0, before = 0, after = 0] = (reply as unknown[]).map(Number);
+  const sets = `The shards are on ${countOf(before, "set")} of nodes`;
+  print(
+    moves === 0
+      ? `Nothing to move. ${sets}.`
+      : `${countOf(moves, "replica")} to move. ${sets}, and will be on ${after}.`,
+  );
+  if (wait === true) return waitForCluster({ ...options, ready: true, timeout: Number.POSITIVE_INFINITY });
+  if (moves > 0)
+    print(dryRun ? "Nothing was changed." : "They move in the background. `sherd wait --ready` waits for that.");
+  return EXIT.ok;
+}
+
+async function reshardAsRecommended(options: ReshardOptions): Promise<ExitCode> {
+  const { recommendedShards } = await clusterStatus(options);
+  if (recommendedShards === undefined) {
+    process.stderr.write(
+      "Nothing was changed: a recommendation needs a reply from every node, and the size of the data. Try again when `sherd status` shows both, or give a number.\n",
+    );
+    return EXIT.no;
+  }
+  const { shards, text } = recommendedShards;
+  print(`Recommended: ${countOf(shards, "shard")}. ${text}`);
+  return reshard({ ...options, shards });
+}
+
+function parseRate(text: string): number {
+  const rate = /^\d{1,6}(\.\d{1,3})?$/.test(text) ? Number(text) : 0;
+  if (rate < 0.1) throw new InvalidArgumentError("Expected a number of MiB per second, at least 0.1.");
+  return Math.round(rate * MIB);
+}
+
+function parseSlots(text: string): SlotRange {
+  const [, first, last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text) ?? [];
+  const [from, to] = [Number(first), Number(last)];
+  if (from <= to && to < SLOT_COUNT) return { from, to };
+  throw new InvalidArgumentError(`Expected a slot or an ascending range of slots between 0 and ${SLOT_COUNT - 1}.`);
+}
+
+async function reshard(options: ReshardOptions): Promise<ExitCode> {
+  const { shards, cancel, wait, rate } = options;
+  if (shards === "recommended") return reshardAsRecommended(options);
+  if (shards !== undefined) return move(options, ["RESHARD", `${shards}`], "The shards have these slots already.");
+  if (cancel === undefined && (wait === undefined || rate !== undefined)) {
+    throw new SherdError("SHERD_CONFIG_INVALID", "Give --shards, --cancel, or only --wait to follow a move.");
+  }
+  const status = await clusterStatus(options);
+  if (wait === true) {
+    if (status.reshard !== undefined) return followMove(options, status);
+    print("No slots are being moved.");
+    return EXIT.ok;
+  }
+  if ((await send(options, status, ["CANCEL-RESHARD"])) === undefined) return EXIT.no;
+  print(
+    status.reshard === undefined ? "No slots are being moved." : "Cancelled. The slots that have moved stay there.",
+  );
+  return EXIT.ok;
+}
+
+/** Chooses the node to send orders to, which is the meta group's leader if there is one. */
+function nodeForOrders({ groups, nodes }: ClusterStatus): NodeSummary | undefined {
+  const leader = groups.find(({ group }) => group === META_GROUP)?.leader;
+  const able = nodes.filter(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
+  return able.find(({ name }) => name === leader) ?? able[0];
+}
+
+/** Sends a CLUSTER subcommand, and returns its reply. Returns undefined after it has printed a refusal. */
+async function send(options: StatusOptions, status: ClusterStatus, command: readonly string[]): Promise<unknown> {
+  const node = nodeForOrders(status);
+  const result =
+    node === undefined || status.coordinator === undefined
+      ? { refusal: "slots can move only after the upgrade has been finished: `sherd cluster upgrade --finish`" }
+      : await callCluster(node, options, command);
+  if ("reply" in result) return result.reply;
+  process.stderr.write(`${describeRefusal(result.refusal, status, command)}.\n`);
+  return undefined;
+}
+
+async function move(options: MoveOptions, command: readonly string[], nothingToDo: string): Promise<ExitCode> {
+  const { rate, dryRun, wait } = options;
+  const status = await clusterStatus(options, true);
+  const order = [...command, ...(rate === undefined ? [] : ["RATE", `${rate}`])];
+  // A dry run validates the order and tells which slots would move. Those are measured before the order is given,
+  // because their owners change afterwards.
+  const planned = await sendOrder(options, status, [...order, "DRYRUN"]);
+  if (planned === undefined) return EXIT.no;
+  const slotBytes = await measureSlots(options, status, planned);
+  const moves = dryRun ? planned : await sendOrder(options, status, order);
+  if (moves === undefined) return EXIT.no;
+  if (moves.length === 0) {
+    print(`Nothing to move. ${nothingToDo}`);
+    // A move that has handed over its last slots still has to delete their old copies.
+    return wait === true && status.reshard !== undefined ? followMove(options, status) : EXIT.ok;
+  }
+  const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
+  const bytes = sumOver(moves, slotBytes) ?? bytesOfMoves(moves, status.groups);
+  print(...describePlan(moves, status, bytes, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
+  if (wait === true) return followMove(options, status, { moves, acceptedBy: nodeForOrders(status)?.id });
+  print(
+    dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
+  );
+  return EXIT.ok;
+}
+
+/** Sends an order to move slots, and returns its moves. Returns undefined after it has printed a refusal. */
+async function sendOrder(
+  options: StatusOptions,
+  status: ClusterStatus,
+  order: readonly string[],
+): Promise<SlotMove[] | undefined> {
+  const reply = (await send(options, status, order)) as unknown[][] | undefined;
+  return reply?.map((fields) => {
+    const [from, to, source, destination] = fields.map(Number) as [number, number, GroupId, GroupId];
+    return { from, to, source, destination };
+  });
+}
+
+/**
+ * Returns the size of each slot from the first to the last that `moves` contain. The result is empty if the cluster
+ * refuses, for example while a shard has no leader.
+ */
+async function measureSlots(
+  options: StatusOptions,
+  { nodes }: ClusterStatus,
+  moves: readonly SlotMove[],
+): Promise<Map<number, number>> {
+  const slotBytes = new Map<number, number>();
+  const node = nodes.find(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
+  if (node === undefined || moves.length === 0) return slotBytes;
+  const first = Math.min(...moves.map(({ from }) => from));
+  const last = Math.max(...moves.map(({ to }) => to));
+  const result = await callCluster(node, options, ["SLOT-STATS", "SLOTSRANGE", `${first}`, `${last}`]);
+  for (const [slot, metrics] of "reply" in result ? (result.reply as [number, unknown[]][]) : []) {
+    const at = metrics.findIndex((name) => name instanceof Uint8Array && latin1(name) === "disk-bytes");
+    slotBytes.set(slot, Number(metrics[at + 1]));
+  }
+  return slotBytes;
+}
+
+/** Returns undefined if a slot was not measured. A rebalance may move other slots than its dry run. */
+function sumOver(moves: readonly SlotMove[], slotBytes: ReadonlyMap<number, number>): number | undefined {
+  let sum = 0;
+  for (const { from, to } of moves) {
+    for (let slot = from; slot <= to; slot += 1) {
+      const bytes = slotBytes.get(slot);
+      if (bytes === undefined) return undefined;
+      sum += bytes;
+    }
+  }
+  return sum;
+}
+
+function describePlan(
+  moves: readonly SlotMove[],
+  { groups }: ClusterStatus,
+  bytes: number | undefined,
+  rate: number,
+  shownMax: number,
+): string[] {
+  const nameOf = (shard: GroupId): string =>
+    groups.some(({ group }) => group === shard) ? `${shard}` : `${shard} (new)`;
+  const rows = moves.slice(0, shownMax).map((one) => [describeRange(one), `${one.source}`, nameOf(one.destination)]);
+  const slots = slotCountOf(moves);
+  const cost =
+    bytes === undefined
+      ? ""
+      : `, about ${describeSize(bytes)}: at least ${describeDuration(bytes / rate)} at the limit of ${describeSize(rate)}/s`;
+  return [
+    ...table([["SLOTS", "FROM SHARD", "TO SHARD"], ...rows]),
+    ...(moves.length > shownMax ? [`and ${moves.length - shownMax} more ranges`] : []),
+    "",
+    `${countOf(slots, "slot")} to move${cost}.`,
+  ];
+}

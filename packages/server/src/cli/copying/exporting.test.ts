@@ -1,0 +1,33 @@
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { covering, EVERY_SLOT, mustCover, NO_EXTRAS } from "../../transfer/data/index.ts";
+import { writeSource } from "./exporting.ts";
+
+const check =
+  (...ranges: [number, number][]) =>
+  (): void =>
+    mustCover(
+      covering(
+        3,
+        ranges.map(([from, to]) => ({ from, to })),
+      ),
+      [3],
+    );
+
+test("every missing slot is found, even if other ranges overlap", () => {
+  expect(check([10, 16_383], [0, 9], [2, 3])).not.toThrow();
+  expect(check([1, 16_383])).toThrow("slots 0-0 of database 3");
+  expect(check([0, 9], [9, 9], [11, 16_383])).toThrow("slots 10-10 ");
+  expect(check([0, 16_382])).toThrow("slots 16383-16383 ");
+});
+
+test("a source that skips a database leaves no export", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-coverage-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const read = async () => covering(0, [EVERY_SLOT]);
+  const source = { total: undefined, isSnapshot: true, extras: NO_EXTRAS, note: "", read, close: async () => {} };
+  await expect(writeSource(source, join(directory, "file"), {})).rejects.toThrow("slots 0-16383 of database 1");
+  expect(readdirSync(directory)).toEqual([]);
+});

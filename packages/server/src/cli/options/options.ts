@@ -1,0 +1,131 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  type ClientTls,
+  type Credentials,
+  GRPC_PORT_DEFAULT,
+  RESP_PORT_DEFAULT,
+  type RespAddress,
+  type TargetAddress,
+} from "../../remote/address.ts";
+import { addCredentialOptions, type CredentialOptions, credentialsOf } from "./credentials.ts";
+import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
+
+export interface TargetOptions extends TlsOptions, CredentialOptions {
+  readonly protocol: "resp" | "grpc";
+  readonly host: string;
+  /** Undefined for the protocol's default port. */
+  readonly port?: number;
+}
+
+export function addTargetOptions(command: Command): Command {
+  command
+    .addOption(new Option("--protocol <name>", "protocol to connect with").choices(["resp", "grpc"]).default("resp"))
+    .option("--host <name>", "host of any node", "127.0.0.1")
+    .option(
+      "--port <number>",
+      `port (default: ${RESP_PORT_DEFAULT} for resp, ${GRPC_PORT_DEFAULT} for grpc)`,
+      parsePort,
+    );
+  return addTlsOptions(addCredentialOptions(command));
+}
+
+/** Throws what `clientTls` and `credentialsOf` throw. */
+export function targetAddress(options: TargetOptions): TargetAddress {
+  const port = options.port ?? (options.protocol === "grpc" ? GRPC_PORT_DEFAULT : RESP_PORT_DEFAULT);
+  return {
+    protocol: options.protocol,
+    host: options.host,
+    port,
+    tls: clientTls(options),
+    credentials: credentialsOf(options),
+  };
+}
+
+/** The options of subcommands that support only RESP. */
+export interface RespOptions extends TlsOptions, CredentialOptions {
+  readonly host: string;
+  readonly port: number;
+}
+
+export function addRespOptions(command: Command): Command {
+  command
+    .option("--host <name>", "host of any node", "127.0.0.1")
+    .option("--port <number>", "RESP port of that node", parsePort, RESP_PORT_DEFAULT);
+  return addTlsOptions(addCredentialOptions(command));
+}
+
+/** Throws what `clientTls` and `credentialsOf` throw. */
+export const respAddress = (options: RespOptions): RespAddress => ({
+  host: options.host,
+  port: options.port,
+  tls: clientTls(options),
+  credentials: credentialsOf(options),
+});
+
+/** Returns a commander parser for integers from `min` to `max`. Commander adds the option's name to the error. */
+export function integerIn(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
+    if (!(value >= min && value <= max)) {
+      throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
+    }
+    return value;
+  };
+}
+
+export const parsePort: (text: string) => number = integerIn(1, 65_535);
+
+/** Seeds have 32 bits, which is short enough to type. */
+const SEED_MAX = 0xffff_ffff;
+export const parseSeed: (text: string) => number = integerIn(0, SEED_MAX);
+export const freshSeed = (): number => Math.floor(Math.random() * (SEED_MAX + 1));
+
+/** An inclusive range. */
+export interface IntegerRange {
+  readonly min: number;
+  readonly max: number;
+}
+
+/** Returns a commander parser for a range such as `30-50`, or `40` for exactly 40. */
+export function rangeIn(min: number, max: number): (text: string) => IntegerRange {
+  return (text) => {
+    const match = /^(\d{1,15})(?:-(\d{1,15}))?$/.exec(text);
+    const from = Number(match?.[1]);
+    const to = Number(match?.[2] ?? match?.[1]);
+    if (!(from >= min && from <= to && to <= max)) {
+      throw new InvalidArgumentError(`Expected a number or a range within ${min}-${max}.`);
+    }
+    return { min: from, max: to };
+  };
+}
+
+/** Creates an option that takes a range. The help shows the default in the syntax of the option. */
+export function rangeOption(flags: string, help: string, min: number, max: number, byDefault: IntegerRange): Option {
+  return new Option(flags, help).argParser(rangeIn(min, max)).default(byDefault, `${byDefault.min}-${byDefault.max}`);
+}
+
+export interface Mix {
+  readonly put: number;
+  readonly get: number;
+  readonly delete: number;
+}
+
+/** Parses weights such as `put=.5,get=.25,delete=.25` and normalizes them to sum to 1. A missing weight is 0. */
+export function parseMix(text: string): Mix {
+  const weights: { -readonly [Name in keyof Mix]: number } = { put: 0, get: 0, delete: 0 };
+  const seen = new Set<string>();
+  for (const part of text.split(",")) {
+    const match = /^(put|get|delete)=(\d+(?:\.\d+)?|\.\d+)$/.exec(part.trim());
+    const name = match?.[1] as keyof Mix | undefined;
+    if (name === undefined || seen.has(name)) {
+      throw new InvalidArgumentError(
+        "Expected weights such as put=.5,get=.25,delete=.25, with each name at most once.",
+      );
+    }
+    seen.add(name);
+    weights[name] = Number(match?.[2]);
+  }
+  const sum = weights.put + weights.get + weights.delete;
+  if (!(sum > 0)) throw new InvalidArgumentError("At least one weight must be above 0.");
+  return { put: weights.put / sum, get: weights.get / sum, delete: weights.delete / sum };
+}

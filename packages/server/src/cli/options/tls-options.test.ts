@@ -1,0 +1,44 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { RespConnection } from "@sherd/client";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { FakeServer } from "../../../../client/src/testing/fake-server.ts";
+import { TestAuthority } from "../../platform/tls/testing/authority.ts";
+import { clientTls } from "./tls-options.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+test("a running command connects with the renewed certificate and CA", async () => {
+  const [before, after] = [await TestAuthority.create("before"), await TestAuthority.create("after")];
+  const files = await before.issue("client");
+  const server = await FakeServer.start(() => "+PONG\r\n", 0, {
+    ...(await after.make("node")),
+    ca: after.text,
+    requestCert: true,
+  });
+  onTestFinished(() => server.stop());
+  const address = { host: "127.0.0.1", port: server.port, resp: 2 as const, tls: clientTls(files) };
+  await expect(RespConnection.open(address)).rejects.toThrow(/certificate/);
+
+  await after.replace(files, "client");
+  writeFileSync(files.ca, after.text);
+  const connection = await RespConnection.open(address);
+  expect(await connection.call(["PING"])).toBe("PONG");
+  connection.destroy();
+});
+
+test("files that are only partly renewed are reported once, and the earlier ones stay in use", async () => {
+  const authority = await TestAuthority.create();
+  const files = await authority.issue("client");
+  const [tls, earlier, renewed] = [clientTls(files), readFileSync(files.cert, "utf8"), await authority.make("client")];
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+
+  writeFileSync(files.cert, renewed.cert);
+  for (let connection = 0; connection < 3; connection += 1) {
+    expect(tls?.cert?.toString().trim()).toBe(earlier.trim());
+    await Promise.resolve();
+  }
+  expect(write.mock.calls).toEqual([[expect.stringContaining(files.cert)]]);
+
+  writeFileSync(files.key, renewed.key);
+  expect(tls?.cert?.toString().trim()).toBe(renewed.cert.trim());
+});

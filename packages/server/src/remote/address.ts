@@ -1,0 +1,40 @@
+export interface Credentials {
+  readonly username: string;
+  readonly password: string;
+}
+
+/** Returns the value of the `authorization` header for HTTP and gRPC. */
+export const basicAuthorization = ({ username, password }: Credentials): string =>
+  `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
+
+/**
+ * The current contents of the files in `TlsOptions`. The fields change when the files are renewed, so they must be read
+ * for each connection. Without `ca`, the server is verified against Node's bundled CAs.
+ */
+export interface ClientTls {
+  readonly ca?: Buffer;
+  readonly cert?: Buffer;
+  readonly key?: Buffer;
+}
+
+/** The address of a RESP port, and how to connect to it. */
+export interface RespAddress {
+  readonly host: string;
+  readonly port: number;
+  /** Undefined for a connection without TLS. */
+  readonly tls?: ClientTls | undefined;
+  readonly credentials?: Credentials | undefined;
+  /** The default is 0. */
+  readonly database?: number | undefined;
+  /** All commands go to this address, and none to the addresses that a sherd cluster announces. */
+  readonly isOnlyRoute?: boolean | undefined;
+}
+
+/** The address and protocol that a subcommand connects to. */
+export interface TargetAddress extends RespAddress {
+  readonly protocol: "resp" | "grpc";
+}
+
+export const RESP_PORT_DEFAULT = 6379;
+
+export const GRPC_PORT_DEFAULT = 7000;

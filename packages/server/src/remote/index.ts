@@ -1,0 +1,28 @@
+/**
+ * remote: the client interface of the command-line tools, with put, get and delete over RESP or gRPC.
+ *
+ * Invariants
+ * - Every call gets exactly one reply, and never synchronously.
+ * - A failure is a reply with a kind, never an exception, because the tools count and compare failures.
+ * - Keys and values are bytes. The gRPC service takes strings, so data that is not UTF-8 fails without being sent.
+ *
+ * This module does not retry operations that may have taken effect, and knows nothing about workloads.
+ */
+import type { TargetAddress } from "./address.ts";
+import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
+import type { KeyValueTarget } from "./types.ts";
+
+export { describeReply, type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "./types.ts";
+
+/**
+ * Opens a new connection. Rejects with SHERD_UNREACHABLE if no server responds, and with SHERD_TLS_MISMATCH if only one
+ * side uses TLS.
+ */
+export async function openTarget(address: TargetAddress): Promise<KeyValueTarget> {
+  // Load only the libraries of the protocol in use.
+  if (address.protocol === "grpc") {
+    const { openGrpcTarget } = await import("./grpc.ts");
+    return diagnoseTlsMismatch(address, () => openGrpcTarget(address));
+  }
+  return (await import("./resp.ts")).openRespTarget(address);
+}

@@ -1,0 +1,32 @@
+import { RespError } from "@sherd/client";
+import { latin1Bytes, SherdError, utf8 } from "../../core/base/index.ts";
+import { sentence } from "../../remote/types.ts";
+import { listOf, textOf } from "./replies.ts";
+import { keyOfEachServer } from "./slot-keys.ts";
+import type { Store } from "./store.ts";
+
+/** The lines of ACL LIST, which have the hashes of the passwords. */
+export async function readUsers(store: Store): Promise<string[]> {
+  const reply = await store.call(Buffer.alloc(0), ["ACL", "LIST"]);
+  if (!(reply instanceof RespError)) return listOf(reply).map(textOf);
+  throw new SherdError("SHERD_OPERATION_FAILED", `reading the users at ${store.name}: ${sentence(reply.message)}`);
+}
+
+/**
+ * Creates or replaces these users, in a Redis Cluster on every master. This must be the last use of the store, because
+ * it may change the password or the rights of the store's own user, which therefore comes last.
+ */
+export async function storeUsers(store: Store, lines: readonly string[]): Promise<void> {
+  const own = store.address.credentials?.username ?? "default";
+  const users = lines.map((line) => line.split(" ").slice(1).map(latin1Bytes) as [Uint8Array, ...Uint8Array[]]);
+  users.sort(([one], [other]) => Number(utf8(one) === own) - Number(utf8(other) === own));
+  const keys = store.topology.kind === "cluster" ? keyOfEachServer(store) : [Buffer.alloc(0)];
+  for (const [name, ...rules] of users) {
+    for (const key of keys) {
+      const reply = await store.call(key, ["ACL", "SETUSER", name, "reset", ...rules]);
+      if (!(reply instanceof RespError)) continue;
+      const detail = `storing the user ${utf8(name)} at ${store.name}: ${sentence(reply.message)} All keys were imported.`;
+      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+  }
+}

@@ -1,0 +1,144 @@
+import {
+  type Address,
+  addressName,
+  ClientError,
+  parseClusterSlots,
+  RespError,
+  type RespValue,
+  type SlotRange,
+} from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import { sentence } from "../../remote/types.ts";
+import { type Store, textOf } from "../data/index.ts";
+import { type Scope, slotsMove } from "../replay/index.ts";
+import type { Position } from "./master-link.ts";
+
+/** One master of the source. */
+export interface Master {
+  readonly address: Address;
+  /** Undefined for a single server. */
+  readonly slots: Scope["slots"];
+}
+
+/** What INFO says about a master at one moment. */
+export interface MasterState {
+  /** The end of its replication stream. */
+  readonly offset: number;
+  readonly backlogBytes: number;
+  /** The keys and hash fields that have expired or were evicted since its start. */
+  readonly removed: number;
+  /** The address in --from may be that of a replica. */
+  readonly isReplica: boolean;
+  /** How far it has followed the previous master's stream, before it took over. */
+  readonly inherited: Position;
+}
+
+/** Redis counts hash fields under the third name, and Valkey under the fourth. */
+const REMOVAL_COUNTERS = ["expired_keys", "evicted_keys", "expired_subkeys", "expired_fields"];
+
+const infoField = (info: RespValue, name: string): string | undefined =>
+  new RegExp(`^${name}:(\\S+)`, "m").exec(textOf(info))?.[1];
+
+/** Describes a master's slots. The text stays the same when a replica takes over. */
+export const layoutOf = ({ slots }: Pick<Master, "slots">): string =>
+  slots === undefined ? "" : JSON.stringify(slots);
+
+export const slotsOfLayout = (layout: string): Scope["slots"] =>
+  layout === "" ? undefined : (JSON.parse(layout) as Scope["slots"]);
+
+/** The masters in the order of their first slots. */
+function mastersIn(ranges: readonly SlotRange[]): Master[] {
+  const masters = new Map<string, { address: Address; slots: [number, number][] }>();
+  for (const { from, to, leader } of ranges.toSorted((one, other) => one.from - other.from)) {
+    const master = masters.get(addressName(leader)) ?? { address: leader, slots: [] };
+    masters.set(addressName(leader), master);
+    const last = master.slots.at(-1);
+    if (last?.[1] === from - 1) last[1] = to;
+    else master.slots.push([from, to]);
+  }
+  return [...masters.values()];
+}
+
+/** The masters of a Redis or a Redis Cluster, and where they are after a failover. */
+export class Masters {
+  list: readonly Master[];
+  readonly store: Store;
+
+  constructor(store: Store) {
+    const { kind, slots } = store.topology;
+    if (kind === "sherd")
+      throw new SherdError("SHERD_FOLLOW_REFUSED", `${store.name} is a sherd node, which has no replication stream.`);
+    this.store = store;
+    this.list = kind === "single" ? [{ address: store.address, slots: undefined }] : mastersIn(slots);
+  }
+
+  /** Asks the cluster again, and throws if slots have moved. If no node answers, the addresses stay. */
+  async refresh(): Promise<void> {
+    if (this.store.topology.kind === "single") return;
+    for (const address of [this.store.address, ...this.list.map((master) => master.address)]) {
+      const ranges = await this.#slotsAt(address);
+      if (ranges === undefined) continue;
+      const now = mastersIn(ranges);
+      // The slots of a failed master may be missing from the reply.
+      const found = this.list.map((master) => now.find((other) => layoutOf(other) === layoutOf(master)));
+      if (now.some((master) => !found.includes(master))) throw slotsMove();
+      this.list = this.list.map((master, at) => found[at] ?? master);
+      return;
+    }
+  }
+
+  async #slotsAt(address: Address): Promise<readonly SlotRange[] | undefined> {
+    const reply = await this.#askOnce(address, ["CLUSTER", "SLOTS"]);
+    const ranges = reply === undefined ? undefined : parseClusterSlots(reply, address.host);
+    return typeof ranges === "string" ? undefined : ranges;
+  }
+
+  /** Whether the master waits for its replicas before it exits. */
+  async isShuttingDown(index: number): Promise<boolean> {
+    const reply = await this.#askOnce((this.list[index] as Master).address, ["INFO", "server"]);
+    return reply !== undefined && infoField(reply, "shutdown_in_milliseconds") !== undefined;
+  }
+
+  /** Returns undefined if the server does not answer. */
+  async #askOnce(address: Address, command: readonly string[]): Promise<RespValue | undefined> {
+    try {
+      return await this.store.withConnection(address, (connection) => connection.call(command));
+    } catch (error) {
+      if (error instanceof ClientError) return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * Whether the other store is one of these masters under any address, or a master or replica of one. All such servers
+   * have the same replication id.
+   */
+  async sharesDataWith(other: Store): Promise<boolean> {
+    const id = infoField(await other.call(Buffer.alloc(0), ["INFO", "replication"]), "master_replid");
+    const infos = await Promise.all(this.list.map((_, index) => this.#infoOf(index)));
+    return id !== undefined && infos.some((info) => infoField(info, "master_replid") === id);
+  }
+
+  #infoOf(index: number): Promise<RespValue> {
+    return this.store.retry(() =>
+      this.store.withConnection((this.list[index] as Master).address, (connection) => connection.call(["INFO"])),
+    );
+  }
+
+  async stateOf(index: number): Promise<MasterState> {
+    const reply = await this.#infoOf(index);
+    const field = (name: string): string | undefined => infoField(reply, name);
+    const number = (name: string): number => Number(field(name) ?? 0);
+    if (field("master_repl_offset") === undefined) {
+      const reason = reply instanceof RespError ? reply.message : "it has no master_repl_offset";
+      throw new SherdError("SHERD_FOLLOW_REFUSED", `INFO at ${this.store.name}: ${sentence(reason)}`);
+    }
+    return {
+      offset: number("master_repl_offset"),
+      backlogBytes: number("repl_backlog_size"),
+      removed: REMOVAL_COUNTERS.reduce((sum, name) => sum + number(name), 0),
+      isReplica: field("role") !== "master",
+      inherited: { replicationId: field("master_replid2") ?? "", offset: number("second_repl_offset") - 1 },
+    };
+  }
+}

@@ -1,0 +1,236 @@
+import { RespError } from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import type { RdbTarget } from "../../core/rdb/index.ts";
+import { describeBytes, sentence } from "../../remote/types.ts";
+import { countOf } from "../../terminal/output.ts";
+import { firstError, listOf, type Store } from "../data/index.ts";
+import { CommandParser, InvalidCommand } from "../rdb/index.ts";
+import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
+import { editCostsOf } from "./edit-costs.ts";
+import { TtlHolder } from "./held-ttls.ts";
+import { allowsJsonScripts, documentOfScript, WITHOUT_JSON_SCRIPTS } from "./json-dialect.ts";
+import { keyword } from "./rewrite.ts";
+import { deleteKeys, type Scope } from "./scope.ts";
+import { type Action, Translator } from "./translator.ts";
+
+/** A transaction of the source that is larger than this is applied in parts. */
+const TRANSACTION_BYTES_MAX = 32 * 1024 * 1024;
+const TRANSACTION_COMMANDS_MAX = 100_000;
+const TRANSACTION_EDITED_BYTES_MAX = 256 * 1024 * 1024;
+/** After edits of JSON documents of this total size, the target's transaction ends as soon as the source's does. */
+const BATCH_EDITED_BYTES = 32 * 1024 * 1024;
+/** Further omissions are only counted. */
+const NOTICES_MAX = 100;
+/** These errors are about the target or its user, and not about one command. */
+const REFUSES_ALL = new Set(["NOPERM", "NOAUTH", "OOM", "MISCONF", "READONLY"]);
+
+export interface ReplayOptions {
+  /** The name of the source, for messages. */
+  readonly name: string;
+  readonly scope: Scope;
+  /** What the target cannot take is left out, instead of stopping the work. */
+  readonly skipsUnsupported: boolean;
+  readonly notify: (line: string) => void;
+  /**
+   * Called for each of the source's commands that concerns the target, after it has been applied. `offset` is its end.
+   */
+  readonly onWrite?: (words: readonly Uint8Array[], offset: number) => void;
+}
+
+/** sherd reads the encodings of both vendors. */
+function encodingsOf({ topology: { kind, version, isValkey } }: Store): RdbTarget {
+  if (isValkey) return "valkey";
+  return kind !== "sherd" && version?.startsWith("7.0.") === true ? "any" : "redis";
+}
+
+/** A command of the source, with the source's state after it. */
+interface Step {
+  readonly action: Action;
+  readonly words: readonly Uint8Array[];
+  readonly offset: number;
+  readonly database: number;
+  readonly isInTransaction: boolean;
+}
+
+/**
+ * Applies the source's commands to the target, each exactly once. The commands that have arrived go into as few
+ * transactions as possible, which end where the source's do. So the target is in a state that the source has had,
+ * except while a transaction beyond the limits above is applied in parts.
+ */
+export class Replayer {
+  /** The commands on keys that this process has applied. */
+  commands = 0;
+  /** Fields that go into every checkpoint. */
+  fields: Partial<Checkpoint> = {};
+  readonly #key: CheckpointKey;
+  readonly #options: ReplayOptions;
+  readonly #holder: TtlHolder;
+  readonly #parser: CommandParser;
+  readonly #translator: Translator;
+  readonly #steps: Step[] = [];
+  #omissions: number;
+  #notices = 0;
+  #allowsJsonScripts: boolean | undefined;
+
+  /** The key must have a checkpoint. The input must begin at its offset. */
+  constructor(key: CheckpointKey, options: ReplayOptions) {
+    const { offset, database, held, omissions, jsonDialect } = key.current as Checkpoint;
+    this.#key = key;
+    this.#options = options;
+    this.#holder = new TtlHolder(held);
+    this.#parser = new CommandParser(offset);
+    this.#translator = new Translator(options.scope, this.#holder, database, encodingsOf(key.store), jsonDialect);
+    this.#omissions = omissions;
+  }
+
+  /** Applies the commands that these bytes complete, except those of a transaction that has not ended. */
+  async take(chunk: Uint8Array): Promise<void> {
+    const [steps, translator] = [this.#steps, this.#translator];
+    let ready = 0;
+    try {
+      for (const logged of this.#parser.push(chunk)) {
+        const next = translator.next(logged);
+        let action = next instanceof Promise ? await next : next;
+        if (action.kind === "command" && documentOfScript(action.command) !== undefined) {
+          this.#allowsJsonScripts ??= await this.#checkJsonScripts(logged.words[1] as Uint8Array);
+          if (!this.#allowsJsonScripts) action = { ...action, command: logged.words };
+        }
+        const { database, isInTransaction } = translator;
+        steps.push({ action, words: logged.words, offset: logged.end, database, isInTransaction });
+        if (!isInTransaction) ready = steps.length;
+      }
+    } catch (error) {
+      if (!(error instanceof InvalidCommand)) throw error;
+      throw new SherdError("SHERD_RDB_INVALID", `${this.#options.name}: ${error.message}.`);
+    }
+    const openBytes = (steps.at(-1)?.offset ?? 0) - (steps[ready]?.offset ?? Number.POSITIVE_INFINITY);
+    if (openBytes > TRANSACTION_BYTES_MAX || steps.length - ready > TRANSACTION_COMMANDS_MAX) ready = steps.length;
+    for (const batch of await this.#batchesOf(steps.splice(0, ready))) await this.#apply(batch);
+  }
+
+  async #checkJsonScripts(document: Uint8Array): Promise<boolean> {
+    const isAllowed = await allowsJsonScripts(this.#key.store, document);
+    if (!isAllowed) this.#options.notify(`warning: ${this.#options.name}: ${WITHOUT_JSON_SCRIPTS}\n`);
+    return isAllowed;
+  }
+
+  async #batchesOf(steps: readonly Step[]): Promise<(readonly Step[])[]> {
+    if (this.#key.store.topology.kind !== "sherd") return [steps];
+    const commands = steps.map(({ action }) => action).filter((action) => action.kind === "command");
+    const costs = await editCostsOf(commands, (reads) => this.#key.query(reads));
+    const batches: Step[][] = [];
+    let [from, next, ofBatch, ofTransaction] = [0, 0, 0, 0];
+    for (const [at, { action, isInTransaction }] of steps.entries()) {
+      const cost = action.kind === "command" ? (costs[next++] as number) : 0;
+      ofBatch += cost;
+      ofTransaction = isInTransaction ? ofTransaction + cost : 0;
+      if (isInTransaction ? ofTransaction <= TRANSACTION_EDITED_BYTES_MAX : ofBatch < BATCH_EDITED_BYTES) continue;
+      batches.push(steps.slice(from, at + 1));
+      [from, ofBatch, ofTransaction] = [at + 1, 0, 0];
+    }
+    return [...batches, steps.slice(from)];
+  }
+
+  /** Stores the number of skipped and failed keys and commands now, instead of with the next checkpoint. */
+  async saveOmissionCount(): Promise<void> {
+    if (this.#key.current?.omissions !== this.#omissions) await this.#key.update({ omissions: this.#omissions });
+  }
+
+  async #apply(steps: readonly Step[]): Promise<void> {
+    let from = 0;
+    for (const [at, step] of steps.entries()) {
+      const { action } = step;
+      if (action.kind === "command" || action.kind === "nothing") continue;
+      if (action.kind === "unsupported" && this.#options.skipsUnsupported) {
+        this.#omit(step, `was skipped: ${action.reason}.`);
+        continue;
+      }
+      await this.#commit(steps.slice(from, at));
+      await this.#runAlone(step);
+      // The next commit includes this step, so the checkpoint moves past it before another step runs outside a
+      // transaction.
+      from = at;
+    }
+    await this.#commit(steps.slice(from));
+    await this.saveOmissionCount();
+  }
+
+  async #runAlone(step: Step): Promise<void> {
+    const { action } = step;
+    const { store } = this.#key;
+    if (action.kind === "clear") return deleteKeys(store, action.scope);
+    if (action.kind === "unsupported") return this.#refuse(step, action.reason);
+    if (action.kind !== "code") return;
+    const reply = await store.call(Buffer.alloc(0), action.command);
+    const isRepeatedDelete =
+      keyword(step.words[1]) === "delete" && reply instanceof RespError && /not found/i.test(reply.message);
+    if (reply instanceof RespError && !isRepeatedDelete) this.#refuse(step, reply.message);
+  }
+
+  async #commit(steps: readonly Step[]): Promise<void> {
+    const last = steps.at(-1);
+    if (last === undefined) return;
+    const run = steps.filter((step): step is Step & { action: { kind: "command" } } => step.action.kind === "command");
+    const position = {
+      offset: last.offset,
+      database: last.database,
+      held: this.#holder.held,
+      omissions: this.#omissions,
+    };
+    const next = { ...(this.#key.current as Checkpoint), ...this.fields, ...position };
+    const result = await this.#key.tryCommit(
+      run.map(({ action }) => action),
+      next,
+    );
+    if (result instanceof RespError) return this.#commitInParts(steps, result);
+    this.commands += run.length;
+    for (const { action, words, offset } of steps)
+      if (action.kind !== "nothing") this.#options.onWrite?.(words, offset);
+    if (result.length < run.length) this.#warnOfLostReplies(run);
+    for (const [at, reply] of result.entries()) {
+      // BF.MADD and BF.INSERT reply with an error for each item that they refuse.
+      const error = reply instanceof RespError ? reply : firstError(listOf(reply));
+      if (error !== undefined) this.#omit(run[at] as Step, `failed at the target: ${sentence(error.message)}`);
+    }
+  }
+
+  /** The commands do not count as omissions, because a failover would then fail a copy that is most likely complete. */
+  #warnOfLostReplies(run: readonly Step[]): void {
+    this.#options.notify(
+      `warning: ${this.#options.name}: the target has run ${countOf(run.length, "command")} before offset ${run.at(-1)?.offset}, ` +
+        "but its reply was lost, so a command that failed there is not reported. `sherd copy --verify` compares the target with a running source.\n",
+    );
+  }
+
+  /** The transaction may be too large, or have a command that the target rejects. Bisection finds that one. */
+  async #commitInParts(steps: readonly Step[], refusal: RespError): Promise<void> {
+    const [first] = steps as [Step];
+    if (REFUSES_ALL.has(refusal.kind) || (steps.length === 1 && first.action.kind !== "command")) {
+      const detail = `${this.#key.store.name} refused a transaction: ${sentence(refusal.message)}`;
+      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+    if (steps.length === 1) {
+      this.#refuse(first, refusal.message);
+      return this.#commit([{ ...first, action: { kind: "nothing" } }]);
+    }
+    await this.#commit(steps.slice(0, steps.length >> 1));
+    await this.#commit(steps.slice(steps.length >> 1));
+  }
+
+  #refuse(step: Step, reason: string): void {
+    if (this.#options.skipsUnsupported) return this.#omit(step, `was skipped: ${sentence(reason)}`);
+    const detail = `${this.#describe(step)} cannot be applied: ${sentence(reason)} All earlier commands have been applied.`;
+    throw new SherdError("SHERD_RDB_UNSUPPORTED", detail);
+  }
+
+  #omit(step: Step, what: string): void {
+    this.#omissions += 1;
+    this.#notices += 1;
+    if (this.#notices <= NOTICES_MAX) this.#options.notify(`${this.#describe(step)} ${what}\n`);
+  }
+
+  #describe({ words: [name, first], offset }: Step): string {
+    const argument = first === undefined ? "" : ` ${describeBytes(first)}`;
+    return `${this.#options.name}: ${keyword(name).toUpperCase()}${argument} (before offset ${offset})`;
+  }
+}

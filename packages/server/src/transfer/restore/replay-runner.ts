@@ -1,0 +1,94 @@
+import { setImmediate } from "node:timers/promises";
+import { type LogRun, Replay, type StoreTask } from "../../core/archive/index.ts";
+import { SherdError, TICK_MS } from "../../core/base/index.ts";
+import type { LuaRuntimes } from "../../core/execution/scripting/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import type { Progress } from "../../terminal/progress.ts";
+import type { GroupRows } from "../archive/types.ts";
+import { type Cleanups, newLua, openScratchStore, runCleanups, runTask, type ScratchStore } from "../scratch/index.ts";
+
+const ROW_CACHE_BYTES: number = 128 * 1024 * 1024;
+
+export interface ReplayOptions {
+  /** Once this returns true, the work fails soon. */
+  readonly isInterrupted: () => boolean;
+  /** Is called at the start of each phase. */
+  readonly startProgress?: ((label: string, total: number | undefined) => Progress) | undefined;
+}
+
+/** Feeds chunks and runs to replays, with progress and interruption. The caller must call `close`. */
+export class ReplayRunner {
+  readonly #options: ReplayOptions;
+  readonly #cleanups: Cleanups = [];
+  readonly #stores: ScratchStore[] = [];
+  readonly #lua: LuaRuntimes = newLua();
+
+  constructor(options: ReplayOptions) {
+    this.#options = options;
+  }
+
+  readonly checkInterrupt = (): void => {
+    if (this.#options.isInterrupted()) throw new SherdError("SHERD_INTERRUPTED", "The replay was stopped.");
+  };
+
+  run<Result>(task: StoreTask<Result>): Promise<Result> {
+    return runTask(task, this.checkInterrupt);
+  }
+
+  /** Loads a base into a scratch store of its own. */
+  async load(map: ClusterMap, base: readonly GroupRows[]): Promise<{ replay: Replay; scratch: ScratchStore }> {
+    const scratch = await openScratchStore("restore", this.#cleanups);
+    const { env, store } = scratch;
+    this.#stores.push(scratch);
+    store.limitCache(ROW_CACHE_BYTES);
+    // Ticks delete the rows of flushed databases.
+    const ticks = setInterval(() => store.tick(), TICK_MS).unref();
+    this.#cleanups.push(() => clearInterval(ticks));
+    const replay = new Replay({ env, store, lua: this.#lua, map });
+    const progress = this.#options.startProgress?.("loading the base (chunks)", undefined);
+    let chunks = 0;
+    try {
+      for (const rows of base) {
+        const loader = await this.run(replay.load(rows.group));
+        for await (const chunk of rows.chunks()) {
+          await this.run(loader.add(chunk));
+          chunks += 1;
+          progress?.update(chunks);
+        }
+        await this.run(loader.end());
+      }
+    } finally {
+      progress?.stop();
+    }
+    return { replay, scratch };
+  }
+
+  /** Makes one pass over the log, and returns the number of its entries. */
+  async forEachRun(
+    label: string,
+    total: number | undefined,
+    runs: AsyncIterable<LogRun>,
+    visit: (run: LogRun) => Promise<void> | void,
+  ): Promise<number> {
+    const progress = this.#options.startProgress?.(label, total);
+    let entries = 0;
+    try {
+      for await (const run of runs) {
+        await visit(run);
+        entries += run.entries.length;
+        progress?.update(entries);
+        // This lets the stores evict and flush, and lets signals arrive.
+        for (const { store } of this.#stores) store.runIteration();
+        await setImmediate();
+        this.checkInterrupt();
+      }
+    } finally {
+      progress?.stop();
+    }
+    return entries;
+  }
+
+  close(): Promise<void> {
+    return runCleanups(this.#cleanups);
+  }
+}

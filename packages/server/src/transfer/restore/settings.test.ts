@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { clusterSettingsOf } from "../../core/replication/cluster/index.ts";
+import type { Store } from "../data/index.ts";
+import { beginSettings } from "./settings.ts";
+
+test.each([0, 500, 1_000, 2_000])("no ceiling applies to the keys of a backup whose ceiling is %i", async (bytes) => {
+  let ceiling = "1000";
+  const call: Store["call"] = async (_key, args) => {
+    if (args[1] === "GET") return [Buffer.from("max-data-size"), Buffer.from(ceiling)];
+    if (args.includes("max-data-size")) ceiling = args[args.indexOf("max-data-size") + 1] as string;
+    return "OK";
+  };
+  const settings = clusterSettingsOf({ settings: { maxDataSize: bytes } });
+  const afterKeys = await beginSettings({ name: "target", call }, settings, () => {});
+  expect(ceiling).toBe("0");
+  await afterKeys();
+  expect(ceiling).toBe(String(bytes));
+});

@@ -1,0 +1,64 @@
+import { RespError, type RespValue } from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "../../core/replication/cluster/index.ts";
+import { formatClusterSettings } from "../../core/service/admin/settings/index.ts";
+import { sentence } from "../../remote/types.ts";
+import type { Store } from "../data/index.ts";
+import { fieldsOf, textOf } from "../data/replies.ts";
+
+type Setting = readonly [name: string, value: string];
+
+const CEILING = "max-data-size";
+const NO_CEILING: Setting = [CEILING, "0"];
+
+/** These are set after the keys, which they could otherwise refuse or evict during the restore. */
+const isLimit = ([name]: Setting): boolean => name === CEILING || name === "maxmemory-policy";
+
+const describe = (settings: readonly Setting[]): string =>
+  settings.map(([name, value]) => `${name} ${value || '""'}`).join(", ");
+
+function differing(settings: ClusterSettings, from: readonly Setting[]): Setting[] {
+  const values = new Map(from);
+  return formatClusterSettings(settings).filter(([name, value]) => values.get(name) !== value);
+}
+
+/** Returns a line about the settings that a new cluster would lack, if there are any. */
+export function describeArchivedSettings(settings: ClusterSettings): string {
+  const found = differing(settings, formatClusterSettings(clusterSettingsOf({ settings: NEW_CLUSTER_SETTINGS })));
+  return found.length === 0 ? "" : `The backup also has settings, which --settings restores: ${describe(found)}\n`;
+}
+
+/** Sets what can be set before the keys are stored, and lifts the ceiling. The returned function sets the rest. */
+export async function beginSettings(
+  store: Pick<Store, "call" | "name">,
+  settings: ClusterSettings,
+  print: (text: string) => void,
+): Promise<() => Promise<void>> {
+  const config = async (args: readonly string[], advice: string): Promise<RespValue> => {
+    const reply = await store.call(Buffer.alloc(0), ["CONFIG", ...args]);
+    if (!(reply instanceof RespError)) return reply;
+    const detail = `CONFIG ${args.join(" ")} at ${store.name}: ${sentence(reply.message)}`;
+    throw new SherdError("SHERD_OPERATION_FAILED", detail, { advice });
+  };
+  const set = async (some: readonly Setting[], advice: string): Promise<void> => {
+    if (some.length === 0) return;
+    await config(["SET", ...some.flat()], advice);
+    print(`set ${describe(some)}\n`);
+  };
+  const early = "No key was restored. Remove the cause, or leave out --settings.";
+  const current = [...fieldsOf(await config(["GET", "*"], early))].map(
+    ([name, value]): Setting => [name, textOf(value)],
+  );
+  const lifted = current.some(([name, value]) => name === CEILING && value !== "0") ? [NO_CEILING] : [];
+  // A release that lacks a setting behaves as with its default.
+  const changes = differing(settings, [...formatClusterSettings(clusterSettingsOf({})), ...current, ...lifted]);
+  if (changes.length + lifted.length === 0) print("The cluster already has the settings of the backup.\n");
+  await set([...changes.filter((one) => !isLimit(one)), ...lifted], early);
+  if (lifted.length > 0)
+    print(`The cluster has no ceiling while the keys load. If the restore fails, set ${CEILING} again.\n`);
+  return () =>
+    set(
+      changes.filter(isLimit),
+      "The keys were restored. Remove the cause, and run the command again with --skip-existing.",
+    );
+}
