@@ -1,7 +1,7 @@
 // Checks the layering that ARCHITECTURE.md describes. It reports imports of a higher layer, imports that bypass a
 // module's index.ts or leave core, and import cycles, including those of types only. The compiler keeps Node's types
 // out of core. It also reports comparisons of format levels outside the files that manage levels, and errors that
-// promise "no effect" without going through core/execution/commands/outcome.ts.
+// promise "no effect" without going through core/execution/commands/machinery/replies/outcome.ts.
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -261,7 +261,7 @@ const MAY_COMPARE_LEVELS = new Set([
   "cli/cluster.ts",
   "core/base/level.ts",
   "core/base/rules.ts",
-  "core/execution/commands/level.ts",
+  "core/execution/commands/machinery/spec/level.ts",
   "core/execution/state-machine/level-state.ts",
   "core/replication/cluster/directory-levels.ts",
   "core/replication/upgrade/upgrade.ts",
@@ -291,7 +291,7 @@ function levelComparisonsIn(file) {
 
 /** In these files, a retryable error is the result of a command that has run, and its session stores it. */
 const STORES_RETRYABLE_ERRORS = new Set([
-  "core/execution/commands/expiry-suspension.ts",
+  "core/execution/commands/families/keys/expiry-suspension.ts",
   "core/execution/cross-shard/batch.ts",
   "core/execution/state-machine/features/staging.ts",
 ]);
@@ -300,12 +300,12 @@ const RETRYABLE_ERROR = /(?:errorReply\(|kind:)\s*["`](?:CLUSTERDOWN|TRYAGAIN|LO
 /** Reports promises of "no effect" that bypass outcome.ts. A connection's own errors reach no retry loop of a node. */
 function uncheckedErrorsIn(file) {
   const name = relative(server, file);
-  if (name === "core/execution/commands/outcome.ts" || STORES_RETRYABLE_ERRORS.has(name)) return [];
+  if (name === "core/execution/commands/machinery/replies/outcome.ts" || STORES_RETRYABLE_ERRORS.has(name)) return [];
   if (name.startsWith("core/service/connection/")) return [];
   const text = readFileSync(file, "utf8");
   return Array.from(text.matchAll(RETRYABLE_ERROR), ({ index }) => {
     const line = text.slice(0, index).split("\n").length;
-    return `${relative(root, file)}:${line}: use noEffectError or Outcome.finalReply (commands/outcome.ts)`;
+    return `${relative(root, file)}:${line}: use noEffectError or Outcome.finalReply (commands/machinery/replies/outcome.ts)`;
   });
 }
 

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { ByteWriter, latin1, latin1Bytes, slot } from "../../packages/server/src/core/base/index.ts";
-import { repetitionArgument } from "../../packages/server/src/core/execution/commands/functions.ts";
+import { repetitionArgument } from "../../packages/server/src/core/execution/commands/families/scripting/functions.ts";
 import {
   allCommands,
   commandsByOpcode,

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect } from "vitest";
 import { groupId, latin1, latin1Bytes, slot } from "../../packages/server/src/core/base/index.ts";
-import { suspensionSteps } from "../../packages/server/src/core/execution/commands/expiry-suspension.ts";
+import { suspensionSteps } from "../../packages/server/src/core/execution/commands/families/keys/expiry-suspension.ts";
 import { loggedReadOf } from "../../packages/server/src/core/execution/commands/index.ts";
 import type { Command } from "../../packages/server/src/core/execution/commands/testing/random-commands.ts";
 import * as plain from "../../packages/server/src/core/execution/commands/testing/random-commands.ts";

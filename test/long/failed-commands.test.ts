@@ -72,7 +72,7 @@ test("an embedded node reports the command, and serves its other shard after two
   for (const name of ["dist", "wasm", "proto", "bin", "package.json"])
     cpSync(here(`../../packages/server/${name}`), join(server, name), { recursive: true });
   for (const name of ["node_modules", "package.json"]) symlinkSync(here(`../../${name}`), join(root, name));
-  const commands = join(server, "dist/core/execution/commands");
+  const commands = join(server, "dist/core/execution/commands/machinery/spec");
   const plant = `$& if (declaration.name === "append") declaration = { ...declaration, run: () => null.mistake };`;
   for (const name of readdirSync(commands).filter((one) => one.endsWith(".js"))) {
     const source = readFileSync(join(commands, name), "utf8");

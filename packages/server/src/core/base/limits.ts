@@ -91,7 +91,7 @@ export const USERS_BYTES_MAX: number = 256 * KIB;
 /** The number of wrong passwords after which a connection is closed. */
 export const AUTH_FAILURES_MAX = 10;
 
-// --- Transactions at format level 1 (`execution/commands/level-1/transaction.ts`)
+// --- Transactions at format level 1 (`execution/commands/machinery/level-1/transaction.ts`)
 /**
  * The maximum number of bytes by which a transaction may grow values beyond the data that it sent, for example with
  * SETRANGE at a large offset. All changes of a transaction are held in memory until it commits.

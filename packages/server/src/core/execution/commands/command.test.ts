@@ -11,8 +11,8 @@ import {
 } from "../../base/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { testScripts } from "../scripting/testing/scripts.ts";
-import { runHandler } from "./abort.ts";
 import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
+import { runHandler } from "./machinery/runtime/abort.ts";
 import { MapPages } from "./testing/map-pages.ts";
 import { ABORTED, type CommandContext, type CommandSpec, type Handler, NIL, OK, ONE, ZERO } from "./types.ts";
 

@@ -1,7 +1,13 @@
 /**
  * The command table, and the handlers of all commands that run on a shard. Start with `types.ts`, and then read SET in
- * `string.ts` or HSET in `collections/hash.ts`. Each command has one declaration, which `define.ts` turns into a
- * `CommandSpec`, and which `table.ts` lists.
+ * `families/strings/string.ts` or HSET in `families/hashes/hash.ts`. Each command has one declaration, which
+ * `machinery/spec/define.ts` turns into a `CommandSpec`, and which `table.ts` lists.
+ *
+ * - `families/` has the commands, in one folder for each data type or subject. `families/collections/` has what hashes,
+ *   lists, sets and sorted sets share.
+ * - `machinery/` has what all families use: declarations (`spec`), `arguments`, `replies`, costs and `limits`, and the
+ *   `runtime` in which a handler reads and writes rows.
+ * - `value-types/` describes each type of value to the commands that accept any key.
  *
  * Invariants:
  * - An opcode identifies its command for ever, because log entries, messages between nodes and sessions contain it.
@@ -10,29 +16,93 @@
  * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
  *   replicated, but has changed nothing. The exception is a script that raises an error: its earlier writes remain.
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
- * - Keyspace notifications (`events/`) follow from a rule in the command's declaration. Recording them changes no
- *   result.
- * - `level-1/` holds the fixed limits with which entries of format level 1 are applied. The cost estimates for
- *   admission control (`costs.ts`) do not depend on it.
+ * - Keyspace notifications (`machinery/events/`) follow from a rule in the command's declaration. Recording them
+ *   changes no result.
+ * - `machinery/level-1/` holds the fixed limits with which entries of format level 1 are applied. The cost estimates
+ *   for admission control (`machinery/limits/costs.ts`) do not depend on it.
  *
  * This folder knows nothing about connections, protocols or the location of shards. Local commands, such as PING and
  * INFO, are declared here too, but their handlers are in `service/`.
  */
 
 export { abortCommand } from "../../storage/btree/index.ts";
-export { runHandler } from "./abort.ts";
-export { deleteExpiredFields, prefetchExpiredFields } from "./collections/hash-field-ttl.ts";
-export { Packer } from "./collections/packer.ts";
-export { CONFLICT, conflictAt, isConflict, NEEDS_COORDINATOR, needsCoordinator } from "./coordination.ts";
-export { readsValues, valueKeysOf } from "./costs.ts";
-export { isKnownToGrowData, mayGrowData, OOM } from "./data-size.ts";
-export { databaseNamed } from "./databases.ts";
-export { NUMBER_BYTES_MAX } from "./decimal.ts";
-export { defineInternalCommand, type FixedLevel } from "./define.ts";
-export { hasOtherShards, ONE_SHARD } from "./derived-keys.ts";
-export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
-export { diskFullError, isKnownToAddData } from "./disk-space.ts";
-export { mayBeLong } from "./duration.ts";
+export { Packer } from "./families/collections/packer.ts";
+export { closeSession, once, openSession } from "./families/connection/sessions.ts";
+export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/hash-field-ttl.ts";
+export { databaseNamed } from "./families/keys/databases.ts";
+export { suspensionSteps } from "./families/keys/expiry-suspension.ts";
+export { areUnchanged, decodeObservation, type Observation } from "./families/keys/observe.ts";
+export {
+  checkFlushMode,
+  databasesToSwap,
+  wholeKeyspace,
+  wholeKeyspaceCommandOf,
+} from "./families/keys/whole-keyspace.ts";
+export { restrictedScript, scripts, unwrapRestrictedScript } from "./families/scripting/eval.ts";
+export {
+  functionDump,
+  functionStats,
+  functions,
+  LIBRARY_NOT_FOUND,
+  repetitionArgument,
+} from "./families/scripting/functions.ts";
+export {
+  ALLOW_OOM_FLAG,
+  FUNCTION_FLAGS,
+  Libraries,
+  type Library,
+  type LibraryFunction,
+  type LibraryStore,
+  NO_WRITES_FLAG,
+} from "./families/scripting/libraries.ts";
+export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
+export * as smallValue from "./families/serialization/small-value.ts";
+export { dependsOnTime, entriesReady, servesAllWaiters } from "./families/streams/blocking.ts";
+export { CostAccumulator, costsIn, growthOf, workAtMost } from "./families/transactions/transaction-costs.ts";
+export { TransactionEncoder, type Watched } from "./families/transactions/transaction-format.ts";
+export { versionOf } from "./families/transactions/watch.ts";
+export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
+export { hasOtherShards, ONE_SHARD } from "./machinery/arguments/derived-keys.ts";
+export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./machinery/arguments/integer-text.ts";
+export { word } from "./machinery/arguments/keywords.ts";
+export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./machinery/arguments/slots.ts";
+export { parseTimeoutMs } from "./machinery/arguments/timeouts.ts";
+export {
+  arityFits,
+  channelsOf,
+  checkArguments,
+  crossKeyError,
+  type KeyLocation,
+  keysOf,
+  lastKeyIndex,
+  type ShardOf,
+  validateCommand,
+} from "./machinery/arguments/validate.ts";
+export { eventClassesOf, normalizeEventSetting } from "./machinery/events/classes.ts";
+export { EXPIRED_FIELDS } from "./machinery/events/collection-rules.ts";
+export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./machinery/events/recorder.ts";
+export { EVICTS, NO_EVENTS } from "./machinery/events/rules.ts";
+export type { EventSink, KeyEvent, Presence } from "./machinery/events/types.ts";
+export * as level1 from "./machinery/level-1/index.ts";
+export { readsValues, valueKeysOf } from "./machinery/limits/costs.ts";
+export { isKnownToGrowData, mayGrowData, OOM } from "./machinery/limits/data-size.ts";
+export { diskFullError, isKnownToAddData } from "./machinery/limits/disk-space.ts";
+export { mayBeLong } from "./machinery/limits/duration.ts";
+export {
+  argumentTooLong,
+  commandTooLong,
+  largeCommandRefusalOf,
+  sizeRefusalOf,
+  tooManyArguments,
+} from "./machinery/limits/request-size.ts";
+export { estimatedCostOf, type FutureLengths } from "./machinery/limits/write-estimate.ts";
+export {
+  CONFLICT,
+  conflictAt,
+  isConflict,
+  NEEDS_COORDINATOR,
+  needsCoordinator,
+} from "./machinery/replies/coordination.ts";
 export {
   crossShard,
   crossSlot,
@@ -50,31 +120,7 @@ export {
   VALUES_TOO_LARGE,
   wrongArity,
   wrongForm,
-} from "./errors.ts";
-export { restrictedScript, scripts, unwrapRestrictedScript } from "./eval.ts";
-export { eventClassesOf, normalizeEventSetting } from "./events/classes.ts";
-export { EXPIRED_FIELDS } from "./events/collection-rules.ts";
-export { COMMAND_EVENTS_BYTES_MAX, KeyEvents, recorderFor, runCommand } from "./events/recorder.ts";
-export { EVICTS, NO_EVENTS } from "./events/rules.ts";
-export type { EventSink, KeyEvent, Presence } from "./events/types.ts";
-export * from "./exceptions.ts";
-export { suspensionSteps } from "./expiry-suspension.ts";
-export { FAMILIES, type Family } from "./families.ts";
-export { functionDump, functionStats, functions, LIBRARY_NOT_FOUND, repetitionArgument } from "./functions.ts";
-export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
-export { word } from "./keywords.ts";
-export { existsAt, fitsLevel, isWellFormedUpTo, levelOf } from "./level.ts";
-export * as level1 from "./level-1/index.ts";
-export {
-  ALLOW_OOM_FLAG,
-  FUNCTION_FLAGS,
-  Libraries,
-  type Library,
-  type LibraryFunction,
-  type LibraryStore,
-  NO_WRITES_FLAG,
-} from "./libraries.ts";
-export { isLoggedRead, LOGGED_READ_REPLY_BYTES_MAX, LOGGED_READ_WORK_BYTES_MAX } from "./logged-reads.ts";
+} from "./machinery/replies/errors.ts";
 export {
   argumentsOfMonitorLine,
   databaseChangesOf,
@@ -83,10 +129,8 @@ export {
   scriptCallsOf,
   withDatabaseChanges,
   withScriptCalls,
-} from "./monitor-lines.ts";
-export { movedReply } from "./moved-reply.ts";
-export { AsyncReply, type NodeHandler, type NodeHandlers } from "./node-handler.ts";
-export { areUnchanged, decodeObservation, type Observation } from "./observe.ts";
+} from "./machinery/replies/monitor-lines.ts";
+export { movedReply } from "./machinery/replies/moved-reply.ts";
 export {
   type FinalReply,
   isRetryableError,
@@ -95,9 +139,8 @@ export {
   Outcome,
   type OutcomeKind,
   SLOT_NOT_SERVED,
-} from "./outcome.ts";
-export { Overlay } from "./overlay.ts";
-export { Packed, PackedEntries, PackedItems } from "./packed.ts";
+} from "./machinery/replies/outcome.ts";
+export { Packed, PackedEntries, PackedItems } from "./machinery/replies/packed.ts";
 export {
   type Aggregate,
   array,
@@ -114,21 +157,22 @@ export {
   replyMemoryBytes,
   someBulk,
   verbatim,
-} from "./replies.ts";
-export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./reply-errors.ts";
+} from "./machinery/replies/replies.ts";
+export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./machinery/replies/reply-errors.ts";
+export { runHandler } from "./machinery/runtime/abort.ts";
+export * from "./machinery/runtime/exceptions.ts";
+export { Overlay } from "./machinery/runtime/overlay.ts";
+export { defineInternalCommand, type FixedLevel } from "./machinery/spec/define.ts";
+export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./machinery/spec/describe.ts";
+export { FAMILIES, type Family } from "./machinery/spec/families.ts";
+export { existsAt, fitsLevel, isWellFormedUpTo, levelOf } from "./machinery/spec/level.ts";
 export {
-  argumentTooLong,
-  commandTooLong,
-  largeCommandRefusalOf,
-  sizeRefusalOf,
-  tooManyArguments,
-} from "./request-size.ts";
-export { type MigrateOptions, migrateSteps, parseMigrate } from "./serialization/migrate.ts";
-export * as smallValue from "./serialization/small-value.ts";
-export { closeSession, once, openSession } from "./sessions.ts";
-export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./slots.ts";
-export * as stored from "./stored-values.ts";
-export { dependsOnTime, entriesReady, servesAllWaiters } from "./streams/blocking.ts";
+  isLoggedRead,
+  LOGGED_READ_REPLY_BYTES_MAX,
+  LOGGED_READ_WORK_BYTES_MAX,
+} from "./machinery/spec/logged-reads.ts";
+export { AsyncReply, type NodeHandler, type NodeHandlers } from "./machinery/spec/node-handler.ts";
+export { maySetTtl } from "./machinery/spec/ttl-use.ts";
 export {
   allCommands,
   commandByName,
@@ -143,28 +187,6 @@ export {
   shardCommandOf,
   transactions,
 } from "./table.ts";
-export { parseTimeoutMs } from "./timeouts.ts";
-export { CostAccumulator, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
-export { TransactionEncoder, type Watched } from "./transaction-format.ts";
-export { maySetTtl } from "./ttl-use.ts";
 export * from "./types.ts";
-export {
-  arityFits,
-  channelsOf,
-  checkArguments,
-  crossKeyError,
-  type KeyLocation,
-  keysOf,
-  lastKeyIndex,
-  type ShardOf,
-  validateCommand,
-} from "./validate.ts";
+export * as stored from "./value-types/stored-values.ts";
 export { storedTypeOf, valueTypeNamed, valueTypeOfKind } from "./value-types/table.ts";
-export { versionOf } from "./watch.ts";
-export {
-  checkFlushMode,
-  databasesToSwap,
-  wholeKeyspace,
-  wholeKeyspaceCommandOf,
-} from "./whole-keyspace.ts";
-export { estimatedCostOf, type FutureLengths } from "./write-estimate.ts";

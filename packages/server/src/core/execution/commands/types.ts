@@ -5,12 +5,11 @@
 
 import { type Level, type Rules, type Slot } from "../../base/index.ts";
 import type { RowKind } from "../../storage/store/index.ts";
-import type { CostEstimate, TransactionCosts } from "./cost-types.ts";
-import type { EventRecorder, EventRule } from "./events/types.ts";
-import type { FamilyName } from "./families.ts";
-import type { ChannelSpec, DerivedKeys, KeyPositions, KeySpec, KeyUse } from "./key-specs.ts";
-import type { Library, LibraryStore } from "./libraries.ts";
-import type { Reply } from "./reply-types.ts";
+import type { Library, LibraryStore } from "./families/scripting/libraries.ts";
+import type { EventRecorder, EventRule } from "./machinery/events/types.ts";
+import type { CostEstimate, TransactionCosts } from "./machinery/limits/cost-types.ts";
+import type { WorkLimits } from "./machinery/limits/work-limits.ts";
+import type { Reply } from "./machinery/replies/reply-types.ts";
 import {
   type CollectionPages,
   type DatabaseChanges,
@@ -18,14 +17,15 @@ import {
   type KeyHistory,
   type RowAccess,
   type RowChange,
-} from "./row-access.ts";
-import type { WorkLimits } from "./work-limits.ts";
+} from "./machinery/runtime/row-access.ts";
+import type { FamilyName } from "./machinery/spec/families.ts";
+import type { ChannelSpec, DerivedKeys, KeyPositions, KeySpec, KeyUse } from "./machinery/spec/key-specs.ts";
 
-export * from "./cost-types.ts";
-export * from "./key-specs.ts";
-export * from "./reply-types.ts";
-export * from "./row-access.ts";
-export * from "./work-limits.ts";
+export * from "./machinery/limits/cost-types.ts";
+export * from "./machinery/limits/work-limits.ts";
+export * from "./machinery/replies/reply-types.ts";
+export * from "./machinery/runtime/row-access.ts";
+export * from "./machinery/spec/key-specs.ts";
 
 /**
  * Executes a command on a shard. Handlers are synchronous, and run one at a time.
@@ -120,8 +120,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
 }
 
 /**
- * Everything that the server knows about one command. `define.ts` creates a spec from the command's declaration.
- * COMMAND, the ACL categories and the command reference are all derived from the specs.
+ * Everything that the server knows about one command. `machinery/spec/define.ts` creates a spec from the command's
+ * declaration. COMMAND, the ACL categories and the command reference are all derived from the specs.
  */
 export interface CommandSpec {
   // --- Documentation
@@ -202,7 +202,7 @@ export interface CommandSpec {
   readonly cost: CostEstimate;
   /** Every `ShardCommand` must declare this. Other commands are "long" by default, and so keep their own paths. */
   readonly duration: Duration;
-  /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
+  /** Redis' command tips, which tell cluster clients how to route the command (see `machinery/spec/tips.ts`). */
   readonly tips?: readonly string[];
   /** The subcommands of a container such as CLUSTER. The first argument selects one. */
   readonly subcommands?: readonly CommandSpec[];
@@ -231,8 +231,8 @@ export interface CommandSpec {
   /** Derives the command's keyspace notifications. Scripts and transactions have none of their own. */
   readonly events?: EventRule;
   /**
-   * True for a command whose handler may run in steps, and pause between them (`steps.ts`). In a transaction, in a
-   * script and on the coordinator it still runs without a pause.
+   * True for a command whose handler may run in steps, and pause between them (`machinery/runtime/steps.ts`). In a
+   * transaction, in a script and on the coordinator it still runs without a pause.
    */
   readonly runsInSlices?: boolean;
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
@@ -276,7 +276,7 @@ export interface BlockingRequest {
   /** The type of value that the command takes elements from. */
   readonly kind: RowKind;
   readonly keys: readonly Uint8Array[];
-  /** For streams, the condition that each key must meet (see `streams/blocking.ts`). */
+  /** For streams, the condition that each key must meet (see `families/streams/blocking.ts`). */
   readonly keyConditions?: readonly Uint8Array[];
   /** 0 means no timeout. */
   readonly timeoutMs: number;

@@ -1,7 +1,7 @@
 /**
  * Lua scripts and functions, in Redis' own Lua compiled to WebAssembly (docs/inside/scripts.md). Every replica runs
- * each script. `packages/lua` has the sources of the WebAssembly module, and `commands/scripting.ts` declares the
- * commands.
+ * each script. `packages/lua` has the sources of the WebAssembly module, and `commands/families/scripting/scripting.ts`
+ * declares the commands.
  *
  * A script passes through `ShardScripts` (one per shard), `LuaRuntime` (which caches compiled scripts) and
  * `LuaInstance` (the WebAssembly instance). Its `redis.call` requests go to `RedisCalls`.

@@ -4,9 +4,9 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { EMPTY_BYTES, groupId, latin1, latin1Bytes, PAGING, type Paging, SeededRandom } from "../../base/index.ts";
 import { RowClass } from "../../storage/store/engine-format.ts";
 import { RowKind } from "../../storage/store/index.ts";
-import { orAbort } from "../commands/abort.ts";
-import { BLOB_BYTES_MAX, openBlob, putBlob, readBlob } from "../commands/blob.ts";
 import { array, bulk, commandByName, type Handler, integer } from "../commands/index.ts";
+import { orAbort } from "../commands/machinery/runtime/abort.ts";
+import { BLOB_BYTES_MAX, openBlob, putBlob, readBlob } from "../commands/machinery/runtime/blob.ts";
 import { testLua } from "../scripting/testing/lua.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 

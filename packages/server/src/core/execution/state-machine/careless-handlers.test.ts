@@ -3,11 +3,11 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { EMPTY_BYTES, groupId, latin1Bytes, type Slot } from "../../base/index.ts";
 import { newRow, RowKind } from "../../storage/store/index.ts";
-import { ReplyError } from "../commands/abort.ts";
-import { openCollection } from "../commands/collections/collection.ts";
-import { InPlaceEditor } from "../commands/collections/in-place-editor.ts";
-import { LIST } from "../commands/collections/types.ts";
+import { openCollection } from "../commands/families/collections/collection.ts";
+import { InPlaceEditor } from "../commands/families/collections/in-place-editor.ts";
+import { LIST } from "../commands/families/collections/types.ts";
 import { array, bulk, type CommandContext, commandByName, err, type Handler, integer, OK } from "../commands/index.ts";
+import { ReplyError } from "../commands/machinery/runtime/abort.ts";
 import { testLua } from "../scripting/testing/lua.ts";
 import { PageGarbage } from "./page-garbage.ts";
 import { Entries, Replica, SLOT } from "./testing/replica.ts";

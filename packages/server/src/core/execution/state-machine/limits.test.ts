@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import * as limits from "../../base/index.ts";
-import { TABLE_BYTES_MAX } from "../commands/lcs.ts";
-import { REPLY_ENTRIES_BYTES_MAX } from "../commands/streams/read-reply.ts";
+import { REPLY_ENTRIES_BYTES_MAX } from "../commands/families/streams/read-reply.ts";
+import { TABLE_BYTES_MAX } from "../commands/families/strings/lcs.ts";
 import { REPLY_TEXT_BYTES_MAX } from "../scripting/reply-parser.ts";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../base/index.ts";
 import { array, errorReply, OK, type Reply, replyBytes } from "../commands/index.ts";
-import { replyBytesBelowLevel3 } from "../commands/replies.ts";
+import { replyBytesBelowLevel3 } from "../commands/machinery/replies/replies.ts";
 import { encodeReply } from "./reply.ts";
 
 const withText = (text: string): Reply[] => [

@@ -30,7 +30,7 @@ import {
   TransactionEncoder,
   transactions,
 } from "../../execution/commands/index.ts";
-import { Overlay } from "../../execution/commands/overlay.ts";
+import { Overlay } from "../../execution/commands/machinery/runtime/overlay.ts";
 import { initialSystemRows, ShardStateMachine } from "../../execution/state-machine/index.ts";
 import { applyEntry } from "../../execution/state-machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";

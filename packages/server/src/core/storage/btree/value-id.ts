@@ -5,7 +5,7 @@
  *
  * Collections that share an id overwrite each other's pages if their page numbers collide. Any that are still intact
  * therefore use different page numbers. When such a collection is first changed at level 3, it does one of two things
- * (`commands/collections/unshared-id.ts`):
+ * (`commands/families/collections/unshared-id.ts`):
  * - It claims the id by storing CLAIM_PAGE, and from then on uses page numbers that the other collections cannot have.
  * - It moves to a new id. This is necessary if the id is already claimed, or if another collection has one of the root
  *   pages, whose numbers are fixed.

@@ -36,7 +36,8 @@ const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>
   xinfo: [
     [/\b1\d{12}\b/g, "then"],
     [/(["$](?:idle|inactive|radix-tree-keys|radix-tree-nodes)"?) :?\d+/g, "$1 some"],
-    // Valkey 9 is wrong about the lag of a trimmed stream. `streams/lag.slow.test.ts` compares it after every command.
+    // Valkey 9 is wrong about the lag of a trimmed stream. `families/streams/lag.slow.test.ts` compares it after every
+    // command.
     [/(["$]lag"?) (?::?-?\d+|\(nil\)|_)/g, "$1 some"],
   ],
 };

@@ -7,7 +7,10 @@ const rate = words("0.5 0.01 1e-9");
 /** The last capacity needs pages. */
 const capacity = words("1 3 100 50000");
 
-/** Commands on Bloom filters. The reference servers lack them, so `bloom/filter.test.ts` checks them with a model. */
+/**
+ * Commands on Bloom filters. The reference servers lack them, so `families/bloom/filter.test.ts` checks them with a
+ * model.
+ */
 export const bloomFilters: fc.Arbitrary<Command> = fc.oneof(
   call("bf.reserve", key, rate, capacity),
   call("bf.reserve", key, rate, capacity, words("expansion"), words("0 1 3")),

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { packer } from "../collections/packer.ts";
+import { packer } from "../families/collections/packer.ts";
 import { NIL, NIL_ARRAY, OK, type Reply } from "../types.ts";
 
 /** The packer refers to a value of this size instead of copying it. */

@@ -13,7 +13,6 @@ import { idOf, topPagesOf } from "../../../storage/btree/index.ts";
 import { type Row, RowKind, type ScannedKey } from "../../../storage/store/index.ts";
 import type { ShardScripts } from "../../scripting/index.ts";
 import { testScripts } from "../../scripting/testing/scripts.ts";
-import { runHandler } from "../abort.ts";
 import {
   ABORTED,
   array,
@@ -28,6 +27,7 @@ import {
   validateCommand,
   valueKeysOf,
 } from "../index.ts";
+import { runHandler } from "../machinery/runtime/abort.ts";
 import { type Handler } from "../types.ts";
 import { MapPages } from "./map-pages.ts";
 import { keysInMap, nameOf } from "./names.ts";

@@ -1,8 +1,8 @@
 import { decodeTrailer } from "../../../bloom/index.ts";
 import { isInlineBlob } from "../../../storage/btree/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
-import { blobLength, putBlob, readBlob } from "../blob.ts";
-import { chargeOrAbort } from "../collections/budget.ts";
+import { chargeOrAbort } from "../families/collections/budget.ts";
+import { blobLength, putBlob, readBlob } from "../machinery/runtime/blob.ts";
 import { DUMP_WORK_PER_BYTE, type StoredType, type StoredValue } from "./stored-type.ts";
 import { bytesBuilder, stringPagesBytes } from "./string.ts";
 

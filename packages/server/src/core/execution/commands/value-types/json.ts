@@ -1,8 +1,8 @@
 import { allOf } from "../../../json/index.ts";
 import { chunksOf, isChunkedBlob } from "../../../storage/btree/index.ts";
-import { blobLength } from "../blob.ts";
-import { chargeOrAbort } from "../collections/budget.ts";
-import { StoredDocument } from "../stored-document.ts";
+import { chargeOrAbort } from "../families/collections/budget.ts";
+import { StoredDocument } from "../families/json/stored-document.ts";
+import { blobLength } from "../machinery/runtime/blob.ts";
 import { blobPagesBytes, MODULE_TYPE } from "./blob.ts";
 import { DUMP_WORK_PER_BYTE, ROW_OVERHEAD_BYTES, type StoredType } from "./stored-type.ts";
 import { bytesBuilder } from "./string.ts";

@@ -1,5 +1,5 @@
-import type { Collection } from "../collections/collection.ts";
-import { LIST } from "../collections/types.ts";
+import type { Collection } from "../families/collections/collection.ts";
+import { LIST } from "../families/collections/types.ts";
 import type { StoredType, StoredValue } from "./stored-type.ts";
 import { each, every, openAs, openForDump, treesBytes } from "./trees.ts";
 

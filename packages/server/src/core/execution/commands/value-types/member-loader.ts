@@ -1,7 +1,7 @@
 import { compareBytes, EMPTY_BYTES } from "../../../base/index.ts";
 import { ElementBatch } from "../../../storage/btree/index.ts";
-import { type Collection, checkElementSize } from "../collections/collection.ts";
-import { HASH_BYTES } from "../collections/types.ts";
+import { type Collection, checkElementSize } from "../families/collections/collection.ts";
+import { HASH_BYTES } from "../families/collections/types.ts";
 import { badFormat, type Restoration } from "./restoration.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { coverageProbe, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
-import { ReplyError } from "../abort.ts";
-import { Collection } from "../collections/collection.ts";
-import type { CollectionType } from "../collections/types.ts";
-import { err } from "../errors.ts";
-import { ELEMENT_WORK_BYTES, RESTORED_BYTES_MAX, RESTORED_ELEMENTS_MAX } from "../serialization/limits.ts";
+import { Collection } from "../families/collections/collection.ts";
+import type { CollectionType } from "../families/collections/types.ts";
+import { ELEMENT_WORK_BYTES, RESTORED_BYTES_MAX, RESTORED_ELEMENTS_MAX } from "../families/serialization/limits.ts";
+import { err } from "../machinery/replies/errors.ts";
+import { ReplyError } from "../machinery/runtime/abort.ts";
 import type { CommandContext } from "../types.ts";
 
 const TOO_LARGE = err(

@@ -1,9 +1,9 @@
 import { EMPTY_BYTES } from "../../../base/index.ts";
-import type { Collection } from "../collections/collection.ts";
-import { rehashAll } from "../collections/rehash.ts";
-import { INTEGER_SET_MEMBERS_MAX } from "../collections/set-order.ts";
-import { SET } from "../collections/types.ts";
-import { parseInt64 } from "../integer-text.ts";
+import type { Collection } from "../families/collections/collection.ts";
+import { rehashAll } from "../families/collections/rehash.ts";
+import { SET } from "../families/collections/types.ts";
+import { INTEGER_SET_MEMBERS_MAX } from "../families/sets/set-order.ts";
+import { parseInt64 } from "../machinery/arguments/integer-text.ts";
 import { MEMBER_TWICE, MemberLoader } from "./member-loader.ts";
 import { badFormat } from "./restoration.ts";
 import type { StoredType, StoredValue } from "./stored-type.ts";

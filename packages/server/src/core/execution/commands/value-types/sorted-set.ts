@@ -1,9 +1,9 @@
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
-import type { Collection } from "../collections/collection.ts";
-import { MEMBER_WORK_BYTES } from "../collections/rehash.ts";
-import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../collections/score.ts";
-import { inOrderOfScores, SortedSet } from "../collections/sorted-set.ts";
-import { SORTED_SET } from "../collections/types.ts";
+import type { Collection } from "../families/collections/collection.ts";
+import { MEMBER_WORK_BYTES } from "../families/collections/rehash.ts";
+import { SORTED_SET } from "../families/collections/types.ts";
+import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../families/sorted-sets/score.ts";
+import { inOrderOfScores, SortedSet } from "../families/sorted-sets/sorted-set.ts";
 import { MEMBER_TWICE, MemberLoader } from "./member-loader.ts";
 import { badFormat } from "./restoration.ts";
 import type { StoredType, StoredValue } from "./stored-type.ts";

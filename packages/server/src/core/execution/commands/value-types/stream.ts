@@ -6,12 +6,12 @@ import {
   type StreamGroup,
   type ValueSource,
 } from "../../../rdb/index.ts";
-import { chargeOrAbort } from "../collections/budget.ts";
-import { ELEMENT_WORK_BYTES } from "../serialization/limits.ts";
-import { decodeFields, encodeFields } from "../streams/entry.ts";
-import { Group } from "../streams/groups.ts";
-import { ID_ZERO } from "../streams/id.ts";
-import { STREAM, Stream } from "../streams/stream.ts";
+import { chargeOrAbort } from "../families/collections/budget.ts";
+import { ELEMENT_WORK_BYTES } from "../families/serialization/limits.ts";
+import { decodeFields, encodeFields } from "../families/streams/entry.ts";
+import { Group } from "../families/streams/groups.ts";
+import { ID_ZERO } from "../families/streams/id.ts";
+import { STREAM, Stream } from "../families/streams/stream.ts";
 import type { Restoration } from "./restoration.ts";
 import type { StoredType, ValueBuilder } from "./stored-type.ts";
 import { each, openAs, openForDump, treesBytes } from "./trees.ts";

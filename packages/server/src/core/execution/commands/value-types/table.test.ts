@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { bytesEqual, latin1Bytes } from "../../../base/index.ts";
 import { VALUE_TYPES } from "../../../rdb/index.ts";
 import { type Row, RowKind } from "../../../storage/store/index.ts";
-import { putBlob, readBlob } from "../blob.ts";
 import { slotOfKey } from "../index.ts";
+import { putBlob, readBlob } from "../machinery/runtime/blob.ts";
 import { Rows } from "../testing/rows.ts";
 import { STORED_TYPES, storedTypeOf, valueTypeNamed, valueTypeOfKind } from "./table.ts";
 

@@ -1,11 +1,11 @@
 import { abortCommand, idOf, type Tree } from "../../../storage/btree/index.ts";
-import { chargeOrAbort } from "../collections/budget.ts";
-import { Collection } from "../collections/collection.ts";
-import { allPages } from "../collections/copy.ts";
-import { pagesBytes } from "../collections/memory.ts";
-import type { CollectionType } from "../collections/types.ts";
-import { ELEMENT_WORK_BYTES } from "../serialization/limits.ts";
-import { slotFor } from "../slots.ts";
+import { chargeOrAbort } from "../families/collections/budget.ts";
+import { Collection } from "../families/collections/collection.ts";
+import { allPages } from "../families/collections/copy.ts";
+import { pagesBytes } from "../families/collections/memory.ts";
+import type { CollectionType } from "../families/collections/types.ts";
+import { ELEMENT_WORK_BYTES } from "../families/serialization/limits.ts";
+import { slotFor } from "../machinery/arguments/slots.ts";
 import { DUMP_WORK_PER_BYTE, ROW_OVERHEAD_BYTES, type StoredType, type StoredValue } from "./stored-type.ts";
 
 /* What the types that are stored in B+trees have in common. */

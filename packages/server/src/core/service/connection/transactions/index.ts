@@ -11,7 +11,7 @@
  * - A transaction that lost a command, because of an error, changed ACL rules or memory pressure, runs nothing.
  * - Queued commands and watched keys are bounded, for each client and for all clients together.
  *
- * It does not: execute commands on rows (`commands/transaction.ts` does).
+ * It does not: execute commands on rows (`commands/families/transactions/transaction.ts` does).
  */
 
 export { ExecRequest } from "./exec-request.ts";

@@ -1,0 +1,92 @@
+import { EMPTY_BYTES, type Slot } from "../../../../base/index.ts";
+import { ElementBatch, type Tree } from "../../../../storage/btree/index.ts";
+import { err, quoted } from "../../machinery/replies/errors.ts";
+import { array, bulk, integer } from "../../machinery/replies/replies.ts";
+import { ReplyError } from "../../machinery/runtime/abort.ts";
+import type { CommandContext, Reply } from "../../types.ts";
+import { chargeForCopy, chargeOrAbort } from "../collections/budget.ts";
+import { ReplyItems } from "../collections/reply-items.ts";
+import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../sorted-sets/score.ts";
+import { SortedSet } from "../sorted-sets/sorted-set.ts";
+import { storeSet } from "../sorted-sets/sorted-set-store.ts";
+import { rangesCovering } from "./cover.ts";
+import { type Position, positionOfScore } from "./geohash.ts";
+import { distanceReply, positionReply } from "./notation.ts";
+import type { Area, Query } from "./query.ts";
+import { box, circle, polygon, type Shape } from "./shapes.ts";
+
+/** The work of computing a shape's cells, and of adding one vertex to a polygon's centroid. */
+const SHAPE_WORK_BYTES = 4_096;
+const VERTEX_WORK_BYTES = 512;
+
+function centerOf(set: SortedSet, { position, member }: Query): Position {
+  if (member === undefined) return position as Position;
+  const score = set.scoreOf(member);
+  if (score === undefined) throw new ReplyError(err(`member ${quoted(member)} does not exist`));
+  return positionOfScore(score);
+}
+
+function shapeOf(context: CommandContext, set: SortedSet, query: Query): Shape {
+  const area = query.area as Area;
+  chargeOrAbort(context, SHAPE_WORK_BYTES + (area.type === "polygon" ? area.vertices.length * VERTEX_WORK_BYTES : 0));
+  if (area.type === "polygon") return polygon(area.vertices);
+  const center = centerOf(set, query);
+  return area.type === "circle" ? circle(center, area.radius) : box(center, area.width, area.height);
+}
+
+/**
+ * Adds the members within the shape to `found`. The key of each is its distance, which is negated for a descending
+ * order, and its value is its score.
+ */
+function collect(context: CommandContext, tree: Tree, shape: Shape, query: Query, found: ElementBatch): void {
+  const countMax = query.takesAny ? query.count : Number.POSITIVE_INFINITY;
+  const distanceKey = new Uint8Array(SCORE_KEY_BYTES);
+  for (const { from, to } of rangesCovering(shape)) {
+    tree.seek(scoreKey(from), EMPTY_BYTES);
+    for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
+      const { key } = tree;
+      const score = scoreOfKey(key);
+      if (score >= to) break;
+      chargeOrAbort(context, shape.workBytes);
+      const distance = shape.distanceTo(positionOfScore(score));
+      if (distance === undefined) continue;
+      const member = tree.name;
+      chargeForCopy(context, 2 * SCORE_KEY_BYTES + member.length);
+      found.add(scoreKey(query.direction < 0 ? -distance : distance, distanceKey), member, key);
+      if (found.count === countMax) return;
+    }
+  }
+}
+
+const distanceAt = (found: ElementBatch, at: number, { unit }: Query): number =>
+  Math.abs(scoreOfKey(found.keyOf(at))) / unit;
+
+function describe(found: ElementBatch, at: number, query: Query): Reply {
+  // The copy keeps a short reply from holding the memory of a large search.
+  const parts = [bulk(found.nameOf(at).slice())];
+  const score = scoreOfKey(found.valueOf(at));
+  if (query.withDistance) parts.push(distanceReply(distanceAt(found, at, query)));
+  if (query.withScore) parts.push(scoreReply(Math.trunc(score)));
+  if (query.withPosition) parts.push(positionReply(positionOfScore(score)));
+  return parts.length === 1 ? (parts[0] as Reply) : array(parts);
+}
+
+const scoreReply = (score: number): Reply =>
+  Number.isSafeInteger(score) ? integer(score) : { type: "integer", value: BigInt(score) };
+
+/** Runs a search, and returns or stores the members that it finds. */
+export function search(context: CommandContext, slot: Slot, query: Query): Reply {
+  const set = SortedSet.find(context, slot, query.source);
+  const found = new ElementBatch(SCORE_KEY_BYTES, 8, SCORE_KEY_BYTES);
+  if (set !== undefined) collect(context, set.tree, shapeOf(context, set, query), query, found);
+  const order = (query.direction === 0 ? found.insertionOrder() : found.sorted()).subarray(0, query.count);
+  if (query.target === undefined) {
+    const items = new ReplyItems(context);
+    for (const at of order) items.add(describe(found, at, query));
+    return array(items.items);
+  }
+  const members = new ElementBatch(SCORE_KEY_BYTES, order.length);
+  for (const at of order)
+    members.add(query.storesDistances ? scoreKey(distanceAt(found, at, query)) : found.valueOf(at), found.nameOf(at));
+  return storeSet(context, slot, query.target, (stored) => stored.fillByScore(members));
+}

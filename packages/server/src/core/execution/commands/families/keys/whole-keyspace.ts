@@ -1,0 +1,223 @@
+import {
+  databaseOf,
+  Glob,
+  latin1,
+  latin1Bytes,
+  PATTERN_BYTES_MAX,
+  rulesAt,
+  type Slot,
+  withDatabaseNumber,
+} from "../../../../base/index.ts";
+import { abortCommand } from "../../../../storage/btree/index.ts";
+import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
+import { word } from "../../machinery/arguments/keywords.ts";
+import { selectedDatabase } from "../../machinery/arguments/slots.ts";
+import { type ErrorReply, err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
+import { array, bulk, bulkText, integer } from "../../machinery/replies/replies.ts";
+import { orAbort, runHandler } from "../../machinery/runtime/abort.ts";
+import { defineInternalCommand, type InternalCommand } from "../../machinery/spec/define.ts";
+import {
+  ABORTED,
+  type CommandContext,
+  type CommandSpec,
+  type DatabaseChanges,
+  type Handler,
+  NIL,
+  NO_KEYS,
+  OK,
+  type Reply,
+} from "../../types.ts";
+import { databaseNamed } from "./databases.ts";
+import { genericCommands } from "./generic.ts";
+
+/**
+ * KEYS, SCAN and RANDOMKEY work in a transaction or script only if the database has at most this many keys. They read
+ * all keys, and no writes are applied in the meantime.
+ */
+const LISTED_KEYS_MAX = 100_000;
+/** The cost that these commands are charged per key, in addition to pattern matching. */
+const LISTED_KEY_WORK_BYTES = 256;
+
+const TYPE = genericCommands.find(({ name }) => name === "type") as CommandSpec;
+
+const PATTERN_TOO_LONG = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
+const INVALID_CURSOR = err("invalid cursor");
+const TOO_MANY = err(
+  `KEYS, SCAN and RANDOMKEY work in a transaction or script only if the database has at most ${LISTED_KEYS_MAX} keys; find the keys with SCAN beforehand`,
+);
+const TOO_MANY_BELOW_LEVEL_3 = err(
+  `a script finds keys by themselves where the database has up to ${LISTED_KEYS_MAX} of them in the script's shard; SCAN them outside of it and name them`,
+);
+const NOT_ON_SHARD = err("only the coordinator can flush or swap databases in a transaction or script");
+
+type Args = readonly Uint8Array[];
+type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
+
+const define = (fields: Omit<InternalCommand, "level" | "keys">): CommandSpec =>
+  defineInternalCommand({ ...fields, level: 3, keys: NO_KEYS });
+
+/**
+ * The commands on the whole keyspace in their atomic form, which transactions, scripts and the coordinator run. Each
+ * has the name of the client's command. The slot selects the database.
+ */
+export const wholeKeyspace: Readonly<
+  Record<"dbsize" | "keys" | "scan" | "randomkey" | "flushall" | "flushdb" | "swapdb", CommandSpec>
+> = {
+  dbsize: define({
+    name: "dbsize",
+    opcode: 214,
+    arity: 1,
+    flags: ["readonly"],
+    run(context, slot) {
+      return integer(orAbort(context.keyCount(slot)));
+    },
+  }),
+  keys: define({
+    name: "keys",
+    opcode: 215,
+    arity: 2,
+    flags: ["readonly"],
+    run: (context, slot, [pattern]) => withKeys(context, slot, (keys) => matching(context, keys, pattern)),
+  }),
+  scan: define({
+    name: "scan",
+    opcode: 216,
+    arity: -2,
+    flags: ["readonly"],
+    run: (context, slot, args) => withKeys(context, slot, (keys) => scan(context, slot, keys, args)),
+  }),
+  randomkey: define({
+    name: "randomkey",
+    opcode: 217,
+    arity: 1,
+    flags: ["readonly"],
+    run: (context, slot) =>
+      withKeys(context, slot, (keys) => {
+        const drawn = keys[Math.floor(context.pages.random() * keys.length)];
+        return drawn === undefined ? NIL : bulk(latin1Bytes(drawn.key));
+      }),
+  }),
+  flushall: define({
+    name: "flushall",
+    opcode: 218,
+    arity: -1,
+    flags: ["write"],
+    check: checkFlushMode,
+    run: (context) => change(context, (databases) => databases.clear(undefined)),
+  }),
+  flushdb: define({
+    name: "flushdb",
+    opcode: 219,
+    arity: -1,
+    flags: ["write"],
+    check: checkFlushMode,
+    run: (context, slot) => change(context, (databases) => databases.clear(selectedDatabase(context, slot))),
+  }),
+  swapdb: define({
+    name: "swapdb",
+    opcode: 220,
+    arity: 3,
+    flags: ["write"],
+    check(args) {
+      const pair = databasesToSwap(args);
+      return "type" in pair ? pair : undefined;
+    },
+    run(context, _, args) {
+      const [one, other] = databasesToSwap(args) as [number, number];
+      return one === other ? OK : change(context, (databases) => databases.swap(one, other));
+    },
+  }),
+};
+
+/** Returns the atomic form of a client's command on the whole keyspace, or undefined for any other command. */
+export const wholeKeyspaceCommandOf = ({ name }: CommandSpec): CommandSpec | undefined =>
+  Object.hasOwn(wholeKeyspace, name) ? wholeKeyspace[name as keyof typeof wholeKeyspace] : undefined;
+
+/** Validates the optional ASYNC or SYNC. */
+export function checkFlushMode([mode, ...rest]: Args): Reply | undefined {
+  return rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode))) ? SYNTAX_ERROR : undefined;
+}
+
+/** Parses the two arguments of SWAPDB. */
+export function databasesToSwap(args: Args): readonly [number, number] | Reply {
+  const numberOf = (arg: Uint8Array | undefined, position: "first" | "second"): number | Reply => {
+    const database = databaseNamed(arg as Uint8Array);
+    return database === NOT_AN_INTEGER ? err(`invalid ${position} DB index`) : database;
+  };
+  const [one, other] = [numberOf(args[0], "first"), numberOf(args[1], "second")];
+  if (typeof one !== "number") return one;
+  return typeof other === "number" ? [one, other] : other;
+}
+
+function change({ databases }: CommandContext, apply: (databases: DatabaseChanges) => void): Reply {
+  if (databases === undefined) return NOT_ON_SHARD;
+  apply(databases);
+  return OK;
+}
+
+function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Reply): Reply {
+  const count = orAbort(context.keyCount(slot));
+  if (count > LISTED_KEYS_MAX) return rulesAt(context.level).hasCoordinator ? TOO_MANY : TOO_MANY_BELOW_LEVEL_3;
+  if (!context.charge(count * LISTED_KEY_WORK_BYTES)) abortCommand();
+  return run(orAbort(context.keysOf(slot)));
+}
+
+/** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
+function keysMatching(
+  context: CommandContext,
+  keys: Keys,
+  pattern: Uint8Array | undefined,
+): Keys | ErrorReply | undefined {
+  if (pattern === undefined) return keys;
+  if (pattern.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
+  const glob = new Glob(latin1(pattern));
+  const matches: Keys[number][] = [];
+  for (const key of keys) {
+    const { steps } = glob;
+    if (glob.matches(key.key)) matches.push(key);
+    if (!context.charge(glob.steps - steps)) return undefined;
+  }
+  return matches;
+}
+
+const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Bytes(key))));
+
+function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Reply {
+  const matches = orAbort(keysMatching(context, keys, pattern));
+  return "type" in matches ? matches : names(matches);
+}
+
+/** Returns all matching keys at once, with the cursor 0. That is allowed, because COUNT is only a hint. */
+function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Reply {
+  if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
+  let pattern: Uint8Array | undefined;
+  let kind: string | undefined;
+  for (let at = 0; at < options.length; at += 2) {
+    const [name, value] = [word(options[at] as Uint8Array), options[at + 1]];
+    if (value === undefined) return SYNTAX_ERROR;
+    if (name === "match") pattern = value;
+    else if (name === "type") kind = word(value);
+    else if (name !== "count") return SYNTAX_ERROR;
+    else {
+      const count = parseInt64(value);
+      if (count === undefined) return NOT_AN_INTEGER;
+      if (count < 1n) return SYNTAX_ERROR;
+    }
+  }
+  const matches = orAbort(keysMatching(context, keys, pattern));
+  if ("type" in matches) return matches;
+  const selected = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
+  return selected === undefined ? abortCommand() : array([bulkText("0"), names(selected)]);
+}
+
+function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {
+  const selected: Keys[number][] = [];
+  let missed = false;
+  for (const one of keys) {
+    const slot = withDatabaseNumber(database, one.slot);
+    const type = runHandler(TYPE.run as Handler, context, slot, [latin1Bytes(one.key)], context.missCount);
+    if (type === ABORTED) missed = true;
+    else if (type.type === "simple" && type.text === kind) selected.push(one);
+  }
+  return missed ? undefined : selected;
+}

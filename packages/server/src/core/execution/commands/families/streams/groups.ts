@@ -1,0 +1,449 @@
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  compareBytes,
+  EMPTY_BYTES,
+  LEVEL_2,
+  putU32BigEndian,
+} from "../../../../base/index.ts";
+import { ElementBatch, type Tree } from "../../../../storage/btree/index.ts";
+import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
+import { checkElementSize } from "../collections/collection.ts";
+import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO, nextId } from "./id.ts";
+import { eachWithPrefetch, type Stream, saturated } from "./stream.ts";
+
+/**
+ * The state of a stream's consumer groups, stored as records in one tree that is ordered by record name. Integers in
+ * names are big-endian, so related records form a range that can be counted or removed without being read.
+ *
+ *   name                                        value
+ *   00 group name                               u32 group | last delivered ID | u64 entries-read + 1 (0: unknown)
+ *   01 u32 group 01 consumer name               u32 consumer | u64 seen time | u64 active time (0: never)
+ *   01 u32 group 02 u32 consumer                the consumer's name
+ *   01 u32 group 03 ID                          a pending entry: u32 consumer | u64 delivery time | u64 deliveries
+ *   01 u32 group 04 u32 consumer ID             empty: indexes the pending entries by consumer
+ *   01 u32 group 05 u64 delivery time ID        empty: indexes the pending entries by time
+ *
+ * Only XREADGROUP with CLAIM needs the time index, so a group has none before its first such call. That call and the
+ * next ones build the index in the order of the IDs. The group's value then ends with the highest ID that is covered.
+ */
+const GROUP_NAMES = 0;
+const OF_GROUPS = 1;
+const Part = { consumers: 1, names: 2, pending: 3, owned: 4, times: 5 } as const;
+
+export interface Consumer {
+  readonly name: Uint8Array;
+  readonly number: number;
+  /** The time of the consumer's last attempt to read or claim entries. */
+  readonly seenMs: number;
+  /** The time at which the consumer last received an entry, or 0 if it never has. */
+  readonly activeMs: number;
+}
+
+export interface Pending {
+  /** The number of the consumer that owns the entry. */
+  readonly consumer: number;
+  readonly deliveredMs: number;
+  readonly deliveries: number;
+}
+
+/** The memory of a pending entry's record name in an `ElementBatch`, whose buffers grow by doubling. */
+const REMOVAL_BYTES = 64;
+
+const out = new ByteWriter(64);
+
+export function withPrefix(first: number, rest: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + rest.length);
+  bytes[0] = first;
+  bytes.set(rest, 1);
+  return bytes;
+}
+
+/** Builds the name of one of a group's records, or a prefix of such names, in the layout shown above. */
+function inGroup(group: number, part: number, consumer?: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
+  const prefixBytes = consumer === undefined ? 6 : 10;
+  const bytes = new Uint8Array(prefixBytes + id.length);
+  bytes[0] = OF_GROUPS;
+  putU32BigEndian(bytes, 1, group);
+  bytes[5] = part;
+  if (consumer !== undefined) putU32BigEndian(bytes, 6, consumer);
+  bytes.set(id, prefixBytes);
+  return bytes;
+}
+
+function timeName(group: number, deliveredMs: number, id: EntryId): Uint8Array {
+  const rest = new Uint8Array(8 + ID_BYTES);
+  putU32BigEndian(rest, 0, Math.floor(deliveredMs / 2 ** 32));
+  putU32BigEndian(rest, 4, deliveredMs % 2 ** 32);
+  rest.set(id, 8);
+  return inGroup(group, Part.times, undefined, rest);
+}
+
+function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  if (bytes.length < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at += 1) if (bytes[at] !== prefix[at]) return false;
+  return true;
+}
+
+function rankOf(tree: Tree, recordName: Uint8Array): number {
+  tree.seek(EMPTY_BYTES, recordName);
+  return tree.rank();
+}
+
+/** Inserts or updates a record. */
+function set(tree: Tree, recordName: Uint8Array, value: Uint8Array): void {
+  if (tree.seek(EMPTY_BYTES, recordName)) tree.replace(value);
+  else {
+    // The names of groups and consumers have the same limit at every format level.
+    checkElementSize(LEVEL_2, recordName, value);
+    tree.insert(EMPTY_BYTES, recordName, value);
+  }
+}
+
+function remove(tree: Tree, recordName: Uint8Array): void {
+  const found = tree.seek(EMPTY_BYTES, recordName);
+  assert(found, "a group's records and their index entries are consistent");
+  tree.remove();
+}
+
+/** Calls `visit` for each record with the given prefix, starting at `from`, until `visit` returns false. */
+function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
+  tree.seek(EMPTY_BYTES, from);
+  for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
+    const { name } = tree;
+    if (!startsWith(name, prefix) || !visit(name.subarray(prefix.length))) return;
+  }
+}
+
+/** A consumer group. Changes to `lastId` and `read` take effect only with `save`. */
+export class Group {
+  readonly name: Uint8Array;
+  readonly number: number;
+  /** The ID of the last delivered entry. */
+  lastId: EntryId;
+  /** The `entries-read` counter (see `lag.ts`), or undefined if it is unknown. */
+  read: number | undefined;
+  /** The time index covers the pending entries up to this ID. Undefined if the group has no such index. */
+  #indexedId: EntryId | undefined;
+  readonly #tree: Tree;
+
+  private constructor(tree: Tree, given: Uint8Array, number: number, lastId: EntryId, read: number | undefined) {
+    this.#tree = tree;
+    this.name = given;
+    this.number = number;
+    this.lastId = lastId;
+    this.read = read;
+  }
+
+  static #at(tree: Tree, given: Uint8Array): Group {
+    const input = new ByteReader(tree.value);
+    const number = input.u32();
+    const lastId = input.take(ID_BYTES);
+    const read = input.u64();
+    const group = new Group(tree, given, number, lastId, read === 0 ? undefined : read - 1);
+    if (input.remaining > 0) group.#indexedId = input.take(ID_BYTES);
+    return group;
+  }
+
+  static find({ groups }: Stream, given: Uint8Array): Group | undefined {
+    return groups.seek(EMPTY_BYTES, withPrefix(GROUP_NAMES, given)) ? Group.#at(groups, given) : undefined;
+  }
+
+  /** Creates a group. The caller must have checked that the name is unused. */
+  static create(stream: Stream, given: Uint8Array, lastId: EntryId, read: number | undefined): Group {
+    const group = new Group(stream.groups, given, stream.nextNumber, lastId, read);
+    stream.nextNumber += 1;
+    group.save();
+    return group;
+  }
+
+  /** Returns all groups, ordered by name. */
+  static all({ groups }: Stream): Group[] {
+    const found: Group[] = [];
+    const prefix = Uint8Array.of(GROUP_NAMES);
+    eachFrom(groups, prefix, prefix, (given) => {
+      found.push(Group.#at(groups, given));
+      return true;
+    });
+    return found;
+  }
+
+  static count({ groups }: Stream): number {
+    return rankOf(groups, Uint8Array.of(OF_GROUPS));
+  }
+
+  save(): void {
+    out.reset();
+    out.u32(this.number);
+    out.bytes(this.lastId);
+    out.u64(this.read === undefined ? 0 : Math.min(this.read, Number.MAX_SAFE_INTEGER - 1) + 1);
+    if (this.#indexedId !== undefined) out.bytes(this.#indexedId);
+    set(this.#tree, withPrefix(GROUP_NAMES, this.name), out.copy());
+  }
+
+  /** Deletes the group with its consumers and pending entries. */
+  destroy(): void {
+    const tree = this.#tree;
+    const end = rankOf(tree, inGroup(this.number + 1, 0));
+    tree.removeRange(rankOf(tree, inGroup(this.number, 0)), end);
+    remove(tree, withPrefix(GROUP_NAMES, this.name));
+  }
+
+  #count(part: number, consumer?: number): number {
+    const end = consumer === undefined ? inGroup(this.number, part + 1) : inGroup(this.number, part, consumer + 1);
+    return rankOf(this.#tree, end) - rankOf(this.#tree, inGroup(this.number, part, consumer));
+  }
+
+  // --- Consumers
+
+  get consumerCount(): number {
+    return this.#count(Part.consumers);
+  }
+
+  #consumerName(given: Uint8Array): Uint8Array {
+    const prefix = inGroup(this.number, Part.consumers);
+    const bytes = new Uint8Array(prefix.length + given.length);
+    bytes.set(prefix);
+    bytes.set(given, prefix.length);
+    return bytes;
+  }
+
+  #consumerAt(given: Uint8Array): Consumer {
+    const input = new ByteReader(this.#tree.value);
+    return { name: given, number: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
+  }
+
+  consumer(given: Uint8Array): Consumer | undefined {
+    return this.#tree.seek(EMPTY_BYTES, this.#consumerName(given)) ? this.#consumerAt(given) : undefined;
+  }
+
+  createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
+    const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
+    stream.nextNumber += 1;
+    stream.collection.noteEvent("xgroup-createconsumer");
+    this.saveConsumer(consumer);
+    set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
+    return consumer;
+  }
+
+  saveConsumer({ name: given, number, seenMs, activeMs }: Consumer): void {
+    out.reset();
+    out.u32(number);
+    out.u64(seenMs);
+    out.u64(activeMs);
+    set(this.#tree, this.#consumerName(given), out.copy());
+  }
+
+  /** Deletes a consumer and its pending entries, and returns the number of those entries. */
+  deleteConsumer({ collection: { context } }: Stream, { name: given, number }: Consumer): number {
+    const tree = this.#tree;
+    // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
+    const removals = new ElementBatch(0);
+    const collect = (id: EntryId): boolean => {
+      chargeForMemory(context, REMOVAL_BYTES);
+      removals.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+      return true;
+    };
+    const owned = inGroup(this.number, Part.owned, number);
+    withTemporaryMemory(context, () => {
+      eachFrom(tree, inGroup(this.number, Part.owned, number, ID_ZERO), owned, collect);
+      tree.removeAll(removals, removals.insertionOrder());
+    });
+    const first = rankOf(tree, owned);
+    tree.removeRange(first, first + removals.count);
+    if (removals.count > 0) this.#dropTimeIndex();
+    remove(tree, inGroup(this.number, Part.names, number));
+    remove(tree, this.#consumerName(given));
+    return removals.count;
+  }
+
+  /** Returns all consumers, ordered by name. */
+  consumers(): Consumer[] {
+    const found: Consumer[] = [];
+    const prefix = inGroup(this.number, Part.consumers);
+    eachFrom(this.#tree, prefix, prefix, (given) => {
+      found.push(this.#consumerAt(given));
+      return true;
+    });
+    return found;
+  }
+
+  consumerName(number: number): Uint8Array {
+    const found = this.#tree.seek(EMPTY_BYTES, inGroup(this.number, Part.names, number));
+    assert(found, "the owner of a pending entry is a consumer of the group");
+    return this.#tree.value;
+  }
+
+  // --- Pending entries
+
+  get pendingCount(): number {
+    return this.#count(Part.pending);
+  }
+
+  pendingCountOf(consumer: number): number {
+    return this.#count(Part.owned, consumer);
+  }
+
+  pending(id: EntryId): Pending | undefined {
+    const found = this.#tree.seek(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    return found ? pendingFrom(this.#tree.value) : undefined;
+  }
+
+  /** For a command that is aborting: queues the pages of a pending entry, and of its index record for a consumer. */
+  prefetchPending(id: EntryId, consumer: number | undefined): void {
+    this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    if (consumer !== undefined) this.#tree.prefetchPath(EMPTY_BYTES, inGroup(this.number, Part.owned, consumer, id));
+    const pending = this.#isIndexed(id) ? this.pending(id) : undefined;
+    if (pending !== undefined) this.#tree.prefetchPath(EMPTY_BYTES, timeName(this.number, pending.deliveredMs, id));
+  }
+
+  /** Inserts or updates a pending entry. `before` must be its current state, or undefined if it is not pending. */
+  setPending(id: EntryId, pending: Pending, before: Pending | undefined): void {
+    const tree = this.#tree;
+    out.reset();
+    out.u32(pending.consumer);
+    out.u64(pending.deliveredMs);
+    out.u64(saturated(pending.deliveries));
+    set(tree, inGroup(this.number, Part.pending, undefined, id), out.copy());
+    if (before !== undefined) this.removeFromTimeIndex(id, before);
+    if (this.#isIndexed(id)) set(tree, timeName(this.number, pending.deliveredMs, id), EMPTY_BYTES);
+    if (before?.consumer === pending.consumer) return;
+    if (before !== undefined) remove(tree, inGroup(this.number, Part.owned, before.consumer, id));
+    set(tree, inGroup(this.number, Part.owned, pending.consumer, id), EMPTY_BYTES);
+  }
+
+  removePending(id: EntryId, pending: Pending): void {
+    remove(this.#tree, inGroup(this.number, Part.pending, undefined, id));
+    remove(this.#tree, inGroup(this.number, Part.owned, pending.consumer, id));
+    this.removeFromTimeIndex(id, pending);
+  }
+
+  /**
+   * Calls `visit` for each pending entry, starting at `from`, until `visit` returns false. `visit` must not modify the
+   * group.
+   */
+  eachPending(from: EntryId, visit: (id: EntryId, pending: Pending) => boolean): void {
+    const start = inGroup(this.number, Part.pending, undefined, from);
+    eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => visit(id, pendingFrom(this.#tree.value)));
+  }
+
+  /** Returns the ID of the pending entry that comes `offset` places after the pending entry `id`. */
+  pendingAfter(id: EntryId, offset: number): EntryId | undefined {
+    const tree = this.#tree;
+    const index = rankOf(tree, inGroup(this.number, Part.pending, undefined, id)) + offset;
+    if (index >= tree.count || !tree.seekAt(index)) return undefined;
+    return startsWith(tree.name, inGroup(this.number, Part.pending)) ? tree.name.slice(-ID_BYTES) : undefined;
+  }
+
+  /** Returns the IDs of the first and last pending entry. The group must have at least one. */
+  pendingBounds(): readonly [EntryId, EntryId] {
+    const tree = this.#tree;
+    const idAt = (index: number): EntryId => {
+      tree.seekAt(index);
+      return tree.name.subarray(-ID_BYTES);
+    };
+    const end = rankOf(tree, inGroup(this.number, Part.pending + 1));
+    return [idAt(rankOf(tree, inGroup(this.number, Part.pending))), idAt(end - 1)];
+  }
+
+  /** Returns the IDs of up to `count` of a consumer's pending entries in the range [from, to]. */
+  pendingOf(consumer: number, from: EntryId, count: number, to: EntryId = ID_MAX): EntryId[] {
+    const found: EntryId[] = [];
+    if (count <= 0) return found;
+    const start = inGroup(this.number, Part.owned, consumer, from);
+    eachFrom(
+      this.#tree,
+      start,
+      inGroup(this.number, Part.owned, consumer),
+      (id) => compareBytes(id, to) <= 0 && found.push(id) < count,
+    );
+    return found;
+  }
+
+  // --- The time index
+
+  #isIndexed(id: EntryId): boolean {
+    return this.#indexedId !== undefined && compareBytes(id, this.#indexedId) <= 0;
+  }
+
+  get isTimeIndexComplete(): boolean {
+    return this.#isIndexed(ID_MAX);
+  }
+
+  /** Adds up to `countMax` further pending entries to the index, and returns their number. */
+  extendTimeIndex(countMax: number): number {
+    const from = this.#indexedId === undefined ? ID_ZERO : nextId(this.#indexedId);
+    if (from === undefined || countMax === 0) return 0;
+    const names: Uint8Array[] = [];
+    this.eachPending(from, (id, { deliveredMs }) => names.push(timeName(this.number, deliveredMs, id)) < countMax);
+    this.#indexedId = names[countMax - 1]?.subarray(-ID_BYTES) ?? ID_MAX;
+    eachWithPrefetch(
+      names,
+      (name) => set(this.#tree, name, EMPTY_BYTES),
+      (name) => this.#tree.prefetchPath(EMPTY_BYTES, name),
+    );
+    this.save();
+    return names.length;
+  }
+
+  /** This costs much less than removing many scattered records. The next CLAIM starts a new index. */
+  #dropTimeIndex(): void {
+    if (this.#indexedId === undefined) return;
+    const first = rankOf(this.#tree, inGroup(this.number, Part.times));
+    this.#tree.removeRange(first, first + this.#count(Part.times));
+    this.#indexedId = undefined;
+    this.save();
+  }
+
+  /** The record may be gone already, because CLAIM removes those of entries that were deleted from the stream. */
+  removeFromTimeIndex(id: EntryId, { deliveredMs }: Pending): void {
+    if (this.#isIndexed(id) && this.#tree.seek(EMPTY_BYTES, timeName(this.number, deliveredMs, id)))
+      this.#tree.remove();
+  }
+
+  /** Returns the number of indexed entries that have been idle for at least `idleMs`. */
+  idleCount(idleMs: number, nowMs: number): number {
+    if (idleMs === 0) return this.#count(Part.times);
+    const end = timeName(this.number, Math.max(0, nowMs - idleMs + 1), ID_ZERO);
+    return rankOf(this.#tree, end) - rankOf(this.#tree, inGroup(this.number, Part.times));
+  }
+
+  /** Returns the IDs of the `count` indexed entries that have been idle longest, after skipping `offset` of them. */
+  longestIdle(offset: number, count: number): EntryId[] {
+    const tree = this.#tree;
+    const ids: EntryId[] = [];
+    tree.seekAt(rankOf(tree, inGroup(this.number, Part.times)) + offset);
+    while (ids.push(tree.name.slice(-ID_BYTES)) < count) tree.next();
+    return ids;
+  }
+}
+
+function pendingFrom(value: Uint8Array): Pending {
+  const input = new ByteReader(value);
+  return { consumer: input.u32(), deliveredMs: input.u64(), deliveries: input.u64() };
+}
+
+/** Groups and consumers are identified by their numbers. */
+export type GroupRecord = { readonly group: number } & (
+  | { readonly kind: "group"; readonly name: Uint8Array; readonly lastId: EntryId; readonly read: number | undefined }
+  | ({ readonly kind: "consumer"; readonly consumer: number } & Omit<Consumer, "number">)
+  | ({ readonly kind: "pending"; readonly id: EntryId } & Pending)
+);
+
+/**
+ * Decodes a record of the tree, or returns undefined for one that only indexes others. In the tree's order, a group
+ * precedes its consumers, and they precede its pending entries.
+ */
+export function decodeGroupRecord(recordName: Uint8Array, value: Uint8Array): GroupRecord | undefined {
+  const input = new ByteReader(value);
+  if (recordName[0] === GROUP_NAMES) {
+    const [group, lastId, read] = [input.u32(), input.take(ID_BYTES), input.u64()];
+    return { kind: "group", group, name: recordName.subarray(1), lastId, read: read === 0 ? undefined : read - 1 };
+  }
+  const group = new DataView(recordName.buffer, recordName.byteOffset).getUint32(1);
+  const rest = recordName.subarray(6);
+  if (recordName[5] === Part.consumers)
+    return { kind: "consumer", group, name: rest, consumer: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
+  return recordName[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
+}

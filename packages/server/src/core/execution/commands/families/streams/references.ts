@@ -1,0 +1,148 @@
+import { bytesEqual, compareBytes } from "../../../../base/index.ts";
+import { chargeOrAbort } from "../collections/budget.ts";
+import { Group } from "./groups.ts";
+import { type EntryId, nextId } from "./id.ts";
+import type { Stream } from "./stream.ts";
+
+/**
+ * What deleting an entry does about the consumer groups. `keepref` leaves the entry pending, `delref` removes it from
+ * all groups, and `acked` deletes it only if all groups have received and acknowledged it.
+ */
+export type DeletionPolicy = "keepref" | "delref" | "acked";
+
+export const isDeletionPolicy = (option: string): option is DeletionPolicy =>
+  option === "keepref" || option === "delref" || option === "acked";
+
+/** The work of one lookup in one group's pending entries. */
+const LOOKUP_WORK_BYTES = 1_024;
+
+/** The references that the consumer groups of a stream have to its entries. */
+export class References {
+  readonly #stream: Stream;
+  readonly #groups: readonly Group[];
+  /** The highest ID that all groups have received, or undefined if there is no group. */
+  readonly #receivedId: EntryId | undefined;
+
+  constructor(stream: Stream) {
+    this.#stream = stream;
+    this.#groups = Group.all(stream);
+    this.#chargeLookups();
+    this.#receivedId = this.#groups.map(({ lastId }) => lastId).sort(compareBytes)[0];
+  }
+
+  #chargeLookups(): void {
+    chargeOrAbort(this.#stream.collection.context, LOOKUP_WORK_BYTES * this.#groups.length);
+  }
+
+  /** Returns true if a group has not received the entry yet, or has not acknowledged it. */
+  has(id: EntryId): boolean {
+    if (this.#receivedId !== undefined && compareBytes(id, this.#receivedId) > 0) return true;
+    this.#chargeLookups();
+    return this.#groups.some((group) => group.pending(id) !== undefined);
+  }
+
+  /** Removes an entry from the pending entries of all groups. Returns true if it was pending in any. */
+  remove(id: EntryId): boolean {
+    this.#chargeLookups();
+    let wasPending = false;
+    for (const group of this.#groups) {
+      const pending = group.pending(id);
+      if (pending === undefined) continue;
+      group.removePending(id, pending);
+      wasPending = true;
+    }
+    return wasPending;
+  }
+
+  /** For a command that is aborting: queues the pages that `has` and `remove` need. */
+  prefetch(id: EntryId): void {
+    this.#chargeLookups();
+    for (const group of this.#groups) group.prefetchPending(id, group.pending(id)?.consumer);
+  }
+
+  /** Returns the lowest ID from `from` on that is pending in any group. */
+  #nextPending(from: EntryId): EntryId | undefined {
+    this.#chargeLookups();
+    let lowest: EntryId | undefined;
+    for (const group of this.#groups) {
+      group.eachPending(from, (id) => {
+        if (lowest === undefined || compareBytes(id, lowest) < 0) lowest = id.slice();
+        return false;
+      });
+    }
+    return lowest;
+  }
+
+  /** Removes the references to the stream's first `count` entries. */
+  removeForFirstEntries(count: number): void {
+    const stream = this.#stream;
+    for (let id = this.#nextPending(stream.firstId); id !== undefined && stream.rankOf(id) < count; ) {
+      // A reference to an entry that was deleted earlier stays, as in Redis.
+      if (stream.seek(id)) this.remove(id);
+      const next = nextId(id);
+      id = next && this.#nextPending(next);
+    }
+  }
+
+  /**
+   * Looks at the stream's first `candidates` entries, deletes up to `countMax` of those that no group refers to, and
+   * returns their number. The entries between two pending ones are removed as a range, and a run of pending entries is
+   * skipped as a whole.
+   */
+  deleteUnreferenced(candidates: number, countMax: number): number {
+    const stream = this.#stream;
+    const { entries } = stream;
+    const unreceived = this.#receivedId && nextId(this.#receivedId);
+    const end = Math.min(candidates, unreceived === undefined ? entries.count : stream.rankOf(unreceived));
+    let deleted = 0;
+    for (let kept = 0; deleted < countMax && kept + deleted < end; ) {
+      entries.seekAt(kept);
+      const pending = this.#nextPending(entries.key.slice());
+      const free = (pending === undefined ? entries.count : stream.rankOf(pending)) - kept;
+      const count = Math.min(free, end - kept - deleted, countMax - deleted);
+      if (count > 0) entries.removeRange(kept, kept + count);
+      else kept += this.#pendingRun(kept, end - kept - deleted);
+      deleted += count;
+    }
+    return deleted;
+  }
+
+  /**
+   * The entry at `rank` must be pending in some group. Returns how many consecutive entries from there on are pending
+   * in that group.
+   */
+  #pendingRun(rank: number, countMax: number): number {
+    const { entries, maxDeletedId } = this.#stream;
+    entries.seekAt(rank);
+    const id = entries.key.slice();
+    this.#chargeLookups();
+    const group = this.#groups.find((one) => one.pending(id) !== undefined) as Group;
+    if (compareBytes(id, maxDeletedId) > 0) return this.#searchRun(group, id, rank, countMax);
+    // Deleted entries may still be pending here, so only a comparison of all IDs shows where the run ends.
+    let count = 0;
+    group.eachPending(id, (pending) => {
+      const order = compareBytes(pending, entries.key);
+      if (order !== 0) return order < 0;
+      count += 1;
+      return count < countMax && compareBytes(pending, maxDeletedId) <= 0 && entries.next();
+    });
+    return count;
+  }
+
+  /**
+   * Finds the end of a run by exponential search. All pending IDs from `id` on must be entries. Two equally long ranges
+   * of the stream and of the pending entries are then equal if their last IDs are.
+   */
+  #searchRun(group: Group, id: EntryId, rank: number, countMax: number): number {
+    const { entries, collection } = this.#stream;
+    const isPendingUpTo = (count: number): boolean => {
+      chargeOrAbort(collection.context, LOOKUP_WORK_BYTES);
+      const last = count > countMax ? undefined : group.pendingAfter(id, count - 1);
+      return last !== undefined && entries.seekAt(rank + count - 1) && bytesEqual(entries.key, last);
+    };
+    let count = 1;
+    while (isPendingUpTo(2 * count)) count *= 2;
+    for (let step = count / 2; step >= 1; step /= 2) if (isPendingUpTo(count + step)) count += step;
+    return count;
+  }
+}

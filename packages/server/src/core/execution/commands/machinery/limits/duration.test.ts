@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { latin1Bytes } from "../../../../base/index.ts";
+import { commandByName, commandsByOpcode, loggedReadOf } from "../../table.ts";
+import type { CommandSpec } from "../../types.ts";
+import { mayBeLong } from "./duration.ts";
+
+function isLong(line: string): boolean {
+  const [name, ...args] = line.split(" ").map((text) => latin1Bytes(text));
+  return mayBeLong(commandByName(name as Uint8Array) as CommandSpec, args);
+}
+
+test.each([
+  ["LPOP k", "LPOP k 1001"],
+  ["SPOP k 1000", "SPOP k 9223372036854775807"],
+  ["ZMPOP 1 count MIN", "ZMPOP 1 k MIN COUNT 5000"],
+  ["BLMPOP 0 1 k LEFT COUNT 5", "BLMPOP 0 1 k LEFT COUNT 5000"],
+  ["XAUTOCLAIM k g c 0 0", "XAUTOCLAIM k g c 0 0 COUNT 5000"],
+  ["XREADGROUP GROUP g c COUNT 5 STREAMS k >", "XREADGROUP GROUP g c STREAMS k >"],
+  ["XREADGROUP GROUP g c COUNT 1 STREAMS k >", "XREADGROUP GROUP g c COUNT 0 STREAMS k >"],
+  ["XADD k MAXLEN 5 * f v", "XADD k ACKED MAXLEN 5 * f v"],
+  ["SET k ifdeq", "SET k v IFDEQ 0123456789abcdef"],
+  ["DELEX k IFEQ v", "DELEX k IFDNE 0123456789abcdef"],
+])("%s is short, and %s may be long", (short, long) => {
+  expect([isLong(short), isLong(long)]).toEqual([false, true]);
+});
+
+test("the logged reads are those that replicas of format level 4 can apply", () => {
+  const opcodes = commandsByOpcode.flatMap((spec) => loggedReadOf(spec)?.opcode ?? []);
+  const reads = [1, 4, 11, 15, 26, 68, 69, 74, 75, 303, 304, 308, 309, 343, 344, 409, 432, 433, 454];
+  expect(opcodes).toEqual(reads.map((opcode) => 0x8000 + opcode));
+});

@@ -1,0 +1,112 @@
+import {
+  type GroupId,
+  LEVEL_1_TRANSACTION_WORK_MAX,
+  LEVEL_2_COMMAND_VALUES_BYTES_MAX,
+  latin1,
+  SherdError,
+  type Slot,
+  utf8,
+} from "../../../../base/index.ts";
+import type { Reply } from "../../types.ts";
+
+export type ErrorReply = Extract<Reply, { readonly type: "error" }>;
+
+/** An error reply is a single line, so line breaks in quoted client input must not end it early. */
+const oneLine = (text: string): string => text.replace(/[\r\n]/g, " ");
+
+/**
+ * Creates an error reply. A text that applications may match on must equal Redis' text exactly. Any other text should
+ * say what to do.
+ */
+export const errorReply = (kind: string, text: string): ErrorReply => ({ type: "error", kind, text: oneLine(text) });
+export const err = (text: string): ErrorReply => errorReply("ERR", text);
+
+export const SYNTAX_ERROR: ErrorReply = err("syntax error");
+export const NOT_AN_INTEGER: ErrorReply = err("value is not an integer or out of range");
+export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
+
+/** Error texts quote at most this much client input, because an argument can be many megabytes long. */
+const QUOTED_BYTES_MAX = 128;
+
+export const quoted = (bytes: Uint8Array, bytesMax: number = QUOTED_BYTES_MAX): string =>
+  utf8(bytes.subarray(0, bytesMax));
+
+export function unknownCommand(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
+  let shown = "";
+  for (const arg of args) {
+    if (shown.length >= QUOTED_BYTES_MAX) break;
+    shown += `'${quoted(arg, QUOTED_BYTES_MAX - shown.length)}' `;
+  }
+  return err(`unknown command '${quoted(name)}', with args beginning with: ${shown}`);
+}
+
+export const unknownSubcommand = (container: string, name: Uint8Array): ErrorReply =>
+  err(`unknown subcommand '${quoted(name)}'. Try ${container.toUpperCase()} HELP.`);
+
+/** The error for a known subcommand with invalid arguments. */
+export const wrongForm = (container: string, name: string): ErrorReply =>
+  err(`unknown subcommand or wrong number of arguments for '${name}'. Try ${container} HELP.`);
+
+export const wrongArity = (command: string): ErrorReply => err(`wrong number of arguments for '${command}' command`);
+
+export const keyTooLong = (keyBytes: number, keyBytesMax: number): Reply =>
+  err(`key is ${keyBytes} bytes long; at most ${keyBytesMax} are allowed`);
+
+/** This is enough to recognize a key, and short enough for a log line. */
+const KEY_SHOWN_BYTES_MAX = 64;
+
+function shownKey(key: Uint8Array): string {
+  const text = latin1(key.subarray(0, KEY_SHOWN_BYTES_MAX)).replace(
+    /[^\x20-\x7e]|["\\]/g,
+    (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`,
+  );
+  return key.length > KEY_SHOWN_BYTES_MAX ? `"${text}..."` : `"${text}"`;
+}
+
+export const crossSlot = (first: Uint8Array, firstSlot: Slot, other: Uint8Array, otherSlot: Slot): Reply =>
+  errorReply(
+    "CROSSSLOT",
+    `Keys in request don't hash to the same slot: ${shownKey(first)} is in slot ${firstSlot}, ${shownKey(other)} in slot ` +
+      `${otherSlot}. Send them one by one, or give them the same {hash tag}.`,
+  );
+
+/**
+ * The error for keys in different shards, for a client that may combine any slots of one shard. It starts with Redis
+ * Cluster's text, which applications match on. Below format level 3 a script can receive this error and store it, so
+ * the text must never change.
+ */
+export const crossShard = (
+  first: Uint8Array,
+  shard: GroupId | undefined,
+  other: Uint8Array,
+  otherShard: GroupId | undefined,
+): ErrorReply =>
+  errorReply(
+    "CROSSSLOT",
+    `Keys in request don't hash to the same slot, nor lie in one shard: ${shownKey(first)} is in shard ${shard ?? "none"}, ` +
+      `${shownKey(other)} in shard ${otherShard ?? "none"}. Give them the same {hash tag}: keys with it are always together.`,
+  );
+
+/** Returns true for the error that a command's keys are not in the same slot or shard. */
+export const isCrossSlotError = (reply: Reply): boolean => reply.type === "error" && reply.kind === "CROSSSLOT";
+
+/** The reply to a write that may or may not have taken effect, or may still do so. */
+export const INDETERMINATE: ErrorReply = errorReply(
+  "INDETERMINATE",
+  "the outcome is not known: the write may or may not have taken effect",
+);
+
+// Entries of format levels 1 and 2 can fail with the next two errors. Their texts must therefore never change.
+export const TOO_MUCH_WORK: Reply = err(
+  new SherdError(
+    "SHERD_TRANSACTION_TOO_COSTLY",
+    `This transaction's commands look at or copy more than ${LEVEL_1_TRANSACTION_WORK_MAX} bytes together, repeats counted.`,
+  ).message,
+);
+
+export const VALUES_TOO_LARGE: Reply = err(
+  new SherdError(
+    "SHERD_VALUES_TOO_LARGE",
+    `The values of this command's keys are more than ${LEVEL_2_COMMAND_VALUES_BYTES_MAX} bytes together.`,
+  ).message,
+);
