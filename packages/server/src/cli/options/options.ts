@@ -1,12 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  type ClientTls,
-  type Credentials,
-  GRPC_PORT_DEFAULT,
-  RESP_PORT_DEFAULT,
-  type RespAddress,
-  type TargetAddress,
-} from "../../remote/address.ts";
+import { GRPC_PORT_DEFAULT, RESP_PORT_DEFAULT, type RespAddress, type TargetAddress } from "../../remote/address.ts";
 import { addCredentialOptions, type CredentialOptions, credentialsOf } from "./credentials.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
 
