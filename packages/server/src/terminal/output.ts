@@ -2,8 +2,18 @@
 
 import type { SlotRange } from "../core/base/index.ts";
 
-/** Writes lines to the standard output. */
-export const print = (...lines: readonly string[]): void => void process.stdout.write(`${lines.join("\n")}\n`);
+let textStream: "stdout" | "stderr" = "stdout";
+
+/** Chooses the stream of `print` and `writeText`. */
+export function setTextStream(stream: typeof textStream): void {
+  textStream = stream;
+}
+
+/** Writes text to the standard output, or to the standard error while the standard output is reserved for JSON. */
+export const writeText = (text: string): void => void process[textStream].write(text);
+
+/** Like `writeText`, for whole lines. */
+export const print = (...lines: readonly string[]): void => writeText(`${lines.join("\n")}\n`);
 
 /** Formats a number with thousands separators. */
 export const formatNumber = (number: number): string => number.toLocaleString("en");
