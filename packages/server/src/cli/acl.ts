@@ -3,47 +3,45 @@ import type { Command } from "commander";
 import { latin1Bytes, SherdError, utf8 } from "../core/base/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf } from "../terminal/output.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
-import { addRespOptions, type RespOptions, respAddress } from "./options/options.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
 
 export function register(program: Command): void {
   const acl = program
     .command("acl")
     .description("manage the users of a running cluster (for other tasks, use the ACL command over RESP)");
-  addRespOptions(acl.command("load"))
+  addJsonOption(addConnectionOptions(acl.command("load"), "resp"))
     .description("create or replace the users listed in an ACL file; other users are not changed")
     .argument("<file>", "a Redis ACL file, with one `user NAME RULE ...` line per user")
-    .action((file: string, options: RespOptions) => runSubcommand(() => load(file, options)));
-  acl
-    .command("rescue")
+    .action((file: string, options: ConnectionOptions & ReportOptions) => runSubcommand(() => load(file, options)));
+  addJsonOption(acl.command("rescue"))
     .description("create a user with all permissions, if all administrator passwords are lost")
     .argument("<directory>", "data directory of a node running on this host, such as /var/lib/sherd/a")
-    .action((directory: string) => runSubcommand(() => rescue(directory)));
+    .action((directory: string, options: ReportOptions) => runSubcommand(() => rescue(directory, options)));
 }
 
-async function rescue(directory: string): Promise<ExitCode> {
+async function rescue(directory: string, options: ReportOptions): Promise<ExitCode> {
   const { requestRescue, RESCUE_USER } = await import("../daemon/rescue.ts");
   const { password, addresses } = await requestRescue(directory);
   const redis = `redis-cli -h ${addresses.host} -p ${addresses.respPort} --user ${RESCUE_USER}`;
-  process.stdout.write(
-    [
-      `User ${RESCUE_USER} now has all permissions on every node. Set the passwords that you need, then delete the user:`,
-      `  export REDISCLI_AUTH=${password}`,
-      `  ${redis} acl setuser default resetpass '>NEW-PASSWORD'`,
-      `  ${redis} acl deluser ${RESCUE_USER}`,
-      "",
-    ].join("\n"),
-  );
+  printReport(options, { user: RESCUE_USER, password, host: addresses.host, port: addresses.respPort }, [
+    `User ${RESCUE_USER} now has all permissions on every node. Set the passwords that you need, then delete the user:`,
+    `  export REDISCLI_AUTH=${password}`,
+    `  ${redis} acl setuser default resetpass '>NEW-PASSWORD'`,
+    `  ${redis} acl deluser ${RESCUE_USER}`,
+  ]);
   return EXIT.ok;
 }
 
 /** Passwords are hashed in this process, so the cluster receives only hashes. */
-async function load(file: string, options: RespOptions): Promise<ExitCode> {
+async function load(file: string, options: ConnectionOptions & ReportOptions): Promise<ExitCode> {
   const { readAclFile } = await import("../daemon/acl-file.ts");
   const { openConnection } = await import("../remote/resp.ts");
   const { users, warnings } = readAclFile(file);
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-  const address = respAddress(options);
+  const address = await resolveCluster(options, "changes").resp();
   const connection = await openConnection(address);
   // The connection's own user comes last, because its new rules may forbid loading the others.
   const own = address.credentials?.username ?? "default";
@@ -56,7 +54,8 @@ async function load(file: string, options: RespOptions): Promise<ExitCode> {
   } finally {
     connection.destroy();
   }
-  process.stdout.write(`Loaded ${countOf(users.length, "user")}.\n`);
+  const loaded = users.map(({ name }) => utf8(latin1Bytes(name)));
+  printReport(options, { loaded }, [`Loaded ${countOf(users.length, "user")}.`]);
   return EXIT.ok;
 }
 

@@ -4,30 +4,31 @@ import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
 import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { addJsonOption, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
-import { addRespOptions, integerIn, type RespOptions, respAddress } from "./options/options.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
+import { integerIn } from "./options/options.ts";
 
-interface Options extends RespOptions {
+interface Options extends ConnectionOptions, ReportOptions {
   readonly count: number;
   readonly kind?: string;
-  readonly json?: boolean;
 }
 
 /** The fields of one event in the reply of SHERD.EVENTS. */
 type Fields = Readonly<Partial<Record<string, string | number>>>;
 
 export function register(program: Command): void {
-  addRespOptions(program.command("events"))
+  addJsonOption(addConnectionOptions(program.command("events"), "resp"), "print one JSON object per event")
     .description("show the cluster's event log, newest first; exits with 1 if a node's events are missing")
     .option("--count <number>", "most events to show", integerIn(1, EVENTS_READ_MAX), EVENTS_READ_DEFAULT)
     .addOption(new Option("--kind <name>", "show only events of this kind").choices(EVENT_KINDS))
-    .option("--json", "print one JSON object per event")
     .action((options: Options) => runSubcommand(() => show(options)));
 }
 
 async function show(options: Options): Promise<ExitCode> {
   const { openConnection } = await import("../remote/resp.ts");
-  const connection = await openConnection(respAddress(options));
+  const connection = await openConnection(await resolveCluster(options, "reads").resp());
   const filter = options.kind === undefined ? [] : ["KIND", options.kind];
   const reply = await connection
     .call(["SHERD.EVENTS", "COUNT", `${options.count}`, ...filter])

@@ -1,42 +1,50 @@
+import { isUtf8 } from "node:buffer";
 import type { Readable } from "node:stream";
 import type { Command } from "commander";
 import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../core/base/index.ts";
 import { type KeyValueTarget, openTarget, replyOf, type TargetReply } from "../remote/index.ts";
 import { describeBytes, sentence } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { type Effect, resolveCluster } from "./admin/address.ts";
+import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
-import { addTargetOptions, type TargetOptions, targetAddress } from "./options/options.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
+
+type Options = ConnectionOptions & ReportOptions;
+
+const addOptions = (command: Command): Command => addJsonOption(addConnectionOptions(command, "resp-or-grpc"));
 
 export function register(program: Command): void {
-  addTargetOptions(program.command("get"))
+  addOptions(program.command("get"))
     .description("print the value of a key, byte for byte; exits with 1 if the key does not exist")
     .argument("<key>")
-    .action((key: string, options: TargetOptions) =>
-      runSubcommand(() => withTarget(options, (target) => get(target, key))),
+    .action((key: string, options: Options) =>
+      runSubcommand(() => withTarget(options, "reads", (target) => get(target, key, options))),
     );
-  addTargetOptions(program.command("put").alias("set"))
+  addOptions(program.command("put").alias("set"))
     .description("set the value of a key; returns once a majority of replicas has it on disk")
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
-    .action((key: string, value: string, options: TargetOptions) =>
+    .action((key: string, value: string, options: Options) =>
       runSubcommand(async () => {
         const bytes = value === "-" ? await readValue(process.stdin) : utf8Bytes(value);
-        return withTarget(options, (target) => put(target, key, bytes));
+        return withTarget(options, "changes", (target) => put(target, key, bytes, options));
       }),
     );
-  addTargetOptions(program.command("delete").alias("del"))
+  addOptions(program.command("delete").alias("del"))
     .description("delete a key; succeeds even if the key does not exist")
     .argument("<key>")
-    .action((key: string, options: TargetOptions) =>
-      runSubcommand(() => withTarget(options, (target) => remove(target, key))),
+    .action((key: string, options: Options) =>
+      runSubcommand(() => withTarget(options, "changes", (target) => remove(target, key, options))),
     );
 }
 
 async function withTarget(
-  options: TargetOptions,
+  options: Options,
+  effect: Effect,
   body: (target: KeyValueTarget) => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  const target = await openTarget(targetAddress(options));
+  const target = await openTarget(await resolveCluster(options, effect).target());
   try {
     return await body(target);
   } finally {
@@ -44,25 +52,38 @@ async function withTarget(
   }
 }
 
-async function get(target: KeyValueTarget, key: string): Promise<ExitCode> {
+/** JSON can need six characters for a byte, and a JavaScript string holds fewer than 2^29 characters. */
+const JSON_TEXT_BYTES_MAX = 64 * 1024 * 1024;
+
+async function get(target: KeyValueTarget, key: string, options: ReportOptions): Promise<ExitCode> {
   const reply = await replyOf((done) => target.get(utf8Bytes(key), done));
-  if (reply.type === "missing") return EXIT.no;
+  if (reply.type === "missing") {
+    printReport(options, { key, exists: false });
+    return EXIT.no;
+  }
   if (reply.type !== "value") throw failed("get", key, reply, adviceForRead(reply));
+  if (options.json === true) {
+    const encoding = isUtf8(reply.bytes) && reply.bytes.length <= JSON_TEXT_BYTES_MAX ? "utf8" : "base64";
+    printReport(options, { key, exists: true, encoding, value: Buffer.from(reply.bytes).toString(encoding) });
+    return EXIT.ok;
+  }
   await write(reply.bytes);
   // A newline separates the value from the prompt on a terminal. A pipe or file gets exactly the value.
   if (process.stdout.isTTY) await write(utf8Bytes("\n"));
   return EXIT.ok;
 }
 
-async function put(target: KeyValueTarget, key: string, value: Uint8Array): Promise<ExitCode> {
+async function put(target: KeyValueTarget, key: string, value: Uint8Array, options: ReportOptions): Promise<ExitCode> {
   const reply = await replyOf((done) => target.put(utf8Bytes(key), value, done));
   if (reply.type !== "stored") throw failed("put", key, reply);
+  printReport(options, { key, bytes: value.length });
   return EXIT.ok;
 }
 
-async function remove(target: KeyValueTarget, key: string): Promise<ExitCode> {
+async function remove(target: KeyValueTarget, key: string, options: ReportOptions): Promise<ExitCode> {
   const reply = await replyOf((done) => target.delete(utf8Bytes(key), done));
   if (reply.type !== "deleted") throw failed("delete", key, reply);
+  printReport(options, { key, existed: reply.existed });
   return EXIT.ok;
 }
 

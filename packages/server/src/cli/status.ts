@@ -11,12 +11,15 @@ import {
   type ReplicaSummary,
 } from "../daemon/status-summary.ts";
 import { basicAuthorization } from "../remote/address.ts";
-import { diagnoseTlsMismatch } from "../remote/tls-mismatch.ts";
+import { diagnosed } from "../remote/diagnosis.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
 import { runSubcommand } from "./exit.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
 import { addCredentialOptions, type CredentialOptions, credentialsOf } from "./options/credentials.ts";
 import { parsePort } from "./options/options.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./options/tls-options.ts";
@@ -27,15 +30,12 @@ export interface StatusOptions extends TlsOptions, CredentialOptions {
 }
 
 export function register(program: Command): void {
-  addStatusOptions(program.command("status"))
+  addJsonOption(addConnectionOptions(program.command("status"), "http"))
     .description("show nodes, shards, leaders, lag and problems; exits with 1 if a shard has no leader or has diverged")
-    .option("--json", "print JSON")
-    .action((options: StatusOptions & { readonly json?: boolean }) =>
+    .action((options: ConnectionOptions & ReportOptions) =>
       runSubcommand(async () => {
-        const status = await clusterStatus(options, true);
-        process.stdout.write(
-          options.json === true ? `${JSON.stringify(status, undefined, 2)}\n` : formatStatus(status),
-        );
+        const status = await resolveCluster(options, "reads").status(true);
+        printReport(options, status, [formatStatus(status).trimEnd()]);
         return status.ok && divergedNodes(status).length === 0 ? EXIT.ok : EXIT.no;
       }),
     );
@@ -63,9 +63,7 @@ export async function clusterStatus(options: StatusOptions, withUsage = false): 
   const authorization = credentials && basicAuthorization(credentials);
   const tls = clientTls(options);
   const { host, httpPort } = options;
-  return diagnoseTlsMismatch({ host, port: httpPort, tls }, () =>
-    askCluster(host, httpPort, { tls, authorization, withUsage }),
-  );
+  return diagnosed({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization, withUsage }));
 }
 
 const UPGRADE_WARNING = [

@@ -2,12 +2,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../daemon/status-summary.ts";
+import { CertificateFailure } from "../remote/diagnosis.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { type Cluster, resolveCluster } from "./admin/address.ts";
+import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
 import { integerIn } from "./options/options.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 
-interface WaitOptions extends StatusOptions {
+interface WaitOptions extends ConnectionOptions, ReportOptions {
   readonly ready?: boolean;
   readonly timeout: number;
 }
@@ -18,7 +21,7 @@ const TIMEOUT_S = 300;
 const TIMEOUT_S_MAX = 86_400;
 
 export function register(program: Command): void {
-  addStatusOptions(program.command("wait"))
+  addJsonOption(addConnectionOptions(program.command("wait"), "http"))
     .description("wait until every shard has a leader; exits with 1 on timeout")
     .option(
       "--ready",
@@ -29,22 +32,27 @@ export function register(program: Command): void {
 }
 
 export async function waitForCluster(options: WaitOptions): Promise<ExitCode> {
+  const cluster = resolveCluster(options, "reads");
   const untilMs = performance.now() + options.timeout * 1_000;
   let waitedFor = "";
   for (;;) {
-    const missing = await whatIsMissing(options);
+    const missing = await whatIsMissing(cluster, options);
     if (missing.length === 0) {
-      process.stdout.write(`${options.ready === true ? "Every node is ready." : "Every shard has a leader."}\n`);
+      const done = options.ready === true ? "Every node is ready." : "Every shard has a leader.";
+      printReport(options, { ok: true, waitingFor: [] }, [done]);
       return EXIT.ok;
     }
     if (performance.now() >= untilMs) {
       process.stderr.write(
         `Timed out after ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
       );
+      printReport(options, { ok: false, waitingFor: missing.map(({ who, why }) => ({ name: who, reason: why })) });
       return EXIT.no;
     }
     // Only the names are printed, because the reasons contain numbers that change with every poll.
-    const names = [...new Set(missing.map(({ who }) => who))].join(", ");
+    const names = [
+      ...new Set(missing.map(({ who, why, needsAction }) => (needsAction === true ? `${who} (${why})` : who))),
+    ].join(", ");
     if (names !== waitedFor) process.stderr.write(`Waiting for ${names}\n`);
     waitedFor = names;
     await sleep(POLL_MS);
@@ -54,19 +62,21 @@ export async function waitForCluster(options: WaitOptions): Promise<ExitCode> {
 interface Missing {
   readonly who: string;
   readonly why: string;
+  /** The reason is printed at once, because it is unlikely to go away by itself. */
+  readonly needsAction?: boolean;
 }
 
 const hasStoppedEverywhere = ({ replicas }: Pick<GroupSummary, "replicas">): boolean =>
   replicas.length > 0 && replicas.every(({ failedCommand }) => failedCommand !== undefined);
 
-async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
+async function whatIsMissing(cluster: Cluster, options: WaitOptions): Promise<Missing[]> {
   let status: ClusterStatus;
   try {
-    status = await clusterStatus(options);
+    status = await cluster.status();
   } catch (error) {
     // An unreachable node may be restarting, so keep waiting. Other errors do not go away by waiting.
     if (!(error instanceof SherdError) || error.code !== "SHERD_UNREACHABLE") throw error;
-    return [{ who: `${options.host}:${options.httpPort}`, why: error.detail }];
+    return [{ who: cluster.name, why: error.detail.trimEnd(), needsAction: error instanceof CertificateFailure }];
   }
   const unready = status.nodes.filter(({ state }) => state !== "ready");
   if (options.ready === true && unready.length > 0) {

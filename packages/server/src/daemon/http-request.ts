@@ -1,6 +1,7 @@
 import { type IncomingMessage, request } from "node:http";
 import { request as requestTls } from "node:https";
 import type { SecureContextOptions } from "node:tls";
+import { tlsFailureText } from "../platform/tls/index.ts";
 
 export interface HttpRequest {
   readonly host: string;
@@ -29,7 +30,7 @@ export async function sendHttpRequest(asked: HttpRequest): Promise<HttpReply> {
     const sent = (tls === undefined ? request : requestTls)(options, resolve);
     sent.on("error", (error: NodeJS.ErrnoException) => {
       // If a name has several addresses, the error is an AggregateError with an empty message.
-      const text = error.name === "AbortError" ? `no reply within ${timeoutMs} ms` : error.message;
+      const text = error.name === "AbortError" ? `no reply within ${timeoutMs} ms` : tlsFailureText(error);
       reject(new Error(text === "" ? error.code : text, { cause: error }));
     });
     sent.end(post);

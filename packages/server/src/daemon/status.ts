@@ -86,16 +86,7 @@ export interface AskOptions {
  * among the replies, because the first node may not have seen a change that another node has acknowledged.
  */
 export async function askCluster(host: string, httpPort: number, options: AskOptions = {}): Promise<ClusterStatus> {
-  const first = await askNode(host, httpPort, options);
-  if (first instanceof NotHttp) {
-    const advice = "Pass the node's HTTP port (7080 by default) as --http-port, not its RESP or gRPC port.";
-    const detail = `${socketText(host, httpPort)}: ${first.message}.`;
-    throw new SherdError("SHERD_UNREACHABLE", detail, { cause: first, advice });
-  }
-  if (first instanceof Error) {
-    const code = first instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
-    throw new SherdError(code, `${socketText(host, httpPort)}: ${first.message}.`, { cause: first });
-  }
+  const first = await askNamedNode(host, httpPort, options);
   const replies = new Map<NodeId, StatusReply>([[first.id, first]]);
   const noReplyReasons = new Map<NodeId, string>();
   const askAll = async (known: ClusterMap): Promise<void> => {
@@ -114,6 +105,14 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   const newest = [...replies.values()].map(({ map }) => map).reduce(newerOf);
   await askAll(newest);
   return summarize(newest, replies, noReplyReasons);
+}
+
+/** Fetches the status of one node. Throws SHERD_UNREACHABLE or SHERD_NOT_ADMITTED. */
+export async function askNamedNode(host: string, httpPort: number, options: AskOptions): Promise<StatusReply> {
+  const reply = await askNode(host, httpPort, options);
+  if (!(reply instanceof Error)) return reply;
+  const code = reply instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
+  throw new SherdError(code, `${socketText(host, httpPort)}: ${reply.message}.`, { cause: reply });
 }
 
 /** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */
@@ -147,14 +146,11 @@ export async function askNode(
     // The codes of Node's HTTP parser start with HPE_.
     const socketError = (error as Error).cause as NodeJS.ErrnoException | undefined;
     if (socketError?.code?.startsWith("HPE_") === true)
-      return new NotHttp("the port replied, but it is not an HTTP port", { cause: error });
+      return new Error("the port replied, but it is not an HTTP port", { cause: error });
     const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
     return isMalformed ? new Error("the response is not the status of a sherd node") : (error as Error);
   }
 }
-
-/** The server replied in another protocol. */
-class NotHttp extends Error {}
 
 /** Authentication or authorization failed, so a retry would not help. */
 class NotAdmitted extends Error {}

@@ -35,6 +35,12 @@ export interface TargetAddress extends RespAddress {
   readonly protocol: "resp" | "grpc";
 }
 
-export const RESP_PORT_DEFAULT = 6379;
+/** Formats `host:port`, with brackets around an IPv6 address. */
+export const addressText = ({ host, port }: RespAddress): string =>
+  `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
+export const HOST_DEFAULT = "127.0.0.1";
+export const RESP_PORT_DEFAULT = 6379;
+export const CLUSTER_PORT_DEFAULT = 7379;
 export const GRPC_PORT_DEFAULT = 7000;
+export const HTTP_PORT_DEFAULT = 7080;

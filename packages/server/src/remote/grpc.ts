@@ -13,8 +13,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { REQUEST_LIMITS, SherdError, utf8Bytes } from "../core/base/index.ts";
-import { basicAuthorization, type Credentials, GRPC_PORT_DEFAULT, type TargetAddress } from "./address.ts";
-import { responseToPing } from "./port-probe.ts";
+import { basicAuthorization, type Credentials, type TargetAddress } from "./address.ts";
 import {
   DELETED_UNKNOWN,
   type KeyValueTarget,
@@ -71,23 +70,9 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
   });
   if (cause !== undefined) {
     client.close();
-    throw await connectionError(address, `${host}:${address.port}`, cause);
+    throw new SherdError("SHERD_UNREACHABLE", `gRPC at ${host}:${address.port}: ${sentence(cause.message)}`, { cause });
   }
   return new GrpcTarget(client, definition["KVStore"] as unknown as Methods, address.credentials);
-}
-
-/** gRPC reports every failure to connect as a timeout, so the port is probed for the protocol that it speaks. */
-async function connectionError(address: TargetAddress, target: string, cause: Error): Promise<SherdError> {
-  const response = (await responseToPing(address))?.toString("latin1") ?? "";
-  // A RESP port replies with +PONG, or with an error such as -NOAUTH.
-  const protocol = /^[+-]/.test(response) ? "RESP" : response.startsWith("HTTP/") ? "HTTP" : undefined;
-  if (protocol === undefined) {
-    return new SherdError("SHERD_UNREACHABLE", `gRPC at ${target}: ${sentence(cause.message)}`, { cause });
-  }
-  const alternative = protocol === "RESP" ? ", or use --protocol resp" : "";
-  const advice = `Pass the node's gRPC port (${GRPC_PORT_DEFAULT} by default)${alternative}.`;
-  const detail = `${target}: the port replied, but it speaks ${protocol}, not gRPC.`;
-  return new SherdError("SHERD_UNREACHABLE", detail, { cause, advice });
 }
 
 /** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */

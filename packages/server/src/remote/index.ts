@@ -9,7 +9,7 @@
  * This module does not retry operations that may have taken effect, and knows nothing about workloads.
  */
 import type { TargetAddress } from "./address.ts";
-import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
+import { diagnosed } from "./diagnosis.ts";
 import type { KeyValueTarget } from "./types.ts";
 
 export { describeReply, type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "./types.ts";
@@ -22,7 +22,7 @@ export async function openTarget(address: TargetAddress): Promise<KeyValueTarget
   // Load only the libraries of the protocol in use.
   if (address.protocol === "grpc") {
     const { openGrpcTarget } = await import("./grpc.ts");
-    return diagnoseTlsMismatch(address, () => openGrpcTarget(address));
+    return diagnosed(address, () => openGrpcTarget(address), "gRPC");
   }
   return (await import("./resp.ts")).openRespTarget(address);
 }

@@ -1,8 +1,14 @@
-import { type Answer as ClientAnswer, ClientError, ClusterConnections, RespConnection, RespError } from "@sherd/client";
-import { SherdError, utf8Bytes } from "../core/base/index.ts";
-import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
+import {
+  type Answer as ClientAnswer,
+  ClientError,
+  ClusterConnections,
+  RespConnection,
+  type RespConnectionOptions,
+  RespError,
+} from "@sherd/client";
+import { type ErrorCode, SherdError, utf8Bytes } from "../core/base/index.ts";
 import type { RespAddress, TargetAddress } from "./address.ts";
-import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
+import { diagnosed } from "./diagnosis.ts";
 import {
   DELETED,
   DELETED_NOTHING,
@@ -27,48 +33,53 @@ export async function openRespTarget(address: TargetAddress): Promise<KeyValueTa
 
 /** Rejects with the same errors as `openTarget`. */
 export function openConnection(address: RespAddress): Promise<RespConnection> {
-  return diagnoseTlsMismatch(address, () => openAndProbe(address));
+  return withNewConnection(address, {}, (connection) => Promise.resolve(connection));
 }
 
-async function openAndProbe({ host, port, tls, credentials, database }: RespAddress): Promise<RespConnection> {
-  try {
-    const connection = await RespConnection.open({ host, port, tls, database, ...credentials });
-    // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
-    if (credentials === undefined) await connection.call(["PING"]);
-    return connection;
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
-    if (error.code === "SHERD_CLIENT_PROTOCOL") {
-      const advice = "Pass the node's RESP port (6379 by default), not its HTTP or gRPC port.";
-      const detail = `${host}:${port}: the port replied, but it is not a RESP port.`;
-      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
+/** A node that has just started makes clients wait for up to 3 s, until it has loaded the ACL users. */
+const SILENCE_MS_MAX = 5_000;
+
+/** Runs `ask` on a connection of its own, which gives up on a silent node early. Rejects as `openConnection` does. */
+export function askOnce<T>(address: RespAddress, ask: (connection: RespConnection) => Promise<T>): Promise<T> {
+  const timeouts = { connectTimeoutMs: SILENCE_MS_MAX, replyTimeoutMs: SILENCE_MS_MAX };
+  return withNewConnection(address, timeouts, (connection) => ask(connection).finally(() => connection.destroy()));
+}
+
+function withNewConnection<T>(
+  address: RespAddress,
+  timeouts: Pick<RespConnectionOptions, "connectTimeoutMs" | "replyTimeoutMs">,
+  use: (connection: RespConnection) => Promise<T>,
+): Promise<T> {
+  const { host, port, tls, credentials, database } = address;
+  const open = async (): Promise<T> => {
+    try {
+      const connection = await RespConnection.open({ host, port, tls, database, ...credentials, ...timeouts });
+      // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
+      const reply = credentials === undefined ? await connection.call(["PING"]) : undefined;
+      if (!(reply instanceof RespError && reply.kind === "NOAUTH")) return await use(connection);
+      connection.destroy();
+      throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${host}:${port}: ${sentence(reply.message)}`);
+    } catch (error) {
+      throw error instanceof ClientError ? connectionError(address, error) : error;
     }
-    if (error.code === "SHERD_CLIENT_LOST" && isPlainClose(error.cause)) {
-      const advice =
-        "Check that it is the node's RESP port (6379 by default), not its gRPC or peer port." +
-        (tls === undefined ? "" : " A node also closes the connection if it does not accept the client's certificate.");
-      const detail = `${host}:${port}: the port accepted the connection, but closed it without a RESP reply.`;
-      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
-    }
-    const { cause } = error;
-    const reason = cause instanceof Error || cause instanceof RespError ? cause.message : error.code;
-    const detail = `RESP at ${host}:${port}: ${sentence(reason)}`;
-    const isLoading = cause instanceof RespError && cause.kind === "LOADING";
-    if (error.code !== "SHERD_CLIENT_HANDSHAKE" || isLoading)
-      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error });
-    if (cause instanceof RespError && !isAboutCredentials(cause) && (database ?? 0) !== 0) {
-      const refused = `RESP at ${host}:${port}: database ${database} cannot be selected: ${sentence(reason)}`;
-      throw new SherdError("SHERD_CONFIG_INVALID", refused, { cause: error });
-    }
-    const oddity = hiddenDifferenceOf(credentials?.password ?? "");
-    const hint = oddity === undefined ? "" : ` The password may contain an unintended character: ${oddity}.`;
-    throw new SherdError("SHERD_NOT_ADMITTED", detail + hint, { cause: error });
+  };
+  return diagnosed(address, open, "RESP");
+}
+
+function connectionError({ host, port, database, credentials }: RespAddress, error: ClientError): SherdError {
+  const { cause } = error;
+  const message = cause instanceof Error || cause instanceof RespError ? cause.message : error.code;
+  // A server that does not know AUTH repeats its arguments, which include the password.
+  const reason = sentence(credentials === undefined ? message : message.replace(/, with args beginning with.*/s, ""));
+  const withCode = (code: ErrorCode, what = reason): SherdError =>
+    new SherdError(code, `RESP at ${host}:${port}: ${what}`, { cause: error });
+  const isLoading = cause instanceof RespError && cause.kind === "LOADING";
+  if (error.code !== "SHERD_CLIENT_HANDSHAKE" || isLoading) return withCode("SHERD_UNREACHABLE");
+  if (cause instanceof RespError && !isAboutCredentials(cause) && (database ?? 0) !== 0) {
+    return withCode("SHERD_CONFIG_INVALID", `database ${database} cannot be selected: ${reason}`);
   }
+  return withCode("SHERD_NOT_ADMITTED");
 }
-
-/** Whether the server has closed or reset the connection without giving a reason, such as a TLS alert. */
-const isPlainClose = (cause: unknown): boolean =>
-  !(cause instanceof Error) || ("code" in cause && (cause.code === "ECONNRESET" || cause.code === "EPIPE"));
 
 /** Tells a rejected AUTH from a rejected SELECT, whose error is an ERR that mentions no credentials. */
 const isAboutCredentials = ({ kind, message }: RespError): boolean => kind !== "ERR" || /auth|password/i.test(message);
@@ -80,7 +91,7 @@ class RespTarget implements KeyValueTarget {
   constructor(address: TargetAddress) {
     this.#connections = new ClusterConnections({
       seeds: [address],
-      connection: { tls: address.tls, ...address.credentials },
+      connection: { tls: address.tls, database: address.database, ...address.credentials },
     });
   }
 

@@ -11,7 +11,7 @@ import {
 import { hostSchema } from "../../daemon/cluster-file.ts";
 import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
 import { type ClientTls } from "../../remote/address.ts";
-import { diagnoseTlsMismatch } from "../../remote/tls-mismatch.ts";
+import { diagnosed } from "../../remote/diagnosis.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "../options/tls-options.ts";
 
 /** The options of a subcommand that sends requests to host agents. */
@@ -58,6 +58,5 @@ export type AgentClient = <Call extends AgentCall>(
 /** Throws what `clientTls` throws. The returned function throws what `requestAgent` throws. */
 export function agentClient(options: TlsOptions): AgentClient {
   const tls: ClientTls | undefined = clientTls(options);
-  return (machine, call, request) =>
-    diagnoseTlsMismatch({ ...machine, tls }, () => requestAgent(machine, call, request, tls));
+  return (machine, call, request) => diagnosed({ ...machine, tls }, () => requestAgent(machine, call, request, tls));
 }

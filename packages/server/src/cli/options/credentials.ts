@@ -1,6 +1,6 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { SherdError } from "../../core/base/index.ts";
-import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../../daemon/credential-variables.ts";
+import { ACCESS_VARIABLES } from "../../daemon/client-variables.ts";
 import { type Credentials } from "../../remote/address.ts";
 
 /** The options with which a subcommand authenticates. */
@@ -12,23 +12,26 @@ export interface CredentialOptions {
 const USER_DEFAULT = "default";
 
 /** The source or the target of `sherd copy`. */
-export type Side = keyof typeof SIDE_VARIABLES;
+export type Side = "from" | "to";
 
 /** Returns the prefix of an option that exists once for each side, such as `from-`. */
 export const sidePrefix = (side: Side | undefined): string => (side === undefined ? "" : `${side}-`);
 
-const variablesOf = (side: Side | undefined): { readonly user: string; readonly password: string } =>
-  side === undefined ? { user: USER_VARIABLE, password: PASSWORD_VARIABLE } : SIDE_VARIABLES[side];
+const HELP_GROUPS = { cluster: "Connection options:", from: "Source options:", to: "Target options:" } as const;
+
+/** Creates an option from flags without dashes, such as `user <name>`. */
+export const connectionOption = (flags: string, help: string, side?: Side): Option =>
+  new Option(`--${sidePrefix(side)}${flags}`, help).helpGroup(HELP_GROUPS[side ?? "cluster"]);
+
+/** An empty variable counts as unset. An environment file with Windows line endings leaves a carriage return. */
+export const variableText = (name: string): string | undefined => process.env[name]?.trim() || undefined;
 
 export function addCredentialOptions(command: Command, side?: Side): Command {
-  const variables = variablesOf(side);
-  const prefix = sidePrefix(side);
+  const { user, password } = ACCESS_VARIABLES[side ?? "cluster"];
+  const passwordHelp = `password (default: ${password}, which is safer because flags are visible in \`ps\`)`;
   return command
-    .option(`--${prefix}user <name>`, `user name (default: ${variables.user}, otherwise ${USER_DEFAULT})`)
-    .option(
-      `--${prefix}password <text>`,
-      `password (default: ${variables.password}, which is safer because flags are visible in \`ps\`)`,
-    );
+    .addOption(connectionOption("user <name>", `user name (default: ${user}, otherwise ${USER_DEFAULT})`, side))
+    .addOption(connectionOption("password <text>", passwordHelp, side));
 }
 
 /** Returns undefined if no password is set. Throws SHERD_CONFIG_INVALID if a user is given without a password. */
@@ -37,7 +40,7 @@ export function credentialsOf(
   environment: Readonly<Record<string, string | undefined>> = process.env,
   side?: Side,
 ): Credentials | undefined {
-  const variables = variablesOf(side);
+  const variables = ACCESS_VARIABLES[side ?? "cluster"];
   const given = password ?? environment[variables.password];
   if (given !== undefined && given !== "") {
     return { username: user ?? (environment[variables.user] || USER_DEFAULT), password: given };

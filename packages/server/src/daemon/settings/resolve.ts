@@ -1,7 +1,7 @@
 import { SherdError } from "../../core/base/index.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { userPath } from "../../platform/user-path.ts";
-import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../credential-variables.ts";
+import { ACCESS_VARIABLES, URL_VARIABLE } from "../client-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
 import { nearest } from "./nearest.ts";
 import { fromText, isValue, resolvePath, textOf, validate } from "./schema.ts";
@@ -48,9 +48,8 @@ export const MACHINES_VARIABLE = "SHERD_MACHINES";
 /** The variables that client commands read. They are not settings, and cause no warning. */
 const CLIENT_VARIABLES: readonly string[] = [
   MACHINES_VARIABLE,
-  USER_VARIABLE,
-  PASSWORD_VARIABLE,
-  ...Object.values(SIDE_VARIABLES).flatMap(({ user, password }) => [user, password]),
+  URL_VARIABLE,
+  ...Object.values(ACCESS_VARIABLES).flatMap((variables) => Object.values(variables)),
 ];
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -34,6 +34,7 @@ const isError = (result: User | ErrorReply): result is ErrorReply => "kind" in r
 function hello(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   let version = client.resp;
   let name: string | undefined;
+  let withPorts = false;
   let { user } = client;
   const requested = args[0];
   if (requested !== undefined) {
@@ -55,6 +56,9 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
       name = nameFrom(first);
       if (name === undefined) return NAME_CHARACTERS;
       at += 2;
+    } else if (option === "withports") {
+      withPorts = true;
+      at += 1;
     } else {
       return err(`Syntax error in HELLO option '${quoted(args[at] as Uint8Array)}'`);
     }
@@ -76,7 +80,21 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   ];
   // The field that Redis does not have comes last, for clients that read fields by position.
   fields.push(["sherd_version", bulkText(shared.serverInfo.version)]);
-  return mapOf(fields);
+  return mapOf(withPorts ? [...fields, ...portFields(shared)] : fields);
+}
+
+/** Lets a client find the node's other ports. A node that is still joining has no addresses in its map. */
+function portFields({ node }: SharedState): [string, Reply][] {
+  const addresses = node.map.nodes.get(node.id)?.addresses;
+  if (addresses === undefined) return [];
+  return [
+    ["node_id", bulkText(node.id)],
+    ["host", bulkText(addresses.host)],
+    ["resp_port", integer(addresses.respPort)],
+    ["cluster_port", integer(addresses.clusterPort)],
+    ["grpc_port", integer(addresses.grpcPort)],
+    ["http_port", integer(addresses.httpPort)],
+  ];
 }
 
 function auth(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {

@@ -1,0 +1,135 @@
+/** Turns the connection options and variables into the address of a node that replies. */
+import { SherdError } from "../../core/base/index.ts";
+import { URL_VARIABLE } from "../../daemon/client-variables.ts";
+import type { ClusterStatus } from "../../daemon/status-summary.ts";
+import {
+  addressText,
+  type ClientTls,
+  type Credentials,
+  GRPC_PORT_DEFAULT,
+  HOST_DEFAULT,
+  HTTP_PORT_DEFAULT,
+  RESP_PORT_DEFAULT,
+  type RespAddress,
+  type TargetAddress,
+} from "../../remote/address.ts";
+import { CertificateFailure } from "../../remote/diagnosis.ts";
+import type { ConnectionOptions } from "../options/connection.ts";
+import { credentialsOf, type Side, variableText } from "../options/credentials.ts";
+import { clientTls } from "../options/tls-options.ts";
+import { type ClusterUrl, parseClusterUrl } from "../options/url.ts";
+import { Seed, statusAt } from "./seed.ts";
+
+/** What a command does to the cluster's data, users or membership. */
+export type Effect = "reads" | "changes";
+
+/**
+ * A cluster that a command has named. The methods try the named nodes in turn, and send only requests without effect.
+ * The caller sends its own commands afterwards, so trying the next node can never repeat a write.
+ */
+export interface Cluster {
+  /** The named addresses, without credentials. */
+  readonly name: string;
+  readonly tls: ClientTls | undefined;
+  readonly credentials: Credentials | undefined;
+  /** Adds the certificates and credentials to the address of one of the cluster's nodes. */
+  at(node: { readonly host: string; readonly port: number }): RespAddress;
+  /** Returns a RESP port that replies, with the URL's database. If only one RESP port is named, it is not probed. */
+  resp(): Promise<RespAddress>;
+  /** Like `resp`, for the protocol that `--protocol` selects. */
+  target(): Promise<TargetAddress>;
+  /** Fetches the status of every node. */
+  status(withUsage?: boolean): Promise<ClusterStatus>;
+}
+
+/**
+ * This is the only reader of SHERD_URL, and it requires the command's effect. So no command can change a cluster that
+ * the variable has chosen without naming it first. Any flag with an address replaces the whole variable, including its
+ * credentials. Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE.
+ */
+export function resolveCluster(options: ConnectionOptions, effect: Effect): Cluster {
+  if ((options.host ?? options.port ?? options.httpPort) !== undefined) return clusterAtHost(options);
+  if (options.url !== undefined) return clusterAtUrl(parseClusterUrl(options.url, "--url"), options);
+  const url = variableText(URL_VARIABLE);
+  if (url === undefined) return clusterAtHost(options);
+  const cluster = clusterAtUrl(parseClusterUrl(url, URL_VARIABLE), options);
+  if (effect === "changes") process.stderr.write(`Using the cluster at ${cluster.name}, from ${URL_VARIABLE}.\n`);
+  return cluster;
+}
+
+/** Resolves one side of `sherd copy`, whose options have names such as `fromUser`. */
+export function resolveSide(options: Readonly<Record<Side, string>>, side: Side): Cluster {
+  const own = Object.entries(options).flatMap(([name, value]) =>
+    name.startsWith(side) && name !== side ? [[name.slice(side.length).toLowerCase(), value]] : [],
+  );
+  return clusterAtUrl(parseClusterUrl(options[side], `--${side}`), Object.fromEntries(own) as ConnectionOptions, side);
+}
+
+function accessOf(options: ConnectionOptions, side?: Side): Pick<Cluster, "tls" | "credentials" | "at"> {
+  const access = { tls: clientTls(options, side), credentials: credentialsOf(options, process.env, side) };
+  return { ...access, at: ({ host, port }) => ({ host, port, ...access }) };
+}
+
+/** `--host` comes with the port that the command needs, so there is nothing to find. */
+function clusterAtHost(options: ConnectionOptions): Cluster {
+  const { host = HOST_DEFAULT, port, httpPort, protocol = "resp" } = options;
+  const access = accessOf(options);
+  const namedPort = port ?? httpPort;
+  const targetPort = port ?? (protocol === "grpc" ? GRPC_PORT_DEFAULT : RESP_PORT_DEFAULT);
+  return {
+    ...access,
+    name: namedPort === undefined ? host : addressText({ host, port: namedPort }),
+    resp: () => Promise.resolve(access.at({ host, port: port ?? RESP_PORT_DEFAULT })),
+    target: () => Promise.resolve({ ...access.at({ host, port: targetPort }), protocol }),
+    status: (withUsage = false) => statusAt(access.at({ host, port: httpPort ?? HTTP_PORT_DEFAULT }), withUsage),
+  };
+}
+
+/** An option takes precedence over the URL, and the URL over the variables with credentials. */
+function clusterAtUrl(url: ClusterUrl, options: ConnectionOptions, side?: Side): Cluster {
+  const { nodes, protocol, database, ...inUrl } = url;
+  if (url.tls === true && options.tls === false) {
+    throw new SherdError("SHERD_CONFIG_INVALID", "--no-tls cannot be used with a URL whose scheme requires TLS.");
+  }
+  if (options.protocol === "grpc" && (database ?? 0) !== 0) {
+    throw new SherdError("SHERD_CONFIG_INVALID", `The URL names database ${database}, which needs --protocol resp.`);
+  }
+  const access = accessOf({ ...inUrl, ...options }, side);
+  const seeds = nodes.map((node) => new Seed(access.at(node), protocol));
+  const only = seeds.length === 1 && protocol === "resp" ? seeds[0]?.address : undefined;
+  const resp = async (): Promise<RespAddress> => ({
+    ...(only ?? (await firstReply(seeds, (seed) => seed.resp()))),
+    database,
+  });
+  return {
+    ...access,
+    name: nodes.map(addressText).join(",") + (database === undefined ? "" : `/${database}`),
+    resp,
+    target: async () =>
+      options.protocol === "grpc" ? firstReply(seeds, (seed) => seed.grpc()) : { ...(await resp()), protocol: "resp" },
+    status: (withUsage = false) => firstReply(seeds, (seed) => seed.status(withUsage)),
+  };
+}
+
+/** Moves the node that replies to the front, so that a command that polls waits for a silent node only once. */
+async function firstReply<T>(seeds: Seed[], ask: (seed: Seed) => Promise<T>): Promise<T> {
+  const failures: SherdError[] = [];
+  for (const seed of seeds.slice()) {
+    try {
+      const reply = await ask(seed);
+      seeds.push(...seeds.splice(0, seeds.indexOf(seed)));
+      return reply;
+    } catch (error) {
+      // All nodes have the same users, so another node would only record one more failed login.
+      if (!(error instanceof SherdError) || error.code === "SHERD_NOT_ADMITTED" || seeds.length === 1) throw error;
+      failures.push(error);
+    }
+  }
+  // The code says "unreachable", for which callers wait, unless no node has a failure that waiting can end.
+  const { code } = failures.find((failure) => failure.code === "SHERD_UNREACHABLE") ?? (failures[0] as SherdError);
+  const details = failures.map(({ detail }) => `  ${detail}\n`).join("");
+  const advice = [...new Set(failures.map((failure) => failure.advice))].join(" ");
+  const cause = new AggregateError(failures);
+  const Type = failures.some((failure) => failure instanceof CertificateFailure) ? CertificateFailure : SherdError;
+  throw new Type(code, `None of the ${failures.length} nodes can be used:\n${details}`, { cause, advice });
+}

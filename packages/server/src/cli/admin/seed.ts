@@ -1,0 +1,105 @@
+/** Finds the other ports of a node from the one that a URL names. None of this needs a quorum. */
+import { SherdError } from "../../core/base/index.ts";
+import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
+import type { AskOptions } from "../../daemon/status.ts";
+import type { ClusterStatus } from "../../daemon/status-summary.ts";
+import { addressText, basicAuthorization, type RespAddress, type TargetAddress } from "../../remote/address.ts";
+import { diagnosed } from "../../remote/diagnosis.ts";
+import { openTarget } from "../../remote/index.ts";
+import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
+
+const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
+  tls,
+  authorization: credentials && basicAuthorization(credentials),
+});
+
+/** Fetches the cluster's status through an HTTP port. Throws what `askCluster` and `diagnosed` throw. */
+export async function statusAt(http: RespAddress, withUsage: boolean): Promise<ClusterStatus> {
+  const { askCluster } = await import("../../daemon/status.ts");
+  return diagnosed(http, () => askCluster(http.host, http.port, { ...askOptionsOf(http), withUsage }), "HTTP");
+}
+
+/** Returns the addresses of the node behind an HTTP port, and the ids of its cluster's nodes. */
+async function nodeAt(http: RespAddress): Promise<{ addresses: NodeAddresses; ids: readonly string[] }> {
+  const { askNamedNode } = await import("../../daemon/status.ts");
+  const { id, map } = await diagnosed(http, () => askNamedNode(http.host, http.port, askOptionsOf(http)), "HTTP");
+  const addresses = map.nodes.get(id)?.addresses;
+  if (addresses !== undefined) return { addresses, ids: [...map.nodes.keys()] };
+  throw new SherdError("SHERD_UNREACHABLE", `${addressText(http)}: the node is not a member of a cluster.`);
+}
+
+/**
+ * A node that a URL names. Behind a tunnel or a container's port mapping, the ports that the node announces can lead to
+ * another cluster. They are therefore used only after the node's id has been found there.
+ */
+export class Seed {
+  readonly address: RespAddress;
+  readonly #protocol: "resp" | "http";
+  /** The HTTP port, for as long as it replies. */
+  #http: RespAddress | undefined;
+
+  constructor(address: RespAddress, protocol: "resp" | "http") {
+    this.address = address;
+    this.#protocol = protocol;
+  }
+
+  async status(withUsage: boolean): Promise<ClusterStatus> {
+    if (this.#protocol === "http") return statusAt(this.address, withUsage);
+    const http = this.#http ?? this.#at(await this.#confirm(await askPorts(this.address)), "httpPort");
+    this.#http = undefined;
+    const status = await statusAt(http, withUsage);
+    this.#http = http;
+    return status;
+  }
+
+  async resp(): Promise<RespAddress> {
+    const address = this.#protocol === "resp" ? this.address : this.#at(await this.#portsOverHttp(), "respPort");
+    await mustReply(address);
+    return address;
+  }
+
+  async grpc(): Promise<TargetAddress> {
+    const ports = this.#protocol === "resp" ? await this.#portsOverResp() : await this.#portsOverHttp();
+    const address = { ...this.#at(ports, "grpcPort"), protocol: "grpc" } as const;
+    (await openTarget(address)).close();
+    return address;
+  }
+
+  #at<Name extends string>(ports: { readonly host: string } & Readonly<Record<Name, number>>, name: Name): RespAddress {
+    return { ...this.address, host: ports.host, port: ports[name] };
+  }
+
+  /** Avoids the HTTP port if it can, because the user may lack the permission to read the status. */
+  async #portsOverResp(): Promise<Pick<NodeAddresses, "host" | "grpcPort">> {
+    const ports = await askPorts(this.address);
+    return ports.kind === "direct" ? ports : this.#confirm(ports);
+  }
+
+  async #portsOverHttp(): Promise<NodeAddresses> {
+    const { addresses, ids } = await nodeAt(this.address);
+    if (addresses.httpPort === this.address.port) return { ...addresses, host: this.address.host };
+    return this.#confirm({ ...addresses, kind: "forwarded", id: ids[0] });
+  }
+
+  /** Checks that the HTTP port belongs to the named node's cluster. A load balancer may choose any of its nodes. */
+  async #confirm(ports: NodePorts): Promise<NodeAddresses> {
+    const http = this.#at(ports, "httpPort");
+    const named = addressText(this.address);
+    const { addresses, ids } = await nodeAt(http).catch((cause: unknown) => {
+      if (!(cause instanceof SherdError) || cause.code !== "SHERD_UNREACHABLE") throw cause;
+      const which =
+        ports.kind === "guessed" ? "does not announce its HTTP port, and the usual one" : "replies, but its HTTP port";
+      throw new SherdError(cause.code, `${named} ${which} cannot be used. ${cause.detail}`, {
+        cause,
+        advice: NAME_THE_HTTP_PORT,
+      });
+    });
+    const isSame =
+      ports.id === undefined
+        ? [addresses.respPort, addresses.clusterPort].includes(this.address.port)
+        : ids.includes(ports.id);
+    if (isSame) return { ...addresses, host: http.host, httpPort: http.port };
+    const detail = `The HTTP port of ${named} should be ${addressText(http)}, but another cluster replies there.`;
+    throw new SherdError("SHERD_UNREACHABLE", detail, { advice: NAME_THE_HTTP_PORT });
+  }
+}

@@ -1,0 +1,28 @@
+/** The variables of client commands such as `sherd get`. No setting of a server may have one of these names. */
+
+export const URL_VARIABLE = "SHERD_URL";
+
+/** The variables with a client's credentials and certificates. `from` and `to` are the sides of `sherd copy`. */
+export const ACCESS_VARIABLES = {
+  cluster: {
+    user: "SHERD_USER",
+    password: "SHERD_PASSWORD",
+    ca: "SHERD_CLIENT_CA",
+    cert: "SHERD_CLIENT_CERT",
+    key: "SHERD_CLIENT_KEY",
+  },
+  from: {
+    user: "SHERD_FROM_USER",
+    password: "SHERD_FROM_PASSWORD",
+    ca: "SHERD_FROM_CA",
+    cert: "SHERD_FROM_CERT",
+    key: "SHERD_FROM_KEY",
+  },
+  to: {
+    user: "SHERD_TO_USER",
+    password: "SHERD_TO_PASSWORD",
+    ca: "SHERD_TO_CA",
+    cert: "SHERD_TO_CERT",
+    key: "SHERD_TO_KEY",
+  },
+} as const;
