@@ -1,27 +1,24 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
+import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "./admin/client.ts";
+import { type Outcome, runAdminCommand } from "./admin/outcome.ts";
+import { polling, pollUntil } from "./admin/poll.ts";
 import { registerCompact } from "./cluster/compact.ts";
 import { registerCreate } from "./cluster/create.ts";
 import { registerGrow } from "./cluster/grow.ts";
-import { registerMembers, sendClusterCommand } from "./cluster/members.ts";
+import { registerMembers } from "./cluster/members.ts";
 import { registerRecover } from "./cluster/recover.ts";
 import { registerReshard } from "./cluster/reshard.ts";
 import { registerResume } from "./cluster/resume.ts";
 import { registerVerify } from "./cluster/verify.ts";
-import { runSubcommand } from "./exit.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 
-interface UpgradeOptions extends StatusOptions {
+interface UpgradeOptions extends AdminOptions {
   readonly finish?: boolean;
   readonly without: readonly string[];
 }
 
-/** The interval between status requests. */
-const POLL_MS = 200;
 /** The upgrade has two steps. Each step waits for the nodes to exchange their state, which they do once a second. */
 const FINISH_MS_MAX = 30_000;
 /** After the last restart of an upgrade, leaderships move back to that node, and each group briefly has no leader. */
@@ -32,7 +29,7 @@ export function register(program: Command): void {
   const cluster = program.command("cluster").description("create, resize and upgrade a cluster");
   registerCreate(cluster);
   registerGrow(cluster);
-  addStatusOptions(cluster.command("upgrade"))
+  addAdminOptions(cluster.command("upgrade"))
     .description("show the format level of each node, and what is needed to finish an upgrade")
     .option("--finish", "enable the newest formats; after that, no node can be downgraded")
     .option(
@@ -41,7 +38,7 @@ export function register(program: Command): void {
       (name: string, names: readonly string[]) => [...names, name],
       [],
     )
-    .action((options: UpgradeOptions) => runSubcommand(() => upgrade(options)));
+    .action((options: UpgradeOptions) => runAdminCommand(options, () => upgrade(options)));
   registerMembers(cluster);
   registerReshard(cluster);
   registerRecover(cluster);
@@ -50,77 +47,83 @@ export function register(program: Command): void {
   registerCompact(cluster);
 }
 
-async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
+async function upgrade(options: UpgradeOptions): Promise<Outcome> {
   if (options.finish !== true && options.without.length > 0) {
     throw new SherdError("SHERD_CONFIG_INVALID", "--without requires --finish.");
   }
-  const status = await clusterStatus(options);
-  if (options.finish !== true || isFinished(status)) {
-    process.stdout.write(describe(status));
-    return EXIT.ok;
-  }
-  const refusal = await finish(status, options);
-  if (refusal !== undefined) {
-    process.stderr.write(`Nothing was changed: ${refusal}.\n`);
-    return EXIT.no;
-  }
-  const untilMs = performance.now() + FINISH_MS_MAX;
-  while (performance.now() < untilMs) {
-    const now = await clusterStatus(options);
+  const client = adminClient(options, options.finish === true ? "changes" : "reads");
+  let status = await client.status();
+  if (options.finish !== true || isFinished(status)) return { ok: true, ...fieldsOf(status), lines: describe(status) };
+  const refusal = await pollUntil(
+    { timeoutMs: ELECTION_MS_MAX },
+    () => finish(client, options.without),
+    (reason) => reason?.includes("has no leader") !== true,
+  );
+  if (refusal !== undefined) return { ok: false, problem: `Nothing was changed: ${refusal}.`, ...fieldsOf(status) };
+  for await (const _ of polling({ timeoutMs: FINISH_MS_MAX })) {
+    status = await client.status();
     // The new coordinator must be able to serve the operator's next command.
-    if (isFinished(now) && now.coordinator?.leader !== undefined) {
-      process.stdout.write(describe(now));
-      return EXIT.ok;
-    }
-    await sleep(POLL_MS);
+    if (isFinished(status) && status.coordinator?.leader !== undefined)
+      return { ok: true, ...fieldsOf(status), lines: describe(status) };
   }
-  process.stderr.write(`The upgrade did not finish within ${FINISH_MS_MAX / 1_000} s. ${LATER}\n`);
-  return EXIT.no;
+  const problem = `The upgrade did not finish within ${FINISH_MS_MAX / 1_000} s. ${LATER}`;
+  return { ok: false, problem, ...fieldsOf(status) };
 }
 
 const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
   groups.every(({ level }) => level === LEVEL_NEWEST) && coordinator !== undefined;
 
 /** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
-async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {
+async function finish(client: AdminClient, without: readonly string[]): Promise<string | undefined> {
+  const { nodes } = await client.status();
   const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
   if (node === undefined) return "no reachable node runs this version of sherd: start it on all nodes";
-  const untilMs = performance.now() + ELECTION_MS_MAX;
-  for (;;) {
-    const reply = await sendClusterCommand(node, options, ["FINISH-UPGRADE", ...options.without]);
-    if (!("refusal" in reply)) return undefined;
-    if (!reply.refusal.includes("has no leader") || performance.now() >= untilMs) return reply.refusal;
-    await sleep(POLL_MS);
-  }
+  const answer = await client.call(node, ["CLUSTER", "FINISH-UPGRADE", ...without]);
+  return "refusal" in answer ? answer.refusal : undefined;
 }
 
-function describe(status: ClusterStatus): string {
-  const rows = status.nodes.map(({ name, state, levels }) => {
-    if (state === "unreachable") return [name, state, "?", "?"];
-    return [name, state, `${levels?.newest ?? LEVEL_1}`, `${levels?.marked ?? LEVEL_1}`];
-  });
+const VERDICTS = {
+  finished: [`Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`],
+  blocked: [`Format level ${LEVEL_NEWEST} cannot be enabled yet:`],
+  finishing: [`Format level ${LEVEL_NEWEST} is being enabled. ${LATER}`],
+  ready: [
+    "Every node runs this version, and can still be downgraded to the previous one.",
+    "`sherd cluster upgrade --finish` enables the newest formats and rules out a downgrade.",
+  ],
+};
+
+function stateOf(status: ClusterStatus): keyof typeof VERDICTS {
+  if (isFinished(status)) return "finished";
+  if (status.nodes.some((node) => whatIsMissing(node) !== undefined)) return "blocked";
+  const begun = status.nodes.some(({ levels }) => levels?.least === LEVEL_NEWEST);
+  return begun || status.nodes.every(({ levels }) => levels?.marked === LEVEL_NEWEST) ? "finishing" : "ready";
+}
+
+const fieldsOf = (status: ClusterStatus) => ({
+  state: stateOf(status),
+  targetLevel: LEVEL_NEWEST,
+  nodes: status.nodes.map(({ name, state, levels }) => ({
+    name,
+    state,
+    supportedLevel: state === "unreachable" ? undefined : (levels?.newest ?? LEVEL_1),
+    directoryLevel: state === "unreachable" ? undefined : (levels?.marked ?? LEVEL_1),
+    problem: isFinished(status) ? undefined : whatIsMissing({ state, levels }),
+  })),
+});
+
+function describe(status: ClusterStatus): string[] {
+  const { state, nodes } = fieldsOf(status);
+  const rows = nodes.map((node) => [
+    node.name,
+    node.state,
+    `${node.supportedLevel ?? "?"}`,
+    `${node.directoryLevel ?? "?"}`,
+  ]);
   return [
     ...table([["NODE", "STATE", "SUPPORTED LEVEL", "DIRECTORY LEVEL"], ...rows]),
     "",
-    ...verdict(status),
-    "",
-  ].join("\n");
-}
-
-function verdict(status: ClusterStatus): string[] {
-  if (isFinished(status)) return [`Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`];
-  const missing = status.nodes.flatMap(({ name, ...node }) => {
-    const why = whatIsMissing(node);
-    return why === undefined ? [] : [`${name}: ${why}`];
-  });
-  if (missing.length > 0) return [`Format level ${LEVEL_NEWEST} cannot be enabled yet:`, ...missing];
-  const begun = status.nodes.some(({ levels }) => levels?.least === LEVEL_NEWEST);
-  if (begun || status.nodes.every(({ levels }) => levels?.marked === LEVEL_NEWEST)) {
-    return [`Format level ${LEVEL_NEWEST} is being enabled. ${LATER}`];
-  }
-  return [
-    "Every node runs this version, and can still be downgraded to the previous one.",
-    "`sherd cluster upgrade --finish` enables the newest formats and rules out a downgrade.",
+    ...VERDICTS[state],
+    ...nodes.flatMap(({ name, problem }) => (problem === undefined ? [] : [`${name}: ${problem}`])),
   ];
 }
 

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../daemon/status-summary.ts";
 import { CertificateFailure } from "../remote/diagnosis.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
-import { type Cluster, resolveCluster } from "./admin/address.ts";
+import { type AdminClient, adminClient } from "./admin/client.ts";
+import { Poll } from "./admin/poll.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
@@ -28,12 +28,11 @@ export function register(program: Command): void {
       "also wait until every node is ready and no replica is moving, so that the next node can be restarted",
     )
     .option("--timeout <seconds>", "maximum time to wait", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
-    .action((options: WaitOptions) => runSubcommand(() => waitForCluster(options)));
+    .action((options: WaitOptions) => runSubcommand(() => waitForCluster(adminClient(options, "reads"), options)));
 }
 
-export async function waitForCluster(options: WaitOptions): Promise<ExitCode> {
-  const cluster = resolveCluster(options, "reads");
-  const untilMs = performance.now() + options.timeout * 1_000;
+export async function waitForCluster(cluster: AdminClient, options: WaitOptions): Promise<ExitCode> {
+  const poll = new Poll({ timeoutMs: 1_000 * options.timeout, intervalMs: POLL_MS });
   let waitedFor = "";
   for (;;) {
     const missing = await whatIsMissing(cluster, options);
@@ -42,20 +41,19 @@ export async function waitForCluster(options: WaitOptions): Promise<ExitCode> {
       printReport(options, { ok: true, waitingFor: [] }, [done]);
       return EXIT.ok;
     }
-    if (performance.now() >= untilMs) {
-      process.stderr.write(
-        `Timed out after ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
-      );
-      printReport(options, { ok: false, waitingFor: missing.map(({ who, why }) => ({ name: who, reason: why })) });
-      return EXIT.no;
-    }
     // Only the names are printed, because the reasons contain numbers that change with every poll.
     const names = [
       ...new Set(missing.map(({ who, why, needsAction }) => (needsAction === true ? `${who} (${why})` : who))),
     ].join(", ");
     if (names !== waitedFor) process.stderr.write(`Waiting for ${names}\n`);
     waitedFor = names;
-    await sleep(POLL_MS);
+    if (!(await poll.next())) {
+      process.stderr.write(
+        `Timed out after ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
+      );
+      printReport(options, { ok: false, waitingFor: missing.map(({ who, why }) => ({ name: who, reason: why })) });
+      return EXIT.no;
+    }
   }
 }
 
@@ -69,7 +67,7 @@ interface Missing {
 const hasStoppedEverywhere = ({ replicas }: Pick<GroupSummary, "replicas">): boolean =>
   replicas.length > 0 && replicas.every(({ failedCommand }) => failedCommand !== undefined);
 
-async function whatIsMissing(cluster: Cluster, options: WaitOptions): Promise<Missing[]> {
+async function whatIsMissing(cluster: AdminClient, options: WaitOptions): Promise<Missing[]> {
   let status: ClusterStatus;
   try {
     status = await cluster.status();

@@ -57,6 +57,10 @@ export function resolveCluster(options: ConnectionOptions, effect: Effect): Clus
   return cluster;
 }
 
+/** Returns false if `resolveCluster` would use the default address. */
+export const namesCluster = ({ url, host, port, httpPort }: ConnectionOptions): boolean =>
+  (url ?? host ?? port ?? httpPort ?? variableText(URL_VARIABLE)) !== undefined;
+
 /** Resolves one side of `sherd copy`, whose options have names such as `fromUser`. */
 export function resolveSide(options: Readonly<Record<Side, string>>, side: Side): Cluster {
   const own = Object.entries(options).flatMap(([name, value]) =>

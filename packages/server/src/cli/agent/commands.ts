@@ -2,12 +2,30 @@ import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, removalBlocker } from "../../daemon/agent/index.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
-import { print } from "../../terminal/output.ts";
+import { print, writeText } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
+import { type AdminOptions, addAdminOptions } from "../admin/client.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
+import { printReport } from "../admin/report.ts";
 import { runSubcommand } from "../exit.ts";
-import { addCredentialOptions, type CredentialOptions } from "../options/credentials.ts";
-import { describe, type FoundNode, findNodes, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
-import { type AgentClient, type AgentOptions, addAgentOptions, agentClient } from "./options.ts";
+import {
+  describe,
+  type FoundNode,
+  findNodes,
+  labelOf,
+  nodeFields,
+  nodeRefOf,
+  nodesOf,
+  waitUntilReady,
+} from "./nodes.ts";
+import {
+  type AgentClient,
+  type AgentOptions,
+  addAgentOptions,
+  addMachinesOption,
+  agentClient,
+  announceMachines,
+} from "./options.ts";
 import { readdress } from "./readdress.ts";
 import { checkRestart } from "./restart-guard.ts";
 
@@ -18,21 +36,22 @@ interface RemoveOptions extends AgentOptions {
 }
 
 export function registerAgentCommands(machine: Command): void {
-  const verb = (usage: string, help: string): Command => addAgentOptions(machine.command(usage).description(help));
-  const run = (body: (request: AgentClient, options: AgentOptions) => Promise<ExitCode>, options: AgentOptions) =>
-    runSubcommand(() => body(agentClient(options), options));
+  const reader = (name: string, help: string): Command => addAgentOptions(machine.command(name).description(help));
+  const verb = (name: string, help: string, addOptions = addAgentOptions): Command =>
+    announceMachines(addOptions(machine.command(name).description(help)));
+  const run = (body: (request: AgentClient, options: AgentOptions) => Promise<Outcome>, options: AgentOptions) =>
+    runAdminCommand(options, () => body(agentClient(options), options));
 
-  verb("list", "list the nodes on the hosts; exits with 1 if a host agent is unreachable")
-    .option("--json", "print JSON")
-    .action((options: AgentOptions & { readonly json?: true }) =>
-      run((request) => list(request, options.machines, options.json === true), options),
-    );
+  reader("list", "list the nodes on the hosts; exits with 1 if a host agent is unreachable").action(
+    (options: AgentOptions) => runSubcommand(() => list(agentClient(options), options)),
+  );
   const onNodes = <Options extends AgentOptions>(
     name: string,
     help: string,
-    act: (request: AgentClient, nodes: readonly FoundNode[], options: Options) => Promise<ExitCode>,
+    act: (request: AgentClient, nodes: readonly FoundNode[], options: Options) => Promise<Outcome>,
+    addOptions = addAgentOptions,
   ): Command =>
-    verb(name, help)
+    verb(name, help, addOptions)
       .argument("<what...>", WHAT)
       .action((what: string[], options: Options) =>
         run(async (request) => act(request, await findNodes(request, options.machines, what), options), options),
@@ -44,20 +63,21 @@ export function registerAgentCommands(machine: Command): void {
   onNodes("kill", "kill nodes immediately, even if they hang, and leave them stopped", (request, nodes) =>
     end(request, nodes, "kill"),
   );
-  addCredentialOptions(onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart));
+  onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart, (command) =>
+    addAdminOptions(addMachinesOption(command)),
+  );
   verb("readdress", "restart a cluster's nodes with the new addresses of their hosts, given by --machines")
     .argument("<cluster>", "a cluster such as demo")
     .action((location: string, options: AgentOptions) =>
       run(async (request) => {
         const moved = await readdress(request, options.machines, location);
         if (moved.length > 0) return start(request, moved);
-        print(`No node of ${location} needs a restart.`);
-        return EXIT.ok;
+        return { ok: true, nodes: [], lines: [`No node of ${location} needs a restart.`] };
       }, options),
     );
-  verb("logs", "print the last lines of a node's log")
+  reader("logs", "print the last lines of a node's log")
     .argument("<node>", "a node such as demo/node-1")
-    .action((what: string, options: AgentOptions) => run((request) => logs(request, options.machines, what), options));
+    .action((what: string, options: AgentOptions) => run((request) => logs(request, options, what), options));
   onNodes("remove", "remove stopped nodes from their hosts", (request, nodes, options: RemoveOptions) =>
     remove(request, nodes, options.deleteData === true),
   ).option("--delete-data", "also remove nodes that hold data, and delete the data permanently");
@@ -70,7 +90,8 @@ export function registerAgentCommands(machine: Command): void {
 
 type Listed = { readonly machine: string } & (HostReport | { readonly problem: string });
 
-async function list(request: AgentClient, machines: readonly AgentAddress[], json: boolean): Promise<ExitCode> {
+async function list(request: AgentClient, options: AgentOptions): Promise<ExitCode> {
+  const { machines } = options;
   const nodes: FoundNode[] = [];
   const listed = await Promise.all(
     machines.map(async (machine): Promise<Listed> => {
@@ -86,10 +107,9 @@ async function list(request: AgentClient, machines: readonly AgentAddress[], jso
     }),
   );
   const unreachable = listed.flatMap((one) => ("problem" in one ? [one.problem] : []));
-  if (json) print(JSON.stringify(listed, undefined, 2));
-  else if (nodes.length > 0) for (const line of asTable(nodes)) print(line);
-  else if (unreachable.length === 0) print("There are no nodes. Create a cluster with `sherd cluster create`.");
-  if (!json) for (const problem of unreachable) print(problem);
+  const lines = [...(nodes.length > 0 ? asTable(nodes) : []), ...unreachable];
+  if (lines.length === 0) lines.push("There are no nodes. Create a cluster with `sherd cluster create`.");
+  printReport(options, listed, lines);
   return unreachable.length === 0 ? EXIT.ok : EXIT.no;
 }
 
@@ -119,48 +139,61 @@ function startable(nodes: readonly FoundNode[]): readonly FoundNode[] {
   return left.length > 0 ? left : nodes;
 }
 
-async function start(request: AgentClient, nodes: readonly FoundNode[]): Promise<ExitCode> {
-  await Promise.all(nodes.map((found) => request(found.machine, "start", nodeRefOf(found))));
-  const missing = await waitUntilReady(request, nodes);
-  for (const line of missing) process.stderr.write(`${line}\n`);
-  if (missing.length === 0) print(`${nodes.map(labelOf).join(", ")}: ready`);
-  return missing.length === 0 ? EXIT.ok : EXIT.no;
+type NodesOutcome = Outcome & { readonly nodes: readonly object[] };
+
+function reached(nodes: readonly FoundNode[], state: string, word = state): NodesOutcome {
+  print(`${nodes.map(labelOf).join(", ")}: ${word}`);
+  return { ok: true, nodes: nodes.map((found) => nodeFields(found, state)) };
 }
 
-async function end(request: AgentClient, nodes: readonly FoundNode[], how: "stop" | "kill"): Promise<ExitCode> {
+async function start(request: AgentClient, nodes: readonly FoundNode[]): Promise<NodesOutcome> {
+  await Promise.all(nodes.map((found) => request(found.machine, "start", nodeRefOf(found))));
+  const missing = await waitUntilReady(request, nodes);
+  if (missing.length === 0) return reached(nodes, "ready");
+  const states = new Map(missing.map((found) => [labelOf(found), found.report.state]));
+  return {
+    ok: false,
+    problem: missing.map(describe).join("\n"),
+    nodes: nodes.map((found) => nodeFields(found, states.get(labelOf(found)) ?? "ready")),
+  };
+}
+
+async function end(request: AgentClient, nodes: readonly FoundNode[], how: "stop" | "kill"): Promise<Outcome> {
   await Promise.all(nodes.map((found) => request(found.machine, how, nodeRefOf(found))));
-  print(`${nodes.map(labelOf).join(", ")}: ${how === "stop" ? "stopped" : "killed"}`);
-  return EXIT.ok;
+  return reached(nodes, "stopped", how === "stop" ? "stopped" : "killed");
 }
 
 /** Performs a rolling restart. It ends at the first node that the cluster cannot do without. */
 async function restart(
   request: AgentClient,
   nodes: readonly FoundNode[],
-  options: AgentOptions & CredentialOptions,
-): Promise<ExitCode> {
+  options: AgentOptions & AdminOptions,
+): Promise<Outcome> {
   // On each host, the nodes that are not ready go first, because they would prevent the restart of the others.
   const rank = ({ machine, report }: FoundNode): number =>
     2 * options.machines.indexOf(machine) + Number(report.state === "ready");
+  const restarted: object[] = [];
   for (const found of [...startable(nodes)].sort((a, b) => rank(a) - rank(b))) {
     await checkRestart(found, await findNodes(request, options.machines, [found.location]), options);
     await request(found.machine, "stop", nodeRefOf(found));
-    const code = await start(request, [found]);
-    if (code !== EXIT.ok) return code;
+    const outcome = await start(request, [found]);
+    restarted.push(...outcome.nodes);
+    if (!outcome.ok) return { ...outcome, nodes: restarted };
   }
-  return EXIT.ok;
+  return { ok: true, nodes: restarted };
 }
 
-async function logs(request: AgentClient, machines: readonly AgentAddress[], what: string): Promise<ExitCode> {
+async function logs(request: AgentClient, { machines, json }: AgentOptions, what: string): Promise<Outcome> {
   const [found, ...others] = await findNodes(request, machines, [what]);
   if (found === undefined || others.length > 0) {
     throw new SherdError("SHERD_CONFIG_INVALID", `${what} is a cluster. Name one node, such as ${what}/node-1.`);
   }
-  process.stdout.write((await request(found.machine, "logs", nodeRefOf(found))).text);
-  return EXIT.ok;
+  const { text } = await request(found.machine, "logs", nodeRefOf(found));
+  if (json !== true) writeText(text);
+  return { ok: true, ...nodeRefOf(found), log: text.split("\n").filter((line) => line !== "") };
 }
 
-async function remove(request: AgentClient, nodes: readonly FoundNode[], data: boolean): Promise<ExitCode> {
+async function remove(request: AgentClient, nodes: readonly FoundNode[], data: boolean): Promise<Outcome> {
   // The agents check this too, but some of them would have removed their nodes before another one refuses.
   for (const found of nodes) {
     const why = removalBlocker(found.report, data);
@@ -168,19 +201,22 @@ async function remove(request: AgentClient, nodes: readonly FoundNode[], data: b
   }
   // Remove sequentially, because removing a cluster's last node on a host also deletes the cluster's directory.
   for (const found of nodes) await request(found.machine, "remove", { ...nodeRefOf(found), data });
-  print(`${nodes.map(labelOf).join(", ")}: removed`);
-  return EXIT.ok;
+  return reached(nodes, "removed");
 }
 
-async function shutdown(request: AgentClient, machines: readonly AgentAddress[], nodes: boolean): Promise<ExitCode> {
+async function shutdown(request: AgentClient, machines: readonly AgentAddress[], nodes: boolean): Promise<Outcome> {
   const ended = await Promise.allSettled(
     machines.map(async (machine) => {
       const { stopped } = await request(machine, "shutdown", { nodes });
       print(
         `${formatAgentAddress(machine)}: agent stopped${nodes ? `; nodes stopped: ${stopped}` : "; its nodes keep running"}`,
       );
+      return { machine: formatAgentAddress(machine), nodesStopped: stopped };
     }),
   );
-  for (const result of ended) if (result.status === "rejected") throw result.reason;
-  return EXIT.ok;
+  const agents = ended.map((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
+  return { ok: true, agents };
 }

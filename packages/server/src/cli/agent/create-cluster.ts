@@ -11,7 +11,7 @@ import {
 import { type ClusterFile, checkClusterFile, type PortName } from "../../daemon/cluster-file.ts";
 import { type HostLayout, withAssignment } from "../../daemon/host-layout.ts";
 import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
-import { type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
+import { describe, type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
 export interface CreationRequest extends HostLayout {
@@ -101,7 +101,7 @@ export class ClusterCreation {
     if (!interrupted()) await this.#startAll(nodes);
     const missing = interrupted() ? [] : await waitUntilReady(this.#request, nodes, interrupted);
     if (interrupted()) throw new SherdError("SHERD_INTERRUPTED", `${location} was not ready yet.`);
-    if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.join("; "));
+    if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.map(describe).join("; "));
   }
 
   /** Removes what this attempt created, unless it may hold data. Returns a message about the outcome. */

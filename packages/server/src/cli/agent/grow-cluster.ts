@@ -4,7 +4,7 @@ import { type ClusterFileNode, nameSchema } from "../../daemon/cluster-file.ts";
 import { checkNodeCount, type HostLayout, portsOf, takePorts } from "../../daemon/host-layout.ts";
 import type { NodeSummary } from "../../daemon/status-summary.ts";
 import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
-import { type FoundNode, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
+import { describe, type FoundNode, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";
 
 export type Member = Pick<NodeSummary, "name" | "addresses" | "state" | "leaving" | "zone">;
@@ -167,6 +167,6 @@ async function startNew(
   const fresh = all.filter((found) => found.location === location && !found.report.begun);
   await Promise.all(fresh.map((found) => request(found.machine, "start", nodeRefOf(found))));
   const missing = await waitUntilReady(request, fresh);
-  if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.join("; "));
+  if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.map(describe).join("; "));
   return fresh;
 }

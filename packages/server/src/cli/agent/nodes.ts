@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../../core/base/index.ts";
 import {
   type AgentAddress,
@@ -8,6 +7,7 @@ import {
   STATE_PHRASES,
 } from "../../daemon/agent/index.ts";
 import type { ClusterFile } from "../../daemon/cluster-file.ts";
+import { pollUntil } from "../admin/poll.ts";
 import type { AgentClient } from "./options.ts";
 
 /** A node, with the host and the cluster that it belongs to. */
@@ -25,6 +25,11 @@ export const nodeRefOf = ({ location, report }: FoundNode): { location: string; 
   location,
   name: report.name,
 });
+
+/** A node as `--json` reports it. */
+export function nodeFields(found: FoundNode, state: string): object {
+  return { ...nodeRefOf(found), machine: agentOf(found), state, addresses: found.report.addresses };
+}
 
 export const nodesOf = (machine: AgentAddress, { clusters }: HostReport): FoundNode[] =>
   clusters.flatMap(({ location, file, nodes }) => nodes.map((report) => ({ machine, location, file, report })));
@@ -62,35 +67,32 @@ export async function findNodes(
   return all.filter((found) => wanted.includes(found.location) || wanted.includes(labelOf(found)));
 }
 
-/** The interval between status requests. */
-const POLL_MS = 250;
 /** Allows for replaying a long write-ahead log. */
 const READY_MS_MAX = 120_000;
 /** The wait is abandoned after a node has exited this many times in a row without becoming ready. */
 const FAILURES_MAX = 3;
 
 /**
- * Waits until all nodes are ready, a node cannot become ready, the time is up, or `isCancelled` returns true. Returns a
- * message for each node that is not ready.
+ * Waits until all nodes are ready, a node cannot become ready, the time is up, or `isCancelled` returns true. Returns
+ * the nodes that are not ready.
  */
 export async function waitUntilReady(
   request: AgentClient,
   nodes: readonly FoundNode[],
   isCancelled: () => boolean = () => false,
-): Promise<string[]> {
+): Promise<FoundNode[]> {
   const machines = [...new Set(nodes.map(({ machine }) => machine))];
   const labels = new Set(nodes.map(labelOf));
-  const untilMs = performance.now() + READY_MS_MAX;
-  for (;;) {
-    const waited = (await allNodes(request, machines)).filter((found) => labels.has(labelOf(found)));
-    const missing = waited.filter(({ report }) => report.state !== "ready");
-    const hopeless = missing.some(
-      ({ report: { state, failures } }) => state === "refused" || state === "waiting" || failures >= FAILURES_MAX,
-    );
-    if (missing.length === 0 || hopeless || isCancelled() || performance.now() >= untilMs) return missing.map(describe);
-    await sleep(POLL_MS);
-  }
+  const isMissing = (found: FoundNode): boolean => labels.has(labelOf(found)) && found.report.state !== "ready";
+  return pollUntil(
+    { timeoutMs: READY_MS_MAX },
+    async () => (await allNodes(request, machines)).filter(isMissing),
+    (missing) => missing.length === 0 || missing.some(isHopeless) || isCancelled(),
+  );
 }
+
+const isHopeless = ({ report: { state, failures } }: FoundNode): boolean =>
+  state === "refused" || state === "waiting" || failures >= FAILURES_MAX;
 
 /** Matches a problem that describes an exit. An agent goes on reporting it while the node's next process runs. */
 const PAST_EXIT = /^(?:was killed|exited)\b/;

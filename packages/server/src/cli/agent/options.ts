@@ -12,17 +12,28 @@ import { hostSchema } from "../../daemon/cluster-file.ts";
 import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
 import { type ClientTls } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";
+import { addJsonOption, type ReportOptions } from "../admin/report.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "../options/tls-options.ts";
 
 /** The options of a subcommand that sends requests to host agents. */
-export interface AgentOptions extends TlsOptions {
+export interface AgentOptions extends TlsOptions, ReportOptions {
   readonly machines: readonly AgentAddress[];
 }
 
-export function addAgentOptions(command: Command): Command {
+export const addAgentOptions = (command: Command): Command => addJsonOption(addTlsOptions(addMachinesOption(command)));
+
+export function addMachinesOption(command: Command): Command {
   const here = `127.0.0.1:${AGENT_PORT_DEFAULT}`;
-  return addTlsOptions(command.addOption(machinesOption().default(parseMachines(here), here)));
+  return command.addOption(machinesOption().default(parseMachines(here), here));
 }
+
+/** Makes a command name its hosts before it changes them, if the variable has chosen them. */
+export const announceMachines = (command: Command): Command =>
+  command.hook("preAction", () => {
+    if (command.getOptionValueSource("machines") !== "env") return;
+    const hosts = command.opts<AgentOptions>().machines.map(formatAgentAddress).join(",");
+    process.stderr.write(`Using the host agents at ${hosts}, from ${MACHINES_VARIABLE}.\n`);
+  });
 
 export const machinesOption = (): Option =>
   new Option("--machines <address,...>", "addresses of the host agents")

@@ -1,18 +1,18 @@
 /** Decides whether a node may restart. The agents know only their own processes, so the cluster is asked too. */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import { SherdError } from "../../core/base/index.ts";
 import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/status-summary.ts";
-import { type CredentialOptions, credentialsOf } from "../options/credentials.ts";
-import { clientTls, type TlsOptions } from "../options/tls-options.ts";
-import { clusterStatus } from "../status.ts";
+import { namesCluster } from "../admin/address.ts";
+import { Poll } from "../admin/poll.ts";
+import type { ConnectionOptions } from "../options/connection.ts";
+import { credentialsOf } from "../options/credentials.ts";
+import { clientTls } from "../options/tls-options.ts";
+import { clusterOf } from "./cluster-access.ts";
 import { agentOf, describe, type FoundNode, labelOf } from "./nodes.ts";
 
-type Access = TlsOptions & CredentialOptions;
-
-const POLL_MS = 250;
 /** Running nodes get this long to become ready, because the previous restart causes elections and some catching up. */
 const SETTLE_MS_MAX = 30_000;
 
@@ -23,7 +23,11 @@ const ACCESS = "Give this command the same password and certificates as `sherd s
  * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum. `hosted` has the nodes of its
  * cluster that are on the hosts of the command line, even those that have been removed.
  */
-export async function checkRestart(node: FoundNode, hosted: readonly FoundNode[], access: Access): Promise<void> {
+export async function checkRestart(
+  node: FoundNode,
+  hosted: readonly FoundNode[],
+  access: ConnectionOptions,
+): Promise<void> {
   const { name } = node.report;
   const listed = hosted.filter(({ report }) => report.removed !== true);
   const state = listed.find(({ report }) => report.name === name)?.report.state;
@@ -34,34 +38,32 @@ export async function checkRestart(node: FoundNode, hosted: readonly FoundNode[]
   const away = others.find(({ report }) => report.state !== "ready");
   if (away !== undefined) throw refusal(node, `another node is not ready: ${describe(away)}`);
   if (!votes) return;
-  const untilMs = performance.now() + SETTLE_MS_MAX;
-  for (;;) {
-    let status: ClusterStatus;
-    try {
-      status = await statusFrom(node, access);
-    } catch (error) {
-      if (!(error instanceof SherdError) || error.code === "SHERD_CONFIG_INVALID") throw error;
-      return checkWithoutStatus(node, hosted, access, error.detail);
-    }
+  let cluster: Awaited<ReturnType<typeof clusterOf>>;
+  try {
+    cluster = await connect(node, access);
+  } catch (error) {
+    if (!(error instanceof SherdError) || error.code === "SHERD_CONFIG_INVALID" || namesCluster(access)) throw error;
+    return checkWithoutStatus(node, hosted, access, error.detail);
+  }
+  const poll = new Poll({ timeoutMs: SETTLE_MS_MAX });
+  for (let { status } = cluster; ; status = await cluster.client.status()) {
     const needed = neededNodes(status, name);
     if (needed.length === 0) return;
-    if (needed.some((one) => one.state === "unreachable") || performance.now() >= untilMs) {
+    if (needed.some((one) => one.state === "unreachable") || !(await poll.next())) {
       throw refusal(node, `the cluster could lose a quorum: ${needed.map(describeNeeded).join("; ")}.`);
     }
-    await sleep(POLL_MS);
   }
 }
 
 /** The agents may use TLS although the HTTP ports do not. A password that was given with TLS is never sent without it. */
-async function statusFrom({ report }: FoundNode, access: Access): Promise<ClusterStatus> {
-  const { host, httpPort } = report.addresses;
+async function connect(node: FoundNode, access: ConnectionOptions): ReturnType<typeof clusterOf> {
   try {
-    return await clusterStatus({ ...access, host, httpPort });
+    return await clusterOf(node, access);
   } catch (error) {
     const isPlain =
       error instanceof SherdError && error.code === "SHERD_TLS_MISMATCH" && clientTls(access) !== undefined;
-    if (!isPlain || credentialsOf(access) !== undefined) throw error;
-    return clusterStatus({ host, httpPort });
+    if (!isPlain || namesCluster(access) || credentialsOf(access) !== undefined) throw error;
+    return clusterOf(node, { tls: false });
   }
 }
 
@@ -95,7 +97,7 @@ const describeNeeded = ({ name, addresses, state }: NodeSummary): string =>
 async function checkWithoutStatus(
   node: FoundNode,
   hosted: readonly FoundNode[],
-  access: Access,
+  access: ConnectionOptions,
   cause: string,
 ): Promise<void> {
   const listed = hosted.filter(({ report }) => report.removed !== true);
@@ -116,7 +118,7 @@ async function checkWithoutStatus(
 }
 
 /** The agents may use TLS although the HTTP ports do not, so both ways are tried. The request carries no secret. */
-async function reportsReady({ host, httpPort: port }: ClusterFileNode, access: Access): Promise<boolean> {
+async function reportsReady({ host, httpPort: port }: ClusterFileNode, access: ConnectionOptions): Promise<boolean> {
   const request = { host, port, path: "/readyz", timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
   for (const tls of new Set([clientTls(access), undefined])) {
     const [reply] = await Promise.allSettled([sendHttpRequest({ ...request, tls })]);

@@ -1,32 +1,31 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { RespError } from "@sherd/client";
+import { type RespConnection, RespError } from "@sherd/client";
 import type { Command } from "commander";
 import { firstLevelOf } from "../../core/base/index.ts";
 import { type FullCompactionStatus, isCompacting } from "../../core/env/index.ts";
 import { type ClusterStatus, needsUpgradeTo } from "../../daemon/status-summary.ts";
 import { withTimeout } from "../../daemon/timeout.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { countOf, describeSize, formatNumber, print } from "../../terminal/output.ts";
-import { runSubcommand } from "../exit.ts";
-import { credentialsOf } from "../options/credentials.ts";
+import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "../admin/client.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
+import { Poll } from "../admin/poll.ts";
 import { integerIn } from "../options/options.ts";
-import { clientTls } from "../options/tls-options.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "../status.ts";
 
-interface CompactOptions extends StatusOptions {
+interface CompactOptions extends AdminOptions {
   readonly stop?: true;
   readonly timeout: number;
 }
 
 type Member = ClusterStatus["nodes"][number];
 
-const POLL_MS = 250;
-const PROGRESS_INTERVAL_MS = 2_000;
+interface NodeResult extends Partial<FullCompactionStatus> {
+  readonly problems: readonly string[];
+}
+
 const TIMEOUT_SECONDS_DEFAULT = 600;
 const TIMEOUT_SECONDS_MAX = 86_400;
 
 export function registerCompact(cluster: Command): void {
-  addStatusOptions(cluster.command("compact"))
+  addAdminOptions(cluster.command("compact"))
     .description("compress the SSTables of all nodes and drop deleted rows now; exits with 1 if that is incomplete")
     .option("--stop", "stop a compaction, which otherwise continues when this command is interrupted")
     .option(
@@ -35,30 +34,34 @@ export function registerCompact(cluster: Command): void {
       integerIn(1, TIMEOUT_SECONDS_MAX),
       TIMEOUT_SECONDS_DEFAULT,
     )
-    .action((options: CompactOptions) => runSubcommand(() => compact(options)));
+    .action((options: CompactOptions) => runAdminCommand(options, () => compact(options)));
 }
 
-async function compact(options: CompactOptions): Promise<ExitCode> {
-  const status = await clusterStatus(options);
-  if (needsUpgradeTo(firstLevelOf("compressesTables"), status)) {
-    process.stderr.write("SSTables are compressed only after `sherd cluster upgrade --finish`.\n");
-    return EXIT.no;
-  }
+async function compact(options: CompactOptions): Promise<Outcome> {
+  const client = adminClient(options, "changes");
+  const status = await client.status();
+  if (needsUpgradeTo(firstLevelOf("compressesTables"), status))
+    return { ok: false, problem: "SSTables are compressed only after `sherd cluster upgrade --finish`." };
   const results = status.nodes.map(async (node) => {
-    // A node that fails must not hide the results of the others.
-    const problems = await compactNode(node, options).catch((error: Error) => [error.message]);
-    for (const problem of problems) print(`INCOMPLETE: ${node.name}: ${problem}`);
-    return problems;
+    const result = await resultOf(client, node, options);
+    for (const problem of result.problems) print(`INCOMPLETE: ${node.name}: ${problem}`);
+    return { name: node.name, ...result };
   });
-  return (await Promise.all(results)).flat().length === 0 ? EXIT.ok : EXIT.no;
+  const nodes = await Promise.all(results);
+  return { ok: nodes.every(({ problems }) => problems.length === 0), nodes };
 }
 
-/** Prints the node's result, and returns its problems. */
-async function compactNode({ name, state, addresses }: Member, options: CompactOptions): Promise<string[]> {
-  if (state === "unreachable") return ["It cannot be reached. Run this command again when it is back."];
-  const { openConnection } = await import("../../remote/resp.ts");
-  const { host, respPort: port } = addresses;
-  const connection = await openConnection({ host, port, tls: clientTls(options), credentials: credentialsOf(options) });
+async function resultOf(client: AdminClient, node: Member, options: CompactOptions): Promise<NodeResult> {
+  if (node.state === "unreachable")
+    return { problems: ["It cannot be reached. Run this command again when it is back."] };
+  // A node that fails must not hide the results of the others.
+  return client
+    .withConnection(node, (connection) => compactNode(node.name, connection, options))
+    .catch((error: Error) => ({ problems: [error.message] }));
+}
+
+/** Prints the node's result, and returns it. */
+async function compactNode(name: string, connection: RespConnection, options: CompactOptions): Promise<NodeResult> {
   const timeoutMs = 1_000 * options.timeout;
   const send = async (subcommand: string): Promise<FullCompactionStatus> => {
     const call = connection.call(["SHERD.COMPACT", subcommand]);
@@ -67,20 +70,16 @@ async function compactNode({ name, state, addresses }: Member, options: CompactO
     if (reply instanceof RespError) throw reply;
     return JSON.parse(Buffer.from(reply as Uint8Array).toString()) as FullCompactionStatus;
   };
-  try {
-    if (options.stop === true) {
-      const status = await send("STOP");
-      print(
-        `${name}: ${status.state === "stopped" ? `stopped after ${progressOf(status)}` : "no compaction is running"}`,
-      );
-      return [];
-    }
-    const status = await follow(name, send, timeoutMs);
-    print(`${name}: ${progressOf(status)}`);
-    return problemsOf(status);
-  } finally {
-    connection.destroy();
+  if (options.stop === true) {
+    const status = await send("STOP");
+    print(
+      `${name}: ${status.state === "stopped" ? `stopped after ${progressOf(status)}` : "no compaction is running"}`,
+    );
+    return { ...status, problems: [] };
   }
+  const status = await follow(name, send, timeoutMs);
+  print(`${name}: ${progressOf(status)}`);
+  return { ...status, problems: problemsOf(status) };
 }
 
 /** Starts a compaction or joins the running one. Returns its last status. */
@@ -90,17 +89,13 @@ async function follow(
   timeoutMs: number,
 ): Promise<FullCompactionStatus> {
   let status = await send("START");
-  let [changedMs, shownMs] = [performance.now(), performance.now()];
-  while (isCompacting(status) && performance.now() - changedMs < timeoutMs) {
-    if (performance.now() - shownMs >= PROGRESS_INTERVAL_MS) {
-      shownMs = performance.now();
-      const progress = status.tables === 0 ? "waiting for a regular compaction" : progressOf(status);
-      process.stderr.write(`compact: ${name}: ${progress}${status.state === "waiting" ? ", waiting" : ""}\n`);
-    }
-    await sleep(POLL_MS);
+  const poll = new Poll({ timeoutMs });
+  while (isCompacting(status) && (await poll.next())) {
+    const progress = status.tables === 0 ? "waiting for a regular compaction" : progressOf(status);
+    poll.notice(`compact: ${name}: ${progress}${status.state === "waiting" ? ", waiting" : ""}`);
     const { tablesDone } = status;
     status = await send("STATUS");
-    if (status.tablesDone !== tablesDone) changedMs = performance.now();
+    if (status.tablesDone !== tablesDone) poll.progressed();
   }
   return status;
 }

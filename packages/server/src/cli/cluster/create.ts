@@ -4,18 +4,18 @@ import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts"
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../daemon/cluster-file.ts";
 import type { HostLayout } from "../../daemon/host-layout.ts";
 import { REPLICAS_DEFAULT } from "../../daemon/local-cluster.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
-import { countOf, formatNumber } from "../../terminal/output.ts";
+import { countOf, formatNumber, writeText } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
+import { addJsonOption, type ReportOptions } from "../admin/report.ts";
 import { ClusterCreation } from "../agent/create-cluster.ts";
-import { type AgentClient, agentClient, machinesOption } from "../agent/options.ts";
-import { runSubcommand } from "../exit.ts";
+import { type AgentClient, agentClient, announceMachines, machinesOption } from "../agent/options.ts";
 import { stoppable } from "../interrupt.ts";
 import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "../options/layout-options.ts";
 import { integerIn, parsePort } from "../options/options.ts";
 import { addTlsOptions, type TlsOptions } from "../options/tls-options.ts";
 
-interface CreateOptions extends TlsOptions, HostLayout, Partial<Record<PortName, number>> {
+interface CreateOptions extends ReportOptions, TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
   readonly shards?: ShardCount;
@@ -24,7 +24,7 @@ interface CreateOptions extends TlsOptions, HostLayout, Partial<Record<PortName,
 
 /** Registers `sherd cluster create`. */
 export function registerCreate(cluster: Command): void {
-  const command = addTlsOptions(cluster.command("create"))
+  const command = addJsonOption(addTlsOptions(announceMachines(cluster.command("create"))))
     .description("create a cluster on hosts that run `sherd machine`; run it again to resume after an interruption")
     .addOption(machinesOption().makeOptionMandatory())
     .requiredOption(
@@ -48,7 +48,7 @@ export function registerCreate(cluster: Command): void {
       parsePort,
     );
   }
-  command.action((options: CreateOptions) => runSubcommand(() => create(options, agentClient(options))));
+  command.action((options: CreateOptions) => runAdminCommand(options, () => create(options, agentClient(options))));
 }
 
 export function parseName(text: string): string {
@@ -57,7 +57,7 @@ export function parseName(text: string): string {
   throw new InvalidArgumentError(`Expected ${validated.error.issues[0]?.message}.`);
 }
 
-async function create(options: CreateOptions, request: AgentClient): Promise<ExitCode> {
+async function create(options: CreateOptions, request: AgentClient): Promise<Outcome> {
   const { machines, storageLoc: location, replicas, nodesPerHost, zones } = options;
   const shards = initialShards(options, machines.length, replicas);
   const ports = { ...DEFAULT_PORTS };
@@ -71,7 +71,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Exi
     nodesPerHost,
     zones,
   });
-  process.stdout.write(describePlan(location, creation.file, machines.length));
+  writeText(describePlan(location, creation.file, machines.length));
   let interrupted = false;
   const stop = (): void => {
     interrupted = true;
@@ -84,8 +84,9 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Exi
       throw error;
     }
   });
-  process.stdout.write(describeNodes(creation.file));
-  return EXIT.ok;
+  writeText(describeNodes(creation.file));
+  const hostsAtRisk = [...shardsStoppedBy(creation.file)].map(([host, shardsStopped]) => ({ host, shardsStopped }));
+  return { ok: true, location, shards, replicas, nodes: creation.file.nodes, hostsAtRisk };
 }
 
 /** Describes the planned cluster and which host failures it tolerates. */

@@ -2,6 +2,7 @@
 
 import { SherdError } from "../../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
+import { print } from "../../terminal/output.ts";
 
 /** A lost node stays in the map under this suffix while its successor copies the data. No command applies to it. */
 const hasSuccessor = ({ name, leaving }: NodeSummary): boolean =>
@@ -19,9 +20,9 @@ export function listMachine(status: ClusterStatus, machine: string): NodeSummary
     throw new SherdError("SHERD_CONFIG_INVALID", `The cluster has no machine ${machine}.`, { advice });
   }
   const list = nodes.map(({ name, state }) => `${name} (${state})`).join(", ");
-  process.stdout.write(`The machine ${machine} has ${nodes.length === 1 ? "the node" : "the nodes"} ${list}.\n`);
+  print(`The machine ${machine} has ${nodes.length === 1 ? "the node" : "the nodes"} ${list}.`);
   if (nodes.some(({ isMachineAssumed }) => isMachineAssumed)) {
-    process.stdout.write("This is assumed from the nodes' addresses, and can be wrong in containers and behind NAT.\n");
+    print("This is assumed from the nodes' addresses, and can be wrong in containers and behind NAT.");
   }
   return nodes;
 }

@@ -1,4 +1,4 @@
-import { type GroupId, META_GROUP } from "../../core/base/index.ts";
+import { type GroupId, META_GROUP, type NodeId } from "../../core/base/index.ts";
 import { type ClusterMap, shardInfoOf, slotCountOf } from "../../core/replication/cluster/index.ts";
 import type { GroupPlan, RecoveryOutcome, RecoveryPlan } from "../../core/replication/recovery/index.ts";
 import { describeRange } from "../../terminal/output.ts";
@@ -59,6 +59,21 @@ export function describePlan({ before, lost, groups, diverged }: RecoveryPlan): 
     ),
     "",
   ].join("\n");
+}
+
+/** The plan as `--json` reports it. */
+export function planFields({ before, lost, groups, diverged }: RecoveryPlan): object {
+  const nodeName = (node: NodeId): string => before.nodes.get(node)?.name ?? node;
+  return {
+    lost: lost.map(({ name }) => name),
+    groups: groups.map(({ group, kind, survivor }) => ({
+      group,
+      slots: shardInfoOf(before, group)?.slots ?? [],
+      hasQuorum: kind === "intact",
+      survivor: survivor && { node: nodeName(survivor.node), keys: survivor.keys, logTimeMs: survivor.logTimeMs },
+    })),
+    diverged: diverged.map(({ group, node }) => ({ group, node: nodeName(node) })),
+  };
 }
 
 function describeRecovered({ recovery, nodes }: ClusterMap): string {

@@ -3,26 +3,24 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { clusterId, SherdError } from "../../core/base/index.ts";
-import type { RecoveryOutcome, RecoveryStep } from "../../core/replication/recovery/index.ts";
+import type { RecoveryOutcome, RecoveryPlan, RecoveryStep } from "../../core/replication/recovery/index.ts";
 import type { NodeSummary } from "../../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { EXIT } from "../../terminal/exit-codes.ts";
+import { writeText } from "../../terminal/output.ts";
+import { type AdminClient, type AdminOptions, addAdminOptions, adminClient, type TextAnswer } from "../admin/client.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
+import { Poll } from "../admin/poll.ts";
 import { confirm } from "../confirm.ts";
-import { runSubcommand } from "../exit.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "../status.ts";
 import { expandMachines } from "./machine-nodes.ts";
-import { sendClusterCommand } from "./members.ts";
-import { describeOutcome, describePlan } from "./recover-text.ts";
+import { describeOutcome, describePlan, planFields } from "./recover-text.ts";
 
-interface RecoverOptions extends StatusOptions {
+interface RecoverOptions extends AdminOptions {
   readonly lost?: readonly string[];
   readonly yes?: true;
   readonly cancel?: true;
   readonly timeout: number;
 }
 
-type Answer = Awaited<ReturnType<typeof sendClusterCommand>>;
-
-const POLL_MS = 200;
 /**
  * A node that has just started delays commands for 3 s. A node that the recovery has halted may have to read its whole
  * log.
@@ -31,13 +29,13 @@ const REPLY_MS_MAX = 30_000;
 const NOTICE_MS = 5_000;
 
 export function registerRecover(cluster: Command): void {
-  addStatusOptions(cluster.command("recover"))
+  addAdminOptions(cluster.command("recover"))
     .description("bring the cluster back after a shard has lost its quorum for good; writes may be lost")
     .option("--lost <names>", "the nodes or machines that will never return, separated by commas", parseNames)
     .option("--yes", "carry out the plan without asking")
     .addOption(new Option("--cancel", "resume the nodes that an interrupted recovery has halted").conflicts("lost"))
     .option("--timeout <seconds>", "how long to wait for the nodes", parseSeconds, 300)
-    .action((options: RecoverOptions) => runSubcommand(() => recover(options)));
+    .action((options: RecoverOptions) => runAdminCommand(options, () => recover(options)));
 }
 
 function parseNames(text: string, earlier: readonly string[] = []): string[] {
@@ -51,7 +49,7 @@ export function parseSeconds(text: string): number {
   return Number(text);
 }
 
-async function recover(options: RecoverOptions): Promise<ExitCode> {
+async function recover(options: RecoverOptions): Promise<Outcome> {
   if (options.cancel !== true && options.lost === undefined) {
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
@@ -59,36 +57,45 @@ async function recover(options: RecoverOptions): Promise<ExitCode> {
     );
   }
   const { recoverCluster } = await import("../../core/replication/recovery/index.ts");
-  const status = await clusterStatus(options);
+  const client = adminClient(options, "changes");
+  const status = await client.status();
   const lost = options.lost === undefined ? "cancel" : expandMachines(status, options.lost);
   const reachable = status.nodes.filter(({ state }) => state !== "unreachable");
-  const operator = new Operator(options, reachable);
+  const operator = new Operator(client, options, reachable);
   const steps = recoverCluster({ reachable, lost, newId: clusterId(randomBytes(20).toString("hex")) });
   for (;;) {
     const step = steps.next();
-    if (step.done === true) return report(step.value);
+    if (step.done === true) return report(step.value, operator.plan);
     await operator.carryOut(step.value);
   }
 }
 
-function report(outcome: RecoveryOutcome): ExitCode {
+function report(outcome: RecoveryOutcome, plan: RecoveryPlan | undefined): Outcome {
   const isDone = outcome.kind === "recovered" || outcome.kind === "cancelled" || outcome.kind === "unneeded";
-  (isDone ? process.stdout : process.stderr).write(`${describeOutcome(outcome)}\n`);
-  if (isDone) return EXIT.ok;
-  return outcome.kind === "interrupted" ? EXIT.error : EXIT.no;
+  const emptiedSlots = outcome.kind === "recovered" ? (outcome.map.recovery?.emptied ?? []) : undefined;
+  const fields = { ok: isDone, state: outcome.kind, plan: plan && planFields(plan), emptiedSlots };
+  if (isDone) return { ...fields, lines: [describeOutcome(outcome)] };
+  return {
+    ...fields,
+    problem: describeOutcome(outcome),
+    exitCode: outcome.kind === "interrupted" ? EXIT.error : EXIT.no,
+  };
 }
 
 /** Carries out the steps of the procedure over RESP and the terminal. */
 class Operator {
+  /** The plan that was shown last. */
+  plan: RecoveryPlan | undefined;
+  readonly #client: AdminClient;
   readonly #options: RecoverOptions;
   readonly #nodes: readonly NodeSummary[];
-  /** The time that the operator takes to answer does not count towards the timeout. */
-  #sinceMs: number = performance.now();
-  #noticedMs: number = performance.now();
+  #poll: Poll;
 
-  constructor(options: RecoverOptions, nodes: readonly NodeSummary[]) {
+  constructor(client: AdminClient, options: RecoverOptions, nodes: readonly NodeSummary[]) {
+    this.#client = client;
     this.#options = options;
     this.#nodes = nodes;
+    this.#poll = this.#newPoll();
   }
 
   async carryOut(step: RecoveryStep): Promise<void> {
@@ -96,17 +103,21 @@ class Operator {
       const nodes = step.to.map(({ id }) => this.#nodes.find((node) => node.id === id) as NodeSummary);
       step.result = await Promise.all(nodes.map((node) => this.#send(node, step.args)));
     } else if (step.kind === "confirm") {
-      process.stdout.write(describePlan(step.plan));
+      this.plan = step.plan;
+      writeText(describePlan(step.plan));
       step.result = this.#options.yes === true || (await confirm("recover"));
-      this.#sinceMs = performance.now();
-      this.#noticedMs = this.#sinceMs;
-    } else step.result = await this.#wait(step.reason);
+      // The time that the operator takes to answer does not count towards the timeout.
+      this.#poll = this.#newPoll();
+    } else {
+      this.#poll.notice(step.reason);
+      step.result = await this.#poll.next();
+    }
   }
 
-  async #send(node: NodeSummary, args: readonly string[]): Promise<Answer> {
+  async #send(node: NodeSummary, args: readonly string[]): Promise<TextAnswer> {
     const late = sleep(REPLY_MS_MAX, { refusal: `no reply within ${REPLY_MS_MAX / 1_000} s` }, { ref: false });
     try {
-      const answer = await Promise.race([sendClusterCommand(node, this.#options, ["RECOVER", ...args]), late]);
+      const answer = await Promise.race([this.#client.callForText(node, ["CLUSTER", "RECOVER", ...args]), late]);
       const isOld = "refusal" in answer && /^unknown subcommand/i.test(answer.refusal);
       return isOld ? { refusal: "it runs an older version of sherd. Restart it with this version" } : answer;
     } catch (error) {
@@ -117,13 +128,7 @@ class Operator {
     }
   }
 
-  async #wait(reason: string): Promise<boolean> {
-    const nowMs = performance.now();
-    if (nowMs - this.#noticedMs >= NOTICE_MS) {
-      this.#noticedMs = nowMs;
-      process.stderr.write(`${reason}\n`);
-    }
-    await sleep(POLL_MS);
-    return nowMs - this.#sinceMs < this.#options.timeout * 1_000;
+  #newPoll(): Poll {
+    return new Poll({ timeoutMs: 1_000 * this.#options.timeout, noticeIntervalMs: NOTICE_MS });
   }
 }

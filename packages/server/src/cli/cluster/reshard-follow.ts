@@ -1,12 +1,13 @@
 /** The `--wait` of the commands that move slots. It polls the cluster's status until the move has ended. */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import { type GroupId, type NodeId, SherdError, SLOT_COUNT } from "../../core/base/index.ts";
 import type { SlotMove } from "../../core/replication/cluster/index.ts";
 import type { ReshardSummary } from "../../daemon/reshard-summary.ts";
 import type { ClusterStatus } from "../../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
-import { countOf, print } from "../../terminal/output.ts";
-import { clusterStatus, type StatusOptions } from "../status.ts";
+import { countOf } from "../../terminal/output.ts";
+import { type AdminClient } from "../admin/client.ts";
+import { type Outcome } from "../admin/outcome.ts";
+import { polling } from "../admin/poll.ts";
 import { describeProgress } from "./reshard-text.ts";
 
 const POLL_MS = 1_000;
@@ -26,36 +27,27 @@ interface GivenOrder {
  * Shows the progress until the move is complete or cancelled. `before` is the status from before `order` was given.
  * Without `order`, this follows the move that is running in `before`.
  */
-export async function followMove(options: StatusOptions, before: ClusterStatus, order?: GivenOrder): Promise<ExitCode> {
+export async function followMove(client: AdminClient, before: ClusterStatus, order?: GivenOrder): Promise<Outcome> {
   const tracker = new MoveTracker(before, order);
   const progress = new ProgressPrinter();
-  let status = before;
-  let seenRunningAtMs = performance.now();
-  for (; ; await sleep(POLL_MS)) {
-    status = await statusFromAny(options, status);
+  for await (const poll of polling({ timeoutMs: SILENCE_MS_MAX, intervalMs: POLL_MS })) {
+    const status = await client.statusWithin(SILENCE_MS_MAX, true);
     const state = tracker.observe(status);
     if (state === "complete") {
       const shards = status.groups.filter(({ slots }) => slots.length > 0).length;
-      print(`The move is complete. The cluster has ${countOf(shards, "shard")}.`);
-      return EXIT.ok;
+      return { ok: true, state, shards, lines: [`The move is complete. The cluster has ${countOf(shards, "shard")}.`] };
     }
     if (state === "cancelled") {
-      process.stderr.write(
-        "The move was cancelled before it was complete. `sherd status` shows where the slots are.\n",
-      );
-      return EXIT.no;
+      const problem = "The move was cancelled before it was complete. `sherd status` shows where the slots are.";
+      return { ok: false, state, problem };
     }
     if (status.reshard !== undefined) {
-      seenRunningAtMs = performance.now();
+      poll.progressed();
       progress.show(status.reshard, status);
-    } else if (performance.now() - seenRunningAtMs >= SILENCE_MS_MAX) {
-      const advice =
-        "The move may still be running. `sherd status` shows the unreachable nodes and where the slots are.";
-      throw new SherdError("SHERD_UNREACHABLE", "No node that is known to have the plan of the move replies.", {
-        advice,
-      });
     }
   }
+  const advice = "The move may still be running. `sherd status` shows the unreachable nodes and where the slots are.";
+  throw new SherdError("SHERD_UNREACHABLE", "No node that is known to have the plan of the move replies.", { advice });
 }
 
 /**
@@ -126,21 +118,5 @@ class ProgressPrinter {
     if (state === this.#printed.state && atMs - this.#printed.atMs < PRINT_MS) return;
     this.#printed = { atMs, state };
     process.stderr.write(`${[describeProgress(reshard, rate), ...stuck.map(({ text }) => text)].join("\n")}\n`);
-  }
-}
-
-/** Returns the cluster's status from any node that replies, because the first one may fail during a long move. */
-async function statusFromAny(options: StatusOptions, { nodes }: ClusterStatus): Promise<ClusterStatus> {
-  const untilMs = performance.now() + SILENCE_MS_MAX;
-  const addresses = [options, ...nodes.map((node) => node.addresses)];
-  for (let attempt = 0; ; attempt += 1) {
-    const { host, httpPort } = addresses[attempt % addresses.length] as (typeof addresses)[number];
-    try {
-      return await clusterStatus({ ...options, host, httpPort }, true);
-    } catch (error) {
-      const isSilent = error instanceof SherdError && error.code === "SHERD_UNREACHABLE";
-      if (!isSilent || performance.now() >= untilMs) throw error;
-      await sleep(POLL_MS / addresses.length);
-    }
   }
 }

@@ -1,29 +1,28 @@
+import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  type GroupId,
-  latin1,
-  META_GROUP,
-  rulesAt,
-  SherdError,
-  SLOT_COUNT,
-  type SlotRange,
-} from "../../core/base/index.ts";
+import { type GroupId, latin1, rulesAt, SherdError, SLOT_COUNT, type SlotRange } from "../../core/base/index.ts";
 import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../../core/replication/cluster/index.ts";
 import { bytesOfMoves } from "../../daemon/reshard-summary.ts";
 import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { countOf, describeRange, describeSize, print } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
-import { runSubcommand } from "../exit.ts";
+import {
+  type AdminClient,
+  type AdminOptions,
+  type Answer,
+  addAdminOptions,
+  adminClient,
+  nodeForMapChanges,
+} from "../admin/client.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
 import { parseShardCount, type ShardCount } from "../options/layout-options.ts";
 import { integerIn } from "../options/options.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "../status.ts";
 import { waitForCluster } from "../wait.ts";
-import { callCluster, describeRefusal } from "./members.ts";
+import { isReadOnly, refusalOf } from "./members.ts";
 import { followMove } from "./reshard-follow.ts";
 import { describeDuration } from "./reshard-text.ts";
 
-interface MoveOptions extends StatusOptions {
+interface MoveOptions extends AdminOptions {
   readonly rate?: number;
   readonly wait?: true;
   readonly dryRun?: true;
@@ -45,7 +44,7 @@ const MIB = 1024 * 1024;
 const MOVES_SHOWN_MAX = 20;
 
 function addMoveOptions(command: Command): Command {
-  return addStatusOptions(command)
+  return addAdminOptions(command)
     .option(
       "--rate <MiB/s>",
       `limit for the data that is copied, at least 0.1 (default: ${RESHARD_BYTES_PER_SECOND / MIB})`,
@@ -71,13 +70,14 @@ export function registerReshard(cluster: Command): void {
         "dryRun",
       ]),
     )
-    .action((options: ReshardOptions) => runSubcommand(() => reshard(options)));
+    .action((options: ReshardOptions) => runAdminCommand(options, () => reshard(options)));
   addMoveOptions(cluster.command("move-slots").argument("<range>", "a slot or a range, such as 100-199", parseSlots))
     .description("move a range of slots to another shard")
     .requiredOption("--to <shard>", "number of that shard, as shown by `sherd status`", integerIn(1, 2 ** 32 - 1))
     .action(({ from, to }: SlotRange, options: MoveOptions & { readonly to: number }) =>
-      runSubcommand(() =>
+      runAdminCommand(options, () =>
         move(
+          clientFor(options),
           options,
           ["MOVE-SLOTS", `${from}`, `${to}`, `${options.to}`],
           `Shard ${options.to} owns these slots already.`,
@@ -94,10 +94,12 @@ export function registerReshard(cluster: Command): void {
       ]),
     )
     .addOption(new Option("--cancel", "with --replicas: start no further moves").conflicts(["wait", "dryRun"]))
-    .action((options: RebalanceOptions) => runSubcommand(() => rebalance(options)));
+    .action((options: RebalanceOptions) => runAdminCommand(options, () => rebalance(options)));
 }
 
-async function rebalance(options: RebalanceOptions): Promise<ExitCode> {
+const clientFor = (options: MoveOptions): AdminClient => adminClient(options, options.dryRun ? "reads" : "changes");
+
+async function rebalance(options: RebalanceOptions): Promise<Outcome> {
   if (options.replicas === true) return rebalanceReplicas(options);
   if (options.cancel === true) {
     throw new SherdError(
@@ -106,19 +108,16 @@ async function rebalance(options: RebalanceOptions): Promise<ExitCode> {
     );
   }
   const command = ["REBALANCE", ...(options.by === undefined ? [] : ["BY", options.by])];
-  return move(options, command, "Moving slots would not make the shards much more even.");
+  return move(clientFor(options), options, command, "Moving slots would not make the shards much more even.");
 }
 
-async function rebalanceReplicas(options: RebalanceOptions): Promise<ExitCode> {
+async function rebalanceReplicas(options: RebalanceOptions): Promise<Outcome> {
   const { cancel, dryRun, wait } = options;
-  const status = await clusterStatus(options);
+  const client = clientFor(options);
   const command = ["REBALANCE", "REPLICAS", ...(cancel ? ["CANCEL"] : []), ...(dryRun ? ["DRYRUN"] : [])];
-  const reply = await send(options, status, command);
-  if (reply === undefined) return EXIT.no;
-  if (cancel === true) {
-    print("Cancelled. The moves that have begun will be completed.");
-    return EXIT.ok;
-  }
+  const reply = await send(client, await client.status(), command);
+  if (cancel === true)
+    return { ok: true, state: "cancelled", lines: ["Cancelled. The moves that have begun will be completed."] };
   const [moves = 0, before = 0, after = 0] = (reply as unknown[]).map(Number);
   const sets = `The shards are on ${countOf(before, "set")} of nodes`;
   print(
@@ -126,23 +125,27 @@ async function rebalanceReplicas(options: RebalanceOptions): Promise<ExitCode> {
       ? `Nothing to move. ${sets}.`
       : `${countOf(moves, "replica")} to move. ${sets}, and will be on ${after}.`,
   );
-  if (wait === true) return waitForCluster({ ...options, ready: true, timeout: Number.POSITIVE_INFINITY });
-  if (moves > 0)
-    print(dryRun ? "Nothing was changed." : "They move in the background. `sherd wait --ready` waits for that.");
-  return EXIT.ok;
+  const plan = { replicas: moves, nodeSetsBefore: before, nodeSetsAfter: after };
+  if (wait === true) await waitForCluster(client, { ready: true, timeout: Number.POSITIVE_INFINITY });
+  if (moves === 0) return { ok: true, state: "unchanged", ...plan };
+  if (wait === true) return { ok: true, state: "complete", ...plan };
+  print(dryRun ? "Nothing was changed." : "They move in the background. `sherd wait --ready` waits for that.");
+  return { ok: true, state: dryRun ? "planned" : "started", ...plan };
 }
 
-async function reshardAsRecommended(options: ReshardOptions): Promise<ExitCode> {
-  const { recommendedShards } = await clusterStatus(options);
+const reshardTo = (client: AdminClient, options: MoveOptions, shards: number): Promise<Outcome> =>
+  move(client, options, ["RESHARD", `${shards}`], "The shards have these slots already.");
+
+async function reshardAsRecommended(client: AdminClient, options: ReshardOptions): Promise<Outcome> {
+  const { recommendedShards } = await client.status();
   if (recommendedShards === undefined) {
-    process.stderr.write(
-      "Nothing was changed: a recommendation needs a reply from every node, and the size of the data. Try again when `sherd status` shows both, or give a number.\n",
-    );
-    return EXIT.no;
+    const problem =
+      "Nothing was changed: a recommendation needs a reply from every node, and the size of the data. Try again when `sherd status` shows both, or give a number.";
+    return { ok: false, problem };
   }
   const { shards, text } = recommendedShards;
   print(`Recommended: ${countOf(shards, "shard")}. ${text}`);
-  return reshard({ ...options, shards });
+  return { ...(await reshardTo(client, options, shards)), recommendedShards: shards };
 }
 
 function parseRate(text: string): number {
@@ -158,79 +161,83 @@ function parseSlots(text: string): SlotRange {
   throw new InvalidArgumentError(`Expected a slot or an ascending range of slots between 0 and ${SLOT_COUNT - 1}.`);
 }
 
-async function reshard(options: ReshardOptions): Promise<ExitCode> {
+async function reshard(options: ReshardOptions): Promise<Outcome> {
   const { shards, cancel, wait, rate } = options;
-  if (shards === "recommended") return reshardAsRecommended(options);
-  if (shards !== undefined) return move(options, ["RESHARD", `${shards}`], "The shards have these slots already.");
+  if (shards === "recommended") return reshardAsRecommended(clientFor(options), options);
+  if (shards !== undefined) return reshardTo(clientFor(options), options, shards);
   if (cancel === undefined && (wait === undefined || rate !== undefined)) {
     throw new SherdError("SHERD_CONFIG_INVALID", "Give --shards, --cancel, or only --wait to follow a move.");
   }
-  const status = await clusterStatus(options);
-  if (wait === true) {
-    if (status.reshard !== undefined) return followMove(options, status);
-    print("No slots are being moved.");
-    return EXIT.ok;
-  }
-  if ((await send(options, status, ["CANCEL-RESHARD"])) === undefined) return EXIT.no;
-  print(
-    status.reshard === undefined ? "No slots are being moved." : "Cancelled. The slots that have moved stay there.",
-  );
-  return EXIT.ok;
+  const client = adminClient(options, cancel === true ? "changes" : "reads");
+  const status = await client.status();
+  if (cancel === true) await send(client, status, ["CANCEL-RESHARD"]);
+  if (status.reshard === undefined) return { ok: true, state: "unchanged", lines: ["No slots are being moved."] };
+  if (wait === true) return followMove(client, status);
+  return { ok: true, state: "cancelled", lines: ["Cancelled. The slots that have moved stay there."] };
 }
 
-/** Chooses the node to send orders to, which is the meta group's leader if there is one. */
-function nodeForOrders({ groups, nodes }: ClusterStatus): NodeSummary | undefined {
-  const leader = groups.find(({ group }) => group === META_GROUP)?.leader;
-  const able = nodes.filter(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
-  return able.find(({ name }) => name === leader) ?? able[0];
-}
+const movesSlots = ({ levels }: NodeSummary): boolean => levels !== undefined && rulesAt(levels.newest).movesSlots;
 
-/** Sends a CLUSTER subcommand, and returns its reply. Returns undefined after it has printed a refusal. */
-async function send(options: StatusOptions, status: ClusterStatus, command: readonly string[]): Promise<unknown> {
-  const node = nodeForOrders(status);
+/** Sends a CLUSTER subcommand, and returns its reply. Throws a `Refusal` for an error reply. */
+async function send(client: AdminClient, status: ClusterStatus, command: readonly string[]): Promise<unknown> {
+  const node = nodeForMapChanges(status, movesSlots);
   const result =
     node === undefined || status.coordinator === undefined
       ? { refusal: "slots can move only after the upgrade has been finished: `sherd cluster upgrade --finish`" }
-      : await callCluster(node, options, command);
+      : await callCluster(client, node, command);
   if ("reply" in result) return result.reply;
-  process.stderr.write(`${describeRefusal(result.refusal, status, command)}.\n`);
-  return undefined;
+  throw refusalOf(result.refusal, status, command);
 }
 
-async function move(options: MoveOptions, command: readonly string[], nothingToDo: string): Promise<ExitCode> {
+async function callCluster(client: AdminClient, node: NodeSummary, args: readonly string[]): Promise<Answer> {
+  try {
+    return await client.call(node, ["CLUSTER", ...args]);
+  } catch (error) {
+    if (!(error instanceof ClientError && isReadOnly(args))) throw error;
+    // The client's own message would say that a write may have taken effect.
+    const { host, respPort } = node.addresses;
+    const detail = `${host}:${respPort}: the connection failed while the move was being planned (${error.code}).`;
+    const advice = "Nothing was changed. Run the command again.";
+    throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error, advice });
+  }
+}
+
+async function move(
+  client: AdminClient,
+  options: MoveOptions,
+  command: readonly string[],
+  nothingToDo: string,
+): Promise<Outcome> {
   const { rate, dryRun, wait } = options;
-  const status = await clusterStatus(options, true);
+  const status = await client.status(true);
   const order = [...command, ...(rate === undefined ? [] : ["RATE", `${rate}`])];
   // A dry run validates the order and tells which slots would move. Those are measured before the order is given,
   // because their owners change afterwards.
-  const planned = await sendOrder(options, status, [...order, "DRYRUN"]);
-  if (planned === undefined) return EXIT.no;
-  const slotBytes = await measureSlots(options, status, planned);
-  const moves = dryRun ? planned : await sendOrder(options, status, order);
-  if (moves === undefined) return EXIT.no;
+  const planned = await sendOrder(client, status, [...order, "DRYRUN"]);
+  const slotBytes = await measureSlots(client, status, planned);
+  const moves = dryRun ? planned : await sendOrder(client, status, order);
+  const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
+  const bytes = sumOver(moves, slotBytes) ?? bytesOfMoves(moves, status.groups);
+  const plan = { moves, slots: slotCountOf(moves), bytes, bytesPerSecond: limit };
   if (moves.length === 0) {
     print(`Nothing to move. ${nothingToDo}`);
     // A move that has handed over its last slots still has to delete their old copies.
-    return wait === true && status.reshard !== undefined ? followMove(options, status) : EXIT.ok;
+    if (wait === true && status.reshard !== undefined) return { ...(await followMove(client, status)), ...plan };
+    return { ok: true, state: "unchanged", ...plan };
   }
-  const limit = rate ?? status.reshard?.bytesPerSecond ?? RESHARD_BYTES_PER_SECOND;
-  const bytes = sumOver(moves, slotBytes) ?? bytesOfMoves(moves, status.groups);
   print(...describePlan(moves, status, bytes, limit, dryRun ? moves.length : MOVES_SHOWN_MAX));
-  if (wait === true) return followMove(options, status, { moves, acceptedBy: nodeForOrders(status)?.id });
+  const acceptedBy = nodeForMapChanges(status, movesSlots)?.id;
+  if (wait === true) return { ...(await followMove(client, status, { moves, acceptedBy })), ...plan };
   print(
     dryRun ? "Nothing was changed." : "They move in the background. `sherd cluster reshard --wait` shows the progress.",
   );
-  return EXIT.ok;
+  return { ok: true, state: dryRun ? "planned" : "started", ...plan };
 }
 
-/** Sends an order to move slots, and returns its moves. Returns undefined after it has printed a refusal. */
-async function sendOrder(
-  options: StatusOptions,
-  status: ClusterStatus,
-  order: readonly string[],
-): Promise<SlotMove[] | undefined> {
-  const reply = (await send(options, status, order)) as unknown[][] | undefined;
-  return reply?.map((fields) => {
+/** Sends an order to move slots, and returns its moves. */
+async function sendOrder(client: AdminClient, status: ClusterStatus, order: readonly string[]): Promise<SlotMove[]> {
+  const reply = (await send(client, status, order)) as unknown[][];
+  return reply.map((fields) => {
     const [from, to, source, destination] = fields.map(Number) as [number, number, GroupId, GroupId];
     return { from, to, source, destination };
   });
@@ -241,16 +248,16 @@ async function sendOrder(
  * refuses, for example while a shard has no leader.
  */
 async function measureSlots(
-  options: StatusOptions,
+  client: AdminClient,
   { nodes }: ClusterStatus,
   moves: readonly SlotMove[],
 ): Promise<Map<number, number>> {
   const slotBytes = new Map<number, number>();
-  const node = nodes.find(({ levels }) => levels !== undefined && rulesAt(levels.newest).movesSlots);
+  const node = nodes.find(movesSlots);
   if (node === undefined || moves.length === 0) return slotBytes;
   const first = Math.min(...moves.map(({ from }) => from));
   const last = Math.max(...moves.map(({ to }) => to));
-  const result = await callCluster(node, options, ["SLOT-STATS", "SLOTSRANGE", `${first}`, `${last}`]);
+  const result = await callCluster(client, node, ["SLOT-STATS", "SLOTSRANGE", `${first}`, `${last}`]);
   for (const [slot, metrics] of "reply" in result ? (result.reply as [number, unknown[]][]) : []) {
     const at = metrics.findIndex((name) => name instanceof Uint8Array && latin1(name) === "disk-bytes");
     slotBytes.set(slot, Number(metrics[at + 1]));

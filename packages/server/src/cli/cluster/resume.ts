@@ -1,17 +1,22 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError } from "commander";
 import { type GroupId, META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { FailedCommand } from "../../core/replication/replica/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, type NodeSummary } from "../../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { print } from "../../terminal/output.ts";
+import {
+  type AdminClient,
+  type AdminOptions,
+  addAdminOptions,
+  adminClient,
+  isConnectionFailure,
+  type TextAnswer,
+} from "../admin/client.ts";
+import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
+import { pollUntil } from "../admin/poll.ts";
 import { confirm } from "../confirm.ts";
-import { runSubcommand } from "../exit.ts";
-import { addStatusOptions, clusterStatus, type StatusOptions } from "../status.ts";
-import { sendClusterCommand } from "./members.ts";
 import { parseSeconds } from "./recover.ts";
 
-interface ResumeOptions extends StatusOptions {
+interface ResumeOptions extends AdminOptions {
   readonly shard?: number;
   readonly skip?: true;
   readonly yes?: true;
@@ -27,18 +32,17 @@ interface StoppedShard {
   readonly others: readonly string[];
 }
 
-const POLL_MS = 200;
 const META_ADVICE =
   " Nobody can log in while the meta group is stopped. Delete failed-0-*.json in each data directory, and restart the nodes.";
 
 export function registerResume(cluster: Command): void {
-  addStatusOptions(cluster.command("resume"))
+  addAdminOptions(cluster.command("resume"))
     .description("bring back a shard that has stopped at a failing command, by trying the command again or skipping it")
     .option("--shard <number>", "only this shard", parseShard)
     .option("--skip", "skip the command; if it was acknowledged, its effect is lost")
     .option("--yes", "with --skip: do not ask")
     .option("--timeout <seconds>", "how long to wait for each step", parseSeconds, 120)
-    .action((options: ResumeOptions) => runSubcommand(() => resume(options)));
+    .action((options: ResumeOptions) => runAdminCommand(options, () => resume(options)));
 }
 
 function parseShard(text: string): number {
@@ -47,11 +51,11 @@ function parseShard(text: string): number {
   return Number(text);
 }
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const describe = ({ command, lsn, error }: FailedCommand): string => `${command} at LSN ${lsn} (${error})`;
 
-async function resume(options: ResumeOptions): Promise<ExitCode> {
-  const status = await clusterStatus(options);
+async function resume(options: ResumeOptions): Promise<Outcome> {
+  const client = adminClient(options, "changes");
+  const status = await client.status();
   const groups = allGroupsOf(status).filter(({ group }) => group === (options.shard ?? group));
   if (groups.length === 0) throw new SherdError("SHERD_CONFIG_INVALID", `The cluster has no shard ${options.shard}.`);
   const shards = groups.flatMap((group) => stoppedShardOf(status, group) ?? []);
@@ -61,25 +65,30 @@ async function resume(options: ResumeOptions): Promise<ExitCode> {
     print(
       `No reachable replica${scope} has stopped at a command.${isServing ? "" : " A shard has no leader: see `sherd status`."}`,
     );
-    return isServing ? EXIT.ok : EXIT.no;
+    return { ok: isServing, shards: [] };
   }
   if (options.skip === true && shards.length > 1) {
     const numbers = shards.map(({ group }) => group).join(", ");
     throw new SherdError("SHERD_CONFIG_INVALID", `Shards ${numbers} have stopped, so --skip requires --shard.`);
   }
-  for (const shard of shards) {
+  const report = (resumedCount: number): object[] =>
+    shards.map(({ group, failed, nodes }, at) => ({
+      group,
+      failedCommand: failed,
+      nodes: nodes.map(({ name }) => name),
+      resumed: at < resumedCount,
+    }));
+  for (const [at, shard] of shards.entries()) {
     print(
       `Shard ${shard.group} has stopped on ${shard.nodes.map(({ name }) => name).join(", ")} before ${describe(shard.failed)}.`,
     );
     const problem =
-      (await (options.skip === true ? skip : retry)(shard, options)) ?? (await awaitService(shard, options));
-    if (problem !== undefined) {
-      process.stderr.write(`${problem}\n`);
-      return EXIT.no;
-    }
+      (await (options.skip === true ? skip : retry)(client, shard, options)) ??
+      (await awaitService(client, shard, options));
+    if (problem !== undefined) return { ok: false, problem, shards: report(at) };
     print(`Shard ${shard.group} serves again.`);
   }
-  return EXIT.ok;
+  return { ok: true, shards: report(shards.length) };
 }
 
 function stoppedShardOf(status: ClusterStatus, { group, replicas }: GroupSummary): StoppedShard | undefined {
@@ -91,24 +100,19 @@ function stoppedShardOf(status: ClusterStatus, { group, replicas }: GroupSummary
   return first && { group, failed, nodes: [first, ...rest], others };
 }
 
-const send = (
-  node: NodeSummary,
-  step: string,
-  shard: StoppedShard,
-  options: ResumeOptions,
-): ReturnType<typeof sendClusterCommand> =>
-  sendClusterCommand(node, options, ["RESUME", step, `${shard.group}`, `${shard.failed.lsn}`]);
+const send = (client: AdminClient, node: NodeSummary, step: string, shard: StoppedShard): Promise<TextAnswer> =>
+  client.callForText(node, ["CLUSTER", "RESUME", step, `${shard.group}`, `${shard.failed.lsn}`]);
 
 /** Tries one replica first, so that another failure ends only one node. Returns the problem, if there is one. */
-async function retry(shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
+async function retry(client: AdminClient, shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
   const { entryIndexOf } = await import("../../core/replication/replica/index.ts");
   const [first, ...rest] = shard.nodes;
   print(`Trying the command again on ${first.name}. If it fails, that node exits and must be restarted.`);
-  const answer = await unlessDown(send(first, "RETRY", shard, options));
+  const answer = await unlessDown(send(client, first, "RETRY", shard));
   if (answer !== undefined && "refusal" in answer)
     return `Nothing was changed: ${answer.refusal}.${shard.group === META_GROUP ? META_ADVICE : ""}`;
-  const outcome = await poll(options, async () => {
-    const replica = (await groupNow(shard, options))?.replicas.find(({ node }) => node === first.name);
+  const outcome = await pollUntil({ timeoutMs: 1_000 * options.timeout }, async () => {
+    const replica = (await groupNow(client, shard))?.replicas.find(({ node }) => node === first.name);
     return (
       replica?.failedCommand ?? ((replica?.applied ?? 0) >= entryIndexOf(shard.failed.lsn) ? "applied" : undefined)
     );
@@ -118,14 +122,14 @@ async function retry(shard: StoppedShard, options: ResumeOptions): Promise<strin
   if (outcome !== "applied" && outcome.lsn <= shard.failed.lsn)
     return `${first.name} has stopped again before ${describe(outcome)}. Install a fixed release on all nodes, or pass --skip.`;
   for (const node of rest) {
-    const result = (await unlessDown(send(node, "RETRY", shard, options))) ?? { refusal: "it does not answer" };
+    const result = (await unlessDown(send(client, node, "RETRY", shard))) ?? { refusal: "it does not answer" };
     if ("refusal" in result) print(`${node.name} has not confirmed its retry: ${result.refusal}.`);
   }
   return undefined;
 }
 
 /** Returns the problem, if there is one. */
-async function skip(shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
+async function skip(client: AdminClient, shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
   const { skippedFileOf } = await import("../../core/node/index.ts");
   const [node] = shard.nodes;
   print(
@@ -137,16 +141,16 @@ async function skip(shard: StoppedShard, options: ResumeOptions): Promise<string
     print(`The replicas on ${shard.others.join(", ")} will be discarded and rebuilt, even if they have applied it.`);
   if (options.yes !== true && !(await confirm("skip"))) return "Nothing was changed.";
   const unknown = "It is not known yet whether the command is skipped. Check `sherd status`.";
-  const answer = await unlessDown(send(node, "SKIP", shard, options));
+  const answer = await unlessDown(send(client, node, "SKIP", shard));
   if (answer === undefined || ("refusal" in answer && answer.refusal.startsWith("INDETERMINATE"))) return unknown;
   const decision = async (): Promise<typeof answer | undefined> => {
-    const state = await unlessDown(send(node, "OUTCOME", shard, options));
+    const state = await unlessDown(send(client, node, "OUTCOME", shard));
     // A node that has just restarted replies with LOADING.
     return state !== undefined && ("text" in state ? state.text !== "fencing" : !state.refusal.startsWith("LOADING"))
       ? state
       : undefined;
   };
-  const outcome = "refusal" in answer ? answer : await poll(options, decision);
+  const outcome = "refusal" in answer ? answer : await pollUntil({ timeoutMs: 1_000 * options.timeout }, decision);
   if (outcome === undefined) return unknown;
   if ("refusal" in outcome) return `The command was not skipped: ${outcome.refusal.replace(/\.$/, "")}.`;
   print(
@@ -156,10 +160,14 @@ async function skip(shard: StoppedShard, options: ResumeOptions): Promise<string
 }
 
 /** Waits until a leader has applied its log. Returns the problem, if there is one. */
-async function awaitService(shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
+async function awaitService(
+  client: AdminClient,
+  shard: StoppedShard,
+  options: ResumeOptions,
+): Promise<string | undefined> {
   let logEnd: number | undefined;
-  const outcome = await poll(options, async () => {
-    const { leader, replicas = [] } = (await groupNow(shard, options)) ?? {};
+  const outcome = await pollUntil({ timeoutMs: 1_000 * options.timeout }, async () => {
+    const { leader, replicas = [] } = (await groupNow(client, shard)) ?? {};
     const { applied = 0, lastIndex } = replicas.find(({ node }) => node === leader) ?? {};
     logEnd ??= lastIndex;
     if (logEnd !== undefined && applied >= logEnd) return "serves";
@@ -172,8 +180,8 @@ async function awaitService(shard: StoppedShard, options: ResumeOptions): Promis
     : `Shard ${shard.group} has stopped at a later command: ${describe(outcome)}. Install a fixed release, or skip that command too.`;
 }
 
-async function groupNow(shard: StoppedShard, options: ResumeOptions): Promise<GroupSummary | undefined> {
-  const status = await unlessDown(clusterStatus(options));
+async function groupNow(client: AdminClient, shard: StoppedShard): Promise<GroupSummary | undefined> {
+  const status = await unlessDown(client.status());
   return status && allGroupsOf(status).find(({ group }) => group === shard.group);
 }
 
@@ -182,22 +190,7 @@ async function unlessDown<Result>(request: Promise<Result>): Promise<Result | un
   try {
     return await request;
   } catch (error) {
-    if (error instanceof ClientError || (error instanceof SherdError && error.code === "SHERD_UNREACHABLE"))
-      return undefined;
+    if (isConnectionFailure(error)) return undefined;
     throw error;
   }
-}
-
-/** Returns the first defined result, or undefined after the timeout. */
-async function poll<Result>(
-  { timeout }: ResumeOptions,
-  check: () => Promise<Result | undefined>,
-): Promise<Result | undefined> {
-  const untilMs = performance.now() + timeout * 1_000;
-  while (performance.now() < untilMs) {
-    const result = await check();
-    if (result !== undefined) return result;
-    await sleep(POLL_MS);
-  }
-  return undefined;
 }

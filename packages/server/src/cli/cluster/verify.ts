@@ -1,33 +1,35 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { RespError } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { firstLevelOf, META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch, type Mismatch } from "../../core/replication/cluster/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../daemon/status-summary.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
-import { formatNumber } from "../../terminal/output.ts";
-import { runSubcommand } from "../exit.ts";
-import { credentialsOf } from "../options/credentials.ts";
+import { formatNumber, print } from "../../terminal/output.ts";
+import {
+  type AdminClient,
+  type AdminOptions,
+  addAdminOptions,
+  adminClient,
+  isConnectionFailure,
+  nodeForMapChanges,
+} from "../admin/client.ts";
+import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
+import { Poll, polling } from "../admin/poll.ts";
 import { integerIn } from "../options/options.ts";
-import { clientTls } from "../options/tls-options.ts";
-import { addStatusOptions, clusterStatus, divergedNodes, type StatusOptions } from "../status.ts";
+import { divergedNodes } from "../status.ts";
 
-interface VerifyOptions extends StatusOptions {
+interface VerifyOptions extends AdminOptions {
   readonly list?: true;
   readonly acknowledge?: true;
   readonly timeout: number;
 }
 
-const POLL_MS = 250;
-const PROGRESS_INTERVAL_MS = 2_000;
+/** How long a request is repeated. A node can hold one for 10 s, so this allows for at least two. */
+const ELECTION_MS_MAX = 15_000;
+const ELECTION_ERROR = /^(?:CLUSTERDOWN|INDETERMINATE|LOADING|TRYAGAIN) /;
 const TIMEOUT_SECONDS_DEFAULT = 60;
 const TIMEOUT_SECONDS_MAX = 86_400;
 
-/** The cluster cannot do what was asked, so the result is "not verified". */
-class Refusal extends Error {}
-
 export function registerVerify(cluster: Command): void {
-  addStatusOptions(cluster.command("verify"))
+  addAdminOptions(cluster.command("verify"))
     .description(
       "compare the replicas of all shards now; exits with 1 if there is a mismatch or the check is incomplete",
     )
@@ -39,30 +41,25 @@ export function registerVerify(cluster: Command): void {
       integerIn(1, TIMEOUT_SECONDS_MAX),
       TIMEOUT_SECONDS_DEFAULT,
     )
-    .action((options: VerifyOptions) => runSubcommand(() => verify(options).catch(reportRefusal)));
+    .action((options: VerifyOptions) => runAdminCommand(options, () => verify(options)));
 }
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
-
-function reportRefusal(error: unknown): ExitCode {
-  if (!(error instanceof Refusal)) throw error;
-  process.stderr.write(`${error.message}\n`);
-  return EXIT.no;
-}
-
-async function verify(options: VerifyOptions): Promise<ExitCode> {
+async function verify(options: VerifyOptions): Promise<Outcome> {
+  const client = adminClient(options, options.acknowledge === true ? "changes" : "reads");
   // The status shows a split even if the cluster map cannot list it, or no longer does.
-  const diverged = divergedNodes(await clusterStatus(options));
+  const diverged = divergedNodes(await client.status());
   for (const name of diverged)
     print(
       `SPLIT: a replica on ${name} has writes that its group lacks. Save both sides, and choose one (docs/run/verify.md).`,
     );
-  const isComplete = options.list === true || options.acknowledge === true || (await check(options));
-  const mismatches = JSON.parse(await send(options, "LIST")) as readonly Mismatch[];
+  const results = options.list === true || options.acknowledge === true ? undefined : await check(client, options);
+  const isComplete = results === undefined || results.gaps.length === 0;
+  const mismatches = JSON.parse(await send(client, options, "LIST")) as readonly Mismatch[];
+  const fields = { check: results?.report, diverged, mismatches, acknowledged: false };
   if (mismatches.length === 0) {
-    if (diverged.length > 0) return EXIT.no;
+    if (diverged.length > 0) return { ok: false, ...fields };
     print(isComplete ? "No mismatches." : "No mismatches among the rows that were compared.");
-    return isComplete ? EXIT.ok : EXIT.no;
+    return { ok: isComplete, ...fields };
   }
   for (const mismatch of mismatches) {
     print(`MISMATCH ${mismatch.id} at ${new Date(mismatch.atMs).toISOString()}: ${describeMismatch(mismatch)}.`);
@@ -73,30 +70,23 @@ async function verify(options: VerifyOptions): Promise<ExitCode> {
     print(
       "Clients and backups may have read wrong values (docs/run/verify.md). `sherd cluster verify --acknowledge` clears this list.",
     );
-    return EXIT.no;
+    return { ok: false, ...fields };
   }
-  await send(options, "ACKNOWLEDGE", ...mismatches.map(({ id }) => `${id}`));
-  print("Acknowledged.");
-  return diverged.length === 0 ? EXIT.ok : EXIT.no;
+  await send(client, options, "ACKNOWLEDGE", ...mismatches.map(({ id }) => `${id}`));
+  return { ok: diverged.length === 0, ...fields, acknowledged: true, lines: ["Acknowledged."] };
 }
 
-/** Returns whether all replicas of all shards were compared. */
-async function check(options: VerifyOptions): Promise<boolean> {
-  const request = Number(await send(options, "START"));
-  const results = new CheckResults(request);
-  let [progress, changedMs, shownMs] = ["", performance.now(), performance.now()];
-  while (performance.now() - changedMs < 1_000 * options.timeout) {
-    await sleep(POLL_MS);
-    results.update(await clusterStatus(options));
-    if (results.progress !== progress) [progress, changedMs] = [results.progress, performance.now()];
+async function check(client: AdminClient, options: VerifyOptions): Promise<CheckResults> {
+  const results = new CheckResults(Number(await send(client, options, "START")));
+  for await (const poll of polling({ timeoutMs: 1_000 * options.timeout })) {
+    const before = results.progress;
+    results.update(await client.status());
     if (results.hasEnded) break;
-    if (performance.now() - shownMs < PROGRESS_INTERVAL_MS) continue;
-    shownMs = performance.now();
-    process.stderr.write(`verify: ${progress}\n`);
+    if (results.progress !== before) poll.progressed();
+    poll.notice(`verify: ${results.progress}`);
   }
-  print(`Checked ${progress}.`);
-  for (const gap of results.gaps) print(`INCOMPLETE: ${gap}.`);
-  return results.gaps.length === 0;
+  print(`Checked ${results.progress}.`, ...results.gaps.map((gap) => `INCOMPLETE: ${gap}.`));
+  return results;
 }
 
 /** Follows the checks that have begun since a request. The coordinator's group counts as a shard. */
@@ -129,6 +119,17 @@ export class CheckResults {
     return `${this.#shards.filter(hasEnded).length} of ${this.#shards.length} groups, ${formatNumber(rows)} rows`;
   }
 
+  get report(): object {
+    const groups = this.#shards.map((shard) => ({
+      group: shard.group,
+      leader: shard.leader,
+      ended: hasEnded(shard),
+      rows: shard.check?.rows ?? 0,
+      missed: shard.check?.missed ?? [],
+    }));
+    return { complete: this.gaps.length === 0, groups };
+  }
+
   get gaps(): string[] {
     return this.#shards.flatMap((shard) => {
       const { group, leader, check: { missed } = { missed: [] } } = shard;
@@ -140,22 +141,28 @@ export class CheckResults {
 
 const hasEnded = (shard: GroupSummary): boolean => shard.check?.isRunning === false;
 
-/** Sends a subcommand of SHERD.VERIFY to the leader of the meta group, and returns the reply as text. */
-async function send(options: StatusOptions, ...args: readonly string[]): Promise<string> {
-  const status = await clusterStatus(options);
-  if (needsUpgradeTo(firstLevelOf("comparesReplicas"), status))
-    throw new Refusal("Replicas are compared only after `sherd cluster upgrade --finish`.");
-  const leader = status.groups.find(({ group }) => group === META_GROUP)?.leader;
-  // During an election, any node will do: it holds the command until there is a leader.
-  const node = status.nodes.find(({ name, state }) =>
-    leader === undefined ? state !== "unreachable" : name === leader,
-  );
-  if (node === undefined) throw new Refusal("No node of the cluster answers. See `sherd status`.");
-  const { openConnection } = await import("../../remote/resp.ts");
-  const { host, respPort: port } = node.addresses;
-  const connection = await openConnection({ host, port, tls: clientTls(options), credentials: credentialsOf(options) });
-  const reply = await connection.call(["SHERD.VERIFY", ...args]).finally(() => connection.destroy());
-  if (reply instanceof RespError)
-    throw new Refusal(`SHERD.VERIFY ${args[0]} has failed on ${node.name}: ${reply.message}`);
-  return reply instanceof Uint8Array ? Buffer.from(reply).toString() : JSON.stringify(reply);
+/**
+ * Sends a subcommand of SHERD.VERIFY to the leader of the meta group, and returns the reply as text. If the leader fails
+ * or changes, the subcommand is sent again. That is safe: a second START only begins a later check, and ACKNOWLEDGE names
+ * its mismatches.
+ */
+async function send(client: AdminClient, { timeout }: VerifyOptions, ...args: readonly string[]): Promise<string> {
+  const poll = new Poll({ timeoutMs: Math.min(ELECTION_MS_MAX, 1_000 * timeout) });
+  for (;;) {
+    const status = await client.status();
+    if (needsUpgradeTo(firstLevelOf("comparesReplicas"), status))
+      throw new Refusal("Replicas are compared only after `sherd cluster upgrade --finish`.");
+    // During an election, any node will do: it holds the command until there is a leader.
+    const node = nodeForMapChanges(status, ({ state }) => state !== "unreachable");
+    if (node === undefined) throw new Refusal("No node of the cluster answers. See `sherd status`.");
+    try {
+      const answer = await client.callForText(node, ["SHERD.VERIFY", ...args]);
+      if ("text" in answer) return answer.text;
+      if (!ELECTION_ERROR.test(answer.refusal) || !(await poll.next()))
+        throw new Refusal(`SHERD.VERIFY ${args[0]} has failed on ${node.name}: ${answer.refusal}`);
+    } catch (error) {
+      if (!isConnectionFailure(error) || !(await poll.next())) throw error;
+    }
+    poll.notice("verify: waiting for a leader of the cluster map");
+  }
 }
