@@ -15,8 +15,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { afterSeconds, cpuSecondsOf, memoryMib, type ProcessCluster } from "@sherd/testkit";
 import { median } from "sherd/core/base";
-import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
 import { pipeline } from "../pipeline.ts";
 import { factor, figure } from "../published/figures.ts";
 import { withLoad } from "../redis/load.ts";
@@ -43,12 +43,15 @@ const { values } = parseArgs({
     rounds: { type: "string", default: "4" },
     seconds: { type: "string", default: "4" },
     mib: { type: "string", default: "5120" },
+    publish: { type: "string" },
   },
 });
+const output = new Output("archive", values.publish);
 const rounds = wholeNumber("rounds", values.rounds, 1);
 const seconds = wholeNumber("seconds", values.seconds, 1);
 const mib = wholeNumber("mib", values.mib, 1);
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
+/** Prints an item of a list. An indented line belongs to the item before it. */
+const print = (line: string): void => output.print(line.replace(/^ */, "$&- "));
 
 interface Rate {
   readonly perSecond: number;
@@ -160,4 +163,4 @@ for (const name of values.only.split(",")) {
   if (part === undefined) throw new RangeError(`--only takes ${[...PARTS.keys()].join(", ")}`);
   await withCluster({ nodes: part === memory ? 1 : 3 }, part);
 }
-process.stdout.write(machineLine());
+output.finish();

@@ -10,8 +10,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { cpuSecondsOf, memoryMib, resetPeakMemory, SHERD_CLI } from "@sherd/testkit";
-import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
+import { versionOf } from "../published/programs.ts";
 import { withCluster } from "../with-cluster.ts";
 import { writeDataSet } from "./data-set.ts";
 import { type Cost, cpuSecondsOfChildren, measureProgram, withRedis } from "./programs.ts";
@@ -26,8 +27,10 @@ const { values } = parseArgs({
     "value-bytes": { type: "string" },
     only: { type: "string", default: "import,export,backup,redis" },
     profile: { type: "string" },
+    publish: { type: "string" },
   },
 });
+const output = new Output("backup", values.publish);
 const mib = wholeNumber("mib", values.mib, 1);
 const nodes = wholeNumber("nodes", values.nodes, 1);
 const valueBytes =
@@ -68,11 +71,11 @@ function addRow(name: string, { seconds, cpuSeconds, peakMib }: Cost, ofServers:
 function measureSherd(input: string): Promise<void> {
   return withCluster({ nodes }, async ({ pids, firstNode }) => {
     const at = ["--port", String(firstNode.respPort)];
-    const [output, backups] = [join(directory, "output.jsonl"), join(directory, "backups")];
+    const [exported, backups] = [join(directory, "output.jsonl"), join(directory, "backups")];
     await measure("`sherd import`", pids, () => sherd("import", input, ...at), input);
     if (steps.has("export"))
-      await measure("`sherd export`", pids, () => sherd("export", output, "--require-snapshot", ...at), output);
-    rmSync(output, { force: true });
+      await measure("`sherd export`", pids, () => sherd("export", exported, "--require-snapshot", ...at), exported);
+    rmSync(exported, { force: true });
     if (steps.has("backup")) await measure("`sherd backup`", pids, () => sherd("backup", backups, ...at));
     rmSync(backups, { recursive: true, force: true });
   });
@@ -95,11 +98,13 @@ try {
   const keys = writeDataSet(input, mib, valueBytes);
   if (steps.has("import") || steps.has("export") || steps.has("backup")) await measureSherd(input);
   if (steps.has("redis")) await measureRedis(input);
-  process.stdout.write(
-    "| | time | CPU | peak memory | servers' CPU | largest server | file |\n|---|---|---|---|---|---|---|\n",
+  output.print(
+    `**${mib} MiB in ${keys.toLocaleString("en-US")} keys, on ${nodes === 1 ? "one node" : `${nodes} nodes`}:**\n`,
   );
-  process.stdout.write(`${rows.join("")}\n${keys.toLocaleString("en-US")} keys; ${nodes} sherd nodes. `);
-  process.stdout.write(`The child that Redis forks counts towards its CPU time, but not its memory.\n${machineLine()}`);
+  output.print("| | elapsed | command's CPU | command's peak memory | servers' CPU | server's peak memory | file |");
+  output.print(`|---|---|---|---|---|---|---|\n${rows.join("")}`);
+  output.print("The child that Redis forks counts towards its CPU time, but not its memory.");
+  output.finish(steps.has("redis") ? [`Redis ${versionOf("redis-server")}`] : []);
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }

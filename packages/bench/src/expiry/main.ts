@@ -11,10 +11,11 @@ import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { RespConnection } from "@sherd/client";
 import { Bystanders, type ProcessCluster } from "@sherd/testkit";
-import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
 import { pipeline } from "../pipeline.ts";
+import { syncLatency } from "../sync-latency.ts";
 import { withCluster } from "../with-cluster.ts";
 import { NodeDelays } from "./node-delays.ts";
 import { type Phase, Phases } from "./phases.ts";
@@ -41,12 +42,15 @@ const { values } = parseArgs({
     "load-minutes": { type: "string" },
     record: { type: "string" },
     data: { type: "string" },
+    publish: { type: "string" },
   },
 });
+const output = new Output("expiry", values.publish);
 const keys = wholeNumber("keys", values.keys, 1);
 const nodes = wholeNumber("nodes", values.nodes, 1);
 const report = await withCluster({ directory: values.data, nodes }, measure);
 if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
+output.finish();
 
 async function measure(cluster: ProcessCluster): Promise<Record<string, unknown>> {
   const port = cluster.firstNode.respPort;
@@ -136,7 +140,7 @@ async function until(wallMs: number): Promise<void> {
 }
 
 function print(what: string, text: string): void {
-  process.stdout.write(`${what.padEnd(28)} ${text}\n`);
+  output.print(`- ${what}: ${text}`);
 }
 
 function printPhase(what: string, phase: Phase): Phase {

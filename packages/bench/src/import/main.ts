@@ -11,8 +11,9 @@ import { parseArgs } from "node:util";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";
 import { cpuSecondsOf, type ProcessCluster, SHERD_CLI } from "@sherd/testkit";
 import { measureProgram, withRedis } from "../backup/programs.ts";
-import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
+import { versionOf } from "../published/programs.ts";
 import { withCluster } from "../with-cluster.ts";
 import { commandsOf } from "./data-set.ts";
 
@@ -23,9 +24,12 @@ const { values } = parseArgs({
     keys: { type: "string", default: "500000" },
     only: { type: "string", default: "rdb,verify,export,copy" },
     cli: { type: "string", default: SHERD_CLI },
+    publish: { type: "string" },
   },
 });
+const output = new Output("import", values.publish);
 const { cli } = values;
+if (values.publish !== undefined && cli !== SHERD_CLI) throw new RangeError("--publish cannot be used with --cli");
 const keys = wholeNumber("keys", values.keys, 1);
 const steps = new Set(values.only.split(","));
 const directory = mkdtempSync(join(tmpdir(), "sherd-bench-import-"));
@@ -45,9 +49,7 @@ async function saveDataSet(port: number): Promise<void> {
 }
 
 const printRow = (name: string, ...seconds: readonly (number | undefined)[]): void =>
-  void process.stdout.write(
-    `| ${name} | ${seconds.map((one) => (one === undefined ? "" : `${one.toFixed(1)} s`)).join(" | ")} |\n`,
-  );
+  output.print(`| ${name} | ${seconds.map((one) => (one === undefined ? "" : `${one.toFixed(1)} s`)).join(" | ")} |`);
 
 async function measure(name: string, { pids, firstNode }: ProcessCluster, ...args: readonly string[]): Promise<void> {
   const target = args[0] === "copy" ? ["--to", `127.0.0.1:${firstNode.respPort}`] : ["--port", `${firstNode.respPort}`];
@@ -58,7 +60,9 @@ async function measure(name: string, { pids, firstNode }: ProcessCluster, ...arg
 
 try {
   await withRedis(directory, ({ port }) => saveDataSet(port));
-  process.stdout.write("| | elapsed | command's CPU | CPU of each server |\n|---|---|---|---|\n");
+  const mib = (statSync(rdb).size / 2 ** 20).toFixed(0);
+  output.print(`**${keys.toLocaleString("en-US")} small values in an RDB file of ${mib} MiB, on three nodes:**\n`);
+  output.print("| | elapsed | command's CPU | CPU of each server |\n|---|---|---|---|");
   await withRedis(directory, async ({ port, start }) => {
     const copy = ["copy", "--from", `127.0.0.1:${port}`];
     printRow("Redis loads the RDB file", start.seconds, undefined, start.cpuSeconds);
@@ -72,8 +76,7 @@ try {
     if (steps.has("copy"))
       await withCluster({ cli }, (cluster) => measure("`sherd copy` from Redis", cluster, ...copy));
   });
-  const mib = (statSync(rdb).size / 2 ** 20).toFixed(0);
-  process.stdout.write(`\n${keys.toLocaleString("en-US")} keys in an RDB file of ${mib} MiB.\n${machineLine()}`);
+  output.finish([`Redis ${versionOf("redis-server")}`]);
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }

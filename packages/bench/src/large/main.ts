@@ -3,9 +3,11 @@
  * sustained writes, restarts, cold reads, disk space and memory. docs/run/performance.md describes the method.
  *
  *   npm run bench -- large [--gb 10] [--memory-mib 1024] [--only sherd|kvrocks] [--batch 16]
- *                          [--uncompressed] [--random-values] [--beside OTHER/bin/sherd.cjs]
+ *                          [--uncompressed] [--random-values] [--beside OTHER_BUILD] [--publish NAME]
  *                          [--read-latency-us 1000 [--seconds 4]]
+ *   npm run bench -- large --keys 100000,1000000 [--nodes 3] [--seconds 20] [--cache-mib N] [--kills 0]
  *
+ * With --keys, it measures many small keys instead (many-keys.ts).
  * --beside also measures another build of sherd. With --read-latency-us, the load is followed by cold reads and writes
  * on the real disk and on one with that latency (slow-disk.c, which needs cc), instead of by restarts.
  * --batch is the number of keys in each MSET. The data is in the temporary directory (TMPDIR), which must be on a disk.
@@ -18,28 +20,37 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { cpuSecondsOf, type LatencySummary, type LoadResult, memoryMib } from "@sherd/testkit";
-import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
-import { firstReplyMs } from "../restart/pipeline.ts";
+import { Output } from "../pages/output.ts";
+import { otherBuild } from "../published/programs.ts";
+import { withCluster } from "../with-cluster.ts";
 import { DataSet, scramble } from "./data-set.ts";
 import { diskBytesIn, dropFromPageCache, readBytesOf, writtenBytesOf } from "./files.ts";
+import { firstReplyMs } from "./first-reply.ts";
 import { ColdLoads, load, readKeys } from "./loads.ts";
+import { measureManyKeys } from "./many-keys.ts";
 import { kvrocks, type Server, sherd } from "./servers.ts";
 import { SlowDisk } from "./slow-disk.ts";
 
 const { values } = parseArgs({
   options: {
-    gb: { type: "string", default: "10" },
-    "memory-mib": { type: "string", default: "1024" },
+    gb: { type: "string" },
+    "memory-mib": { type: "string" },
     beside: { type: "string" },
     "read-latency-us": { type: "string" },
-    seconds: { type: "string", default: "4" },
+    seconds: { type: "string" },
     only: { type: "string" },
-    batch: { type: "string", default: "16" },
-    uncompressed: { type: "boolean", default: false },
-    "random-values": { type: "boolean", default: false },
+    batch: { type: "string" },
+    uncompressed: { type: "boolean" },
+    "random-values": { type: "boolean" },
+    keys: { type: "string" },
+    nodes: { type: "string" },
+    kills: { type: "string" },
+    "cache-mib": { type: "string" },
+    publish: { type: "string" },
   },
 });
+const output = new Output("large", values.publish);
 
 /** Cold reads take this share of the keys, so that few of them find a block that an earlier one has cached. */
 const READ_SHARE = 0.01;
@@ -58,44 +69,76 @@ const SUSTAINED_PERIODS = 4;
 const rounded = (number: number): string => number.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 const waits = ({ p99Ms, maxMs }: LatencySummary): string => `${rounded(p99Ms)} / ${rounded(maxMs)} ms`;
 
-const bytes = wholeNumber("gb", values.gb, 1) * 1e9;
-const batchKeys = wholeNumber("batch", values.batch, 1);
-const budgetMib = wholeNumber("memory-mib", values["memory-mib"], 1);
-const seconds = wholeNumber("seconds", values.seconds, 1);
+const KEYS_OPTIONS = ["keys", "nodes", "kills", "cache-mib"];
+const SHARED_OPTIONS = ["beside", "seconds", "memory-mib"];
+const hasKeys = values.keys !== undefined;
+const misplaced = Object.keys(values).find(
+  (name) => !SHARED_OPTIONS.includes(name) && KEYS_OPTIONS.includes(name) !== hasKeys,
+);
+if (misplaced !== undefined) throw new RangeError(`--${misplaced} ${hasKeys ? "cannot be used with" : "needs"} --keys`);
+
+const beside = otherBuild(values.beside);
+const bytes = Number(values.gb ?? "10") * 1e9;
+// A smaller data set would have fewer than LAST_KEYS keys.
+if (!(Number.isFinite(bytes) && bytes >= 3e7)) throw new RangeError("--gb must be a number of at least 0.03");
+const batchKeys = wholeNumber("batch", values.batch ?? "16", 1);
+const budgetMib = wholeNumber("memory-mib", values["memory-mib"] ?? "1024", 1);
+const seconds = wholeNumber("seconds", values.seconds ?? (hasKeys ? "20" : "4"), 1);
 const latencyUs =
   values["read-latency-us"] === undefined ? 0 : wholeNumber("read-latency-us", values["read-latency-us"], 1);
-const settings = { memoryMib: budgetMib, compresses: !values.uncompressed };
-const systems = Object.entries({ sherd, kvrocks })
-  .filter(([name]) => name === (values.only ?? name))
-  .map(([, create]) => create(settings));
-if (systems.length === 0) throw new RangeError("--only must be sherd or kvrocks");
-if (values.beside !== undefined) systems.push(sherd(settings, values.beside));
 const data = new DataSet(bytes, values["random-values"] ? "random" : "json");
 
-const slowDisk = latencyUs === 0 ? undefined : new SlowDisk();
-if (slowDisk !== undefined) {
-  process.env["LD_PRELOAD"] = slowDisk.library;
-  process.once("exit", () => slowDisk.remove());
+await (values.keys === undefined ? compareSystems() : compareKeyCounts(values.keys));
+
+async function compareKeyCounts(counts: string): Promise<void> {
+  const sizes = counts.split(",").map((size) => wholeNumber("keys", size, 100));
+  const plan = { sizes, seconds, kills: wholeNumber("kills", values.kills ?? "0", 0) };
+  const nodes = wholeNumber("nodes", values.nodes ?? "3", 1);
+  const args = (["cache-mib", "memory-mib"] as const).flatMap((name) =>
+    values[name] === undefined ? [] : [`--${name}`, values[name]],
+  );
+  for (const { title, ...build } of [{ title: "sherd" }, ...(beside ? [beside] : [])]) {
+    output.print(`\n${title}:\n`);
+    await withCluster({ ...build, nodes, args }, (cluster) => measureManyKeys(cluster, plan, output));
+  }
+  output.finish();
 }
 
-const rows = new Map<string, string[]>();
-for (const system of systems) {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-large-"));
-  const report = (row: string, cell: string): void => {
-    process.stderr.write(`${system.title}, ${row}: ${cell}\n`);
-    rows.set(row, [...(rows.get(row) ?? []), cell]);
-  };
-  try {
-    await system.run(directory, (server) =>
-      slowDisk === undefined ? measure(server, report) : measureDisks(server, slowDisk, report),
-    );
-  } finally {
-    rmSync(directory, { recursive: true });
+async function compareSystems(): Promise<void> {
+  const settings = { memoryMib: budgetMib, compresses: !values.uncompressed };
+  const systems = Object.entries({ sherd, kvrocks })
+    .filter(([name]) => name === (values.only ?? name))
+    .map(([, create]) => create(settings));
+  if (systems.length === 0) throw new RangeError("--only must be sherd or kvrocks");
+  if (beside !== undefined) systems.push(sherd(settings, beside));
+
+  const slowDisk = latencyUs === 0 ? undefined : new SlowDisk();
+  if (slowDisk !== undefined) {
+    process.env["LD_PRELOAD"] = slowDisk.library;
+    process.once("exit", () => slowDisk.remove());
   }
+
+  const rows = new Map<string, string[]>();
+  for (const system of systems) {
+    const directory = mkdtempSync(join(tmpdir(), "sherd-large-"));
+    const report = (row: string, cell: string): void => {
+      process.stderr.write(`${system.title}, ${row}: ${cell}\n`);
+      rows.set(row, [...(rows.get(row) ?? []), cell]);
+    };
+    try {
+      await system.run(directory, (server) =>
+        slowDisk === undefined ? measure(server, report) : measureDisks(server, slowDisk, report),
+      );
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  }
+  const titles = systems.map(({ title }) => title);
+  output.print(`| | ${titles.join(" | ")} |\n|---|${"---|".repeat(titles.length)}`);
+  for (const [row, cells] of rows) output.print(`| ${row} | ${cells.join(" | ")} |`);
+  output.print(`\nThe data set has ${rounded(data.keys)} keys, with ${bytes / 1e9} GB of values.`);
+  output.finish(titles.filter((title) => title !== "sherd"));
 }
-process.stdout.write(`| | ${systems.map(({ title }) => title).join(" | ")} |\n|---|${"---|".repeat(systems.length)}\n`);
-for (const [row, cells] of rows) process.stdout.write(`| ${row} | ${cells.join(" | ")} |\n`);
-process.stdout.write(`\n${rounded(data.keys)} keys, ${values.gb} GB of values. ${machineLine()}`);
 
 async function measure(server: Server, report: (row: string, cell: string) => void): Promise<void> {
   const { port, directory } = server;

@@ -1,5 +1,5 @@
 import { RespConnection } from "@sherd/client";
-import { requireBundle, versionOf } from "../published/programs.ts";
+import { type Build, requireBundle, versionOf } from "../published/programs.ts";
 import { RedisServers } from "../redis/servers.ts";
 import { withCluster } from "../with-cluster.ts";
 
@@ -26,12 +26,11 @@ interface Settings {
 
 const NODE = "node-1";
 
-/** `cli` is the path of another build's `bin/sherd.cjs`. */
-export function sherd({ memoryMib, compresses }: Settings, cli?: string): System {
+export function sherd({ memoryMib, compresses }: Settings, other?: Build): System {
   requireBundle();
-  const options = { nodes: 1, shards: 1, args: ["--memory-mib", `${memoryMib}`], ...(cli !== undefined && { cli }) };
+  const options = { nodes: 1, shards: 1, args: ["--memory-mib", `${memoryMib}`], ...(other && { cli: other.cli }) };
   return {
-    title: cli === undefined ? "sherd" : "sherd, other build",
+    title: other?.title ?? "sherd",
     run: (directory, use) =>
       withCluster({ directory, ...options }, async (cluster) => {
         if (!compresses) await turnOffCompression(cluster.firstNode.respPort);

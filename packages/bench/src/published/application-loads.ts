@@ -1,8 +1,8 @@
 import { afterSeconds, closedLoop } from "@sherd/testkit";
 import { type ChainableCommander, Redis } from "ioredis";
 import { SeededRandom } from "sherd/core/base";
-import { measureJobs } from "../cross-shard/bullmq.ts";
-import { HOST } from "../cross-shard/loads.ts";
+import { HOST } from "../redis/load.ts";
+import { measureJobs } from "./bullmq.ts";
 import type { Runner } from "./rounds.ts";
 
 export interface ApplicationLoad {

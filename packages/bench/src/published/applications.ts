@@ -1,7 +1,7 @@
 import { APPLICATION_LOADS, type ApplicationLoad, fillSessions } from "./application-loads.ts";
 import type { Measurements } from "./results.ts";
-import { measureLoads, type Plan, type Runner } from "./rounds.ts";
-import { type Target, withTargets } from "./servers.ts";
+import { chosenLoads, measureLoads, type Plan } from "./rounds.ts";
+import { runnersOf, UNSHARDED, withTargets } from "./servers.ts";
 import { gatherLeaders } from "./sherd.ts";
 
 const POLL_SECONDS = 0.25;
@@ -15,24 +15,20 @@ const [MIX] = APPLICATION_LOADS;
  */
 const warmUpRoundsOf = (load: ApplicationLoad): number => (load === MIX || load.name.startsWith("BullMQ") ? 4 : 1 / 2);
 
-function runnerOf(load: ApplicationLoad, { port, processIds, cluster }: Target): Runner {
-  return {
-    processIds,
-    ...(cluster && { prepare: () => gatherLeaders(cluster, () => MIX.run(port, POLL_SECONDS, 0)) }),
-    run: (seconds, seed) => load.run(port, seconds, seed),
-  };
-}
-
 export const measureApplications = (plan: Plan): Promise<Measurements> =>
-  withTargets(async (targets) => {
+  withTargets(plan, UNSHARDED, async (targets) => {
     for (const { port, cluster } of targets) {
       await fillSessions(port);
       if (cluster === undefined) continue;
-      for (const load of APPLICATION_LOADS) await load.run(port, warmUpRoundsOf(load) * plan.seconds, 0);
+      for (const load of chosenLoads(APPLICATION_LOADS, plan))
+        await load.run(port, warmUpRoundsOf(load) * plan.seconds, 0);
     }
     const loads = APPLICATION_LOADS.map((load) => ({
       ...load,
-      runners: Object.fromEntries(targets.map((target) => [target.system, runnerOf(load, target)])),
+      runners: runnersOf(targets, ({ port, cluster }) => ({
+        ...(cluster && { prepare: () => gatherLeaders(cluster, () => MIX.run(port, POLL_SECONDS, 0)) }),
+        run: (seconds, seed) => load.run(port, seconds, seed),
+      })),
     }));
     return { loads: await measureLoads("applications", loads, plan) };
   });

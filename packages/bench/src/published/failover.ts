@@ -2,8 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { RespConnection } from "@sherd/client";
 import { RespError, textSlot } from "@sherd/client/protocol";
 import type { NodeSpec, ProcessCluster } from "@sherd/testkit";
-import { HOST } from "../cross-shard/loads.ts";
-import { slotsOf } from "../redis/load.ts";
+import { HOST, slotsOf } from "../redis/load.ts";
 import { withCluster } from "../with-cluster.ts";
 import { EtcdClient, EtcdCluster } from "./etcd.ts";
 import { type FailoverResult, type Measurements, rounded } from "./results.ts";
@@ -80,13 +79,16 @@ async function repeat(name: string, count: number, failOver: () => Promise<numbe
 }
 
 /** Uses new clusters, whose nodes restart quickly. */
-export async function measureFailovers({ kills }: Plan): Promise<Measurements> {
-  const sherd = await withCluster({}, async (cluster) => {
-    await configure(cluster, { "leaders-follow-traffic": "no" });
-    const without = await repeat("sherd", kills, () => sherdFailover(cluster));
-    await configure(cluster, { "read-leases": "yes" });
-    return [without, await repeat("sherd with read leases", kills, () => sherdFailover(cluster))];
-  });
+export async function measureFailovers({ kills, beside }: Plan): Promise<Measurements> {
+  const measure = (name: string, build: { readonly cli?: string }): Promise<FailoverResult[]> =>
+    withCluster(build, async (cluster) => {
+      await configure(cluster, { "leaders-follow-traffic": "no" });
+      const without = await repeat(name, kills, () => sherdFailover(cluster));
+      await configure(cluster, { "read-leases": "yes" });
+      return [without, await repeat(`${name} with read leases`, kills, () => sherdFailover(cluster))];
+    });
+  const sherd = await measure("sherd", {});
+  if (beside !== undefined) return { failovers: [...sherd, ...(await measure(beside.title, beside))] };
   const etcd = await using(
     (data) => EtcdCluster.start(data),
     (cluster) => repeat("etcd", Math.min(kills, 3), () => etcdFailover(cluster)),

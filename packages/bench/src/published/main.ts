@@ -4,23 +4,29 @@
  *
  *   npm run bench -- published [--only PART,...] [--seconds 2] [--rounds 3] [--kills 5]
  *   npm run bench -- published --out DIRECTORY [--keys 100000] [--elements 120000] ...
+ *   npm run bench -- published --beside OTHER_BUILD [--publish] ...
  *   npm run bench -- published --render
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { loadavg } from "node:os";
-import { dirname, join } from "node:path";
 import { inspect, parseArgs } from "node:util";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { ROOT, store } from "../pages/files.ts";
+import { reportOfRun } from "../pages/output.ts";
+import { render } from "../pages/render.ts";
+import { BESIDE } from "../pages/reports.ts";
 import { measureApplications } from "./applications.ts";
+import { measureCrossShard } from "./cross-shard.ts";
 import { measureCurve } from "./curve.ts";
 import { measureFailovers } from "./failover.ts";
-import { pagesOf, RESULTS_FILE, ROOT } from "./pages.ts";
-import { requireBundle, versionOf } from "./programs.ts";
-import { type Measurements, type Results, rounded } from "./results.ts";
+import { measureJson } from "./json.ts";
+import { measureJsonEdits } from "./json-edits.ts";
+import { otherBuild, requireBundle, sherdVersion, versionOf } from "./programs.ts";
+import { type Measurements, rounded } from "./results.ts";
 import type { Plan } from "./rounds.ts";
 import { measureStalls } from "./stalls.ts";
 import { reportOf } from "./tables.ts";
+import { measureTypes } from "./types.ts";
 import { measureClusterClient, measureLargeValues, measurePlainClient } from "./uniform.ts";
 
 /** Above this load average, the machine is too busy for figures that are to be published. */
@@ -32,18 +38,22 @@ const PROGRAMS = { Valkey: "valkey-server", Kvrocks: "kvrocks", etcd: "etcd" } a
 interface PartPlan {
   readonly peers: readonly (keyof typeof PROGRAMS)[];
   readonly measure: (plan: Plan) => Promise<Measurements>;
-  /** The part runs only on request, and its results are printed but not stored. */
-  readonly isUnpublished?: true;
+  /** The result file. A part without one runs only on request, and its results are only printed. */
+  readonly file?: "published" | "reports";
 }
 
 const PARTS: Readonly<Record<string, PartPlan>> = {
-  applications: { peers: ["Valkey", "Kvrocks"], measure: measureApplications },
-  curve: { peers: ["Valkey"], measure: measureCurve },
-  commands: { peers: ["Valkey", "Kvrocks"], measure: measureStalls },
-  cluster: { peers: ["Valkey"], measure: measureClusterClient },
-  plain: { peers: ["Valkey", "Kvrocks", "etcd"], measure: measurePlainClient },
-  failover: { peers: ["etcd"], measure: measureFailovers },
-  values: { peers: ["Valkey"], measure: measureLargeValues, isUnpublished: true },
+  applications: { peers: ["Valkey", "Kvrocks"], measure: measureApplications, file: "published" },
+  curve: { peers: ["Valkey"], measure: measureCurve, file: "published" },
+  commands: { peers: ["Valkey", "Kvrocks"], measure: measureStalls, file: "published" },
+  cluster: { peers: ["Valkey"], measure: measureClusterClient, file: "published" },
+  plain: { peers: ["Valkey", "Kvrocks", "etcd"], measure: measurePlainClient, file: "published" },
+  failover: { peers: ["etcd"], measure: measureFailovers, file: "published" },
+  json: { peers: ["Kvrocks"], measure: measureJson, file: "reports" },
+  "json-edits": { peers: [], measure: measureJsonEdits },
+  values: { peers: ["Valkey"], measure: measureLargeValues },
+  types: { peers: ["Valkey"], measure: measureTypes },
+  "cross-shard": { peers: [], measure: measureCrossShard },
 };
 
 const { values } = parseArgs({
@@ -54,6 +64,13 @@ const { values } = parseArgs({
     keys: { type: "string" },
     elements: { type: "string", default: "120000" },
     kills: { type: "string", default: "5" },
+    collections: { type: "string", default: "100" },
+    members: { type: "string", default: "1000" },
+    pipeline: { type: "string", default: "16" },
+    bystander: { type: "boolean", default: false },
+    loads: { type: "string" },
+    beside: { type: "string" },
+    publish: { type: "boolean", default: false },
     out: { type: "string" },
     render: { type: "boolean", default: false },
   },
@@ -64,15 +81,19 @@ const plan: Plan = {
   keys: wholeNumber("keys", values.keys ?? KEYS, 1_000),
   elements: wholeNumber("elements", values.elements, 1_000),
   kills: wholeNumber("kills", values.kills, 1),
+  beside: otherBuild(values.beside),
+  loads: (values.loads ?? "").split(","),
+  collections: wholeNumber("collections", values.collections, 100),
+  members: wholeNumber("members", values.members, 1),
+  pipeline: wholeNumber("pipeline", values.pipeline, 1),
+  hasBystander: values.bystander,
 };
 if (!(plan.seconds > 0)) throw new RangeError("--seconds must be a positive number");
-if (values.keys !== undefined && values.out === undefined) {
-  throw new RangeError(`--keys needs --out, because the published pages describe ${KEYS} keys`);
-}
+if (values.publish && plan.beside === undefined) throw new RangeError("--publish needs --beside");
 const out = values.out ?? ROOT;
 
 function chosenParts(): [string, PartPlan][] {
-  if (values.only === undefined) return Object.entries(PARTS).filter(([, part]) => !part.isUnpublished);
+  if (values.only === undefined) return Object.entries(PARTS).filter(([, part]) => part.file !== undefined);
   return values.only.split(",").map((name) => {
     const part = Object.entries(PARTS).find(([known]) => known === name);
     if (part === undefined) throw new RangeError(`--only takes ${Object.keys(PARTS).join(", ")}, not ${name}`);
@@ -80,53 +101,57 @@ function chosenParts(): [string, PartPlan][] {
   });
 }
 
-function versionsFor({ peers }: PartPlan): Record<string, string> {
-  const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
-  return { sherd: version, ...Object.fromEntries(peers.map((peer) => [peer, versionOf(PROGRAMS[peer])])) };
+function peerVersionsFor({ peers }: PartPlan): [string, string][] {
+  if (plan.beside !== undefined || peers.length === 0) return [];
+  versionOf("redis-cli");
+  return peers.map((peer) => [peer, versionOf(PROGRAMS[peer])]);
 }
 
-function write(path: string, content: string): void {
-  const file = join(out, path);
-  mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, content);
-}
-
-function stored(): Results {
-  const file = join(out, RESULTS_FILE);
-  return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Results) : {};
-}
-
-function render(): void {
-  for (const [path, content] of pagesOf(stored())) write(path, content);
-  process.stdout.write(`generated the pages below ${out}\n`);
+function requirePublishable(loadAverage: number): void {
+  if (values.keys !== undefined)
+    throw new RangeError(`--keys needs --out, because the published pages describe ${KEYS} keys`);
+  if (values.loads !== undefined)
+    throw new RangeError("--loads needs --out, because the published pages show all loads");
+  if (loadAverage > LOAD_AVERAGE_MAX) {
+    throw new Error(`the load average is ${loadAverage}: wait until it is below ${LOAD_AVERAGE_MAX}, or use --out`);
+  }
 }
 
 /** Kvrocks lacks some of Redis' features, so its failures are results. Those of other systems fail the run. */
-const hasFailed = ({ loads = [], commands = [] }: Measurements): boolean =>
-  [...loads, ...commands].some(({ failures = {} }) => Object.keys(failures).some((system) => system !== "kvrocks"));
+const hasFailed = ({ loads = [], commands = [], costs = [] }: Measurements): boolean =>
+  [...loads, ...commands, ...costs].some(({ failures = {} }) =>
+    Object.keys(failures).some((system) => system !== "kvrocks"),
+  );
 
 /** Stores each part as soon as it is measured, and returns the names of those that have failed. */
 async function measure(): Promise<string[]> {
   requireBundle();
   const loadAverage = rounded(loadavg()[0] as number);
-  if (values.out === undefined && loadAverage > LOAD_AVERAGE_MAX) {
-    throw new Error(`the load average is ${loadAverage}: wait until it is below ${LOAD_AVERAGE_MAX}, or use --out`);
-  }
+  const { beside, seconds } = plan;
   // A missing program is reported before anything is measured.
-  const parts = chosenParts().map(([name, part]) => ({ ...part, name, versions: versionsFor(part) }));
-  versionOf("redis-cli");
+  const parts = chosenParts().map(([name, part]) => ({ ...part, name, peers: peerVersionsFor(part) }));
+  if (values.out === undefined && beside === undefined && parts.some(({ file }) => file))
+    requirePublishable(loadAverage);
   const failed: string[] = [];
-  for (const { name, versions, measure: measurePart, isUnpublished } of parts) {
+  for (const { name, peers, measure: measurePart, file } of parts) {
     const startedMs = performance.now();
     try {
       const measurements = await measurePart(plan);
-      const seconds = Math.round((performance.now() - startedMs) / 1_000);
-      process.stdout.write(`\n${name} took ${seconds} s\n\n${reportOf(measurements)}\n\n`);
+      const text = reportOf(measurements);
+      if (text === "") throw new RangeError("--loads matches none of this part's loads");
+      process.stdout.write(`\n${name} took ${Math.round((performance.now() - startedMs) / 1_000)} s\n\n${text}\n\n`);
       if (hasFailed(measurements)) failed.push(name);
-      if (isUnpublished) continue;
-      const part = { versions, machine: machine(), loadAverage, seconds: plan.seconds, ...measurements };
-      write(RESULTS_FILE, `${JSON.stringify({ ...stored(), [name]: part }, undefined, 2)}\n`);
-      render();
+      if (beside === undefined ? file === undefined : !values.publish) continue;
+      if (beside !== undefined) {
+        store(out, "reports", { [BESIDE + name]: reportOfRun("published", [beside.title], text) });
+      } else if (file === "reports") {
+        const versions = peers.map((peer) => peer.join(" "));
+        store(out, file, { [name]: reportOfRun("published", versions, text) });
+      } else {
+        const versions = { sherd: sherdVersion(), ...Object.fromEntries(peers) };
+        store(out, "published", { [name]: { versions, machine: machine(), loadAverage, seconds, ...measurements } });
+      }
+      render(out);
     } catch (error) {
       process.stderr.write(`${name} has failed: ${inspect(error)}\n`);
       failed.push(name);
@@ -135,7 +160,7 @@ async function measure(): Promise<string[]> {
   return failed;
 }
 
-if (values.render) render();
+if (values.render) render(out);
 else {
   const failed = await measure();
   if (failed.length > 0) {

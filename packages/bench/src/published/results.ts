@@ -5,6 +5,7 @@ import type { WarmUp } from "./level.ts";
 export const SYSTEMS = {
   sherd: "sherd",
   oneShard: "sherd, one shard",
+  other: "other build",
   valkey: "Valkey",
   kvrocks: "Kvrocks",
   etcd: "etcd",
@@ -19,6 +20,10 @@ export const SECTIONS = {
   plain: "plain client",
   single: "one connection",
   values: "large values",
+  types: "data types",
+  crossShard: "all nodes",
+  jsonOneNode: "JSON, one node",
+  jsonThreeNodes: "JSON, three nodes",
 } as const;
 export type Section = keyof typeof SECTIONS;
 
@@ -67,6 +72,8 @@ export const CURVE_WINDOW_SECONDS = 15;
 export interface Measurements {
   /** The rate of a new cluster in each second. */
   readonly curve?: WarmUp;
+  readonly otherCurve?: WarmUp;
+  readonly costs?: readonly Row<{ readonly cpuMs: number }>[];
   readonly loads?: readonly LoadResult[];
   readonly commands?: readonly Row<Timing>[];
   readonly failovers?: readonly FailoverResult[];

@@ -1,6 +1,7 @@
 import { cpuSecondsOf } from "@sherd/testkit";
 import { untilIdle } from "./idle.ts";
 import { untilLevel } from "./level.ts";
+import type { Build } from "./programs.ts";
 import {
   type BySystem,
   type LoadResult,
@@ -19,6 +20,16 @@ export interface Plan {
   /** The size of the collections in large commands. Their other sizes are fractions of it. */
   readonly elements: number;
   readonly kills: number;
+  /** This build takes the place of the other systems. */
+  readonly beside: Build | undefined;
+  /** Only the loads whose names start with one of these prefixes are measured. */
+  readonly loads: readonly string[];
+  /** The test of data types has this many collections of each type, each with `members` elements. */
+  readonly collections: number;
+  readonly members: number;
+  readonly pipeline: number;
+  /** In the test of data types, the p99 is that of a second client. */
+  readonly hasBystander: boolean;
 }
 
 /** One system under one load. */
@@ -89,7 +100,7 @@ const WARM_UP_SAMPLES_MAX = 20;
 
 /** Returns false if the rate was still rising at the limit. Only sherd has to compile its code. */
 async function warmUp(system: System, runner: Runner, roundSeconds: number): Promise<boolean> {
-  if (system !== "sherd" && system !== "oneShard") {
+  if (system !== "sherd" && system !== "oneShard" && system !== "other") {
     await sample(runner, roundSeconds / 8, 0);
     return true;
   }
@@ -97,17 +108,16 @@ async function warmUp(system: System, runner: Runner, roundSeconds: number): Pro
   return (await untilLevel(rate, WARM_UP_WINDOW, WARM_UP_SAMPLES_MAX)).isLevel;
 }
 
+export const chosenLoads = <Named extends { readonly name: string }>(loads: readonly Named[], plan: Plan): Named[] =>
+  loads.filter(({ name }) => plan.loads.some((prefix) => name.startsWith(prefix)));
+
 /**
  * The systems take turns, after a warm-up. Their order is fixed, because a longer pause would make
- * sherd's leaders leave the client's node.
+ * sherd's leaders leave the client's node. Two builds alternate, so that a drift in the host's speed affects both alike.
  */
-export async function measureLoads(
-  section: Section,
-  loads: readonly Load[],
-  plan: Pick<Plan, "seconds" | "rounds">,
-): Promise<LoadResult[]> {
+export async function measureLoads(section: Section, loads: readonly Load[], plan: Plan): Promise<LoadResult[]> {
   const results: LoadResult[] = [];
-  for (const { name, isHeadline, runners } of loads) {
+  for (const { name, isHeadline, runners } of chosenLoads(loads, plan)) {
     process.stderr.write(`${section}: ${name}\n`);
     const turns = new Turns<Sample>(name);
     const systems = Object.entries(runners) as [System, Runner][];
@@ -120,6 +130,7 @@ export async function measureLoads(
     for (let round = 1; round <= plan.rounds; round += 1) {
       for (const [system, runner] of systems)
         await turns.take(round, system, () => sample(runner, plan.seconds, round));
+      if (plan.beside !== undefined) systems.reverse();
     }
     results.push({ section, isHeadline, ...turns.row, ...(stillRising.length > 0 && { stillRising }) });
   }

@@ -4,7 +4,9 @@ import { join } from "node:path";
 import type { ProcessCluster } from "@sherd/testkit";
 import { type Flavor, RedisServers } from "../redis/servers.ts";
 import { withCluster } from "../with-cluster.ts";
-import type { System } from "./results.ts";
+import type { EtcdCluster } from "./etcd.ts";
+import type { BySystem, System } from "./results.ts";
+import type { Plan, Runner } from "./rounds.ts";
 
 /** Starts servers in a temporary directory, runs `use` with them, and removes them. */
 export async function using<Servers extends { stop(): Promise<void> }, Result>(
@@ -30,24 +32,52 @@ export interface Target {
   readonly port: number;
   readonly processIds: readonly number[];
   readonly cluster?: ProcessCluster;
+  readonly etcd?: EtcdCluster;
 }
 
-/** Runs `use` with sherd of five shards, sherd of one shard, and one server each of Valkey and Kvrocks. */
+/** Starts a system, runs `use` with it, and removes it. */
+export type Starter = <Result>(use: (target: Target) => Promise<Result>) => Promise<Result>;
+
+const sherd =
+  (system: System, options: Parameters<typeof withCluster>[0]): Starter =>
+  (use) =>
+    withCluster(options, (cluster) =>
+      use({ system, port: cluster.firstNode.respPort, processIds: cluster.pids, cluster }),
+    );
+
+export const peer =
+  (system: Flavor, layout: "single" | "pair" | "cluster"): Starter =>
+  (use) =>
+    using(
+      (data) => RedisServers[layout](system, data),
+      (servers) => use({ system, port: servers.port, processIds: servers.processIds() }),
+    );
+
+/** These systems keep all keys in one place. */
+export const UNSHARDED: readonly Starter[] = [
+  sherd("oneShard", { shards: 1 }),
+  peer("valkey", "single"),
+  peer("kvrocks", "single"),
+];
+
+/** Runs `use` with sherd of five shards, which comes first, and with either the plan's other build or `others`. */
 export function withTargets<Result>(
+  { beside, nodes = 3 }: Plan & { readonly nodes?: number },
+  others: readonly Starter[],
   use: (targets: readonly [Target, ...Target[]]) => Promise<Result>,
 ): Promise<Result> {
-  const withSherd = (system: System, shards: number, next: (target: Target) => Promise<Result>): Promise<Result> =>
-    withCluster({ shards }, (cluster) =>
-      next({ system, port: cluster.firstNode.respPort, processIds: cluster.pids, cluster }),
-    );
-  const withPeer = (system: System & Flavor, next: (target: Target) => Promise<Result>): Promise<Result> =>
-    using(
-      (data) => RedisServers.single(system, data),
-      (server) => next({ system, port: server.port, processIds: server.processIds() }),
-    );
-  return withPeer("valkey", (valkey) =>
-    withPeer("kvrocks", (kvrocks) =>
-      withSherd("sherd", 5, (sherd) => withSherd("oneShard", 1, (one) => use([sherd, one, valkey, kvrocks]))),
-    ),
-  );
+  const start = ([next, ...rest]: readonly Starter[], started: readonly Target[]): Promise<Result> =>
+    next === undefined
+      ? sherd("sherd", { nodes })((own) => use([own, ...started]))
+      : next((target) => start(rest, [...started, target]));
+  return start(beside === undefined ? others : [sherd("other", { nodes, cli: beside.cli })], []);
 }
+
+/** The port at which a cluster client starts. */
+export const routedPortOf = ({ port, cluster }: Target): number => cluster?.firstNode.clusterPort ?? port;
+
+export const runnersOf = <Own extends Target>(
+  targets: readonly Own[],
+  runnerOf: (target: Own) => Omit<Runner, "processIds">,
+): BySystem<Runner> =>
+  Object.fromEntries(targets.map((target) => [target.system, { processIds: target.processIds, ...runnerOf(target) }]));

@@ -2,8 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { RespConnection } from "@sherd/client";
 import { RespError } from "@sherd/client/protocol";
 import type { ProcessCluster } from "@sherd/testkit";
-import { HOST } from "../cross-shard/loads.ts";
-import { slotsOf } from "../redis/load.ts";
+import { HOST, slotsOf } from "../redis/load.ts";
 
 /** All nodes and shards have a new setting within this time. */
 const SETTING_MS = 1_500;

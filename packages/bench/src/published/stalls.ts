@@ -3,14 +3,13 @@ import { connect } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { RespConnection } from "@sherd/client";
 import { RespError, textSlot } from "@sherd/client/protocol";
-import { HOST } from "../cross-shard/loads.ts";
-import { slotsOf } from "../redis/load.ts";
+import { HOST, slotsOf } from "../redis/load.ts";
 import { ReplyCounter } from "../redis/reply-counter.ts";
 import { untilIdle } from "./idle.ts";
 import { type LargeCommand, largeCommands } from "./large-commands.ts";
 import { type Measurements, rounded, type Timing } from "./results.ts";
 import { inTime, type Plan, Turns } from "./rounds.ts";
-import { withTargets } from "./servers.ts";
+import { UNSHARDED, withTargets } from "./servers.ts";
 
 /** The pause between the commands of another client, which keeps its load light. */
 const PAUSE_MS = 5;
@@ -30,8 +29,9 @@ interface OtherKeys {
 }
 
 /** Measures how long large commands take, and how long they make other clients wait. */
-export const measureStalls = ({ elements, rounds }: Plan): Promise<Measurements> =>
-  withTargets(async (targets) => {
+export const measureStalls = (plan: Plan): Promise<Measurements> =>
+  withTargets(plan, UNSHARDED, async (targets) => {
+    const { elements, rounds } = plan;
     const slots = await slotsOf(targets[0].cluster?.firstNode.clusterPort as number);
     const shardOf = (key: string): number =>
       slots.findIndex(([from, to]) => textSlot(key) >= from && textSlot(key) <= to);

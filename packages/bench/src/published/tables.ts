@@ -28,7 +28,6 @@ import {
   type Timing,
 } from "./results.ts";
 
-const NOT_MEASURED = "The stored results do not have these figures.";
 const REASON_CHARACTERS_MAX = 160;
 const CURVE_SECONDS = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 45, 60, 90];
 
@@ -61,9 +60,14 @@ function reasonsOf(rows: readonly Row<unknown>[]): string {
     .join("\n");
 }
 
-export function ratesTable(loads: readonly LoadResult[], control: System = "valkey"): string {
+/** The system with which sherd is compared. */
+const controlOf = (systems: readonly System[]): System | undefined =>
+  systems.find((system) => system !== "sherd" && system !== "oneShard");
+
+function ratesTable(loads: readonly LoadResult[]): string {
   if (loads.length === 0) return "";
   const systems = systemsOf(loads);
+  const control = controlOf(systems);
   const each = (load: LoadResult, field: keyof Sample, unit: string): string => {
     const values = systemsOf([load]).map((system) => medianOf(load, system, field));
     if (values.every((value) => value === undefined)) return "";
@@ -72,19 +76,20 @@ export function ratesTable(loads: readonly LoadResult[], control: System = "valk
   const rows = loads.map((load) => [
     load.name,
     ...systems.map((system) => rateOf(load, system)),
-    factor(ratioOf(load, "sherd", control)),
+    ...(control ? [factor(ratioOf(load, "sherd", control))] : []),
     widestSpreadOf(load, "perSecond"),
     each(load, "cpuMicros", "µs"),
     each(load, "p99Ms", "ms"),
   ]);
-  const head = ["", ...headsOf(systems), `sherd / ${SYSTEMS[control]}`, "spread", "CPU time per operation", "p99"];
+  const ratio = control ? [`sherd / ${SYSTEMS[control]}`] : [];
+  const head = ["", ...headsOf(systems), ...ratio, "spread", "CPU time per operation", "p99"];
   const rising = loads.flatMap(({ name, stillRising = [] }) =>
     stillRising.map((system) => `- The rate of "${name}" was still rising after the warm-up of ${SYSTEMS[system]}.`),
   );
   return paragraphs(table(head, rows), reasonsOf(loads), rising.join("\n"));
 }
 
-function curveTable(curve: WarmUp | undefined): string {
+function curveTable(curve: WarmUp | undefined, title = "requests"): string {
   if (curve === undefined) return "";
   const { rates, isLevel } = curve;
   const final = median(rates.slice(-CURVE_WINDOW_SECONDS));
@@ -92,7 +97,7 @@ function curveTable(curve: WarmUp | undefined): string {
   const seconds = CURVE_SECONDS.filter((second) => second <= rates.length);
   const shown = seconds.map((second) => figure(rates[second - 1] as number));
   return paragraphs(
-    table(["second", ...seconds.map(String)], [["requests", ...shown]]),
+    table(["second", ...seconds.map(String)], [[title, ...shown]]),
     isLevel
       ? `The rate levels off at ${figure(final)}/s. It first reaches half of that in second ${secondOf(0.5)}, and 90 % in second ${secondOf(0.9)}.`
       : `The rate was still rising after ${rates.length} s, at ${figure(final)}/s.`,
@@ -131,6 +136,16 @@ function commandsTable(commands: readonly Row<Timing>[]): string {
   return paragraphs(table(head, rows), Number.isNaN(took) ? "" : summary, reasonsOf(commands));
 }
 
+function costsTable(costs: NonNullable<Measurements["costs"]>): string {
+  if (costs.length === 0) return "";
+  const systems = systemsOf(costs);
+  const rows = costs.map((row) => [
+    row.name,
+    ...systems.map((system) => inMs(medianOf(row, system, "cpuMs")) || failureOf(row, system)),
+  ]);
+  return paragraphs(table(["CPU time of JSON commands", ...headsOf(systems)], rows), reasonsOf(costs));
+}
+
 const gapsOf = ({ kills }: FailoverResult): number[] => kills.map(({ gapMs }) => gapMs);
 
 function failoverTable(failovers: readonly FailoverResult[]): string {
@@ -142,12 +157,21 @@ function failoverTable(failovers: readonly FailoverResult[]): string {
   return table(["", "median", "shortest", "longest", "kills"], rows);
 }
 
-/** Formats the measurements of one part for the terminal. */
-export const reportOf = ({ loads = [], commands = [], failovers = [], curve }: Measurements): string =>
+/** Formats the measurements of one part. */
+export const reportOf = ({
+  loads = [],
+  commands = [],
+  costs = [],
+  failovers = [],
+  curve,
+  otherCurve,
+}: Measurements): string =>
   paragraphs(
     ratesTable(loads.map((load) => ({ ...load, name: labelOf(load) }))),
     applicationsSummary(loads),
     curveTable(curve),
+    curveTable(otherCurve, "requests, other build"),
+    costsTable(costs),
     commandsTable(commands),
     failoverTable(failovers),
   );
@@ -207,15 +231,4 @@ export function blocksOf(results: Results, chartFile: string): Record<string, st
     failover: failoverTable(results["failover"]?.failovers ?? []),
     headlines: headlines(results, Object.values(results)),
   };
-}
-
-/** Replaces what stands between `<!-- generated: NAME -->` and `<!-- end -->`. */
-export function fillPage(page: string, blocks: Readonly<Record<string, string>>): string {
-  return page.replace(
-    /(<!-- generated: (\w+) -->)[^]*?(<!-- end -->)/g,
-    (_, start: string, name: string, end: string) => {
-      if (blocks[name] === undefined) throw new RangeError(`there is no generated block named ${name}`);
-      return `${start}\n\n${blocks[name] || NOT_MEASURED}\n\n${end}`;
-    },
-  );
 }

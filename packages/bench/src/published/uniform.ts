@@ -1,15 +1,13 @@
 /** Loads that send one kind of command for random keys. */
-import { afterSeconds, closedLoop, type ProcessCluster } from "@sherd/testkit";
+import { afterSeconds, closedLoop } from "@sherd/testkit";
 import { SeededRandom } from "sherd/core/base";
 import { LoadGenerator, textOf, withLoad } from "../redis/load.ts";
-import { RedisServers } from "../redis/servers.ts";
 import type { Test } from "../redis/tests.ts";
-import { withCluster } from "../with-cluster.ts";
 import { EtcdClient, EtcdCluster } from "./etcd.ts";
 import { untilIdle } from "./idle.ts";
 import type { Measurements } from "./results.ts";
 import { type Load, measureLoads, type Plan, type Runner } from "./rounds.ts";
-import { using } from "./servers.ts";
+import { peer, routedPortOf, runnersOf, type Starter, type Target, using, withTargets } from "./servers.ts";
 import { configure, gatherLeaders } from "./sherd.ts";
 
 const CONNECTIONS = 64;
@@ -36,38 +34,35 @@ const get = (pipeline: number): Test => testOf("GET", pipeline, "GET", "key:{<ke
 
 type KeyedTest = readonly [test: Test, keys: number];
 
-/** Starts sherd and a Valkey cluster, fills both, and passes the tests to `use` as loads of a cluster client. */
+/** Starts the clusters, fills them, and passes the tests to `use` as loads of a cluster client. */
 function withRoutedLoads(
+  plan: Plan,
   filling: readonly KeyedTest[],
   tests: readonly KeyedTest[],
   use: (loads: readonly Load[]) => Promise<Measurements>,
 ): Promise<Measurements> {
-  const run = async (sherd: ProcessCluster, valkey: RedisServers): Promise<Measurements> => {
-    const { clusterPort } = sherd.firstNode;
+  return withTargets(plan, [peer("valkey", "cluster")], async (targets) => {
     for (const [test, keys] of filling) {
-      for (const port of [clusterPort, valkey.port]) await withLoad(port, keys, 1, (load) => load.fill([test], 1));
+      for (const port of targets.map(routedPortOf)) await withLoad(port, keys, 1, (load) => load.fill([test], 1));
     }
-    const loadOf = ([test, keys]: KeyedTest): Load => {
-      const runnerOf = (port: number, processIds: readonly number[]): Runner => ({
-        processIds,
-        run: (seconds) => withLoad(port, keys, 1, (load) => load.measure(test, CONNECTIONS, seconds)),
-      });
-      const runners = { sherd: runnerOf(clusterPort, sherd.pids), valkey: runnerOf(valkey.port, valkey.processIds()) };
-      return { name: test.name, isHeadline: true, runners };
-    };
+    const loadOf = ([test, keys]: KeyedTest): Load => ({
+      name: test.name,
+      isHeadline: true,
+      runners: runnersOf(targets, (target) => ({
+        run: (seconds) => withLoad(routedPortOf(target), keys, 1, (load) => load.measure(test, CONNECTIONS, seconds)),
+      })),
+    });
     return use(tests.map(loadOf));
-  };
-  return using(
-    (data) => RedisServers.cluster("valkey", data),
-    (valkey) => withCluster({}, (sherd) => run(sherd, valkey)),
-  );
+  });
 }
 
 export function measureClusterClient(plan: Plan): Promise<Measurements> {
   const tests = [set(1), get(1), set(16), get(16)].map((test): KeyedTest => [test, plan.keys]);
-  return withRoutedLoads([[set(64), plan.keys]], tests, async (loads) => {
+  return withRoutedLoads(plan, [[set(64), plan.keys]], tests, async (loads) => {
     // A new node compiles its code during its first seconds under load.
-    for (const { runners } of loads) await runners.sherd?.run(plan.seconds, 0);
+    for (const { runners } of loads) {
+      for (const runner of [runners.sherd, runners.other]) await runner?.run(plan.seconds, 0);
+    }
     return { loads: await measureLoads("cluster", loads, plan) };
   });
 }
@@ -84,62 +79,49 @@ export function measureLargeValues(plan: Plan): Promise<Measurements> {
     [testOf("GET of 2 KB", 16, "GET", "2k:{<key>}"), many],
     [testOf("GET of 32 KB", 1, "GET", "32k:{<key>}"), few],
   ];
-  return withRoutedLoads(writes, [...reads, ...writes], async (loads) => {
+  return withRoutedLoads(plan, writes, [...reads, ...writes], async (loads) => {
     await untilIdle(FILL_WAIT_SAMPLES * plan.seconds);
     return { loads: await measureLoads("values", loads, plan) };
   });
 }
 
-interface PlainSystems {
-  readonly sherd: ProcessCluster;
-  readonly valkey: RedisServers;
-  readonly kvrocks: RedisServers;
-  readonly etcd: EtcdCluster;
-}
-
-export const measurePlainClient = (plan: Plan): Promise<Measurements> =>
+const withEtcd: Starter = (use) =>
   using(
-    (data) => RedisServers.pair("valkey", data),
-    (valkey) =>
-      using(
-        (data) => RedisServers.pair("kvrocks", data),
-        (kvrocks) =>
-          using(
-            (data) => EtcdCluster.start(data),
-            (etcd) => withCluster({}, (sherd) => comparePlain({ sherd, valkey, kvrocks, etcd }, plan)),
-          ),
-      ),
+    (data) => EtcdCluster.start(data),
+    (etcd) => use({ system: "etcd", port: etcd.ports[0] as number, processIds: etcd.processIds(), etcd }),
   );
 
-async function comparePlain({ sherd, valkey, kvrocks, etcd }: PlainSystems, plan: Plan): Promise<Measurements> {
-  const generatorOf = (port: number): LoadGenerator => LoadGenerator.plain(port, plan.keys);
-  const onSherd = generatorOf(sherd.firstNode.respPort);
-  const [onValkey, onKvrocks] = [generatorOf(valkey.port), generatorOf(kvrocks.port)];
-  for (const generator of [onValkey, onKvrocks, onSherd]) await generator.fill([set(64)], 1);
-  const etcdKeys = Math.ceil(plan.keys / 10);
-  await fillEtcd(etcd, etcdKeys);
+export const measurePlainClient = (plan: Plan): Promise<Measurements> =>
+  withTargets(plan, [peer("valkey", "pair"), peer("kvrocks", "pair"), withEtcd], (targets) =>
+    comparePlain(targets, plan),
+  );
 
-  const loadOf = (test: Test, connections: number): Load => {
-    const runnerOf = (generator: LoadGenerator, processIds: readonly number[]): Runner => ({
-      processIds,
-      run: (seconds) => generator.measure(test, connections, seconds),
-    });
-    const prepare = (): Promise<void> => gatherLeaders(sherd, () => onSherd.measure(get(1), CONNECTIONS, POLL_SECONDS));
-    const runners = {
-      sherd: { ...runnerOf(onSherd, sherd.pids), prepare },
-      valkey: runnerOf(onValkey, valkey.processIds()),
-      kvrocks: runnerOf(onKvrocks, kvrocks.processIds()),
-      etcd: etcdRunner(etcd, test, connections, etcdKeys),
-    };
-    return { name: test.name, isHeadline: true, runners };
-  };
+async function comparePlain(targets: readonly Target[], plan: Plan): Promise<Measurements> {
+  const systems = targets.map((target) => ({ ...target, generator: LoadGenerator.plain(target.port, plan.keys) }));
+  const builds = systems.flatMap(({ cluster, ...rest }) => (cluster === undefined ? [] : { ...rest, cluster }));
+  const etcdKeys = Math.ceil(plan.keys / 10);
+  for (const { etcd, generator } of systems) await (etcd ? fillEtcd(etcd, etcdKeys) : generator.fill([set(64)], 1));
+
+  const loadOf = (test: Test, connections: number, among = systems): Load => ({
+    name: test.name,
+    isHeadline: true,
+    runners: runnersOf(among, ({ cluster, etcd, generator }) => {
+      if (etcd !== undefined) return etcdRunner(etcd, test, connections, etcdKeys);
+      const poll = (): Promise<unknown> => generator.measure(get(1), CONNECTIONS, POLL_SECONDS);
+      return {
+        ...(cluster && { prepare: () => gatherLeaders(cluster, poll) }),
+        run: (seconds) => generator.measure(test, connections, seconds),
+      };
+    }),
+  });
   // A new node compiles its code during its first seconds under load.
-  for (const test of [get(1), set(1)]) await onSherd.measure(test, CONNECTIONS, plan.seconds);
+  for (const { generator } of builds) {
+    for (const test of [get(1), set(1)]) await generator.measure(test, CONNECTIONS, plan.seconds);
+  }
   const many = await measureLoads("plain", [loadOf(set(1), CONNECTIONS), loadOf(get(1), CONNECTIONS)], plan);
-  const reading = loadOf(get(1), 1);
-  const single = await measureLoads("single", [loadOf(set(1), 1), reading], plan);
-  await configure(sherd, { "read-leases": "yes" });
-  const leased = { ...reading, name: "GET with read leases", runners: { sherd: reading.runners.sherd as Runner } };
+  const single = await measureLoads("single", [loadOf(set(1), 1), loadOf(get(1), 1)], plan);
+  for (const { cluster } of builds) await configure(cluster, { "read-leases": "yes" });
+  const leased = { ...loadOf(get(1), 1, builds), name: "GET with read leases" };
   return { loads: [...many, ...single, ...(await measureLoads("single", [leased], plan))] };
 }
 

@@ -6,14 +6,14 @@ import { SeededRandom } from "sherd/core/base";
 import { ReplyCounter } from "./reply-counter.ts";
 import type { CommandTemplate, Test } from "./tests.ts";
 
-const HOST = "127.0.0.1";
+export const HOST = "127.0.0.1";
 const DIGITS = 12;
 const SCORES = 1_000_000;
 const NEW_MEMBERS = 1e11;
 const READ_BUFFER_BYTES = 64 * 1024;
 const FILLING_CONNECTIONS = 12;
 
-export interface Measured {
+interface Measured {
   readonly operations: number;
   readonly perSecond: number;
   readonly p50Ms: number;

@@ -14,17 +14,16 @@ const POLL_MS = 100;
 
 type Options = Readonly<Record<string, string | number>>;
 
-export type Flavor = "redis" | "valkey" | "kvrocks";
+export type Flavor = "valkey" | "kvrocks";
 
 const AOF: Options = { appendonly: "yes", appendfsync: "always", save: "", "repl-diskless-sync-delay": 0 };
 /** Each flavor's program, and the options with which it syncs every write. */
 const PROGRAMS: Readonly<Record<Flavor, readonly [string, Options]>> = {
-  redis: ["redis-server", AOF],
   valkey: ["valkey-server", AOF],
   kvrocks: ["kvrocks", { "rocksdb.write_options.sync": "yes" }],
 };
 
-/** Redis, Valkey or Kvrocks on this host. Every write is synced before its reply, and replicated asynchronously. */
+/** Valkey or Kvrocks on this host. Every write is synced before its reply, and replicated asynchronously. */
 export class RedisServers {
   /** The port of the first primary. */
   readonly port: number;

@@ -9,10 +9,10 @@ import { renameSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { Bystanders, type LatencySummary, type ProcessCluster, StealTime, sherd } from "@sherd/testkit";
-import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
+import { syncLatency } from "../sync-latency.ts";
 import { withCluster } from "../with-cluster.ts";
 import { isFullyReplicated } from "./replication-status.ts";
 

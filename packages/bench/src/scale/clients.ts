@@ -5,8 +5,7 @@
 import { RespConnection } from "@sherd/client";
 import { RespError, type RespValue, textSlot } from "@sherd/client/protocol";
 import { SLOT_COUNT } from "sherd/core/base";
-import { HOST } from "../cross-shard/loads.ts";
-import { slotsOf } from "../redis/load.ts";
+import { HOST, slotsOf } from "../redis/load.ts";
 
 /** Nodes may disagree about a leader while it changes. */
 const REDIRECTS_MAX = 16;

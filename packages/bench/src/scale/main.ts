@@ -1,22 +1,20 @@
 /**
  * Estimates the capacity of clusters of several shapes, stores the results, and generates from them the tables and the
- * chart of docs/run/capacity.md. That page describes the method and the options.
+ * chart of docs/run/performance.md. docs/run/capacity.md describes the method, and docs/run/bench.md the options.
  *
  *   npm run bench -- scale [--only 3x1,12x4,valkey-12,check-1] [--seconds 1] [--rounds 3]
  *   npm run bench -- scale --out DIRECTORY [--loads sessions,mixed] ...
  *   npm run bench -- scale --render
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { inspect, parseArgs } from "node:util";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { ROOT, store } from "../pages/files.ts";
+import { render } from "../pages/render.ts";
 import { figure } from "../published/figures.ts";
-import { ROOT } from "../published/pages.ts";
-import { requireBundle, versionOf } from "../published/programs.ts";
+import { requireBundle, sherdVersion, versionOf } from "../published/programs.ts";
 import { LOAD_NAMES, type LoadName } from "./loads.ts";
-import { pagesOf, RESULTS_FILE } from "./pages.ts";
-import { capacityOf, type LoadResult, type Results, rateOf, totalOf } from "./results.ts";
+import { capacityOf, type LoadResult, rateOf, totalOf } from "./results.ts";
 import { measureShape, type Plan, parseShape } from "./shapes.ts";
 
 const SHAPES = "3x1,3x5,6x2,12x4,12x24,valkey-3,valkey-6,valkey-12,check-1,check-2";
@@ -48,16 +46,6 @@ function parseLoad(given: string): LoadName {
   return name;
 }
 
-function write(path: string, content: string): void {
-  mkdirSync(dirname(join(out, path)), { recursive: true });
-  writeFileSync(join(out, path), content);
-}
-
-function stored(): Results {
-  const file = join(out, RESULTS_FILE);
-  return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Results) : {};
-}
-
 function report(name: LoadName, { samples, errors }: LoadResult): void {
   const total = totalOf(samples);
   const figures = [
@@ -72,7 +60,7 @@ function report(name: LoadName, { samples, errors }: LoadResult): void {
 
 /** Stores each shape as soon as it is measured. */
 async function measure(): Promise<void> {
-  const own = (JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string }).version;
+  const own = sherdVersion();
   // A wrong name or a missing program is reported before anything is measured.
   const shapes = values.only.split(",").map((name) => {
     const shape = parseShape(name);
@@ -85,8 +73,7 @@ async function measure(): Promise<void> {
     const startedMs = performance.now();
     try {
       const loads = await measureShape(shape, plan, report);
-      const results = { ...stored(), [name]: { ...shape, version, machine: machine(), loads } };
-      write(RESULTS_FILE, `${JSON.stringify(results, undefined, 2)}\n`);
+      store(out, "scale", { [name]: { ...shape, version, machine: machine(), loads } });
       process.stdout.write(`  took ${Math.round((performance.now() - startedMs) / 1_000)} s\n`);
     } catch (error) {
       process.stderr.write(`${inspect(error)}\n${name} has failed. To repeat it, add --only ${name}\n`);
@@ -96,5 +83,4 @@ async function measure(): Promise<void> {
 }
 
 if (!values.render) await measure();
-for (const [path, content] of pagesOf(stored())) write(path, content);
-process.stdout.write(`generated the pages below ${out}\n`);
+render(out);

@@ -1,15 +1,11 @@
 /** Generates the tables and the chart from the results. */
-import { readFileSync } from "node:fs";
 import { median } from "sherd/core/base";
 import { factor, figure } from "../published/figures.ts";
-import { ROOT } from "../published/pages.ts";
-import { fillPage, paragraphs, table } from "../published/tables.ts";
+import { paragraphs, table } from "../published/tables.ts";
 import { chartOf } from "./chart.ts";
 import { LOAD_NAMES, LOADS, type LoadName } from "./loads.ts";
 import { capacityOf, type Results, rateOf, type Sample, type ShapeResult, totalOf } from "./results.ts";
 
-export const RESULTS_FILE = "packages/bench/results/scale.json";
-const CHART_FILE = "capacity.svg";
 const CHART_LOADS: readonly LoadName[] = ["cluster", "sessions", "mixed", "mixed-slot", "mixed-second", "transactions"];
 
 const labelOf = ({ kind, nodes, shards }: ShapeResult): string =>
@@ -85,14 +81,17 @@ function conditionsOf(results: Results): string {
   ].join("\n");
 }
 
-/** Returns the content of every file that shows the results, by its path. */
-export function pagesOf(results: Results): Map<string, string> {
-  const blocks = {
-    chart: `![The estimated capacity, relative to three nodes with one shard](${CHART_FILE})`,
+/** The generated blocks of the page, by the names in their markers. */
+export function capacityBlocksOf(results: Results, chartFile: string): Record<string, string> {
+  return {
+    chart: `![The estimated capacity, relative to three nodes with one shard](${chartFile})`,
     capacity: paragraphs(matrixOf(results, "estimated operations/s (factor)", capacityCell), conditionsOf(results)),
     rates: paragraphs(matrixOf(results, "real operations/s / p99 in ms", rateCell), errorsOf(results)),
     check: checkTable(results),
   };
+}
+
+export function capacityChartOf(results: Results): string {
   const panels = CHART_LOADS.map((name) => ({
     title: LOADS[name].label,
     bars: [...shapesOf(results, "sherd"), ...shapesOf(results, "valkey")].flatMap((shape) => {
@@ -100,9 +99,5 @@ export function pagesOf(results: Results): Map<string, string> {
       return gain === undefined ? [] : [{ label: labelOf(shape), gain, isPeer: shape.kind === "valkey" }];
     }),
   }));
-  const page = "docs/run/capacity.md";
-  return new Map([
-    [page, fillPage(readFileSync(ROOT + page, "utf8"), blocks)],
-    [`docs/run/${CHART_FILE}`, chartOf(panels)],
-  ]);
+  return chartOf(panels);
 }

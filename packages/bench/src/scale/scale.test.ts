@@ -1,8 +1,6 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { ROOT } from "../published/pages.ts";
-import { pagesOf, RESULTS_FILE } from "./pages.ts";
-import type { LoadResult, Results, Sample, ShapeResult } from "./results.ts";
+import { pagesOf } from "../pages/render.ts";
+import type { LoadResult, Sample, ShapeResult } from "./results.ts";
 import { warmUp } from "./sampling.ts";
 import { parseShape } from "./shapes.ts";
 
@@ -26,16 +24,16 @@ const shape = (name: string, busiestMs: number, more: Partial<LoadResult> = {}):
 ];
 
 test("each system is compared with its own three nodes, and errors and the check are shown", () => {
-  const pages = pagesOf(
-    Object.fromEntries([
+  const pages = pagesOf({
+    scale: Object.fromEntries([
       shape("12x4", 40, { errors: { TRYAGAIN: 3 } }),
       shape("3x1", 100),
       shape("valkey-3", 20),
       shape("valkey-12", 5),
       shape("check-1", 100, { confined: [sample(1_000)] }),
     ]),
-  );
-  const page = pages.get("docs/run/capacity.md");
+  });
+  const page = pages.get("docs/run/performance.md");
   expect(page).toContain("| sessions, cluster client | 10,000 (1.0) | 25,000 (2.5) |");
   expect(page).toContain("| Valkey: sessions, cluster client | 50,000 (1.0) | 200,000 (4.0) |");
   expect(page).toContain("| sessions, cluster client | 500 / 7 | 500 / 7 |");
@@ -56,9 +54,4 @@ test("a warm-up outlasts a level estimate while V8 compiles, but not its limit",
 
 test.each(["", "12", "0x1", "3x0", "valkey-4", "check-0"])("the shape %j is refused", (name) => {
   expect(() => parseShape(name)).toThrow("--only takes");
-});
-
-test("the page shows the stored results (npm run bench -- scale --render)", () => {
-  const results = JSON.parse(readFileSync(ROOT + RESULTS_FILE, "utf8")) as Results;
-  for (const [path, content] of pagesOf(results)) expect(readFileSync(ROOT + path, "utf8"), path).toBe(content);
 });

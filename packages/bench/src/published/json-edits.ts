@@ -1,14 +1,10 @@
-/**
- * Measures the CPU time that one node needs for JSON commands, and prints a Markdown table (docs/run/bench.md).
- * `--beside` names another build's `bin/sherd.cjs`, which then gets a column too.
- *
- *   npm run bench -- json-edits [--beside PATH]
- */
-import { parseArgs } from "node:util";
-import { cpuSecondsOf, type ProcessCluster } from "@sherd/testkit";
+/** Measures the CPU time that one node needs for JSON commands. */
+import { cpuSecondsOf } from "@sherd/testkit";
 import { Redis } from "ioredis";
-import { machineLine } from "./machine.ts";
-import { withCluster } from "./with-cluster.ts";
+import { HOST } from "../redis/load.ts";
+import type { Measurements } from "./results.ts";
+import { chosenLoads, type Plan, Turns } from "./rounds.ts";
+import { type Target, withTargets } from "./servers.ts";
 
 type Command = readonly [string, ...string[]];
 
@@ -18,9 +14,6 @@ interface Case {
   /** They are sent in one pipeline. */
   readonly commands: readonly Command[];
 }
-
-/** A case is repeated for this long, first to warm up. A slower case runs only once. */
-const ROUND_MS = 700;
 
 const record = (id: number): string =>
   JSON.stringify({ id, name: `item ${id}`, tags: ["a", "b"], text: "x".repeat(62) });
@@ -60,8 +53,13 @@ const CASES: readonly Case[] = [
   ),
 ];
 
-async function cpuMsOf({ firstNode, pids }: ProcessCluster, { document, commands }: Case): Promise<number> {
-  const client = new Redis(firstNode.respPort, "127.0.0.1");
+/** Repeats a case for `seconds`, first to warm up. A slower case runs only once. */
+async function cpuMsOf(
+  { port, processIds: pids }: Target,
+  { document, commands }: Case,
+  seconds: number,
+): Promise<number> {
+  const client = new Redis(port, HOST);
   let sent = 0;
   const send = ([name, ...args]: Command): Promise<unknown> =>
     client.callBuffer(
@@ -69,7 +67,7 @@ async function cpuMsOf({ firstNode, pids }: ProcessCluster, { document, commands
       args.map((arg) => (arg === "<round>" ? `${sent}` : arg)),
     );
   const repeat = async (): Promise<number> => {
-    const [sentBefore, cpuBefore, endMs] = [sent, cpuSecondsOf(pids), performance.now() + ROUND_MS];
+    const [sentBefore, cpuBefore, endMs] = [sent, cpuSecondsOf(pids), performance.now() + 1_000 * seconds];
     for (; performance.now() < endMs; sent += 1) await Promise.all(commands.map(send));
     return (1_000 * (cpuSecondsOf(pids) - cpuBefore)) / (sent - sentBefore);
   };
@@ -82,20 +80,15 @@ async function cpuMsOf({ firstNode, pids }: ProcessCluster, { document, commands
   }
 }
 
-async function printRows(...clusters: readonly ProcessCluster[]): Promise<void> {
-  for (const one of CASES) {
-    const cells = [one.name];
-    for (const cluster of clusters)
-      cells.push(`${(await cpuMsOf(cluster, one)).toLocaleString("en", { maximumSignificantDigits: 2 })} ms`);
-    process.stdout.write(`| ${cells.join(" | ")} |\n`);
-  }
-}
-
-const { beside } = parseArgs({ options: { beside: { type: "string" } } }).values;
-process.stdout.write(
-  beside === undefined ? "| | CPU time |\n|---|---|\n" : "| | this build | the other |\n|---|---|---|\n",
-);
-await withCluster({ nodes: 1 }, (own) =>
-  beside === undefined ? printRows(own) : withCluster({ nodes: 1, cli: beside }, (other) => printRows(own, other)),
-);
-process.stdout.write(machineLine());
+export const measureJsonEdits = (plan: Plan): Promise<Measurements> =>
+  withTargets({ ...plan, nodes: 1 }, [], async (targets) => {
+    const costs = [];
+    for (const one of chosenLoads(CASES, plan)) {
+      const turns = new Turns<{ cpuMs: number }>(one.name);
+      for (const target of targets) {
+        await turns.take(1, target.system, async () => ({ cpuMs: await cpuMsOf(target, one, plan.seconds) }));
+      }
+      costs.push(turns.row);
+    }
+    return { costs };
+  });

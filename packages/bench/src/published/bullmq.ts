@@ -1,7 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { createRequire } from "node:module";
 import { performance } from "node:perf_hooks";
-import { HOST } from "./loads.ts";
+import { HOST } from "../redis/load.ts";
 
 const require = createRequire(import.meta.url);
 const WORKERS = 4;

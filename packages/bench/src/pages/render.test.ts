@@ -1,8 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { pagesOf, RESULTS_FILE, ROOT } from "./pages.ts";
-import type { LoadResult, Measurements, Part, Results, Sample } from "./results.ts";
+import type { LoadResult, Measurements, Part, Results, Sample } from "../published/results.ts";
+import { reportOf } from "../published/tables.ts";
+import { ROOT, storedIn } from "./files.ts";
+import { commandOf } from "./output.ts";
+import { pagesOf } from "./render.ts";
 
+const pagesOfParts = (published: Results) => pagesOf({ published });
 const sample = (perSecond: number): Sample => ({ perSecond, p99Ms: 2, cpuMicros: 30 });
 const part = (measurements: Measurements): Part => ({
   versions: { sherd: "1" },
@@ -18,7 +22,7 @@ test("the pages show rounded medians, the median of the rounds' ratios, and thei
     { sherd: sample(2_049), valkey: sample(2_000), etcd: sample(200) },
     { sherd: sample(3_000), valkey: sample(10_000), etcd: sample(1_000) },
   ];
-  const pages = pagesOf({
+  const pages = pagesOfParts({
     plain: part({ loads: [{ section: "plain", name: "SET", isHeadline: true, rounds }] }),
     failover: part({ failovers: [{ name: "sherd", kills: [{ gapMs: 30 }, { gapMs: 10 }, { gapMs: 20 }] }] }),
   });
@@ -36,7 +40,7 @@ test("applications are summed up by geometric means, and a failure is shown with
     rounds: [{ sherd: sample(sherd), oneShard: sample(500), valkey: sample(1_000) }],
     failures: { kvrocks: "ERR no\r\n" },
   });
-  const pages = pagesOf({ applications: part({ loads: [load("one", 100), load("two", 400)] }) });
+  const pages = pagesOfParts({ applications: part({ loads: [load("one", 100), load("two", 400)] }) });
   expect(pages.get("README.md")).toContain("| one | 100/s | 500/s | 1,000/s | fails |");
   expect(pages.get("README.md")).toContain(
     "0.20 of Valkey's rate with five shards, and 0.50 with one shard.\nOne shard is 2.5 times",
@@ -46,7 +50,8 @@ test("applications are summed up by geometric means, and a failure is shown with
 
 test("the page shows the curve, and says which rates never were level", () => {
   const rates = [100, 400, 600, ...Array.from({ length: 15 }, () => 1_000)];
-  const pageOf = (measurements: Measurements) => pagesOf({ curve: part(measurements) }).get("docs/run/performance.md");
+  const pageOf = (measurements: Measurements) =>
+    pagesOfParts({ curve: part(measurements) }).get("docs/run/performance.md");
   expect(pageOf({ curve: { rates, isLevel: true } })).toContain("half of that in second 3, and 90 % in second 4");
   expect(pageOf({ curve: { rates, isLevel: false } })).toContain("still rising after 18 s");
   const load = { name: "SET", isHeadline: false, rounds: [{ sherd: sample(1) }] };
@@ -59,12 +64,37 @@ test("large commands show their time and the waits of other clients", () => {
   const rounds = [
     { sherd: { tookMs: 912, waitMs: 800, otherShardWaitMs: 61.4 }, valkey: { tookMs: 300, waitMs: 200 } },
   ];
-  const page = pagesOf({ commands: part({ commands: [{ name: "SADD", rounds }] }) }).get("docs/run/performance.md");
+  const page = pagesOfParts({ commands: part({ commands: [{ name: "SADD", rounds }] }) }).get(
+    "docs/run/performance.md",
+  );
   expect(page).toContain("| SADD | 910 / 800 ms | 300 / 200 ms | 61 ms | 1.0 |");
   expect(page).toContain("take 3.0 times as long on sherd as on Valkey, and other clients wait 4.0 times as long");
 });
 
 test("the pages show the stored results (npm run bench -- published --render)", () => {
-  const results = JSON.parse(readFileSync(ROOT + RESULTS_FILE, "utf8")) as Results;
+  const results = storedIn(ROOT);
   for (const [path, content] of pagesOf(results)) expect(readFileSync(ROOT + path, "utf8"), path).toBe(content);
+});
+
+test("the page shows the conditions of every stored report, and has no table of figures outside its blocks", () => {
+  for (const [name, report] of Object.entries(storedIn(ROOT).reports)) {
+    const pages = pagesOf({
+      reports: { [name]: { ...report, command: "run it", versions: ["sherd 9"], machine: "a host" } },
+    });
+    expect(pages.get("docs/run/performance.md"), name).toContain("Measured by `run it` with sherd 9, on a host");
+  }
+  expect(pagesOf({}).get("docs/run/performance.md")).not.toMatch(/\| \d/);
+});
+
+test("another build takes Valkey's place in the ratio", () => {
+  const rounds = [{ sherd: sample(300), other: sample(200) }];
+  const report = reportOf({ loads: [{ section: "plain", name: "SET", isHeadline: false, rounds }] });
+  expect(report).toContain("| sherd / other build |");
+  expect(report).toContain("| 300/s | 200/s | 1.5 |");
+});
+
+test("a published command has no path of the host", () => {
+  expect(commandOf("published", ["--beside", "/a b", "--out=/c", "--loads", "web request"])).toBe(
+    'npm run bench -- published --beside OTHER_BUILD --out PATH --loads "web request"',
+  );
 });

@@ -1,0 +1,36 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Results as Parts } from "../published/results.ts";
+import type { Results as Shapes } from "../scale/results.ts";
+import type { Reports } from "./reports.ts";
+
+/** Paths are relative to the repository's root, or to the directory that `--out` names. */
+export const ROOT: string = fileURLToPath(new URL("../../../../", import.meta.url));
+
+/** The contents of the result files, by the files' names. */
+export interface Stored {
+  readonly published: Parts;
+  readonly scale: Shapes;
+  readonly reports: Reports;
+}
+
+const pathOf = (file: keyof Stored): string => `packages/bench/results/${file}.json`;
+
+export function write(out: string, path: string, content: string): void {
+  mkdirSync(dirname(join(out, path)), { recursive: true });
+  writeFileSync(join(out, path), content);
+}
+
+export function storedIn(out: string): Stored {
+  const read = (file: keyof Stored): unknown => {
+    const path = join(out, pathOf(file));
+    return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : {};
+  };
+  return { published: read("published"), scale: read("scale"), reports: read("reports") } as Stored;
+}
+
+/** Replaces these results, and keeps the others in their file. */
+export function store<File extends keyof Stored>(out: string, file: File, results: Stored[File]): void {
+  write(out, pathOf(file), `${JSON.stringify({ ...storedIn(out)[file], ...results }, undefined, 2)}\n`);
+}

@@ -1,0 +1,42 @@
+import { readFileSync } from "node:fs";
+import { chartOf } from "../published/chart.ts";
+import { blocksOf } from "../published/tables.ts";
+import { capacityBlocksOf, capacityChartOf } from "../scale/pages.ts";
+import { ROOT, type Stored, storedIn, write } from "./files.ts";
+import { reportBlocksOf } from "./reports.ts";
+
+const RATES_CHART = "performance.svg";
+const CAPACITY_CHART = "capacity.svg";
+const NOT_MEASURED = "The stored results do not have these figures.";
+
+/** Replaces what stands between `<!-- generated: NAME -->` and `<!-- end -->`. */
+function fillPage(page: string, blocks: Readonly<Record<string, string>>): string {
+  return page.replace(
+    /(<!-- generated: ([\w-]+) -->)[^]*?(<!-- end -->)/g,
+    (_, start: string, name: string, end: string) => {
+      if (blocks[name] === undefined) throw new RangeError(`there is no generated block named ${name}`);
+      return `${start}\n\n${blocks[name] || NOT_MEASURED}\n\n${end}`;
+    },
+  );
+}
+
+/** Returns the content of every file that shows the results, by its path. */
+export function pagesOf({ published = {}, scale = {}, reports = {} }: Partial<Stored>): Map<string, string> {
+  const blocks = {
+    ...blocksOf(published, RATES_CHART),
+    ...capacityBlocksOf(scale, CAPACITY_CHART),
+    ...reportBlocksOf(reports),
+  };
+  const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
+  return new Map([
+    filled("README.md"),
+    filled("docs/run/performance.md"),
+    [`docs/run/${RATES_CHART}`, chartOf(published)],
+    [`docs/run/${CAPACITY_CHART}`, capacityChartOf(scale)],
+  ]);
+}
+
+export function render(out: string): void {
+  for (const [path, content] of pagesOf(storedIn(out))) write(out, path, content);
+  process.stdout.write(`generated the pages below ${out}\n`);
+}

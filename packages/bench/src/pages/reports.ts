@@ -1,0 +1,77 @@
+import { paragraphs, table } from "../published/tables.ts";
+
+/** The output of one run in Markdown, with the conditions of that run. */
+export interface Report {
+  readonly command?: string;
+  readonly versions: readonly string[];
+  readonly machine?: string;
+  /** The figures were copied into the file, and not stored by the program that measured them. */
+  readonly isTranscribed?: true;
+  readonly lines: readonly string[];
+}
+
+/** The content of `packages/bench/results/reports.json`: the reports by their names. */
+export type Reports = Readonly<Record<string, Report>>;
+
+/** These runs share one table, which has some rows of each. */
+const COMPRESSION_RUNS = {
+  "large-json": ["JSON", "on"],
+  "large-json-uncompressed": ["JSON", "off"],
+  "large-random": ["random", "on"],
+  "large-random-uncompressed": ["random", "off"],
+} as const;
+const COMPRESSION_ROWS = [
+  "writes, whole load",
+  "CPU time of the load",
+  "cold reads",
+  "disk space once compactions have ended",
+];
+
+/** The names that each program's `--publish` takes. */
+export const REPORT_NAMES: Readonly<Record<"large" | "backup" | "import" | "archive" | "expiry", readonly string[]>> = {
+  large: ["large", "large-latency", ...Object.keys(COMPRESSION_RUNS)],
+  backup: ["backup", "backup-one-node"],
+  import: ["import"],
+  archive: ["archive"],
+  expiry: ["expiry"],
+};
+/** No benchmark stores these reports. */
+const TRANSCRIBED = ["archive-requests", "capacity-noise", "real-nodes", "simulated-nodes", "moving-slots"];
+/** The name of a comparison with another build is this prefix and the name of the part. */
+export const BESIDE = "beside-";
+
+function conditionsOf({ command, versions, machine, isTranscribed }: Report): string {
+  const by = command === undefined ? "" : ` by \`${command}\``;
+  const on = machine === undefined ? "" : `, on ${machine}`;
+  return `Measured${by} with ${versions.join(", ")}${on}${isTranscribed ? " (transcribed)" : ""}.`;
+}
+
+const blockOf = (report: Report | undefined): string =>
+  report === undefined ? "" : paragraphs(report.lines.join("\n"), conditionsOf(report));
+
+function compressionBlock(reports: Reports): string {
+  const runs = Object.entries(COMPRESSION_RUNS).flatMap(([name, labels]) => {
+    const report = reports[name];
+    if (report === undefined) return [];
+    const rows = report.lines.map((line) => line.split(/ ?\| ?/));
+    const cells = COMPRESSION_ROWS.map((title) => rows.find((row) => row[1] === title)?.[2] ?? "");
+    return { row: [...labels, ...cells], conditions: `- ${conditionsOf(report)}` };
+  });
+  if (runs.length === 0) return "";
+  const rows = runs.map(({ row }) => row);
+  return paragraphs(
+    table(["values", "compression", ...COMPRESSION_ROWS], rows),
+    runs.map(({ conditions }) => conditions).join("\n"),
+  );
+}
+
+/** The generated blocks of the page, by the names in their markers. */
+export function reportBlocksOf(reports: Reports): Record<string, string> {
+  const names = ["json", ...Object.values(REPORT_NAMES).flat(), ...TRANSCRIBED];
+  const comparisons = Object.keys(reports).filter((name) => name.startsWith(BESIDE));
+  return {
+    ...Object.fromEntries(names.map((name) => [name, blockOf(reports[name])])),
+    compression: compressionBlock(reports),
+    beside: paragraphs(...comparisons.sort().map((name) => blockOf(reports[name]))),
+  };
+}
