@@ -81,7 +81,7 @@ test("the page shows the conditions of every stored report, and has no table of 
     const pages = pagesOf({
       reports: { [name]: { ...report, command: "run it", versions: ["sherd 9"], machine: "a host" } },
     });
-    expect(pages.get("docs/run/performance.md"), name).toContain("Measured by `run it` with sherd 9, on a host");
+    expect(pages.get("docs/run/performance.md"), name).toContain("a run of `run it` with sherd 9, on a host");
   }
   expect(pagesOf({}).get("docs/run/performance.md")).not.toMatch(/\| \d/);
 });

@@ -41,9 +41,9 @@ const TRANSCRIBED = ["archive-requests", "capacity-noise", "real-nodes", "simula
 export const BESIDE = "beside-";
 
 function conditionsOf({ command, versions, machine, isTranscribed }: Report): string {
-  const by = command === undefined ? "" : ` by \`${command}\``;
+  const of = command === undefined ? "" : ` of \`${command}\``;
   const on = machine === undefined ? "" : `, on ${machine}`;
-  return `Measured${by} with ${versions.join(", ")}${on}${isTranscribed ? " (transcribed)" : ""}.`;
+  return `${isTranscribed ? "Transcribed from" : "From"} a run${of} with ${versions.join(", ")}${on}.`;
 }
 
 const blockOf = (report: Report | undefined): string =>

@@ -142,6 +142,7 @@ async function sample(runner: Runner, seconds: number, round: number): Promise<S
   await runner.prepare?.();
   const cpuBefore = cpuSecondsOf(runner.processIds);
   const { perSecond, p99Ms, operations } = await inTime(runner.run(seconds, round), seconds);
+  if (round > 0 && operations === 0) throw new Error(`no operation began within ${seconds} s: raise --seconds`);
   const cpuMicros = ((cpuSecondsOf(runner.processIds) - cpuBefore) * 1e6) / operations;
   return { perSecond: Math.round(perSecond), p99Ms: p99Ms && rounded(p99Ms), cpuMicros: rounded(cpuMicros) };
 }
