@@ -74,6 +74,8 @@ export default defineConfig({
   resolve: { alias },
   test: {
     globalSetup: [source("scripts/require-redis.ts")],
+    // Tests must never reach the cluster that the developer's shell names.
+    env: { SHERD_URL: "", SHERD_CLIENT_CA: "", SHERD_CLIENT_CERT: "", SHERD_CLIENT_KEY: "" },
     setupFiles: [source("scripts/seed-properties.ts"), source("scripts/equal-bytes.ts")],
     // Without the cache, each project would compile the same sources again.
     experimental: { fsModuleCache: true },

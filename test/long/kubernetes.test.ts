@@ -89,9 +89,6 @@ async function release(values: readonly string[]) {
   const podOf = (ordinal: number) => running.get(ordinal) as NonNullable<ReturnType<typeof running.get>>;
   const probe = (which: Parameters<Kubelet["probe"]>[1], ordinal: number): Promise<boolean> =>
     kubelet.probe(spec.containers[0], which, { name: `db-sherd-${ordinal}`, address: podOf(ordinal).address });
-  const tls = values.includes("insecure=true") ? [] : ["--ca", "/etc/sherd-tls/ca.crt"];
-  if (values.includes(MUTUAL[0] as string))
-    tls.push("--cert", "/etc/sherd-tls/tls.crt", "--key", "/etc/sherd-tls/tls.key");
   return {
     manifests,
     kubelet,
@@ -113,7 +110,7 @@ async function release(values: readonly string[]) {
       }
     },
     async exec(...args: readonly string[]): Promise<string> {
-      const command = ["sherd", ...args, "--host", SERVICE, ...tls];
+      const command = ["sherd", ...args];
       const child = kubelet.start(spec, { name: "exec", address: 1, command });
       expect((await child.exited).code, child.output).toBe(0);
       return child.output;

@@ -94,7 +94,8 @@ export class Kubelet {
     return text.replaceAll(/(?:\/[\w-]+)+/g, (path) => mountedPath(path, paths));
   }
 
-  #variablesOf({ env = [] }: Container, { name, address, zone }: PodOptions): Record<string, string> {
+  #variablesOf(container: Container, pod: PodOptions): Record<string, string> {
+    const [{ env = [] }, { name, address, zone }] = [container, pod];
     const fields: Files = {
       "metadata.name": name,
       "spec.nodeName": `host-of-${name}`,
@@ -102,7 +103,7 @@ export class Kubelet {
       "metadata.labels['topology.kubernetes.io/zone']": zone ?? "",
     };
     const given = env.map(({ name: variable, value: literal, valueFrom }): [string, string] => {
-      if (literal !== undefined) return [variable, literal];
+      if (literal !== undefined) return [variable, this.#mounted(container, pod, literal)];
       const { fieldRef, secretKeyRef } = valueFrom ?? {};
       const value = fieldRef
         ? fields[fieldRef.fieldPath]

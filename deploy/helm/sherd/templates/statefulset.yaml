@@ -77,6 +77,16 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # Commands that are run with `kubectl exec` try the Service, and then pods that need not be ready.
+            - name: SHERD_URL
+              value: "{{ include "sherd.service" . }}{{ range until (int (min 5 .Values.bootstrap.nodes)) }},{{ $name }}-{{ . }}.{{ $domain }}{{ end }}"
+            {{- if include "sherd.clientTls" . }}
+            - { name: SHERD_CLIENT_CA, value: /etc/sherd-tls/ca.crt }
+            {{- end }}
+            {{- if .Values.tls.requireClientCertificate }}
+            - { name: SHERD_CLIENT_CERT, value: /etc/sherd-tls/tls.crt }
+            - { name: SHERD_CLIENT_KEY, value: /etc/sherd-tls/tls.key }
+            {{- end }}
             {{- if .Values.auth.existingSecret }}
             - name: SHERD_REQUIRE_PASS
               {{- include "sherd.password" . | nindent 14 }}

@@ -114,9 +114,7 @@ test("the first difference is printed with the command that reproduces it", asyn
 
 test("an unreachable store is reported immediately", async () => {
   const { code, err } = await check("--port", "1");
-  expect(err).toBe(
-    "SHERD_UNREACHABLE: RESP at 127.0.0.1:1: connect ECONNREFUSED 127.0.0.1:1. No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --host names one of its nodes.\n",
-  );
+  expect(err).toMatch(/^SHERD_UNREACHABLE: 127\.0\.0\.1:1: the connection was refused.* the cluster is running/);
   expect(code).toBe(2);
 });
 

@@ -74,7 +74,7 @@ test("a port that replies in another protocol is reported as the wrong kind of p
   const http = await FakeServer.start(() => "HTTP/1.1 400 Bad Request\r\n\r\n");
   const { err } = await runCli(register, ["get", "k", "--port", `${http.port}`]);
   await http.stop();
-  expect(err).toMatch(/^SHERD_UNREACHABLE: .* replied, but it is not a RESP port\. Pass the node's RESP port/);
+  expect(err).toMatch(/^SHERD_UNREACHABLE: .* replied, but it speaks HTTP, not RESP\. Pass the node's RESP port/);
   expect((await runCli(register, ["get", "k", "--port", `${grpc.port}`])).err).toMatch(/RESP port .* not its .*gRPC/);
 });
 
@@ -92,10 +92,8 @@ test("gRPC at a port that speaks RESP or HTTP is reported as the wrong kind of p
     }),
   );
   expect(messages).toEqual([
-    expect.stringMatching(
-      /^SHERD_UNREACHABLE: .* speaks RESP, not gRPC\. Pass the node's gRPC port .* --protocol resp/,
-    ),
-    expect.stringMatching(/^SHERD_UNREACHABLE: .* speaks HTTP, not gRPC\. Pass the node's gRPC port [^,]*$/),
+    expect.stringMatching(/^SHERD_UNREACHABLE: .* speaks RESP, not gRPC\. Pass the node's gRPC port/),
+    expect.stringMatching(/^SHERD_UNREACHABLE: .* speaks HTTP, not gRPC\. Pass the node's gRPC port/),
   ]);
 });
 

@@ -6,7 +6,8 @@ import { editMap } from "../core/replication/cluster/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { summarize } from "../daemon/status-summary.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
-import { clusterStatus, formatStatus } from "./status.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { formatStatus } from "./status.ts";
 
 const OLDER = LEVEL_NEWEST - 1;
 
@@ -77,6 +78,6 @@ test("a RESP port is reported as the wrong kind of port", async () => {
     socket.once("data", () => socket.end("-ERR unknown command\r\n"));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const status = clusterStatus({ host: "127.0.0.1", httpPort: (server.address() as AddressInfo).port });
-  await expect(status).rejects.toThrow(/^SHERD_UNREACHABLE: .* not an HTTP port\. Pass the node's HTTP port/);
+  const status = resolveCluster({ httpPort: (server.address() as AddressInfo).port }, "reads").status();
+  await expect(status).rejects.toThrow(/^SHERD_UNREACHABLE: .* speaks RESP, not HTTP\. Pass the node's HTTP port/);
 });

@@ -67,7 +67,7 @@ test.each(["resp", "grpc"] as const)(
     expect(await runCli(registerKv, ["get", "k", ...where, ...ports.flags])).toEqual({ code: 0, out: "v", err: "" });
     const nameless = await runCli(registerKv, ["get", "k", ...where, "--ca", ports.client.ca]);
     expect(nameless).toMatchObject({ code: 2, out: "" });
-    if (protocol === "resp") expect(nameless.err).toMatch(/certificate/);
+    expect(nameless.err).toContain("requires a client certificate");
     const plain = await runCli(registerKv, ["get", "k", ...where]);
     expect(plain).toMatchObject({ code: 2, out: "" });
     expect(plain.err).toBe(

@@ -94,9 +94,9 @@ export const errorCatalogue = {
   SHERD_CLUSTER_FILE: "The cluster file cannot be used. Correct it and try again.",
   // --- The command line
   SHERD_UNREACHABLE:
-    "No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --host names one of its nodes.",
+    "No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --url, SHERD_URL or --host names one of its nodes.",
   SHERD_TLS_MISMATCH:
-    "If the port uses TLS, pass --tls, or --ca FILE for a private certificate authority. Otherwise omit --tls, --ca, --cert and --key.",
+    "If the port uses TLS, pass --tls, or --ca FILE for a private certificate authority. Otherwise omit --tls, --ca, --cert, --key and the last s of sherds://, rediss:// or https://, and pass --no-tls if certificate variables are set.",
   SHERD_NOT_ADMITTED:
     "The server requires authentication. Set SHERD_USER and SHERD_PASSWORD (or pass --user and --password) to the credentials of a user created with ACL SETUSER. For `sherd copy`, use --from-user and --from-password, or --to-user and --to-password.",
   SHERD_CHECK_FAILED: "A reply from the store differs from the reference model. Please report it, with the seed.",

@@ -22,7 +22,7 @@ export const connectionCommands: readonly CommandSpec[] = defineCommands("connec
   },
   {
     name: "hello",
-    syntax: "HELLO [protover [AUTH username password] [SETNAME name]]",
+    syntax: "HELLO [protover [AUTH username password] [SETNAME name] [WITHPORTS]]",
     summary: "Selects RESP2 or RESP3, optionally authenticates and names the connection, and describes the node.",
     since: "6.0.0",
     arity: -1,
