@@ -1,4 +1,4 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { isOlderLevel, LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import { slotCountOf } from "../core/replication/cluster/index.ts";
 import {
@@ -10,8 +10,6 @@ import {
   needsUpgradeTo,
   type ReplicaSummary,
 } from "../daemon/status-summary.ts";
-import { basicAuthorization } from "../remote/address.ts";
-import { diagnosed } from "../remote/diagnosis.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";
@@ -20,14 +18,6 @@ import { addJsonOption, printReport, type ReportOptions } from "./admin/report.t
 import { describeProgress } from "./cluster/reshard-text.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
-import { addCredentialOptions, type CredentialOptions, credentialsOf } from "./options/credentials.ts";
-import { parsePort } from "./options/options.ts";
-import { addTlsOptions, clientTls, type TlsOptions } from "./options/tls-options.ts";
-
-export interface StatusOptions extends TlsOptions, CredentialOptions {
-  readonly host: string;
-  readonly httpPort: number;
-}
 
 export function register(program: Command): void {
   addJsonOption(addConnectionOptions(program.command("status"), "http"))
@@ -43,28 +33,6 @@ export function register(program: Command): void {
 
 export const divergedNodes = ({ nodes }: ClusterStatus): string[] =>
   nodes.filter(({ problems }) => problems.some(({ kind }) => kind === "replica-diverged")).map(({ name }) => name);
-
-const HTTP_PORT_DEFAULT = 7080;
-const NO_PORT_OPTION = `error: this command has no option '--port'. Pass the node's HTTP port (${HTTP_PORT_DEFAULT} by default) as --http-port.`;
-
-/** Adds the options of subcommands that request the status of every node. */
-export function addStatusOptions(command: Command): Command {
-  // Other subcommands have --port. Without this hidden option, commander would suggest --cert or --host for it.
-  command.addOption(new Option("--port [number]").hideHelp()).on("option:port", () => command.error(NO_PORT_OPTION));
-  return addTlsOptions(addCredentialOptions(command))
-    .option("--host <name>", "host of any node", "127.0.0.1")
-    .option("--http-port <number>", "HTTP port of that node", parsePort, HTTP_PORT_DEFAULT);
-}
-
-/** Throws what `askCluster`, `clientTls` and `credentialsOf` throw. */
-export async function clusterStatus(options: StatusOptions, withUsage = false): Promise<ClusterStatus> {
-  const { askCluster } = await import("../daemon/status.ts");
-  const credentials = credentialsOf(options);
-  const authorization = credentials && basicAuthorization(credentials);
-  const tls = clientTls(options);
-  const { host, httpPort } = options;
-  return diagnosed({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization, withUsage }));
-}
 
 const UPGRADE_WARNING = [
   `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, so the fixes for data loss are not in effect yet.`,

@@ -29,8 +29,8 @@ async function nodeAt(http: RespAddress): Promise<{ addresses: NodeAddresses; id
 }
 
 /**
- * A node that a URL names. Behind a tunnel or a container's port mapping, the ports that the node announces can lead to
- * another cluster. They are therefore used only after the node's id has been found there.
+ * A node that a URL names. If a tunnel or a container changes the port number, the ports that the node announces can
+ * lead to another cluster. They are then used only after the node's id has been found behind the HTTP port.
  */
 export class Seed {
   readonly address: RespAddress;

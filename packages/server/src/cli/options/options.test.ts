@@ -1,11 +1,5 @@
 import { expect, test } from "vitest";
-import { integerIn, parseMix, rangeIn, targetAddress } from "./options.ts";
-
-test("the default port depends on the protocol", () => {
-  expect(targetAddress({ protocol: "resp", host: "h" }).port).toBe(6379);
-  expect(targetAddress({ protocol: "grpc", host: "h" }).port).toBe(7000);
-  expect(targetAddress({ protocol: "grpc", host: "h", port: 5 }).port).toBe(5);
-});
+import { integerIn, parseMix, rangeIn } from "./options.ts";
 
 test("integers must be within bounds and have no trailing characters", () => {
   const parse = integerIn(1, 100);
