@@ -66,11 +66,10 @@ test("variables name a cluster with TLS and passwords for every protocol, and er
   expect(await json("get", "k", ...asApp)).toEqual({ key: "k", exists: false });
 });
 
-test("status passes a dead and a silent node, and finds the HTTP port of one that restarted without a quorum", async () => {
+test("status passes dead nodes, and finds the HTTP port of one that restarted without a quorum", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
   vi.stubEnv("SHERD_URL", cluster.file.nodes.map(({ host, respPort }) => `${host}:${respPort}`).join());
-  await Promise.all([cluster.kill("node-1"), cluster.kill("node-3")]);
-  process.kill(cluster.process("node-2").pid, "SIGSTOP");
+  await cluster.killAll();
   cluster.spawn("node-3");
   const { host, httpPort } = cluster.node("node-3");
   const isUp = () => fetch(`http://${host}:${httpPort}/healthz`).then(({ ok }) => ok, String);

@@ -46,3 +46,12 @@ test.runIf(await historyHasRelease())("the ports of a 0.4.0 node are found if th
     output: expect.stringMatching(/runs sherd 0\.4\.0, which does not announce .* --url http:/),
   });
 });
+
+test("a silent node is passed over, and is reported as a timeout if it is the only one", async () => {
+  const cluster = await TestCluster.start({ nodes: 3, shards: 1 });
+  const addresses = cluster.file.nodes.map(({ host, respPort }) => `${host}:${respPort}`);
+  process.kill(cluster.process("node-1").pid, "SIGSTOP");
+  expect(await sherd("wait", "--url", addresses.join())).toMatchObject({ code: 0 });
+  expect(await sherd("put", "k", "v", "--url", addresses.join())).toEqual({ code: 0, output: "" });
+  expect((await sherd("status", "--url", addresses[0] as string)).output).toContain("timed out without a reply");
+});

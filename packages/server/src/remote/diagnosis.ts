@@ -52,6 +52,11 @@ async function explain(address: RespAddress, error: SherdError, expected?: Proto
   const code = innermostCode(error.cause);
   // Without a code, the server has replied in the right protocol. Only gRPC never gives a reason.
   if (code === undefined && expected !== "gRPC") return error;
+  // A malformed reply that arrives through TLS shows that both certificates were accepted.
+  if (tls !== undefined && expected !== undefined && MALFORMED_REPLY.test(code ?? "")) {
+    const finding = portFinding(expected, await protocolAt(address));
+    return finding === undefined ? error : reworded(finding);
+  }
   const isSilent = TIMEOUTS.includes(code);
   const handshake = isSilent || networkFinding(code) !== undefined ? undefined : await tryHandshake(address);
   const network = networkFinding(code) ?? networkFinding(handshake?.errorCode);
@@ -78,6 +83,8 @@ function innermostCode(error: unknown): string | undefined {
   return link instanceof RespError ? undefined : code;
 }
 
+/** The codes of Node's HTTP parser start with HPE_. */
+const MALFORMED_REPLY = /^(HPE_|SHERD_CLIENT_PROTOCOL$)/;
 /** SHERD_CLIENT_CONNECT is the innermost code only if the socket has reported no error. */
 const TIMEOUTS: readonly unknown[] = ["ABORT_ERR", "ETIMEDOUT", "SHERD_CLIENT_TIMEOUT", "SHERD_CLIENT_CONNECT"];
 const SILENT: Finding = {

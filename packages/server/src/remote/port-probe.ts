@@ -15,7 +15,7 @@ interface PortAddress {
 /** The probe timeout can be short: the port either responded a moment ago or is unreachable. */
 const PROBE_MS = 2_000;
 /** Every client port responds to this: RESP with a reply, HTTP with an error, and HTTP/2 with its SETTINGS frame. */
-const PROBE = "PING\r\n";
+const PROBE = "*1\r\n$4\r\nPING\r\n";
 
 /** Sends PING, and returns the first bytes that arrive. Returns undefined if the port is closed or does not respond. */
 function responseToPing({ host, port, tls }: PortAddress): Promise<Buffer | undefined> {
