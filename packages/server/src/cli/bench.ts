@@ -1,12 +1,14 @@
 import { type Command, Option } from "commander";
 import { KEY_BYTES_MAX, LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { addJsonOption, type ReportOptions } from "./admin/report.ts";
 import type { LoadPlan } from "./bench/index.ts";
 import { PRESETS, type PresetName, type Workload } from "./bench/workload.ts";
 import { runSubcommand } from "./exit.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
 import { credentialsOf } from "./options/credentials.ts";
 import {
-  addTargetOptions,
   freshSeed,
   type IntegerRange,
   integerIn,
@@ -14,8 +16,6 @@ import {
   parseMix,
   parseSeed,
   rangeOption,
-  type TargetOptions,
-  targetAddress,
 } from "./options/options.ts";
 import { clientTls } from "./options/tls-options.ts";
 
@@ -34,7 +34,7 @@ const LOADED_KEYS_MAX = 100_000_000;
 /** Shorter random keys would collide, so "fresh" keys would not be new. */
 const KEY_BYTES_MIN = 8;
 
-interface BenchOptions extends TargetOptions {
+interface BenchOptions extends ConnectionOptions, ReportOptions {
   readonly preset: PresetName;
   readonly workers: number;
   readonly iterations?: number;
@@ -46,14 +46,13 @@ interface BenchOptions extends TargetOptions {
   readonly keyBytes: IntegerRange;
   readonly valueBytes: IntegerRange;
   readonly seed?: number;
-  readonly json?: true;
   readonly failover?: true;
   readonly data?: string;
   readonly kills: number;
 }
 
 export function register(program: Command): void {
-  addTargetOptions(program.command("bench"))
+  addJsonOption(addConnectionOptions(program.command("bench"), "resp-or-grpc"))
     .description("measure throughput and latency, or failover time with --failover; existing keys are not touched")
     .option(
       "--workers <number>",
@@ -87,8 +86,12 @@ export function register(program: Command): void {
       integerIn(0, ITERATIONS_MAX),
     )
     .option("--seed <number>", "repeat the operations of an earlier run (default: random)", parseSeed)
-    .option("--json", "print the report as JSON")
-    .option("--failover", "kill the leaders of a local cluster under load, and report how long writes stall")
+    .addOption(
+      new Option(
+        "--failover",
+        "kill the leaders of a local cluster under load, and report how long writes stall",
+      ).conflicts("url"),
+    )
     .option("--data <directory>", "with --failover: the data directory of a running `sherd start`")
     .option("--kills <number>", "with --failover: the number of leaders to kill", integerIn(1, 10_000), 20)
     .action((options: BenchOptions, command: Command) => runSubcommand(() => bench(options, command)));
@@ -109,7 +112,8 @@ async function bench(options: BenchOptions, command: Command): Promise<ExitCode>
       json: options.json === true,
     });
   }
-  return benchLoad(targetAddress(options), options.workers, planOf(options), options.json === true);
+  const address = await resolveCluster(options, "changes").target();
+  return benchLoad(address, options.workers, planOf(options), options.json === true);
 }
 
 function planOf(options: BenchOptions): LoadPlan {

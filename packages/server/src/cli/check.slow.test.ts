@@ -35,6 +35,22 @@ test("a correct store passes over RESP", async () => {
   expect(code).toBe(0);
 });
 
+test("--url names the store, and --json reports a success or the difference", async () => {
+  const passed = await check("--url", `redis://127.0.0.1:${resp.port}`, "--seed", "5", "--json");
+  expect(JSON.parse(passed.out)).toMatchObject({ ok: true, seed: 5, operations: 400 });
+  const handler = storeHandler(map);
+  const wrong = await FakeServer.start((args, connection) =>
+    args[0] === "SET" ? "-ERR broken\r\n" : handler(args, connection),
+  );
+  others.push(wrong);
+  const failed = await check("--url", `redis://127.0.0.1:${wrong.port}`, "--json");
+  expect(JSON.parse(failed.out)).toMatchObject({
+    ok: false,
+    difference: { operation: 1, action: "put", key: expect.stringMatching(/^sherd-check:/) },
+  });
+  expect([passed.code, failed.code]).toEqual([0, 1]);
+});
+
 test("a correct store passes over gRPC, and the obsolete options are accepted", async () => {
   const { code, out } = await check(
     "--protocol",

@@ -1,34 +1,29 @@
 import { type Command, Option } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { type TargetAddress } from "../remote/address.ts";
+import { addressText, type TargetAddress } from "../remote/address.ts";
 import { describeReply, openTarget } from "../remote/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { formatNumber } from "../terminal/output.ts";
 import { startProgress } from "../terminal/progress.ts";
+import { resolveCluster } from "./admin/address.ts";
+import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { type CheckPlan, checkData, type Difference, OwnKeys, runCheck } from "./check/index.ts";
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import {
-  addTargetOptions,
-  freshSeed,
-  integerIn,
-  parsePort,
-  parseSeed,
-  type TargetOptions,
-  targetAddress,
-} from "./options/options.ts";
+import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
+import { freshSeed, integerIn, parsePort, parseSeed } from "./options/options.ts";
 
 /** Bounds memory: the reference model is kept in this process and takes about 300 bytes per key. */
 const ITERATIONS_MAX = 10_000_000;
 
-interface CheckOptions extends TargetOptions {
+interface CheckOptions extends ConnectionOptions, ReportOptions {
   readonly iterations: number;
   readonly seed?: number;
   readonly data?: string;
 }
 
 export function register(program: Command): void {
-  addTargetOptions(program.command("check"))
+  addJsonOption(addConnectionOptions(program.command("check"), "resp-or-grpc"))
     .description(
       "compare every reply with a reference model, without touching existing keys; exits with 1 at the first difference",
     )
@@ -39,7 +34,12 @@ export function register(program: Command): void {
       10_000,
     )
     .option("--seed <number>", "repeat the operations of an earlier check (default: random)", parseSeed)
-    .option("--data <directory>", "instead, verify the values and the log in the data directory of a stopped node")
+    .addOption(
+      new Option(
+        "--data <directory>",
+        "instead, verify the values and the log in the data directory of a stopped node",
+      ).conflicts("url"),
+    )
     // These two options have no effect. They are accepted so that existing scripts keep working.
     .addOption(new Option("--resp-port <number>").argParser(parsePort).hideHelp())
     .addOption(new Option("--assume-empty").hideHelp())
@@ -49,11 +49,13 @@ export function register(program: Command): void {
 async function run(options: CheckOptions): Promise<ExitCode> {
   if (options.data === undefined) return check(options);
   const { checkLogs } = await import("../transfer/stopped/index.ts");
-  return (await checkData(options.data, checkLogs)) ? EXIT.ok : EXIT.no;
+  const report = await checkData(options.data, checkLogs);
+  printReport(options, report);
+  return report.ok ? EXIT.ok : EXIT.no;
 }
 
 async function check(options: CheckOptions): Promise<ExitCode> {
-  const address = targetAddress(options);
+  const address = await resolveCluster(options, "changes").target();
   const plan: CheckPlan = { iterations: options.iterations, seed: options.seed ?? freshSeed() };
   // The prefix does not depend on the seed, because a killed run with the same seed may have left its keys behind.
   const prefix = `sherd-check:${freshSeed().toString(36)}:`;
@@ -80,15 +82,16 @@ async function check(options: CheckOptions): Promise<ExitCode> {
       }
     });
     if (difference !== undefined) {
-      process.stdout.write(describeDifference(difference, store, address, plan));
+      const found = { ...difference, key: store.nameOf(difference.key) };
+      printReport(options, { ok: false, ...plan, difference: found }, [describeDifference(found, address, plan)]);
       return EXIT.no;
     }
     if (stopped) throw new SherdError("SHERD_INTERRUPTED", "The check was stopped, and had found no difference.");
     const seconds = (performance.now() - startedMs) / 1000;
     const rate = formatNumber(Math.round(total / seconds));
-    process.stdout.write(
-      `ok: ${formatNumber(total)} replies match the reference model (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})\n`,
-    );
+    printReport(options, { ok: true, ...plan, operations: total, seconds }, [
+      `ok: ${formatNumber(total)} replies match the reference model (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})`,
+    ]);
     return EXIT.ok;
   } finally {
     store.close();
@@ -102,17 +105,20 @@ async function removeKeys(store: OwnKeys, prefix: string): Promise<void> {
   process.stderr.write(`Some keys with the prefix ${prefix} could not be removed: ${describeReply(failure)}\n`);
 }
 
-function describeDifference(difference: Difference, store: OwnKeys, address: TargetAddress, plan: CheckPlan): string {
+function describeDifference(difference: Difference, address: TargetAddress, plan: CheckPlan): string {
   const { operation, action, key, expected, got } = difference;
   const which = `Operation ${operation} of ${plan.iterations * 2}`;
   const error = difference.unavailable
     ? new SherdError("SHERD_OPERATION_FAILED", `${which} found the store unavailable; \`sherd status\` shows why.`)
     : new SherdError("SHERD_CHECK_FAILED", `${which} got a wrong reply.`);
+  // Only a URL can name a database.
+  const where = address.database
+    ? `--url sherd://${addressText(address)}/${address.database}`
+    : `--host ${address.host} --port ${address.port}`;
   return `${error.message}
   operation  ${action}
-  key        ${store.nameOf(key)}
+  key        ${key}
   expected   ${expected}
   got        ${got}
-  repeat     sherd check --protocol ${address.protocol} --host ${address.host} --port ${address.port} --iterations ${plan.iterations} --seed ${plan.seed}
-`;
+  repeat     sherd check --protocol ${address.protocol} ${where} --iterations ${plan.iterations} --seed ${plan.seed}`;
 }

@@ -13,12 +13,9 @@ import {
 } from "../daemon/settings/index.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
+import { addJsonOption, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
 import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./options/settings.ts";
-
-interface ConfigOptions extends SettingFlags {
-  readonly json?: boolean;
-}
 
 export function register(program: Command): void {
   const config = program
@@ -29,9 +26,8 @@ export function register(program: Command): void {
         .choices(["node", "start", "machine"])
         .default("node"),
     );
-  addSettingFlags(config, settingNames(), "node")
-    .option("--json", "print JSON")
-    .action((command: CommandName, options: ConfigOptions) =>
+  addJsonOption(addSettingFlags(config, settingNames(), "node")).action(
+    (command: CommandName, options: SettingFlags & ReportOptions) =>
       runSubcommand(async () => {
         const foreign = settingNames().find(
           (name) => options[name] !== undefined && !SETTINGS[name].commands.includes(command),
@@ -42,7 +38,7 @@ export function register(program: Command): void {
         process.stdout.write(options.json === true ? asJson(resolved) : asText(resolved));
         return EXIT.ok;
       }),
-    );
+  );
 }
 
 /** Formats the output of `sherd config` as a table. */

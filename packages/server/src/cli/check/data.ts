@@ -7,7 +7,8 @@ import { dataPaths, notDataDirectory } from "../../daemon/identity.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
-import { Findings } from "./findings.ts";
+import { writeText } from "../../terminal/output.ts";
+import { type DataReport, Findings } from "./findings.ts";
 import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValuesChecked } from "./stored-values.ts";
 
@@ -23,17 +24,17 @@ const env: Env = platformEnv({
 
 /**
  * Verifies the values in a node's data directory, as of its last flush, and then its log with `checkLogs`. Prints the
- * problems, and returns true if there are none.
+ * problems as it finds them.
  */
 export async function checkData(
   directory: string,
   checkLogs: (directory: string) => Promise<string[]>,
-): Promise<boolean> {
-  const findings = new Findings((line) => process.stdout.write(line));
+): Promise<DataReport> {
+  const findings = new Findings(writeText);
   const checked = await checkStore(directory, findings);
   for (const problem of await checkLogs(directory)) findings.addLogProblem(problem);
-  process.stdout.write(findings.summary(checked));
-  return findings.isOk;
+  writeText(findings.summary(checked));
+  return findings.report(checked);
 }
 
 async function checkStore(directory: string, findings: Findings): Promise<ValuesChecked> {

@@ -37,3 +37,19 @@ test("the summary counts each corrupt key once, and apart from the keys at risk"
       "1 corrupt key, 2 intact keys at risk until the upgrade is finished, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
   });
 });
+
+test("the JSON report has exact keys, and counts the findings that it does not list", () => {
+  const findings = new Findings(() => undefined);
+  const storedDb = { group: 1, database: 0 } as StoredDatabase;
+  for (const key of ["\xff", ...Array.from({ length: 100 }, (_, n) => `k${n}`)])
+    findings.add({ storedDb, slot: slot(5), key: latin1Bytes(key), what: "x" });
+  findings.addLogProblem("y");
+  const json = findings.report({ keys: 200, values: 101, pages: 300 });
+  expect(json).toMatchObject({ ok: false, corruptKeys: 101, logProblems: ["y"] });
+  expect(json.findings).toHaveLength(100);
+  const common = { severity: "corrupt", shard: 1, database: 0, slot: 5, message: "x" };
+  expect(json.findings.slice(0, 2)).toEqual([
+    { ...common, keyBase64: "/w==" },
+    { ...common, key: "k0" },
+  ]);
+});
