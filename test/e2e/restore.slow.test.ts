@@ -38,6 +38,7 @@ test("an archive undoes a FLUSHALL, brings back some keys, and names a missing s
   expect(await archiver.signal("SIGTERM")).toEqual({ code: 0, signal: null });
 
   const undo = ["--before", await archive.idOfFlush(), ...at];
+  expect(await archive.restore("--list", "--json")).toContain(`"id": "${undo[1]}"`);
   expect(await archive.run("restore", ...undo)).toEqual(result(2, "SHERD_TARGET_NOT_EMPTY"));
   await ask(node, "DEL later");
   await expect.poll(() => Date.now()).toBeGreaterThan(expiryMs);

@@ -10,9 +10,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type RespConnection, RespError } from "@sherd/client";
 import { Bystanders, SHERD_CLI, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { withSource } from "../../packages/server/src/cli/copying/exporting.ts";
 import { redisVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { openSource, readStore, Store } from "../../packages/server/src/transfer/data/index.ts";
+import { withSource } from "../../packages/server/src/transfer/driver/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { contentsOf, writeEveryType } from "../harness/every-type.ts";
@@ -228,7 +228,7 @@ test("an export starts again if its only replica restarts", async () => {
   let attempts = 0;
   const contents = await withSource(
     () => openSource(store),
-    true,
+    { mayRepeat: true, warn: () => undefined },
     async (source) => {
       attempts += 1;
       if (attempts === 1) await (await cluster.restart("node-1")).ready;

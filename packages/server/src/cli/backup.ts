@@ -1,12 +1,13 @@
 import { type Command, Option } from "commander";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
-import { backUpDated, type DatedOptions } from "./backup/dated.ts";
+import type { DatedOptions } from "./backup/dated.ts";
 import type { FollowOptions } from "./backup/follow.ts";
 import { compressOption, usersOption } from "./copying/exporting.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
-import { addRespOptions, integerIn } from "./options/options.ts";
+import { addConnectionOptions } from "./options/connection.ts";
+import { integerIn } from "./options/options.ts";
 
 interface BackupOptions extends DatedOptions, FollowOptions {
   readonly follow?: true;
@@ -18,7 +19,7 @@ const KEEP_DAYS = 7;
 const KEEP_DAYS_MAX = 36_500;
 
 export function register(program: Command): void {
-  addTransferOptions(addRespOptions(program.command("backup")))
+  addTransferOptions(addConnectionOptions(program.command("backup"), "resp"))
     .description("write a dated snapshot with a checksum, verify it and remove old ones, or archive continuously")
     .argument(
       "<destination>",
@@ -59,10 +60,10 @@ export function register(program: Command): void {
         command.error("error: --keep-days and --new-base need --follow", { exitCode: EXIT.error });
       warnIfOtherUrl(destination);
       return runSubcommand(async () => {
-        if (options.verify === true) return (await import("./backup/verify.ts")).verifyDestination(destination);
+        if (options.verify === true) return (await import("./backup/verify.ts")).verify(destination, options);
         if (options.follow === true)
           return (await import("./backup/follow.ts")).backUpContinuously(destination, options);
-        return backUpDated(destination, options);
+        return (await import("./backup/dated.ts")).backUpDated(destination, options);
       });
     });
 }

@@ -3,22 +3,13 @@ import { SherdError } from "../core/base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../core/rdb/index.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import type { ExportFormat, ExportSource } from "../transfer/data/index.ts";
+import type { Monitor, TransferReport } from "../transfer/driver/index.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
-import {
-  compressOption,
-  type ExportingOptions,
-  mayHaveKeys,
-  STANDARD_OUTPUT_PATHS,
-  usersOption,
-  warnIfKept,
-  withSource,
-  withStore,
-  writeSource,
-} from "./copying/exporting.ts";
-import { addTransferOptions } from "./copying/transfer.ts";
+import { compressOption, type ExportingOptions, outputFile, usersOption, withStore } from "./copying/exporting.ts";
+import { addTransferOptions, requireSnapshotOption } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import { addRespOptions } from "./options/options.ts";
+import { addConnectionOptions } from "./options/connection.ts";
 
 interface ExportOptions extends ExportingOptions {
   readonly requireSnapshot?: true;
@@ -28,7 +19,7 @@ interface ExportOptions extends ExportingOptions {
 }
 
 export function register(program: Command): void {
-  addTransferOptions(addRespOptions(program.command("export")))
+  addTransferOptions(addConnectionOptions(program.command("export"), "resp"))
     .description("write a snapshot of all keys with their values and TTLs; exit code 1 if keys were left out")
     .argument("[file]", "a path or an s3:// URL, replaced only when the export is finished; - is standard output", "-")
     .addOption(new Option("--format <name>", "(default: jsonl, or rdb with --rdb-target)").choices(["jsonl", "rdb"]))
@@ -40,7 +31,7 @@ export function register(program: Command): void {
     )
     .addOption(usersOption())
     .addOption(compressOption("(default: by the file extension, such as .gz or .zst)"))
-    .option("--require-snapshot", "fail if no snapshot is available, instead of reading the keys one by one")
+    .addOption(requireSnapshotOption())
     .addOption(new Option("--only-this-address").hideHelp())
     .addOption(
       new Option(
@@ -51,28 +42,46 @@ export function register(program: Command): void {
         .conflicts("requireSnapshot"),
     )
     .action((path: string, options: ExportOptions) => {
-      const file = STANDARD_OUTPUT_PATHS.includes(path) ? "-" : path;
+      const file = outputFile(path);
       warnIfOtherUrl(file);
-      return runSubcommand(() =>
-        options.data === undefined ? exportStore(file, options) : exportStopped(options.data, file, options),
-      );
+      return runSubcommand(() => runExport(file, options));
     });
 }
 
-async function exportStopped(directories: readonly string[], file: string, options: ExportOptions): Promise<ExitCode> {
-  const [{ STANDARD }, { openStoppedNodes }] = await Promise.all([
-    import("../transfer/data/index.ts"),
-    import("../transfer/stopped/index.ts"),
-  ]);
+async function runExport(file: string, options: ExportOptions): Promise<ExitCode> {
+  const { describeLeftOut } = await import("../transfer/data/index.ts");
+  const { isOk, Reporter, reportFields, warnIfKept } = await import("./copying/report.ts");
+  const reporter = new Reporter(options, file);
+  const report = await write(file, options, reporter.monitor);
+  const { stored, leftOut } = report.written;
+  warnIfKept(report);
+  let text = reporter.headline("exported", stored) + report.note + describeLeftOut(leftOut);
+  if (report.divertedTo !== undefined)
+    text += `The export is incomplete, so it is in ${report.divertedTo}, and ${file} is unchanged.\n`;
+  else if (!leftOut.isEmpty) text += "The export is incomplete.\n";
+  return reporter.finish(isOk(report), reportFields(report), text);
+}
+
+/** A write to standard output may block forever, so there a signal ends the process. That also removes scratch stores. */
+async function write(file: string, options: ExportOptions, monitor: Monitor): Promise<TransferReport> {
+  const { exportSource, exportStore } = await import("../transfer/jobs/export.ts");
+  const how = { compression: options.compress, format: await formatOf(file, options) };
+  const [directories, users] = [options.data, options.users === true];
+  if (directories === undefined) {
+    const requiresSnapshot = options.requireSnapshot === true ? "always" : undefined;
+    return withStore(options, file !== "-", (store) =>
+      exportStore(store, file, { ...how, users, requiresSnapshot }, monitor),
+    );
+  }
+  const { openStoppedNodes } = await import("../transfer/stopped/index.ts");
   let isInterrupted = false;
   const stop = (): void => {
-    // A write to standard output may block forever. Exiting also removes the scratch stores.
-    if (file === STANDARD) process.exit(EXIT.error);
+    if (file === "-") process.exit(EXIT.error);
     isInterrupted = true;
   };
   const open = (): Promise<ExportSource> =>
-    openStoppedNodes(directories, { users: options.users === true, isInterrupted: () => isInterrupted });
-  return stoppable(stop, () => exportSource(open, file, options));
+    openStoppedNodes(directories, { users, isInterrupted: () => isInterrupted });
+  return stoppable(stop, () => exportSource(open, file, how, monitor));
 }
 
 type FormatOptions = Pick<ExportOptions, "format" | "rdbTarget" | "users">;
@@ -91,43 +100,4 @@ export async function formatOf(file: string, options: FormatOptions): Promise<Ex
   if (!isRdb && options.format === undefined && /\.rdb(\.\w+)?$/.test(file))
     process.stderr.write(`${file} is written as JSON lines. For a file that Redis loads, add --format rdb.\n`);
   return isRdb ? (await import("../transfer/rdb/index.ts")).rdbFormat(options.rdbTarget ?? "any") : undefined;
-}
-
-async function exportStore(file: string, options: ExportOptions): Promise<ExitCode> {
-  const data = await import("../transfer/data/index.ts");
-  const requiresSnapshot = options.requireSnapshot === true ? "always" : undefined;
-  // Standard output needs no cleanup, and a write to it may block forever, so there a signal simply ends the process.
-  return withStore(options, file !== data.STANDARD, (store) => {
-    // The SCAN of Redis may return a key twice, and no server loads a file that has a key twice.
-    if (isRdbExport(options) && store.topology.kind !== "sherd")
-      throw new SherdError(
-        "SHERD_CONFIG_INVALID",
-        `${store.name} is not a sherd node. Get its RDB file with \`redis-cli --rdb\`.`,
-      );
-    return exportSource(() => data.openSource(store, { users: options.users, requiresSnapshot }), file, options);
-  });
-}
-
-async function exportSource(
-  open: () => Promise<ExportSource>,
-  file: string,
-  options: ExportOptions,
-): Promise<ExitCode> {
-  const data = await import("../transfer/data/index.ts");
-  const startedMs = performance.now();
-  const format = await formatOf(file, options);
-  const mayRepeat = await data.namingFile(file, async () => data.isReplaceable(file));
-  const { keys, leftOut, divertedTo, earlierKeptAs, note } = await withSource(open, mayRepeat, async (source) => ({
-    ...(await writeSource(source, file, { compression: options.compress, format, mayHaveKeys })),
-    note: source.note,
-  }));
-
-  warnIfKept(earlierKeptAs);
-  let report = `exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n`;
-  report += note + data.describeLeftOut(leftOut);
-  if (divertedTo !== undefined)
-    report += `The export is incomplete, so it is in ${divertedTo}, and ${file} is unchanged.\n`;
-  else if (!leftOut.isEmpty) report += "The export is incomplete.\n";
-  (file === data.STANDARD ? process.stderr : process.stdout).write(report);
-  return leftOut.isEmpty ? EXIT.ok : EXIT.no;
 }

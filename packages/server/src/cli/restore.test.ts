@@ -9,6 +9,12 @@ test.for([
   ["2027-01-12 09:41+01", "2027-01-12T08:41:00.000Z"],
   ["2027-01-12T09:41:07,312999-0530", "2027-01-12T15:11:07.312Z"],
   ["10 minutes ago", "2027-01-01T23:50:00.000Z"],
+  ["10 min ago", "2027-01-01T23:50:00.000Z"],
+  ["2h ago", "2027-01-01T22:00:00.000Z"],
+  ["2026-12-29 01:15:00 UTC", "2026-12-29T01:15:00.000Z"],
+  ["1798506900", "2026-12-29T01:15:00.000Z"],
+  ["@1798506900.25", "2026-12-29T01:15:00.250Z"],
+  ["1798506900123", "2026-12-29T01:15:00.123Z"],
   ["1 day ago", "2027-01-01T00:00:00.000Z"],
 ] as const)("%s is %s", ([text, time]) => {
   expect(timeText(parseTime(text, Date.UTC(2027, 0, 2)))).toBe(time);
@@ -19,9 +25,16 @@ test.for([
   ["2027-02-30T09:41:07Z", "does not exist"],
   ["2027-01-12T25:00Z", "does not exist"],
   ["2027-01-12", "Expected"],
+  ["10 ms ago", "Expected"],
+  ["10m ago", "minutes or months"],
+  ["2026-12-29 01:15:00 CST", "ambiguous"],
+  ["2026-12-29 01:15:00 UTC+1", "ambiguous"],
+  ["2026-12-29 01:15:00 +25:00", "does not exist"],
+  ["20261229", "10 digits"],
+  ["2026122901", "in the future"],
   ["2 months ago", "Expected"],
 ] as const)("%s is refused", ([text, message]) => {
-  expect(() => parseTime(text, 0)).toThrow(message);
+  expect(() => parseTime(text, Date.UTC(2027, 0, 2))).toThrow(message);
 });
 
 const marker = { id: "x", command: "FLUSHALL", databases: [], timeMs: 150, group: 1 as GroupId, lsn: 7 } as const;

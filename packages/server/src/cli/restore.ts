@@ -6,7 +6,8 @@ import { parseTime } from "./backup/restore-time.ts";
 import { addExistingOptions } from "./copying/existing.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
-import { addRespOptions, integerIn } from "./options/options.ts";
+import { addConnectionOptions } from "./options/connection.ts";
+import { integerIn } from "./options/options.ts";
 
 export function register(program: Command): void {
   const command = program
@@ -21,8 +22,10 @@ export function register(program: Command): void {
         "output",
       ]),
     )
-    .option("--at <time>", 'such as 2027-01-12T09:41:07Z or "10 minutes ago" (default: the newest)', (text) =>
-      parseTime(text, Date.now()),
+    .option(
+      "--at <time>",
+      'such as 2027-01-12T09:41:07Z, "2027-01-12 09:41:07 UTC", a Unix time or "10 min ago" (default: the newest)',
+      (text) => parseTime(text, Date.now()),
     )
     .addOption(new Option("--before <id>", "stop just before a flush or swap that --list shows").conflicts("at"))
     .option("--timeline <name>", "use this timeline of --list, if several have the time")
@@ -36,18 +39,19 @@ export function register(program: Command): void {
     .option("--settings", "also restore the cluster's settings, which only a continuous backup has")
     .addOption(
       new Option("--output <file>", "write an export instead of storing the keys; - is standard output").conflicts([
+        "url",
         "host",
         "port",
         "skipExisting",
         "settings",
       ]),
     );
-  addTransferOptions(addExistingOptions(addRespOptions(command))).action(
+  addTransferOptions(addExistingOptions(addConnectionOptions(command, "resp"))).action(
     (source: string, options: RestoreOptions & { readonly list?: true }) => {
       for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
       return runSubcommand(async () =>
         options.list === true
-          ? (await import("./backup/restore-source.ts")).list(source)
+          ? (await import("./backup/list.ts")).list(source, options)
           : (await import("./backup/restore-target.ts")).restore(source, options),
       );
     },

@@ -63,10 +63,15 @@ export const namesCluster = ({ url, host, port, httpPort }: ConnectionOptions): 
 
 /** Resolves one side of `sherd copy`, whose options have names such as `fromUser`. */
 export function resolveSide(options: Readonly<Record<Side, string>>, side: Side): Cluster {
-  const own = Object.entries(options).flatMap(([name, value]) =>
+  return clusterAtUrl(parseClusterUrl(options[side], `--${side}`), sideOptions(options, side), side);
+}
+
+/** Returns the options of one side under their plain names. */
+export function sideOptions(options: object, side: Side): ConnectionOptions {
+  const own = Object.entries(options).flatMap(([name, value]: [string, unknown]) =>
     name.startsWith(side) && name !== side ? [[name.slice(side.length).toLowerCase(), value]] : [],
   );
-  return clusterAtUrl(parseClusterUrl(options[side], `--${side}`), Object.fromEntries(own) as ConnectionOptions, side);
+  return Object.fromEntries(own) as ConnectionOptions;
 }
 
 function accessOf(options: ConnectionOptions, side?: Side): Pick<Cluster, "tls" | "credentials" | "at"> {

@@ -2,15 +2,18 @@ import { existsSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { bulk, FakeServer } from "../../../../client/src/testing/fake-server.ts";
 import * as backup from "../backup.ts";
+import * as copy from "../copy.ts";
 import * as exportCommand from "../export.ts";
 import * as importCommand from "../import.ts";
+import * as restore from "../restore.ts";
 import { runCli } from "../testing/run-cli.ts";
 // The commands load these on demand, which would otherwise count toward the timeout of the first test.
-import "../../transfer/data/index.ts";
-import "../../transfer/rdb/index.ts";
+import "../backup/dated.ts";
+import "../backup/restore-target.ts";
+import "../../transfer/stopped/index.ts";
 
 const REPLIES_OF_EMPTY_REDIS = { INFO: bulk(""), SCAN: `*2\r\n${bulk("0")}*0\r\n` };
 
@@ -55,4 +58,84 @@ test("the report of an export to /dev/stdout does not end up in the export", asy
     out: expect.stringMatching(/^{"format".*\n{"keys":0}\n$/) as string,
     err: expect.stringContaining("exported 0 keys") as string,
   });
+});
+
+const COMMANDS = { backup, copy, export: exportCommand, import: importCommand, restore };
+const sherd = (name: keyof typeof COMMANDS, ...args: string[]) => runCli(COMMANDS[name].register, [name, ...args]);
+
+async function json(name: keyof typeof COMMANDS, ...args: string[]): Promise<Record<string, unknown>> {
+  const { code, out } = await sherd(name, ...args, "--json");
+  return { code, ...(JSON.parse(out) as object) };
+}
+
+const serveAt = async (replies: Readonly<Record<string, string>> = {}): Promise<string> =>
+  `127.0.0.1:${(await serve({ ...REPLIES_OF_EMPTY_REDIS, SET: "+OK\r\n", SELECT: "+OK\r\n", ...replies })).at(-1)}`;
+
+function setUrl(url: string): void {
+  vi.stubEnv("SHERD_URL", url);
+  onTestFinished(() => void vi.unstubAllEnvs());
+}
+
+function fileWithKey(): string {
+  const file = join(newDirectory(), "export.jsonl");
+  writeFileSync(file, '{"format":"sherd-export","version":1}\n{"key":"k","value":"v"}\n{"keys":1}\n');
+  return file;
+}
+
+test("all commands report a source that denies its functions, and only a backup exits with 1", async () => {
+  const [url, directory] = [await serveAt({ FUNCTION: "-NOPERM no\r\n" }), newDirectory()];
+  const report = { problems: ["source-denied"], functions: { refusal: "NOPERM no." } };
+  expect(await json("export", join(directory, "file"), "--url", url)).toMatchObject({ ...report, code: 0, ok: true });
+  expect(await json("copy", "--from", url, "--to", url)).toMatchObject({ ...report, code: 0, ok: true });
+  const path = expect.stringMatching(/\.incomplete$/) as string;
+  expect(await json("backup", directory, "--url", url)).toMatchObject({ ...report, code: 1, ok: false, path });
+});
+
+test("a backup, its rotation, its verification and the list are reported as JSON", async () => {
+  const [url, directory] = [await serveAt(), newDirectory()];
+  expect(await json("restore", directory, "--list")).toMatchObject({ code: 1, backups: [] });
+  expect(await json("backup", directory, "--verify")).toMatchObject({ code: 1, checks: [] });
+  const first = await json("backup", directory, "--url", url);
+  const { path, timeMs, removed } = await json("backup", directory, "--url", url, "--keep", "1");
+  expect(removed).toEqual([first["path"]]);
+  expect(await json("restore", directory, "--list")).toMatchObject({ code: 0, backups: [{ path, timeMs }] });
+  expect(await json("restore", directory, "--url", url)).toMatchObject({ code: 1, backup: { path }, matched: 0 });
+  expect(await json("backup", directory, "--verify")).toMatchObject({ code: 0, checks: [{ ok: true, path, keys: 0 }] });
+  writeFileSync(path as string, "");
+  expect(await json("backup", directory, "--verify")).toMatchObject({ code: 1, checks: [{ ok: false, path }] });
+});
+
+test("if the data goes to the standard output, the JSON report is the last line of the standard error", async () => {
+  const results = [
+    await sherd("export", "--url", await serveAt(), "--json"),
+    await sherd("restore", fileWithKey(), "--output", "/dev/stdout", "--json"),
+  ];
+  for (const [keys, { out, err }] of results.entries()) {
+    expect(out).toMatch(/^{"format".*\n({"key":.*\n)?{"keys":\d}\n$/);
+    expect(JSON.parse(err.trimEnd().split("\n").at(-1) ?? "")).toMatchObject({ ok: true, keys });
+  }
+});
+
+test("a target from SHERD_URL is named first", async () => {
+  const [url, other] = [await serveAt(), await serveAt()];
+  setUrl(`redis://${url}/0`);
+  const named = { code: 0, err: expect.stringMatching(new RegExp(`^.*${url}.*SHERD_URL`)) as string };
+  expect(await sherd("import", fileWithKey())).toMatchObject(named);
+  expect(await sherd("restore", fileWithKey())).toMatchObject(named);
+  expect(await sherd("copy", "--from", other)).toMatchObject(named);
+  expect(await sherd("copy", "--to", other)).toMatchObject({ code: 0, err: "" });
+  expect(await sherd("copy")).toMatchObject({ code: 2, err: expect.stringContaining("required option") as string });
+  setUrl(`redis://${url}/3`);
+  expect((await sherd("import", fileWithKey())).err).toContain("covers all databases");
+});
+
+test("the forms that need no cluster do not read SHERD_URL", async () => {
+  const [url, directory] = [await serveAt(), newDirectory()];
+  setUrl("not a URL");
+  expect(await sherd("backup", directory, "--url", url)).toMatchObject({ code: 0 });
+  expect(await sherd("backup", directory, "--verify")).toMatchObject({ code: 0 });
+  expect(await sherd("restore", directory, "--list")).toMatchObject({ code: 0 });
+  expect(await sherd("restore", fileWithKey(), "--output", "-")).toMatchObject({ code: 0 });
+  expect(await sherd("copy", "--from", url, "--to", url)).toMatchObject({ code: 0 });
+  expect((await sherd("export", "--data", directory)).err).toContain(directory);
 });

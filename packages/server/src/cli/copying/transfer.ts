@@ -1,11 +1,14 @@
 import { type Command, Option } from "commander";
-import type { Progress } from "../../terminal/progress.ts";
-import type { RetryOptions, Sink } from "../../transfer/data/index.ts";
+import { SherdError } from "../../core/base/index.ts";
+import type { RespAddress } from "../../remote/address.ts";
+import type { RetryOptions } from "../../transfer/data/index.ts";
+import type { Cluster } from "../admin/address.ts";
+import { addJsonOption, type ReportOptions } from "../admin/report.ts";
 import { integerIn } from "../options/options.ts";
 
 /* What `sherd export`, `import` and `copy` have in common. */
 
-export interface TransferOptions {
+export interface TransferOptions extends ReportOptions {
   readonly timeout: number;
 }
 
@@ -14,7 +17,7 @@ const TIMEOUT_S = 60;
 const TIMEOUT_S_MAX = 86_400;
 
 export const addTransferOptions = (command: Command): Command =>
-  command.option(
+  addJsonOption(command).option(
     "--timeout <seconds>",
     "give up when a store is unavailable for this long",
     integerIn(1, TIMEOUT_S_MAX),
@@ -27,20 +30,24 @@ export const skipUnsupportedOption = (when: string): Option =>
     `${when}leave out the values and commands that sherd does not support, instead of failing`,
   );
 
+export const requireSnapshotOption = (): Option =>
+  new Option("--require-snapshot", "fail if no snapshot is available, instead of reading the keys one by one");
+
 export const retryOptionsOf = ({ timeout }: TransferOptions): RetryOptions => ({
   timeoutMs: timeout * 1_000,
   notify: (line) => process.stderr.write(line),
 });
 
-/** Shows the number of records that the sink has accepted. */
-export function withProgress(sink: Sink, progress: Progress): Sink {
-  let done = 0;
-  return {
-    async take(records) {
-      await sink.take(records);
-      done += records.length;
-      progress.update(done);
+/** Returns the address for a command that covers all databases. Many URLs end in /0 without meaning a restriction. */
+export async function addressOfAll(cluster: Cluster): Promise<RespAddress> {
+  const { database = 0, ...address } = await cluster.resp();
+  if (database === 0) return address;
+  throw new SherdError(
+    "SHERD_CONFIG_INVALID",
+    `The URL names database ${database}, but this command covers all databases.`,
+    {
+      advice:
+        "Pass --url without the number. To choose a database, use `sherd restore --database`, or --from and --to of `sherd copy`.",
     },
-    leaveOut: (key) => sink.leaveOut(key),
-  };
+  );
 }

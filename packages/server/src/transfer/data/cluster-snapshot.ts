@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
-import { DATABASES, LEVELS, type Level, SherdError, type SlotRange } from "../../core/base/index.ts";
+import { LEVELS, type Level, SherdError, type SlotRange } from "../../core/base/index.ts";
 import {
   PACKED_PAGE_NAME_BYTES,
   SNAPSHOT_LOST,
@@ -9,7 +9,8 @@ import {
 } from "../../core/execution/state-machine/index.ts";
 import type { KeyedRows } from "../../core/storage/store/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { type Coverage, covering } from "./coverage.ts";
+import { type Coverage, covering, EVERY_DATABASE } from "./coverage.ts";
+import type { DeliveredKeys } from "./delivered-keys.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "./limits.ts";
 import { PageLoader, type PageRef } from "./page-loader.ts";
 import { readRows } from "./read-rows.ts";
@@ -84,15 +85,15 @@ export class ClusterSnapshot {
 
   /**
    * Gives all keys to the sink, one database after the other. Rejects with SHERD_SNAPSHOT_LOST if a shard has lost its
-   * part.
+   * part. `delivered` then tells how far it has come.
    */
-  async read(sink: Sink): Promise<Coverage> {
+  async read(sink: Sink, databases: readonly number[] = EVERY_DATABASE, delivered?: DeliveredKeys): Promise<Coverage> {
     const completed: Coverage[] = [];
-    for (let database = 0; database < DATABASES; database += 1) {
+    for (const database of databases) {
       await runWorkers(this.#shards, SHARDS_AT_ONCE_MAX, async (shard) => {
         const reader = new ShardReader(this.#store, this.#id, shard, database, () => this.keepAlive());
         const timeMs = this.suspended.includes(database) ? 0 : this.timeMs;
-        completed.push(await reader.read(timeMs, sink).finally(() => reader.disconnect()));
+        completed.push(await reader.read(timeMs, sink, delivered).finally(() => reader.disconnect()));
       });
     }
     return completed.flat();
@@ -162,13 +163,14 @@ class ShardReader {
     this.#subject = [id, String(shard.group), String(database)];
   }
 
-  async read(timeMs: number, sink: Sink): Promise<Coverage> {
+  async read(timeMs: number, sink: Sink, delivered: DeliveredKeys | undefined): Promise<Coverage> {
     const database = this.#database;
     const expected = this.#shard.keyCounts[database];
     if (expected === 0) return covering(database, this.#shard.slots);
     const pages = new PageLoader((refs) => this.#readPages(refs));
     let count = 0;
     for (const { from, to } of this.#shard.slots) {
+      const cursor = delivered?.start(database, { from, to });
       for (let next: Promise<KeyedRows> | undefined = this.#readKeys(from, to); next !== undefined; ) {
         const found: KeyedRows = await next;
         const last = found.rows.at(-1);
@@ -183,11 +185,15 @@ class ShardReader {
           expiresAtMs,
           payload,
         }));
-        await readRows({ database, timeMs, rows, pages }, sink);
+        await readRows({ database, timeMs, rows, pages }, cursor?.watch(sink) ?? sink);
+        if (last !== undefined) cursor?.advance(last);
       }
     }
-    if (count !== expected)
+    if (count !== expected) {
+      // A key may be missing anywhere, so the positions prove nothing.
+      for (const range of this.#shard.slots) delivered?.start(database, range);
       throw this.#failure(`It counts ${expected} keys in database ${database}, but has ${count}.`);
+    }
     return covering(database, this.#shard.slots);
   }
 

@@ -11,6 +11,12 @@ import { readScripts } from "./scripts.ts";
 import type { Store } from "./store.ts";
 import { readUsers } from "./users.ts";
 
+/** The server's reasons if it has refused to list its scripts or its function libraries. */
+export interface UnreadExtras {
+  readonly scripts?: string | undefined;
+  readonly functions?: string | undefined;
+}
+
 /** Everything that an export contains. The caller must call `close`. */
 export interface ExportSource {
   /** The approximate number of keys, for a progress display. */
@@ -21,8 +27,7 @@ export interface ExportSource {
   readonly note: string;
   /** See `ClusterSnapshot.mismatches`. */
   readonly mismatches?: readonly string[];
-  /** The user may not read the scripts or the function libraries, so `extras` lacks them. */
-  readonly isPartlyDenied?: boolean;
+  readonly unread?: UnreadExtras;
   /** The caller calls this whenever it has written some bytes. */
   keepAlive?(): void;
   /** Rejects with SHERD_SNAPSHOT_LOST if the export has to start again with a new source. */
@@ -39,12 +44,21 @@ export interface SourceOptions {
   readonly requiresSnapshot?: "always" | "if-possible" | undefined;
 }
 
+export const describeSnapshot = (timeMs: number, suspended: readonly number[]): string =>
+  `a snapshot of ${new Date(timeMs).toISOString()}\n${describeSuspension(suspended)}`;
+
+export const describeNoSnapshot = (reason: string): string =>
+  `not a snapshot, so different keys may be from different moments: ${reason}\n`;
+
+export const noSnapshot = (store: Store, reason: string): SherdError =>
+  new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${reason}`);
+
 /** Takes a cluster snapshot. If the store provides none, the returned source scans the store's keys instead. */
 export async function openSource(store: Store, { users, requiresSnapshot }: SourceOptions = {}): Promise<ExportSource> {
   const snapshot = await ClusterSnapshot.open(store);
   if (snapshot instanceof ClusterSnapshot) {
     try {
-      const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
+      const { extras, note, unread } = await readExtras(store, users === true);
       return {
         total: snapshot.keys || undefined,
         isSnapshot: true,
@@ -56,9 +70,9 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
           cluster: snapshot.cluster,
           expirySuspended: snapshot.suspended,
         },
-        isPartlyDenied,
+        unread,
         keepAlive: () => snapshot.keepAlive(),
-        note: `a snapshot of ${new Date(snapshot.timeMs).toISOString()}\n${describeSuspension(snapshot.suspended)}${note}`,
+        note: describeSnapshot(snapshot.timeMs, snapshot.suspended) + note,
         read: (sink) => snapshot.read(sink),
         close: () => snapshot.close(),
       };
@@ -68,30 +82,30 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
     }
   }
   if (requiresSnapshot === "always" || (requiresSnapshot === "if-possible" && snapshot.isAvoidable))
-    throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} cannot provide a snapshot: ${snapshot.reason}`);
+    throw noSnapshot(store, snapshot.reason);
   const total = totalKeys(await databasesOf(store));
-  const { extras, note, isPartlyDenied } = await readExtras(store, users === true);
+  const { extras, note, unread } = await readExtras(store, users === true);
   return {
     total,
     isSnapshot: false,
     extras,
-    isPartlyDenied,
-    note: `not a snapshot, so different keys may be from different moments: ${snapshot.reason}\n${note}`,
+    unread,
+    note: describeNoSnapshot(snapshot.reason) + note,
     read: (sink) => readStore(store, sink),
     close: () => Promise.resolve(),
   };
 }
 
-async function readExtras(
+export async function readExtras(
   store: Store,
   withUsers: boolean,
-): Promise<Required<Pick<ExportSource, "extras" | "note" | "isPartlyDenied">>> {
+): Promise<Required<Pick<ExportSource, "extras" | "note" | "unread">>> {
   const scripts = await readScripts(store);
   const functions = await readFunctions(store);
   const users = withUsers ? await readUsers(store) : [];
   return {
     extras: { scripts: scripts.texts, functions: functions.texts, users },
     note: describeScripts(scripts) + describeFunctions(functions) + describeUsers(users.length),
-    isPartlyDenied: [scripts, functions].some(({ refusal }) => refusal?.startsWith("NOPERM")),
+    unread: { scripts: scripts.refusal, functions: functions.refusal },
   };
 }

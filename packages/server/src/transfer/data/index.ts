@@ -1,5 +1,5 @@
 /**
- * data: the implementation of `sherd export`, `import` and `copy`, which transfer all keys of a store to a file or to
+ * data: the readers and writers of `sherd export`, `import` and `copy`, which transfer all keys of a store to a file or to
  * another store. A store (`store.ts`) is a sherd cluster, a Redis or a Redis Cluster, as a client sees it.
  *
  * A source delivers each key as a `DataRecord` to a `Sink` (`record.ts`). A value of any size fits in a record, because
@@ -28,23 +28,35 @@
  * This module does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
 export * as backups from "./backups.ts";
+export { ClusterSnapshot } from "./cluster-snapshot.ts";
 export { EXPIRY_TOLERANCE_MS } from "./compare.ts";
 export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
-export { type Coverage, covering, EVERY_SLOT, mustCover } from "./coverage.ts";
+export { type Coverage, covering, EVERY_DATABASE, EVERY_SLOT, mustCover } from "./coverage.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
-export { type ExportSource, openSource, type SourceOptions } from "./export-source.ts";
+export { DeliveredKeys } from "./delivered-keys.ts";
+export {
+  describeNoSnapshot,
+  describeSnapshot,
+  type ExportSource,
+  noSnapshot,
+  openSource,
+  readExtras,
+  type SourceOptions,
+  type UnreadExtras,
+} from "./export-source.ts";
 export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extras.ts";
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { filesAt } from "./files/index.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
 export { type Input, openInput } from "./input.ts";
+export { encodeBytes } from "./json-bytes.ts";
 export { SCRIPT_COMMAND_WORDS_MAX, SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
 export { PageLoader, type PageRef } from "./page-loader.ts";
 export { Reader } from "./read.ts";
 export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./read-file.ts";
 export { readRows, type StoredKey } from "./read-rows.ts";
 export { readDatabase, readStore } from "./read-store.ts";
-export { type DataRecord, type KeyName, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+export { type DataRecord, type KeyName, type KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 export {
   bulksOf,
   type Command,
@@ -61,7 +73,6 @@ export {
   describeScripts,
   describeUsers,
   describeWritten,
-  isComplete,
   pace,
 } from "./report.ts";
 export { outageOf, type RetryOptions } from "./retrier.ts";
@@ -87,7 +98,7 @@ export {
   withFieldExpiry,
 } from "./value.ts";
 export { readStringRange } from "./value-walk.ts";
-export { type Existing, Writer } from "./write.ts";
+export { type Existing, nothingWritten, Writer, type Written } from "./write.ts";
 export {
   type ExportFileOptions,
   type ExportFormat,

@@ -43,5 +43,3 @@ export function describeWritten({ existing, expired, differing, leftOut }: Writt
   }
   return text + describeLeftOut(leftOut);
 }
-
-export const isComplete = ({ differing, leftOut }: Written): boolean => differing.count === 0 && leftOut.isEmpty;

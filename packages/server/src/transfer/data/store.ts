@@ -88,6 +88,16 @@ export class Store {
     return store;
   }
 
+  /** Opens a store for the duration of `body`. */
+  static async using<T>(address: RespAddress, options: RetryOptions, body: (store: Store) => Promise<T>): Promise<T> {
+    const store = await Store.open(address, options);
+    try {
+      return await body(store);
+    } finally {
+      store.destroy();
+    }
+  }
+
   /** Fetches the slot map, which a busy node may not send in time. Destroys the store if that fails. */
   async #startRouting(): Promise<void> {
     try {
@@ -111,8 +121,17 @@ export class Store {
   async openDatabase(database: number): Promise<Store> {
     const address = { ...this.address, database };
     if (database !== this.database) await mustNotRefuse(address);
+    return this.#derive(address, this.#retrier);
+  }
+
+  /** Returns another client for the same database. This one stays usable if a request of the other times out. */
+  withOwnTimeout(): Promise<Store> {
+    return this.#derive(this.address, this.#retrier.fresh());
+  }
+
+  async #derive(address: RespAddress, retrier: Retrier): Promise<Store> {
     const leaders = leadersOf(this.#connections.ranges);
-    const store = this.#adopt(new Store(address, this.topology, this.#retrier, leaders));
+    const store = this.#adopt(new Store(address, this.topology, retrier, leaders));
     if (this.isRouting) await store.#startRouting();
     return store;
   }

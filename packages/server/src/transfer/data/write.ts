@@ -41,11 +41,19 @@ export interface Written {
   readonly leftOut: LeftOut;
 }
 
+export const nothingWritten = (): Written => ({
+  stored: 0,
+  existing: 0,
+  expired: 0,
+  differing: new KeyTally(),
+  leftOut: new LeftOut(),
+});
+
 /**
  * Writes records to a store, in batches. Each key appears atomically with its whole value and its expiry time.
  */
 export class Writer implements Sink {
-  readonly written: Written = { stored: 0, existing: 0, expired: 0, differing: new KeyTally(), leftOut: new LeftOut() };
+  readonly written: Written = nothingWritten();
   readonly #store: Store;
   readonly #existing: Existing;
   /** Each database has its own connections, and a reader for comparing existing keys. */

@@ -17,6 +17,7 @@ import {
 } from "../replay/index.ts";
 import { Follower } from "./follower.ts";
 import { layoutOf, type Master, type MasterState, Masters, slotsOfLayout } from "./masters.ts";
+import type { MasterStatus } from "./status.ts";
 import { StreamSpool } from "./stream-spool.ts";
 import { expiryModeOf, TargetSetup } from "./target-setup.ts";
 import { untilAborted } from "./until-aborted.ts";
@@ -39,8 +40,8 @@ export interface FollowOptions {
   /** Stops the work, which can be continued later. */
   readonly signal: AbortSignal;
   readonly notify: (line: string) => void;
-  /** Gets one line for each master every second. */
-  readonly onStatus: (lines: readonly string[]) => void;
+  /** Gets the status of each master every second. */
+  readonly onStatus: (masters: readonly MasterStatus[]) => void;
 }
 
 /** Copies the source and applies its writes until the signal aborts. */
@@ -198,7 +199,7 @@ async function withFollowers(
   const runs = followers.map((follower) => follower.run());
   const others = [
     body(followers, signal),
-    repeat(() => options.onStatus(named.map(({ name, follower }) => `${name}: ${follower.status}`))),
+    repeat(() => options.onStatus(named.map(({ name, follower }) => ({ name, ...follower.status })))),
     repeat(() => masters?.refresh()),
     ...followers.map((follower) => repeat(() => follower.allowShutdown())),
   ];

@@ -4,12 +4,12 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { sentence } from "../../remote/types.ts";
-import { countOf, formatNumber } from "../../terminal/output.ts";
 import { type Checkpoint, type CheckpointKey, type SourcePart } from "../replay/index.ts";
 import { LagClock } from "./lag.ts";
 import { LinkLost, MasterLink, type Start } from "./master-link.ts";
 import type { MasterState } from "./masters.ts";
 import { type ApplierOptions, type FirstCheckpoint, SpoolApplier } from "./spool-applier.ts";
+import type { FollowerStatus } from "./status.ts";
 import type { StreamSpool } from "./stream-spool.ts";
 import { untilAborted } from "./until-aborted.ts";
 import { WriteWatch } from "./write-watch.ts";
@@ -87,27 +87,25 @@ export class Follower {
     return this.#linkState === "streaming";
   }
 
-  /** One line for the operator. */
-  get status(): string {
+  get status(): FollowerStatus {
     const { applier } = this.#applying ?? {};
     const applied = this.appliedOffset;
-    const link =
-      this.#outage === undefined || this.#linkState !== "connecting" ? "" : `; no connection: ${this.#outage.cause}`;
-    if (applier === undefined)
-      return `${this.#linkState === "snapshot" ? "receiving the snapshot" : "waiting for a snapshot"}${link}`;
+    const outage = this.#linkState === "connecting" ? this.#outage?.cause : undefined;
+    if (applier === undefined) return { phase: this.#linkState === "snapshot" ? "receiving" : "waiting", outage };
     if (applied === undefined) {
       const { loadedKeys, totalKeys } = applier;
-      return (
-        (totalKeys === undefined
-          ? "checking the snapshot"
-          : `loading, ${formatNumber(loadedKeys)} of ${formatNumber(totalKeys)} keys`) + link
-      );
+      return totalKeys === undefined
+        ? { phase: "checking", outage }
+        : { phase: "loading", loadedKeys, totalKeys, outage };
     }
-    const seconds = (this.#lag.lagMs(applied, performance.now()) / 1000).toFixed(1);
-    const omissions = this.key.current?.omissions ? `, ${formatNumber(this.key.current.omissions)} left out` : "";
-    const commands = applier.replayer?.commands ?? 0;
-    const done = `${countOf(commands, "command")} applied${omissions}`;
-    return `following, lag ${formatNumber(this.receivedOffset - applied)} bytes (${seconds} s), ${done}${link}`;
+    return {
+      phase: "following",
+      lagBytes: this.receivedOffset - applied,
+      lagMs: this.#lag.lagMs(applied, performance.now()),
+      commands: applier.replayer?.commands ?? 0,
+      omissions: this.key.current?.omissions ?? 0,
+      outage,
+    };
   }
 
   /** Makes `run` resolve after the transaction in flight. */

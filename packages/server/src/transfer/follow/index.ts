@@ -14,4 +14,5 @@
  * It does not follow a cluster while its slots move, or parse options.
  */
 export { type FollowOptions, finish, follow } from "./follow.ts";
-export { verify } from "./verify.ts";
+export type { MasterStatus } from "./status.ts";
+export { type Verified, verify } from "./verify.ts";

@@ -22,9 +22,13 @@ function differing(settings: ClusterSettings, from: readonly Setting[]): Setting
   return formatClusterSettings(settings).filter(([name, value]) => values.get(name) !== value);
 }
 
+/** Returns the settings that a new cluster would lack. */
+export const unusualSettings = (settings: ClusterSettings): Setting[] =>
+  differing(settings, formatClusterSettings(clusterSettingsOf({ settings: NEW_CLUSTER_SETTINGS })));
+
 /** Returns a line about the settings that a new cluster would lack, if there are any. */
 export function describeArchivedSettings(settings: ClusterSettings): string {
-  const found = differing(settings, formatClusterSettings(clusterSettingsOf({ settings: NEW_CLUSTER_SETTINGS })));
+  const found = unusualSettings(settings);
   return found.length === 0 ? "" : `The backup also has settings, which --settings restores: ${describe(found)}\n`;
 }
 

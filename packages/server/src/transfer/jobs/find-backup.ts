@@ -1,33 +1,23 @@
 import { statSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterSettings, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
-import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { timeText } from "../../terminal/output.ts";
-import { startProgress } from "../../terminal/progress.ts";
-import { Catalog } from "../../transfer/archive/index.ts";
-import * as data from "../../transfer/data/index.ts";
-import { isObjectUrl, openObjectStore, parseObjectUrl } from "../../transfer/objects/index.ts";
-import { isRedisFile } from "../../transfer/rdb/index.ts";
-import {
-  type ArchiveChoice,
-  type ChoiceOptions,
-  choose,
-  describeDoubts,
-  describeRestorable,
-  type Restorable,
-} from "../../transfer/restore/choice.ts";
-import { openReplay } from "../../transfer/restore/index.ts";
-import { describeOlderTimelines } from "../../transfer/restore/timelines.ts";
-import { withSource } from "../copying/exporting.ts";
-import type { ReadKeys } from "../copying/importing.ts";
+import { Catalog } from "../archive/index.ts";
+import * as data from "../data/index.ts";
+import { fileSource, type Monitor, openedSource, type TransferSource, withSource } from "../driver/index.ts";
+import { isObjectUrl, openObjectStore, parseObjectUrl } from "../objects/index.ts";
+import { isRedisFile } from "../rdb/index.ts";
+import { type ArchiveChoice, type ChoiceOptions, choose, describeDoubts, type Restorable } from "../restore/choice.ts";
+import { openReplay } from "../restore/index.ts";
+import { describeOlderTimelines } from "../restore/timelines.ts";
 
 /** Only an archive has `settings`. */
-export type UseKeys<T> = (read: ReadKeys, origin: data.Origin, settings?: ClusterSettings) => Promise<T>;
+export type UseKeys<T> = (source: TransferSource, settings?: ClusterSettings) => Promise<T>;
 
 /** The state that a restore has chosen, in an archive or in a file. */
 export interface Backup {
   readonly description: string;
-  readonly isFile?: true;
+  readonly place: { readonly path: string } | { readonly timeline: string; readonly timeMs: number };
   /** Checks or replays the backup, and then lets `body` read its keys once. */
   withKeys<T>(signal: AbortSignal, body: UseKeys<T>): Promise<T>;
 }
@@ -58,17 +48,20 @@ const onlyOneState = (file: string): SherdError =>
     advice: "Name the destination of `sherd backup`, or leave out --list, --at, --before and --timeline.",
   });
 
-export async function list(location: string): Promise<ExitCode> {
-  const found = await survey(location);
-  if (found === undefined) throw onlyOneState(location);
-  const text = describeRestorable(found);
-  process.stdout.write(text || `${location} has no ${found.catalog.isEmpty ? "backups" : "restorable time yet"}.\n`);
-  process.stderr.write(describeOlderTimelines(found.catalog, found.spans));
-  if (text !== "") process.stderr.write("This list is not checked for damage. `sherd backup --verify` does that.\n");
-  return text === "" ? EXIT.no : EXIT.ok;
+export interface Listing extends Restorable {
+  readonly hasArchive: boolean;
+  /** Lines about the timelines that may have writes which later ones lack. */
+  readonly note: string;
 }
 
-export async function findBackup(location: string, options: ChoiceOptions): Promise<Backup> {
+export async function listBackups(location: string): Promise<Listing> {
+  const found = await survey(location);
+  if (found === undefined) throw onlyOneState(location);
+  const { catalog, ...restorable } = found;
+  return { ...restorable, hasArchive: !catalog.isEmpty, note: describeOlderTimelines(catalog, found.spans) };
+}
+
+export async function findBackup(location: string, options: ChoiceOptions, monitor: Monitor): Promise<Backup> {
   const found = await survey(location);
   const wantsNewest = (options.at ?? options.before ?? options.timeline) === undefined;
   if (found === undefined) {
@@ -86,52 +79,51 @@ export async function findBackup(location: string, options: ChoiceOptions): Prom
     "span" in choice
       ? found.spans.slice(0, found.spans.indexOf(choice.span) + 1)
       : found.spans.filter(({ fromMs }) => fromMs <= choice.timeMs);
-  process.stderr.write(describeOlderTimelines(found.catalog, upToChoice));
-  return "path" in choice ? fileBackup(choice.path) : archivedBackup(found.catalog, choice);
+  monitor.warn(describeOlderTimelines(found.catalog, upToChoice));
+  return "path" in choice ? fileBackup(choice.path) : archivedBackup(found.catalog, choice, monitor);
 }
 
 function fileBackup(path: string): Backup {
   const withKeys: Backup["withKeys"] = async (_signal, body) => {
     await data.backups.checkChecksum(path);
     const input = await data.openInput(path);
-    if (!isRedisFile(input))
-      return body((handlers) => data.readInput(input, handlers), (await data.originOf(input)) ?? {});
+    if (!isRedisFile(input)) return body(fileSource(input, await data.originOf(input)));
     // Leaving the loop closes the input.
     for await (const _ of input.open()) break;
     throw new SherdError("SHERD_NOT_RESTORABLE", `${path} is an RDB file or an append-only file.`, {
       advice: "Load it with `sherd import`.",
     });
   };
-  return { description: path, isFile: true, withKeys };
+  return { description: path, place: { path }, withKeys };
 }
 
-export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice): Backup {
+export function archivedBackup(catalog: Catalog, { span, point }: ArchiveChoice, monitor: Monitor): Backup {
+  const { warn, startProgress } = monitor;
   const timeMs = "atMs" in point ? point.atMs : point.before.timeMs;
   return {
     description: `the state ${"atMs" in point ? "" : `before the ${point.before.command} `}of ${timeText(timeMs)}`,
+    place: { timeline: span.timeline, timeMs },
     async withKeys(signal, body) {
-      process.stderr.write(describeDoubts(span, point).join(""));
+      warn(describeDoubts(span, point).join(""));
       const input = await catalog.replayInput(span.timeline, point);
       const open = () => openReplay(input, { users: true, isInterrupted: () => signal.aborted, startProgress });
-      return withSource(open, false, (source) =>
-        body((handlers) => readSource(source, handlers), source.extras, clusterSettingsOf(input.map)),
-      );
+      return withSource(open, { mayRepeat: false, warn }, (source) => {
+        warn(data.describeSuspension(source.extras.expirySuspended ?? []));
+        return body(replayedSource(source), clusterSettingsOf(input.map));
+      });
     },
   };
 }
 
-async function readSource(source: data.ExportSource, handlers: data.ExportHandlers): Promise<data.ExportSummary> {
-  const summary = { keys: 0, leftOut: new data.LeftOut() };
-  process.stderr.write(data.describeSuspension(source.extras.expirySuspended ?? []));
-  if (source.total !== undefined) handlers.onChecked(source.total);
-  const coverage = await source.read({
-    take(records) {
-      summary.keys += records.length;
-      return handlers.take(records);
+/** Like a file, an archive reports the keys that it lacks at its end. */
+function replayedSource(source: data.ExportSource): TransferSource {
+  const opened = openedSource(source);
+  return {
+    ...opened,
+    async read(handlers) {
+      const leftOut = new data.LeftOut();
+      await opened.read({ ...handlers, leaveOut: async (key) => leftOut.add(key) });
+      return { leftOut };
     },
-    leaveOut: async (key) => summary.leftOut.add(key),
-  });
-  data.mustCover(coverage);
-  await handlers.takeExtras(source.extras);
-  return summary;
+  };
 }

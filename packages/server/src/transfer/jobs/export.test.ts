@@ -2,8 +2,9 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { covering, EVERY_SLOT, mustCover, NO_EXTRAS } from "../../transfer/data/index.ts";
-import { writeSource } from "./exporting.ts";
+import { startProgress } from "../../terminal/progress.ts";
+import { covering, EVERY_SLOT, mustCover, NO_EXTRAS } from "../data/index.ts";
+import { writeSource } from "./export.ts";
 
 const check =
   (...ranges: [number, number][]) =>
@@ -28,6 +29,9 @@ test("a source that skips a database leaves no export", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const read = async () => covering(0, [EVERY_SLOT]);
   const source = { total: undefined, isSnapshot: true, extras: NO_EXTRAS, note: "", read, close: async () => {} };
-  await expect(writeSource(source, join(directory, "file"), {})).rejects.toThrow("slots 0-16383 of database 1");
+  const monitor = { notify() {}, warn() {}, startProgress };
+  await expect(writeSource(source, join(directory, "file"), {}, monitor)).rejects.toThrow(
+    "slots 0-16383 of database 1",
+  );
   expect(readdirSync(directory)).toEqual([]);
 });

@@ -1,0 +1,104 @@
+import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
+import { writeText } from "../../terminal/output.ts";
+import { startProgress } from "../../terminal/progress.ts";
+import * as data from "../../transfer/data/index.ts";
+import type { Monitor, Problem, TransferReport } from "../../transfer/driver/index.ts";
+import { printReport, type ReportOptions } from "../admin/report.ts";
+
+/* Turns the report of a transfer into text, JSON and an exit code. */
+
+const warn = (text: string): void => void process.stderr.write(text);
+
+export const TERMINAL: Monitor = { notify: writeText, warn, startProgress };
+
+/** Prints the notices and the summary of one command, and measures its time. */
+export class Reporter {
+  readonly monitor: Monitor;
+  readonly #options: ReportOptions;
+  readonly #isOutputTaken: boolean;
+  readonly #startedMs: number = performance.now();
+
+  /** If `file` is the standard output, everything else goes to the standard error, with the JSON as its last line. */
+  constructor(options: ReportOptions, file?: string) {
+    this.#options = options;
+    this.#isOutputTaken = file === data.STANDARD;
+    this.monitor = this.#isOutputTaken ? { ...TERMINAL, notify: warn } : TERMINAL;
+  }
+
+  get elapsedMs(): number {
+    return performance.now() - this.#startedMs;
+  }
+
+  /** `copied 3 keys (0.1 s, 30 keys/s)`. The rate is that of the `handled` keys. */
+  headline(verb: string, keys: number, handled: number = keys): string {
+    return `${verb} ${data.countOfKeys(keys)} ${data.pace(handled, this.#startedMs)}\n`;
+  }
+
+  /** Prints the fields or the text, and returns the exit code. */
+  finish(ok: boolean, fields: object, text = ""): ExitCode {
+    const all = { ok, ...fields, elapsedMs: Math.round(this.elapsedMs) };
+    if (this.#options.json !== true) {
+      if (text !== "") this.monitor.notify(text);
+    } else if (this.#isOutputTaken) warn(`${JSON.stringify(all)}\n`);
+    else printReport(this.#options, all);
+    return ok ? EXIT.ok : EXIT.no;
+  }
+}
+
+/** These give exit code 1. A dated backup is stricter, because it replaces older ones. */
+const FAILURES: readonly Problem[] = ["keys-left-out", "keys-differ", "functions-differ", "functions-refused"];
+
+export const isOk = ({ problems }: TransferReport): boolean => !problems.some((problem) => FAILURES.includes(problem));
+
+/** The lines about scripts, function libraries and the keys that were not stored. */
+export function describeStored({ scripts, functions, unread, written }: TransferReport): string {
+  const withRefusal = <T>(stored: T, refusal: string | undefined): T =>
+    refusal === undefined ? stored : { ...stored, refusal };
+  return (
+    data.describeScripts(withRefusal(scripts, unread.scripts)) +
+    data.describeFunctions(withRefusal(functions, unread.functions)) +
+    data.describeWritten(written)
+  );
+}
+
+export function describeUsers({ users }: TransferReport, areWanted: boolean, command: "import" | "restore"): string {
+  const source = command === "import" ? "file" : "backup";
+  if (areWanted) return data.describeUsers(users.stored) || `The ${source} has no users.\n`;
+  return users.found > 0 ? `The ${source} also has ACL users, which --users ${command}s.\n` : "";
+}
+
+export function warnIfKept({ earlierKeptAs }: TransferReport): void {
+  if (earlierKeptAs !== undefined)
+    warn(`warning: the export has no keys, so the file that it replaces is kept as ${earlierKeptAs}.\n`);
+}
+
+const tallyFields = ({ count, named }: data.KeyTally): object => ({
+  count,
+  keys: named.map(({ database, key }) => ({ database, key: data.encodeBytes(key) })),
+});
+
+export const reasonFields = ({ byReason }: data.LeftOut): object[] =>
+  Array.from(byReason, ([reason, keys]) => ({ reason, ...tallyFields(keys) }));
+
+/** Scripts, libraries and users are only counted, because users have the hashes of their passwords. */
+export function reportFields(report: TransferReport): object {
+  const { written, scripts, functions, unread, origin } = report;
+  return {
+    problems: report.problems,
+    keys: written.stored,
+    existing: written.existing,
+    expired: written.expired,
+    differing: tallyFields(written.differing),
+    leftOut: [written.leftOut, report.missing].flatMap(reasonFields),
+    scripts: { count: scripts.texts.length, refusal: unread.scripts ?? scripts.refusal },
+    functions: {
+      count: functions.texts.length,
+      differing: functions.differing ?? [],
+      refusal: unread.functions ?? functions.refusal,
+    },
+    users: report.users,
+    ...origin,
+    divertedTo: report.divertedTo,
+    earlierKeptAs: report.earlierKeptAs,
+  };
+}

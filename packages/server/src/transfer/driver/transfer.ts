@@ -1,0 +1,92 @@
+import type { Progress } from "../../terminal/progress.ts";
+import { type Extras, LeftOut, type Sink, type UnreadExtras } from "../data/index.ts";
+import { isPartial, KeyFilter, type Selection } from "./selection.ts";
+import type {
+  Monitor,
+  Problem,
+  SinkSummary,
+  SourceSummary,
+  TransferReport,
+  TransferSink,
+  TransferSource,
+} from "./types.ts";
+
+interface TransferOptions {
+  readonly monitor: Monitor;
+  /** Progress is shown only with a label. */
+  readonly label?: string;
+  readonly signal?: AbortSignal;
+}
+
+/** Gives the selected part of the source to the sink, and resolves when the sink has stored it. */
+export async function transfer(
+  source: TransferSource,
+  selection: Selection,
+  sink: TransferSink,
+  { monitor, label, signal }: TransferOptions,
+): Promise<TransferReport> {
+  const filter = new KeyFilter(selection);
+  const [scripts, functions, users]: [Uint8Array[], Uint8Array[], string[]] = [[], [], []];
+  let [done, foundUsers] = [0, 0];
+  const addExtras = (more: Partial<Extras>): void => {
+    foundUsers += more.users?.length ?? 0;
+    if (selection.users === true) for (const user of more.users ?? []) users.push(user);
+    if (isPartial(selection)) return;
+    for (const text of more.scripts ?? []) scripts.push(text);
+    for (const text of more.functions ?? []) functions.push(text);
+  };
+  let progress: Progress | undefined;
+  const startProgress = (total: number | undefined): void => {
+    progress?.stop();
+    if (label !== undefined) progress = monitor.startProgress(label, total);
+  };
+  let summary: SourceSummary = {};
+  const fill = async (target: Sink): Promise<LeftOut> => {
+    startProgress(source.total);
+    summary = await source
+      .read({
+        onChecked: startProgress,
+        async take(records) {
+          signal?.throwIfAborted();
+          await target.take(filter.pick(records));
+          done += records.length;
+          progress?.update(done);
+        },
+        leaveOut: (key) => target.leaveOut(key),
+        takeExtras: async (more) => addExtras(more),
+      })
+      .finally(() => progress?.stop());
+    for (const warning of summary.warnings ?? []) monitor.warn(`warning: ${warning}\n`);
+    return summary.leftOut ?? new LeftOut();
+  };
+
+  addExtras(source.extras ?? {});
+  const stored = await sink(fill, { ...source.extras, scripts, functions, users });
+  const { leftOut: missing = new LeftOut(), unread = {}, note = "" } = summary;
+  const { snapshotAtMs, cluster, expirySuspended } = summary.origin ?? source.extras ?? {};
+  return {
+    ...stored,
+    problems: problemsOf(stored, missing, unread),
+    origin: { snapshotAtMs, cluster, expirySuspended },
+    note,
+    matched: filter.matched,
+    selected: filter.selected,
+    expired: filter.expired,
+    missing,
+    unread,
+    users: { found: foundUsers, stored: users.length },
+  };
+}
+
+function problemsOf(stored: SinkSummary, missing: LeftOut, unread: UnreadExtras): Problem[] {
+  const { written, scripts, functions, acceptsExisting } = stored;
+  const found: Record<Problem, boolean> = {
+    "keys-left-out": !written.leftOut.isEmpty || !missing.isEmpty,
+    "keys-differ": written.differing.count > 0,
+    "functions-differ": acceptsExisting !== true && (functions.differing?.length ?? 0) > 0,
+    "functions-refused": functions.refusal !== undefined,
+    "scripts-refused": scripts.refusal !== undefined,
+    "source-denied": [unread.scripts, unread.functions].some((refusal) => refusal?.startsWith("NOPERM")),
+  };
+  return (Object.keys(found) as Problem[]).filter((problem) => found[problem]);
+}

@@ -1,0 +1,80 @@
+import type { Progress } from "../../terminal/progress.ts";
+import type {
+  ExportHandlers,
+  Extras,
+  LeftOut,
+  Origin,
+  Sink,
+  StoredFunctions,
+  StoredScripts,
+  UnreadExtras,
+  Written,
+} from "../data/index.ts";
+
+/** Receives what the user is told while a command runs. Each text consists of whole lines. */
+export interface Monitor {
+  readonly notify: (text: string) => void;
+  readonly warn: (text: string) => void;
+  readonly startProgress: (label: string, total: number | undefined) => Progress;
+}
+
+export interface TransferSource {
+  /** The approximate number of keys. */
+  readonly total?: number | undefined;
+  /** What is known before the keys are read. The rest goes to `takeExtras`. */
+  readonly extras?: Partial<Extras>;
+  read(handlers: ExportHandlers & Sink): Promise<SourceSummary>;
+}
+
+export interface SourceSummary {
+  /** The keys that the source lacks, of which it can name only the first. */
+  readonly leftOut?: LeftOut;
+  readonly warnings?: readonly string[];
+  readonly unread?: UnreadExtras | undefined;
+  /** Set if the origin is known only at the end. */
+  readonly origin?: Origin;
+  /** Lines that describe the source. */
+  readonly note?: string;
+}
+
+/**
+ * Opens the target, calls `fill` once, and finishes the target. `fill` returns the keys that the source lacks. The lists
+ * in `extras` grow until it returns.
+ */
+export type TransferSink = (fill: (sink: Sink) => Promise<LeftOut>, extras: Extras) => Promise<SinkSummary>;
+
+export interface SinkSummary {
+  readonly written: Written;
+  readonly scripts: StoredScripts;
+  readonly functions: StoredFunctions;
+  /** The target may keep its own versions of function libraries. */
+  readonly acceptsExisting?: boolean;
+  /** See `WrittenExport`. */
+  readonly divertedTo?: string;
+  readonly earlierKeptAs?: string;
+}
+
+/** A way in which the target lacks something that the source has. The names appear in the output of `--json`. */
+export type Problem =
+  | "keys-left-out"
+  | "keys-differ"
+  | "functions-differ"
+  | "functions-refused"
+  | "scripts-refused"
+  /** The source's user may not read the scripts or the function libraries. */
+  | "source-denied";
+
+export interface TransferReport extends SinkSummary {
+  readonly problems: readonly Problem[];
+  readonly origin: Origin;
+  readonly note: string;
+  /** The keys of the selected database and patterns, and those of them that the sink has received. */
+  readonly matched: number;
+  readonly selected: number;
+  /** See `Selection.expired`. */
+  readonly expired: LeftOut;
+  /** See `SourceSummary.leftOut`. */
+  readonly missing: LeftOut;
+  readonly unread: UnreadExtras;
+  readonly users: { readonly found: number; readonly stored: number };
+}

@@ -1,0 +1,64 @@
+import { SherdError } from "../../core/base/index.ts";
+import type { RespAddress } from "../../remote/address.ts";
+import * as data from "../data/index.ts";
+import {
+  copySource,
+  type Monitor,
+  storeSink,
+  type TransferReport,
+  type TransferSink,
+  transfer,
+} from "../driver/index.ts";
+
+export interface CopyJob {
+  readonly from: RespAddress;
+  readonly to: RespAddress;
+  readonly retry: data.RetryOptions;
+  readonly existing: data.Existing;
+  readonly requiresSnapshot: boolean;
+  readonly monitor: Monitor;
+}
+
+export interface Copied extends TransferReport {
+  /** The databases that have keys, but were not copied because `from` names another one. */
+  readonly otherDatabases: readonly number[];
+}
+
+export function copy({ from, to, retry, existing, requiresSnapshot, monitor }: CopyJob): Promise<Copied> {
+  return data.Store.using(from, retry, (source) =>
+    data.Store.using(to, retry, async (target) => {
+      const databases = await data.databasesOf(source);
+      const selected = new Map([...databases].filter(([database]) => database === (from.database ?? database)));
+      const keys = { ...copySource(source, requiresSnapshot), total: data.totalKeys(selected) };
+      const store = storeSink(target, { existing });
+      const sink: TransferSink = (fill, extras) =>
+        store((writer) => fill(intoDatabase(writer, to.database, [...selected.keys()])), extras);
+      const report = await transfer(keys, {}, sink, { monitor, label: "copy" });
+      return { ...report, otherDatabases: [...databases.keys()].filter((database) => !selected.has(database)) };
+    }),
+  );
+}
+
+/**
+ * Redirects all records to the database that `--to` names, if it names one. Keys of several databases could collide
+ * there.
+ */
+function intoDatabase(sink: data.Sink, database: number | undefined, sources: readonly number[]): data.Sink {
+  if (database === undefined) return sink;
+  const seen = new Set(sources);
+  const mustBeOne = (): void => {
+    if (seen.size <= 1) return;
+    const detail = `--to names database ${database}, but the source has keys in databases ${[...seen].join(", ")}. Name one of them in --from, or none in --to.`;
+    throw new SherdError("SHERD_CONFIG_INVALID", detail);
+  };
+  mustBeOne();
+  return {
+    take(records) {
+      // Another database may have received keys since the start.
+      for (const record of records) seen.add(record.database);
+      mustBeOne();
+      return sink.take(records.map((record) => ({ ...record, database })));
+    },
+    leaveOut: (key) => sink.leaveOut(key),
+  };
+}

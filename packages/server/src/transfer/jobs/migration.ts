@@ -1,0 +1,33 @@
+import { SherdError } from "../../core/base/index.ts";
+import type { RespAddress } from "../../remote/address.ts";
+import * as data from "../data/index.ts";
+import type { Monitor } from "../driver/index.ts";
+import { type FollowOptions, type Verified, verify } from "../follow/index.ts";
+
+export type Sides = Pick<FollowOptions, "source" | "target" | "only">;
+
+/** Runs `body` with the stores of a migration. A source that is lost has no host. */
+export async function withSides<T>(
+  from: RespAddress | Pick<RespAddress, "database">,
+  to: RespAddress,
+  retry: data.RetryOptions,
+  body: (sides: Sides) => Promise<T>,
+): Promise<T> {
+  if (to.database !== undefined && from.database === undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", `--to names database ${to.database}, so --from must name one too.`);
+  const only = from.database === undefined ? undefined : { from: from.database, to: to.database ?? from.database };
+  const withTarget = (source?: data.Store): Promise<T> =>
+    data.Store.using({ ...to, database: only?.to }, retry, (target) => body({ source, target, only }));
+  return "host" in from ? data.Store.using(from, retry, withTarget) : withTarget();
+}
+
+export async function compareSides(
+  source: data.Store,
+  { target, only }: Sides,
+  monitor: Monitor,
+): Promise<Verified & { readonly isEqual: boolean }> {
+  const counts = [...(await data.databasesOf(source))].filter(([database]) => (only?.from ?? database) === database);
+  const progress = monitor.startProgress("verify", data.totalKeys(new Map(counts)));
+  const found = await verify(source, target, only, (done) => progress.update(done)).finally(() => progress.stop());
+  return { ...found, isEqual: found.differences.isEmpty && !found.hasOtherFunctions };
+}

@@ -1,0 +1,125 @@
+import { type RespConnection, RespError } from "@sherd/client";
+import { freePorts, sherd } from "@sherd/testkit";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { SherdError } from "../../packages/server/src/core/base/index.ts";
+import { ClusterSnapshot, Writer } from "../../packages/server/src/transfer/data/index.ts";
+import { type CopyJob, copy } from "../../packages/server/src/transfer/jobs/copy.ts";
+import { CHECKPOINT_PREFIX } from "../../packages/server/src/transfer/replay/scope.ts";
+import { TestCluster } from "../harness/cluster.ts";
+import { ask } from "../harness/contents.ts";
+import { dial } from "../harness/users.ts";
+
+/* The tests copy database 1 of a cluster to its database 2. */
+
+let cluster: TestCluster;
+let source: RespConnection;
+let target: RespConnection;
+
+beforeAll(async () => {
+  cluster = await TestCluster.shared({ nodes: 1, shards: 6 });
+});
+afterAll(() => cluster.dispose());
+
+beforeEach(async () => {
+  [source, target] = [await dial(cluster, "node-1"), await dial(cluster, "node-1")];
+  await Promise.all([ask(source, "FLUSHALL"), ask(source, "SELECT 1"), ask(target, "SELECT 2")]);
+  onTestFinished(() => void vi.restoreAllMocks());
+});
+
+const names = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => `${prefix}${at}`);
+const setAll = (keys: readonly string[], value: string) =>
+  ask(source, `MSET ${keys.map((key) => `${key} ${value}`).join(" ")}`);
+
+function copyHere(changes: Partial<CopyJob> = {}) {
+  const address = { host: "127.0.0.1", port: cluster.firstNode.respPort };
+  return copy({
+    from: { ...address, database: 1 },
+    to: { ...address, database: 2 },
+    retry: { timeoutMs: 60_000, notify() {} },
+    existing: "compare",
+    requiresSnapshot: false,
+    monitor: { notify() {}, warn() {}, startProgress: () => ({ update() {}, stop() {} }) },
+    ...changes,
+  });
+}
+
+/** Runs `action` each time before the target receives keys. */
+function beforeEachWrite(action: () => Promise<unknown>): void {
+  const take = Reflect.get(Writer.prototype, "take");
+  vi.spyOn(Writer.prototype, "take").mockImplementation(async function (this: Writer, records) {
+    await action();
+    return take.call(this, records);
+  });
+}
+
+test("a copy has each concurrent cross-shard transfer entirely or not at all", async () => {
+  const accounts = names("account", 60);
+  await setAll(accounts, "0");
+  await setAll([...names("other", 3_000), "bank"], "0");
+  const payAll = ["MULTI", `DECRBY bank ${accounts.length}`, ...accounts.map((key) => `INCR ${key}`), "EXEC"];
+  const pay = () => Promise.all(payAll.map((line) => ask(source, line)));
+  beforeEachWrite(pay);
+  const stopper = new AbortController();
+  const keepPaying = async (): Promise<void> => {
+    while (!stopper.signal.aborted) await pay();
+  };
+  const [report] = await Promise.all([copyHere().finally(() => stopper.abort()), keepPaying()]);
+  const [bank, ...balances] = ((await ask(target, `MGET bank ${accounts.join(" ")}`)) as string[]).map(Number);
+  expect([...new Set(balances)]).toEqual([Math.abs(Number(bank)) / accounts.length]);
+  expect(Number(await ask(source, "GET bank"))).toBeLessThan(Number(bank));
+  expect(report).toMatchObject({ problems: [], written: { stored: 3_061 } });
+});
+
+test.for([
+  ["between the replies of one slot", 3_500, 1],
+  ["between the large values of one reply", 40, 300_000],
+] as const)("if the snapshot is lost %s, each remaining key is scanned once", async ([, count, bytes]) => {
+  const keys = names("{tag}", count);
+  await Promise.all(keys.map((key) => ask(source, `SET ${key} ${"x".repeat(bytes)}`)));
+  const read = vi.spyOn(ClusterSnapshot.prototype, "read");
+  const lose = async (): Promise<void> => {
+    await (read.mock.contexts[0] as ClusterSnapshot).close();
+    await setAll(keys, "new");
+  };
+  let lost: Promise<void> | undefined;
+  beforeEachWrite(() => (lost ??= lose()));
+  const report = await copyHere();
+  expect(report.note).toMatch(/^not a snapshot.*No reachable replica/);
+  expect(report).toMatchObject({ problems: [], selected: count, origin: { snapshotAtMs: undefined } });
+  expect(await ask(target, "DBSIZE")).toBe(count);
+});
+
+test("a cluster whose snapshot times out is scanned", async () => {
+  await ask(source, "SET key value");
+  const retry = { timeoutMs: 60_000, notify() {} };
+  vi.spyOn(ClusterSnapshot, "open").mockImplementation((store) => {
+    retry.timeoutMs = 0;
+    const unavailable = () => Promise.reject(new RespError("CLUSTERDOWN the coordinator has no leader"));
+    return store.retry(unavailable).finally(() => {
+      retry.timeoutMs = 60_000;
+    });
+  });
+  const report = await copyHere({ retry });
+  expect(report.note).toContain("was unavailable");
+  expect(await ask(target, "GET key")).toBe("value");
+});
+
+test("a failure of the target is not taken for one of the snapshot", async () => {
+  await ask(source, "SET key value");
+  vi.spyOn(Writer.prototype, "take").mockRejectedValueOnce(new SherdError("SHERD_OPERATION_FAILED", "It is full."));
+  await expect(copyHere()).rejects.toThrow("It is full.");
+});
+
+test("a user who may not take snapshots still copies, and no copy has the checkpoint of a migration", async () => {
+  await ask(source, `MSET key value ${CHECKPOINT_PREFIX}0 {"held":"suspended"}`);
+  await ask(source, "ACL SETUSER reader on >secret ~* +@all -sherd.snapshot");
+  const [closed] = await freePorts(1);
+  const nodes = `127.0.0.1:${closed},127.0.0.1:${cluster.firstNode.respPort}`;
+  const run = (user: string, ...options: string[]) =>
+    sherd("copy", "--from", `sherd://${user}${nodes}/1`, "--to", `sherd://${nodes}/2`, "--replace", ...options);
+  const result = (code: number, text: RegExp) => ({ code, output: expect.stringMatching(text) as string });
+  expect(await run("reader:secret@", "--require-snapshot")).toEqual(result(2, /cannot provide a snapshot: NOPERM/));
+  expect(await run("reader:secret@")).toEqual(result(0, /copied 1 key.*not a snapshot.*NOPERM/s));
+  expect(await run("")).toEqual(result(0, /copied 1 key.*\na snapshot of/s));
+  expect(await ask(target, "KEYS *")).toEqual(["key"]);
+});
