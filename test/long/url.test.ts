@@ -1,3 +1,4 @@
+/** `--url` works through tunnels, with a node of 0.4.0, and past a silent node (needs npm). */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
