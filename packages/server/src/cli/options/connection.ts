@@ -15,20 +15,6 @@ export interface ConnectionOptions extends TlsOptions, CredentialOptions {
   readonly protocol?: "resp" | "grpc";
 }
 
-export const CONNECTION_OPTIONS: readonly (keyof ConnectionOptions)[] = [
-  "url",
-  "host",
-  "port",
-  "httpPort",
-  "protocol",
-  "user",
-  "password",
-  "tls",
-  "ca",
-  "cert",
-  "key",
-];
-
 const URL_HELP = `one or more nodes, such as db1:6379 or sherds://user@db1,db2,db3 (default: ${URL_VARIABLE}, unless a host or port is given)`;
 const NO_PORT_OPTION = `error: this command has no option '--port'. Pass the node's HTTP port (${HTTP_PORT_DEFAULT} by default) as --http-port.`;
 
