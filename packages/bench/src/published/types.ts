@@ -35,5 +35,5 @@ export function measureTypes(plan: Plan): Promise<Measurements> {
       runners: runnersOf(targets, (target) => ({ run: (seconds) => run(routedPortOf(target), test, seconds) })),
     }));
     return { loads: await measureLoads("types", loads, plan) };
-  }).finally(() => bystander?.terminate());
+  }).finally(() => void bystander?.terminate());
 }
