@@ -60,7 +60,11 @@ test("a command names the cluster that SHERD_URL has chosen if it changes it", a
 
 test("a node that is loading is skipped, but a write without a reply is not sent again", async () => {
   const loading = await serve(() => "-LOADING not yet\r\n");
-  const dying = await serve(([name], connection) => (name === "SET" ? void connection.close() : OK));
+  const dying = await serve(([name], connection) => {
+    if (name !== "SET") return OK;
+    connection.close();
+    return undefined;
+  });
   const spare = await serve();
   expect(await put("--url", listOf(loading, dying, spare))).toMatchObject({ code: 2 });
   expect(dying.commands.filter((command) => command.startsWith("SET"))).toHaveLength(1);
