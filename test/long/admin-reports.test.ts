@@ -1,3 +1,4 @@
+/** The JSON reports of `sherd cluster` and `sherd machine`, and `verify` while nodes die. */
 import { join } from "node:path";
 import { freePorts, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
