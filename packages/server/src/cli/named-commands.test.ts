@@ -1,21 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { Command } from "commander";
+import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { commandByName, findSubcommand } from "../core/execution/commands/index.ts";
+import { findCommand, loadProgram } from "./program.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
-
-/** Builds the program with the same subcommands as `main.ts`. */
-async function program(): Promise<Command> {
-  const main = readFileSync(new URL("main.ts", import.meta.url), "utf8");
-  const sherd = new Command("sherd");
-  for (const [, file] of main.matchAll(/import\("(\.\/[a-z-]+\.ts)"\)/g)) {
-    const subcommand = (await import(new URL(file as string, import.meta.url).href)) as { register(to: Command): void };
-    subcommand.register(sherd);
-  }
-  return sherd;
-}
 
 function filesIn(folder: string, ending: string): string[] {
   return readdirSync(`${root}/${folder}`, { recursive: true, encoding: "utf8" })
@@ -47,7 +37,7 @@ function problemOf(sherd: Command, argv: readonly string[]): string | undefined 
   let command = sherd;
   let at = 0;
   for (; at < argv.length; at += 1) {
-    const next = command.commands.find((one) => one.name() === argv[at] || one.aliases().includes(argv[at] as string));
+    const next = findCommand(command, argv[at] as string);
     if (next === undefined) break;
     command = next;
   }
@@ -62,7 +52,7 @@ function problemOf(sherd: Command, argv: readonly string[]): string | undefined 
 }
 
 test("messages and the manual mention only existing subcommands and options of sherd", async () => {
-  const sherd = await program();
+  const sherd = await loadProgram();
   const manual = ["README.md", ...filesIn("docs", ".md")].map((file): [string, string] => [file, textOf(file)]);
   const wrong: string[] = [];
   let found = 0;

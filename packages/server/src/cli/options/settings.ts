@@ -29,6 +29,8 @@ export function addSettingFlags(command: Command, names: readonly SettingName[],
     const setting: Setting = SETTINGS[name];
     // The default is not passed to commander, because it would then look like a flag and override the other sources.
     const option = new Option(flagUsage(name), withDefault(helpOf(name, meant), name, meant));
+    option.helpGroup(`${setting.group}:`);
+    if (setting.type === "choice" && setting.choices !== undefined) option.choices(setting.choices);
     if (setting.type === "boolean") {
       command.addOption(option);
       command.addOption(new Option(flagName(name).replace("--", "--no-")).hideHelp());
