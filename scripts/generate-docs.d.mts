@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import type { CommandSpec, Family } from "../packages/server/src/core/execution/commands/index.ts";
 import type { MetricDefinition } from "../packages/server/src/front/metrics/index.ts";
 
@@ -6,3 +7,4 @@ export function opcodesPage(commands: readonly CommandSpec[]): string;
 export function configurationPage(settings: typeof import("../packages/server/src/daemon/settings/index.ts")): string;
 export function errorsPage(catalogue: Readonly<Record<string, string>>): string;
 export function metricsPage(definitions: readonly MetricDefinition[]): string;
+export function cliPage(program: Command, settingGroups: readonly string[]): string;

@@ -1,0 +1,89 @@
+/** Checks the rules that hold for the whole tree of commands. */
+import { readFileSync } from "node:fs";
+import type { Command } from "commander";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { cliPage } from "../../../../scripts/generate-docs.mjs";
+import { GROUPS } from "../daemon/settings/index.ts";
+import { findCommand, loadProgram } from "./program.ts";
+
+/** Lists the commands below `parent` under each of their names, such as `cluster grow`. */
+const below = (parent: Command, prefix = ""): [string, Command][] =>
+  parent.commands.flatMap((command) =>
+    [command.name(), ...command.aliases()].flatMap((name): [string, Command][] => [
+      [prefix + name, command],
+      ...below(command, `${prefix}${name} `),
+    ]),
+  );
+
+const program = await loadProgram();
+const commands = new Map(below(program));
+const textOf = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
+const has = ({ options }: Command, flag: string): boolean => options.some(({ long }) => long === flag);
+const namesWhere = (holds: (command: Command) => boolean): string[] =>
+  [...commands].flatMap(([name, command]) => (holds(command) ? [name] : [])).sort();
+
+test("every command and flag of 0.4.0 still exists, and takes a value if it did", () => {
+  const released = [...textOf("testing/commands-0.4.0.txt").matchAll(/^([a-z -]+):(.*)$/gm)];
+  expect(released.length).toBeGreaterThan(44);
+  const missing = released.flatMap(([, name = "", flags = ""]) => {
+    const now = commands.get(name)?.options.map((option) => `${option.long}${option.required ? "=" : ""}`);
+    if (now === undefined) return [name];
+    return (flags.match(/\S+/g) ?? []).filter((flag) => !now.includes(flag)).map((flag) => `${name} ${flag}`);
+  });
+  expect(missing).toEqual([]);
+});
+
+test("every command with connection options has --url", () => {
+  const flags = ["--host", "--port", "--http-port", "--user"];
+  const withAddress = (command: Command): boolean => flags.some((flag) => has(command, flag));
+  // The addresses of these commands are the ones on which servers listen.
+  const listening = ["cluster create", "config", "machine", "node", "start"];
+  expect(namesWhere((command) => withAddress(command) && !has(command, "--url"))).toEqual(listening);
+});
+
+const WITHOUT_JSON = {
+  acl: "It only holds subcommands.",
+  cluster: "It only holds subcommands.",
+  completion: "It prints a shell script.",
+  machine: "It is a server, and has no report.",
+  node: "It is a server, and has no report.",
+  plan: "It prints a cluster file, which is always JSON.",
+  start: "It is a server, and has no report.",
+};
+
+test("every command has --json, or a reason to lack it", () => {
+  expect(namesWhere((command) => !has(command, "--json"))).toEqual(Object.keys(WITHOUT_JSON).sort());
+});
+
+test("the help puts every command under a task, and a command's own options before the shared ones", () => {
+  const headings = (command: Command | undefined) => command?.helpInformation().match(/^\S.*:$/gm);
+  expect(headings(program)).not.toContain("Commands:");
+  expect(headings(commands.get("cluster"))).not.toContain("Commands:");
+  expect(headings(commands.get("check"))).toEqual(["Options:", "Connection options:"]);
+});
+
+test("each name and alias loads its command without the rest of the tree", async () => {
+  for (const name of namesWhere(({ parent }) => parent === program)) {
+    const part = await loadProgram(name);
+    expect(findCommand(part, name), name).toBeDefined();
+    // `get`, `put` and `delete` share a file.
+    expect(part.commands.length, name).toBeLessThanOrEqual(3);
+  }
+  expect((await loadProgram("--version")).commands).toEqual([]);
+});
+
+test.each([
+  ["status --pasword=se'cret", "unknown option '--pasword'"],
+  ["--url=redis://:secret@db1 status", "unknown option '--url'"],
+  ["get k --port redis://me:se@cret@db1", "argument 'redis://...@db1' is invalid"],
+])("the usage error for 'sherd %s' does not repeat the password", async (line, expected) => {
+  const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => stderr.mockRestore());
+  await expect((await loadProgram()).parseAsync(line.split(" "), { from: "user" })).rejects.toThrow("error:");
+  expect(stderr.mock.calls.join()).toContain(expected);
+  expect(stderr.mock.calls.join()).not.toContain("cret");
+});
+
+test("the reference of the command line is up to date", () => {
+  expect(textOf("../../../../docs/run/cli.md"), "stale; run `npm run docs`").toBe(cliPage(program, GROUPS));
+});

@@ -1,0 +1,160 @@
+// Derives the sections of docs/run/cli.md from commander's tree of commands.
+
+const REFUSED = "the cluster refuses";
+const NOT_CHANGED = `${REFUSED}, or you do not confirm`;
+const NOT_MOVED = `${REFUSED}, or an awaited move is cancelled`;
+const NOT_READY = "a node does not become ready";
+const NOT_STORED = "keys were left out, or exist in the target with another value or TTL";
+
+/** When a command exits with 1, unless its description says so. */
+const NEGATIVE_RESULTS = {
+  node: "the node fails, and a restart may help",
+  "machine start": NOT_READY,
+  "machine restart": NOT_READY,
+  "machine readdress": NOT_READY,
+  "cluster upgrade": "`--finish` is refused, or does not finish in time",
+  "cluster replace": NOT_CHANGED,
+  "cluster remove": NOT_CHANGED,
+  "cluster drain": NOT_CHANGED,
+  "cluster heal": REFUSED,
+  "cluster token": REFUSED,
+  "cluster reshard": NOT_MOVED,
+  "cluster move-slots": NOT_MOVED,
+  "cluster rebalance": NOT_MOVED,
+  "cluster recover": "you do not confirm, or a node is neither reachable nor named in `--lost`",
+  "cluster resume": "the shard does not serve again",
+  backup: "the backup is incomplete, or a check of `--verify` fails",
+  restore: "a key differs or was left out, or there is nothing to restore",
+  import: NOT_STORED,
+  copy: `${NOT_STORED}, or if a comparison finds a difference`,
+  bench: "an operation fails, or an acknowledged write is lost",
+};
+
+const EXIT_CODES = [
+  ["0", "The command succeeded."],
+  ["1", "The result is negative. Each command below says when."],
+  ["2", "There is no result: the usage was wrong, no node replied, or the operation [failed](errors.md)."],
+  ["3", "Only for [`sherd node`](install.md#exit-codes): a restart would not help."],
+];
+
+/** These options are described only once, in this order. */
+const SHARED_FLAGS =
+  "--url --host --port --http-port --protocol --user --password --tls --ca --cert --key --no-tls --machines --config --json".split(
+    " ",
+  );
+
+const code = (text) => `\`${text}\``;
+const pathOf = (command) => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name());
+const linkTo = (command) => `[${command.name()}](#${pathOf(command).replaceAll(" ", "-")})`;
+const below = (parent) => parent.commands.flatMap((command) => [command, ...below(command)]);
+const optionsOf = (command) => command.options.filter(({ hidden }) => !hidden);
+const unique = (items) => [...new Set(items)];
+
+/** Turns a text of the help into Markdown. Its code spans stay, and flags and variables become code. */
+const prose = (text) =>
+  text.replaceAll(/(`[^`]*`)|(--[a-z][a-z-]*|SHERD_[A-Z_]+)|[*<\\]/g, (all, span, name) =>
+    name === undefined ? (span ?? `\\${all}`) : code(name),
+  );
+
+function table(header, rows) {
+  const line = (cells) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
+  return rows.length === 0 ? [] : [[line(header), `|${"---|".repeat(header.length)}`, ...rows.map(line)].join("\n")];
+}
+
+const optionRow = (help, option) => [
+  code(option.flags),
+  prose(help.optionDescription(option).replace(" (default: [])", "")) + (option.mandatory ? " (required)" : ""),
+];
+
+/**
+ * A connection option is always shared, with its fullest description. Another option is shared where it has the same
+ * description as in the first command that has it.
+ */
+function sharedOptions(help, options) {
+  const textOf = (option) => optionRow(help, option).join();
+  const connection = options
+    .filter(({ long, helpGroupHeading }) => helpGroupHeading === "Connection options:" && SHARED_FLAGS.includes(long))
+    .sort((a, b) => textOf(b).length - textOf(a).length);
+  const list = SHARED_FLAGS.map((flag) => [...connection, ...options].find(({ long }) => long === flag));
+  const texts = list.map(textOf);
+  return { list, has: (option) => connection.includes(option) || texts.includes(textOf(option)) };
+}
+
+function variableRows(help, options) {
+  const flags = new Map();
+  for (const option of options) {
+    for (const variable of help.optionDescription(option).match(/SHERD_[A-Z_]+/g) ?? [])
+      flags.set(variable, [...(flags.get(variable) ?? []), code(option.long)]);
+  }
+  return [...flags.keys()]
+    .sort((a, b) => a.localeCompare(b, "en"))
+    .map((variable) => [code(variable), unique(flags.get(variable)).join(", ")]);
+}
+
+function taskTable(help, parent) {
+  const groups = help.groupItems(parent.commands, parent.commands, (command) => command.helpGroup());
+  if (groups.has("")) return [`Subcommands: ${parent.commands.map(linkTo).join(", ")}.`];
+  const rows = [...groups].flatMap(([task, commands]) =>
+    commands.length === 0 ? [] : [[task.replace(/:$/, ""), commands.map(linkTo).join(", ")]],
+  );
+  return table(["task", "commands"], rows);
+}
+
+/** Returns the text that the command adds after its help, such as examples. */
+function examplesOf(command) {
+  const blocks = [];
+  command.emit("afterHelp", { command, write: (text) => blocks.push(`\`\`\`\n${text.trim()}\n\`\`\``) });
+  return blocks;
+}
+
+function commandSection(help, command, shared, isSetting) {
+  const options = optionsOf(command);
+  const description = command.description().replace(/^./, (letter) => letter.toUpperCase());
+  const negative = NEGATIVE_RESULTS[pathOf(command).replace("sherd ", "")];
+  const sharedFlags = options.filter((option) => shared.has(option)).map(({ long }) => long);
+  const rows = [
+    ...help.visibleArguments(command).map((one) => [code(one.name()), prose(help.argumentDescription(one))]),
+    ...options.filter((option) => !shared.has(option) && !isSetting(option)).map((option) => optionRow(help, option)),
+  ];
+  return [
+    `${command.parent.parent ? "###" : "##"} ${pathOf(command)}`,
+    `    ${help.commandUsage(command)}`,
+    `${prose(description)}.${negative === undefined ? "" : ` The exit code is 1 if ${negative}.`}`,
+    ...table(
+      ["argument or option", "description"],
+      rows.filter(([, text]) => text !== ""),
+    ),
+    ...(options.some(isSetting) ? ["It also takes the flags and variables of its [settings](configuration.md)."] : []),
+    ...(sharedFlags.length > 0 ? [`[Shared options](#shared-options): ${code(sharedFlags.join(" "))}`] : []),
+    ...taskTable(help, command),
+    ...examplesOf(command),
+  ];
+}
+
+/** Returns blocks of Markdown. The options under the headings `settingGroups` have their own page. */
+export function cliSections(program, settingGroups) {
+  const help = program.createHelp();
+  const commands = below(program);
+  const isSetting = ({ helpGroupHeading }) => settingGroups.some((group) => helpGroupHeading === `${group}:`);
+  const options = commands.flatMap(optionsOf).filter((option) => !isSetting(option));
+  const shared = sharedOptions(help, options);
+  return [
+    "Every command prints its part of this page with `--help`. `sherd --version` prints the version.",
+    ...taskTable(help, program),
+    "## Shared options",
+    "Each command below lists which of these it takes. See also [how to name a cluster](connect.md).",
+    ...table(
+      ["option", "description"],
+      shared.list.map((option) => optionRow(help, option)),
+    ),
+    "With `--json`, the standard output has one JSON document, or one per line if the command keeps reporting.\n" +
+      "Progress, questions and errors go to the standard error. The exit code stays the same.\n" +
+      "The [reports of `cluster` and `machine`](reports.md) have their own page.",
+    "## Variables",
+    "An option overrides its variable. The [settings of servers](configuration.md) and [object storage](object-storage.md) have further variables.",
+    ...table(["variable", "option"], variableRows(help, options)),
+    "## Exit codes",
+    ...table(["exit code", "meaning"], EXIT_CODES),
+    ...commands.flatMap((command) => commandSection(help, command, shared, isSetting)),
+  ];
+}
