@@ -77,7 +77,7 @@ export {
 } from "./report.ts";
 export { outageOf, type RetryOptions } from "./retrier.ts";
 export { scanAllKeys } from "./scan.ts";
-export { readScripts, type StoredScripts, storeScripts } from "./scripts.ts";
+export { type StoredScripts, storeScripts } from "./scripts.ts";
 export { WeightedSemaphore } from "./semaphore.ts";
 export { keyInSlot } from "./slot-keys.ts";
 export { Source } from "./source.ts";
@@ -104,6 +104,5 @@ export {
   type ExportFormat,
   INCOMPLETE,
   isReplaceable,
-  type WrittenExport,
   writeExport,
 } from "./write-file.ts";

@@ -59,7 +59,11 @@ async function trySnapshot(
     if (!(snapshot instanceof data.ClusterSnapshot)) return snapshot.reason;
     warnOfMismatches(snapshot.mismatches, store.notify);
     const databases = databasesIn(store);
-    data.mustCover(await snapshot.read(watched, databases, delivered).finally(() => snapshot.close()), databases);
+    try {
+      data.mustCover(await snapshot.read(watched, databases, delivered), databases);
+    } finally {
+      await snapshot.close();
+    }
     const expirySuspended = snapshot.suspended.filter((database) => databases.includes(database));
     return {
       origin: { snapshotAtMs: snapshot.timeMs, cluster: snapshot.cluster, expirySuspended },
