@@ -24,7 +24,7 @@ async function made(at, ...names) {
 
 async function useSessions(store) {
   const [set, get, destroy, all, length, clear] = ["set", "get", "destroy", "all", "length", "clear"].map((name) =>
-    promisify(store[name].bind(store)),
+    promisify((...args) => void store[name](...args)),
   );
   for (const id of ["a", "b", "c", "d"]) await set(id, { cookie: {}, user: id });
   assert.equal((await get("a")).user, "a");

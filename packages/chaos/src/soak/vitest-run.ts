@@ -16,7 +16,6 @@ export async function runVitest({ kind, name, propertySeed }: Task, log: string)
   const output = openSync(log, "w");
   const child = spawn(process.execPath, [VITEST, "run", ...args], {
     cwd: ROOT,
-    // With `CI=true`, a failed test of real processes would be retried.
     env: {
       ...process.env,
       CI: undefined,
