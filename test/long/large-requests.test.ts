@@ -40,8 +40,8 @@ class Sender {
   }
 }
 
-async function sendersOf(cluster: TestCluster): Promise<Record<"leader" | "follower", Sender>> {
-  const leader = await cluster.leaderOf(1);
+async function sendersOf(cluster: TestCluster, knownLeader?: string): Promise<Record<"leader" | "follower", Sender>> {
+  const leader = knownLeader ?? (await cluster.leaderOf(1));
   const { key } = keysOfShards(cluster.file, 1).find(({ shard }) => shard === 1) as { key: string };
   const open = async (name: string): Promise<Sender> => {
     const { host, respPort: port } = cluster.node(name);
@@ -159,7 +159,7 @@ test("a large write takes effect once although its shard's leader is killed", as
   const key = "k".repeat(16 * KIB);
   for (const [round, delayMs] of [100, 400, 1_000].entries()) {
     const leader = await cluster.leaderOf(1);
-    const { follower } = await sendersOf(cluster);
+    const { follower } = await sendersOf(cluster, leader);
     const appended = follower.call(["APPEND", key, part]);
     await new Promise((resolve) => setTimeout(resolve, delayMs));
     await cluster.kill(leader);
