@@ -1,10 +1,12 @@
 import type { Command } from "commander";
+import { SherdError } from "../../core/base/index.ts";
 import { URL_VARIABLE } from "../../daemon/client-variables.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { EXIT } from "../../terminal/exit-codes.ts";
 import { type Effect, namesCluster, resolveCluster, resolveSide, sideOptions } from "../admin/address.ts";
 import { addCredentialOptions, type Side } from "../options/credentials.ts";
 import { addTlsOptions } from "../options/tls-options.ts";
+import { parseClusterUrl } from "../options/url.ts";
 import { addressOfAll } from "./transfer.ts";
 
 /** The TLS and credential options also exist once for each side, with names such as `fromUser`. */
@@ -38,8 +40,17 @@ export function mustNameSides(options: SideOptions, command: Command): void {
   if (missing.length === 0 && options.url !== undefined) fail("--url cannot be used with both --from and --to");
 }
 
-export function addressOfSide(options: SideOptions, side: Side, effect: Effect): Promise<RespAddress> {
-  const { url } = options;
+export async function addressOfSide(options: SideOptions, side: Side, effect: Effect): Promise<RespAddress> {
+  const { url, from } = options;
   if (options[side] !== undefined) return resolveSide(options as Record<Side, string>, side).resp();
-  return addressOfAll(resolveCluster({ ...sideOptions(options, side), ...(url !== undefined && { url }) }, effect));
+  const cluster = resolveCluster({ ...sideOptions(options, side), ...(url !== undefined && { url }) }, effect);
+  const database = from === undefined ? 0 : (parseClusterUrl(from, "--from").database ?? 0);
+  // In --to, /0 chooses the destination. Here it would be ignored, and the keys would overwrite another database.
+  if (database !== 0 && (await cluster.resp()).database === 0)
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      `--from names database ${database}, but the target's URL names database 0.`,
+      { advice: "Name the target and its database with --to." },
+    );
+  return addressOfAll(cluster);
 }

@@ -129,6 +129,15 @@ test("a target from SHERD_URL is named first", async () => {
   expect((await sherd("import", fileWithKey())).err).toContain("covers all databases");
 });
 
+test("a copy does not write to another database than the one that the target's URL names", async () => {
+  const [url, from] = [`redis://${await serveAt()}`, `redis://${await serveAt()}/2`];
+  const refused = { code: 2, err: expect.stringContaining("--from names database 2") as string };
+  expect(await sherd("copy", "--from", from, "--url", `${url}/0`, "--replace")).toMatchObject(refused);
+  setUrl(`${url}/0`);
+  expect(await sherd("copy", "--from", from, "--verify")).toMatchObject(refused);
+  expect(await sherd("copy", "--from", from, "--url", url)).toMatchObject({ code: 0 });
+});
+
 test("the forms that need no cluster do not read SHERD_URL", async () => {
   const [url, directory] = [await serveAt(), newDirectory()];
   setUrl("not a URL");
