@@ -84,6 +84,13 @@ test.each([
   expect(stderr.mock.calls.join()).not.toContain("cret");
 });
 
+test("`machine restart` gets the host of its --http-port, although the agent also has --host", async () => {
+  const part = await loadProgram("machine");
+  const restart = new Map(below(part)).get("machine restart")?.action(() => undefined);
+  await part.parseAsync("machine restart demo --host db1 --http-port 7081".split(" "), { from: "user" });
+  expect(restart?.opts()).toMatchObject({ host: "db1", httpPort: 7081 });
+});
+
 test("the reference of the command line is up to date", () => {
   expect(textOf("../../../../docs/run/cli.md"), "stale; run `npm run docs`").toBe(cliPage(program, GROUPS));
 });
