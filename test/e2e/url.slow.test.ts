@@ -51,7 +51,7 @@ test("variables name a cluster with TLS and passwords for every protocol, and er
   const users = join(cluster.directory, "users.acl");
   writeFileSync(users, "user default on >secret ~* &* +@all\nuser app on >pw ~* +get\n");
   expect(await json("acl", "load", users)).toEqual({ loaded: ["default", "app"] });
-  expect((await run("get", "k")).err).toMatch(/^SHERD_NOT_ADMITTED: .*No password was given/);
+  expect((await run("status")).err).toMatch(/^SHERD_NOT_ADMITTED: .*No password was given/);
   expect((await run("status", "--password", "typo")).err).toMatch(/^SHERD_NOT_ADMITTED: (?!.*typo).*were refused/);
 
   for (const url of [`https://:secret@${host}:${httpPort}`, `sherds://:secret@${host}:${clusterPort}`]) {

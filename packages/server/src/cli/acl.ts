@@ -1,6 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client";
 import type { Command } from "commander";
 import { latin1Bytes, SherdError, utf8 } from "../core/base/index.ts";
+import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf } from "../terminal/output.ts";
 import { resolveCluster } from "./admin/address.ts";
@@ -61,6 +62,6 @@ async function load(file: string, options: ConnectionOptions & ReportOptions): P
 
 function mustBeOk(name: string, reply: RespValue): void {
   if (reply === "OK") return;
-  const why = reply instanceof RespError ? reply.message : "the reply is not OK";
+  const why = reply instanceof RespError ? errorReplyText(reply) : "the reply is not OK";
   throw new SherdError("SHERD_OPERATION_FAILED", `user ${utf8(latin1Bytes(name))}: ${why}.`);
 }

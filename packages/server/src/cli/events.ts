@@ -2,6 +2,7 @@ import { RespError, type RespValue } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
 import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
+import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
@@ -34,7 +35,7 @@ async function show(options: Options): Promise<ExitCode> {
     .call(["SHERD.EVENTS", "COUNT", `${options.count}`, ...filter])
     .finally(() => connection.destroy());
   if (reply instanceof RespError)
-    throw new SherdError("SHERD_OPERATION_FAILED", `The event log cannot be read: ${reply.message}.`);
+    throw new SherdError("SHERD_OPERATION_FAILED", `The event log cannot be read: ${errorReplyText(reply)}.`);
   const [, items, , missing] = reply as [RespValue, RespValue[][], RespValue, Uint8Array[]];
   const events = items.map(fieldsOf);
   const lines = options.json === true ? events.map((event) => JSON.stringify(event)) : textOf(events);

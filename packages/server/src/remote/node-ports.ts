@@ -55,7 +55,11 @@ export function askPorts(address: RespAddress): Promise<NodePorts> {
 }
 
 async function guessPorts(address: RespAddress, connection: RespConnection): Promise<NodePorts> {
-  const version = fieldsOf(await connection.call(["HELLO"])).get("sherd_version");
+  const hello = await connection.call(["HELLO"]);
+  if (hello instanceof RespError && hello.kind === "NOAUTH") {
+    throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${addressText(address)}: the node requires a password.`);
+  }
+  const version = fieldsOf(hello).get("sherd_version");
   if (version === undefined) {
     throw new SherdError("SHERD_CONFIG_INVALID", `${addressText(address)} speaks RESP, but it is not a sherd node.`);
   }

@@ -12,6 +12,7 @@ import { diagnosed } from "./diagnosis.ts";
 import {
   DELETED,
   DELETED_NOTHING,
+  errorReplyText,
   type KeyValueTarget,
   MISSING,
   type ReplyHandler,
@@ -55,10 +56,9 @@ function withNewConnection<T>(
     try {
       const connection = await RespConnection.open({ host, port, tls, database, ...credentials, ...timeouts });
       // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
-      const reply = credentials === undefined ? await connection.call(["PING"]) : undefined;
-      if (!(reply instanceof RespError && reply.kind === "NOAUTH")) return await use(connection);
-      connection.destroy();
-      throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${host}:${port}: ${sentence(reply.message)}`);
+      // NOAUTH is left to the caller, because the commands have different error codes and exit codes for it.
+      if (credentials === undefined) await connection.call(["PING"]);
+      return await use(connection);
     } catch (error) {
       throw error instanceof ClientError ? connectionError(address, error) : error;
     }
@@ -127,7 +127,7 @@ class RespTarget implements KeyValueTarget {
 }
 
 function failure(reply: ClientAnswer): TargetReply {
-  if (reply instanceof RespError) return { type: "failed", kind: reply.kind, text: reply.message };
+  if (reply instanceof RespError) return { type: "failed", kind: reply.kind, text: errorReplyText(reply) };
   if (reply instanceof ClientError) return { type: "failed", kind: reply.code, text: reply.message };
   return { type: "failed", kind: "UNEXPECTED", text: `the reply has an unexpected type: ${typeof reply}` };
 }

@@ -80,3 +80,7 @@ export function describeReply(reply: TargetReply): string {
 
 /** Adds a period unless the text already ends a sentence, as messages from other components may. */
 export const sentence = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`);
+
+/** Returns the message of an error reply, and says what to do if a password is missing. */
+export const errorReplyText = ({ kind, message }: { readonly kind: string; readonly message: string }): string =>
+  kind === "NOAUTH" ? `${sentence(message)} No password was given: set SHERD_PASSWORD, or pass --password` : message;

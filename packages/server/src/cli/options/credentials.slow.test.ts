@@ -5,7 +5,10 @@ import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { FakeServer, integer, OK } from "../../../../client/src/testing/fake-server.ts";
 import { basicAuthorization } from "../../remote/address.ts";
 import { register as registerAcl } from "../acl.ts";
+import { register as registerCheck } from "../check.ts";
+import { register as registerEvents } from "../events.ts";
 import { register as registerKv } from "../kv.ts";
+import { register as registerStatus } from "../status.ts";
 import { runCli } from "../testing/run-cli.ts";
 import { credentialsOf } from "./credentials.ts";
 
@@ -52,6 +55,19 @@ test("a wrong password is reported as such", async () => {
   expect((await runCli(registerKv, ["get", "k", "--port", `${server.port}`])).err).toMatch(
     /may contain an unintended character: its character 3 is U\+000D, which cannot be seen\./,
   );
+});
+
+test.each([
+  ["get k", "SHERD_OPERATION_FAILED", 2, registerKv],
+  ["events", "SHERD_OPERATION_FAILED", 2, registerEvents],
+  ["check", "SHERD_CHECK_FAILED", 1, registerCheck],
+  ["status", "SHERD_NOT_ADMITTED", 2, registerStatus],
+])("without a password, '%s' reports %s and exits with %i, as 0.4.0 does", async (line, error, exitCode, register) => {
+  const server = await FakeServer.start(() => "-NOAUTH Authentication required.\r\n");
+  onTestFinished(() => server.stop());
+  const { code, out, err } = await runCli(register, [...line.split(" "), "--url", `127.0.0.1:${server.port}`]);
+  expect(out + err).toMatch(new RegExp(`^${error}: .*No password was given`, "s"));
+  expect(code).toBe(exitCode);
 });
 
 test("acl load sends the users of a file with hashed passwords", async () => {
