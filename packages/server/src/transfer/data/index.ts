@@ -46,7 +46,7 @@ export {
 } from "./export-source.ts";
 export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extras.ts";
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
-export { filesAt } from "./files/index.ts";
+export { filesAt, openReadStream } from "./files/index.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
 export { type Input, openInput } from "./input.ts";
 export { encodeBytes } from "./json-bytes.ts";

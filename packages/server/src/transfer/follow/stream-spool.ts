@@ -1,7 +1,6 @@
 import { EventEmitter, once } from "node:events";
 import {
   closeSync,
-  createReadStream,
   mkdirSync,
   openSync,
   readdirSync,
@@ -14,6 +13,7 @@ import {
 } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
+import { openReadStream } from "../data/index.ts";
 import type { Position } from "./master-link.ts";
 
 /** The stream is kept in files of about this size, each of which is deleted once it has been applied. */
@@ -143,7 +143,7 @@ export class StreamSpool {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    return createReadStream(this.#path(SNAPSHOT), { highWaterMark: READ_BYTES });
+    return openReadStream(this.#path(SNAPSHOT), READ_BYTES);
   }
 
   /** Returns the next bytes from an offset on, and waits if there are none yet. */

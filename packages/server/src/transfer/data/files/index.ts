@@ -7,3 +7,4 @@ export const filesAt = (path: string): Files => (isObjectUrl(path) ? S3_FILES : 
 
 /** Unlike `existsSync`, this does not take an I/O error for a missing file. */
 export const exists = async (path: string): Promise<boolean> => (await filesAt(path).sizeOf(path)) !== undefined;
+export { openReadStream } from "./read-stream.ts";

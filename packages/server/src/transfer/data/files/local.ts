@@ -1,16 +1,8 @@
-import {
-  createReadStream,
-  createWriteStream,
-  linkSync,
-  readdirSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { createWriteStream, linkSync, readdirSync, realpathSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { finished } from "node:stream/promises";
 import { renameDurably, syncDirectory, writeFileDurably } from "../../../daemon/durable-file.ts";
+import { openReadStream } from "./read-stream.ts";
 import { temporaryNameOf } from "./temporary-name.ts";
 import type { Files } from "./types.ts";
 
@@ -27,7 +19,7 @@ export const LOCAL_FILES: Files = {
       .map((name) => join(directory, name))
       .filter((path) => beforeMs === undefined || (statOf(path)?.mtimeMs ?? 0) < beforeMs),
   sizeOf: async (path) => statOf(path)?.size,
-  read: (path) => createReadStream(path, { highWaterMark: READ_BYTES }),
+  read: (path) => openReadStream(path, READ_BYTES),
   writeText: async (path, text) => writeFileDurably(path, text),
   rename: async (from, to) => renameDurably(from, to),
 
