@@ -37,7 +37,7 @@ function copyHere(changes: Partial<CopyJob> = {}) {
     to: { ...address, database: 2 },
     retry: { timeoutMs: 60_000, notify() {} },
     existing: "compare",
-    requiresSnapshot: false,
+    snapshot: "if-possible",
     monitor: { notify() {}, warn() {}, startProgress: () => ({ update() {}, stop() {} }) },
     ...changes,
   });
@@ -120,6 +120,7 @@ test("a user who may not take snapshots still copies, and no copy has the checkp
   const result = (code: number, text: RegExp) => ({ code, output: expect.stringMatching(text) as string });
   expect(await run("reader:secret@", "--require-snapshot")).toEqual(result(2, /cannot provide a snapshot: NOPERM/));
   expect(await run("reader:secret@")).toEqual(result(0, /copied 1 key.*not a snapshot.*NOPERM/s));
+  expect(await run("", "--no-snapshot")).toEqual(result(0, /copied 1 key.*not a snapshot.*--no-snapshot/s));
   expect(await run("")).toEqual(result(0, /copied 1 key.*\na snapshot of/s));
   expect(await ask(target, "KEYS *")).toEqual(["key"]);
 });

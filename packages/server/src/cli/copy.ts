@@ -8,6 +8,7 @@ import { runSubcommand } from "./exit.ts";
 
 interface CopyOptions extends ExistingOptions, MigrationOptions {
   readonly requireSnapshot?: true;
+  readonly snapshot: boolean;
 }
 
 export function register(program: Command): void {
@@ -15,7 +16,8 @@ export function register(program: Command): void {
     .command("copy")
     .description("copy all keys with their values and TTLs from one store to another");
   addTransferOptions(addMigrationOptions(addExistingOptions(addSideOptions(command))))
-    .addOption(requireSnapshotOption().conflicts(["follow", "finish", "verify"]))
+    .addOption(requireSnapshotOption().conflicts(["follow", "finish", "verify", "snapshot"]))
+    .option("--no-snapshot", "read each key's current value and TTL, instead of a snapshot of a sherd source")
     .action((options: CopyOptions) => {
       mustNameSides(options, command);
       if (!isMigration(options, command)) return runSubcommand(() => copyKeys(options));
@@ -28,12 +30,13 @@ async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   const { describeStored, isOk, Reporter, reportFields } = await import("./copying/report.ts");
   const [to, from] = [await addressOfSide(options, "to", "changes"), await addressOfSide(options, "from", "reads")];
   const reporter = new Reporter(options);
+  const wanted = options.requireSnapshot === true ? "always" : "if-possible";
   const report = await copy({
     from,
     to,
     retry: retryOptionsOf(options),
     existing: existingOf(options),
-    requiresSnapshot: options.requireSnapshot === true,
+    snapshot: options.snapshot ? wanted : "never",
     monitor: reporter.monitor,
   });
   const { written, otherDatabases } = report;

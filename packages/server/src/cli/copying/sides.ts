@@ -32,11 +32,13 @@ export function addSideOptions(command: Command): Command {
 }
 
 /** Exits unless both sides are named. Unlike other commands, a copy never assumes the local node. */
-export function mustNameSides(options: SideOptions, command: Command): void {
+export function mustNameSides(options: SideOptions & { readonly startOver?: boolean }, command: Command): void {
   const fail = (text: string): never => command.error(`error: ${text}`, { exitCode: EXIT.error });
   const missing = (["from", "to"] as const).filter((side) => options[side] === undefined);
   if (missing.length > (namesCluster(options) ? 1 : 0))
     fail(`required option '--${missing[0]} <address>' not specified`);
+  if (options.startOver === true && (options.to ?? options.url) === undefined)
+    fail(`--start-over deletes all keys of the target, so name it with --to or --url, not with ${URL_VARIABLE}`);
   if (missing.length === 0 && options.url !== undefined) fail("--url cannot be used with both --from and --to");
 }
 

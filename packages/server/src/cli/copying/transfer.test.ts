@@ -125,6 +125,7 @@ test("a target from SHERD_URL is named first", async () => {
   expect(await sherd("copy", "--from", other)).toMatchObject(named);
   expect(await sherd("copy", "--to", other)).toMatchObject({ code: 0, err: "" });
   expect(await sherd("copy")).toMatchObject({ code: 2, err: expect.stringContaining("required option") as string });
+  expect((await sherd("copy", "--from", other, "--follow", "--start-over")).err).toContain("name it with --to");
   setUrl(`redis://${url}/3`);
   expect((await sherd("import", fileWithKey())).err).toContain("covers all databases");
 });

@@ -4,13 +4,16 @@ import { keepRecords } from "./selection.ts";
 import { warnOfMismatches } from "./sources.ts";
 import type { SourceSummary, TransferSource } from "./types.ts";
 
+/** When a copy reads a snapshot. */
+export type SnapshotUse = "always" | "if-possible" | "never";
+
 /**
  * The contents of a store, or of the database that its address names, for a sink that cannot start again. It reads a
  * cluster snapshot. If there is none, or if it fails halfway, it scans for the keys that the sink does not have yet.
  */
-export const copySource = (store: data.Store, requiresSnapshot: boolean): TransferSource => ({
+export const copySource = (store: data.Store, use: SnapshotUse): TransferSource => ({
   async read(handlers) {
-    const summary = await readKeys(store, handlers, requiresSnapshot);
+    const summary = await readKeys(store, handlers, use);
     const { extras, unread } = await data.readExtras(store, false);
     await handlers.takeExtras(extras);
     return { ...summary, unread };
@@ -20,11 +23,11 @@ export const copySource = (store: data.Store, requiresSnapshot: boolean): Transf
 const databasesIn = ({ address: { database } }: data.Store): readonly number[] =>
   database === undefined ? data.EVERY_DATABASE : [database];
 
-async function readKeys(store: data.Store, sink: data.Sink, requiresSnapshot: boolean): Promise<SourceSummary> {
+async function readKeys(store: data.Store, sink: data.Sink, use: SnapshotUse): Promise<SourceSummary> {
   const delivered = new data.DeliveredKeys();
-  const result = await trySnapshot(store, sink, delivered);
+  const result = use === "never" ? "--no-snapshot was given." : await trySnapshot(store, sink, delivered);
   if (typeof result !== "string") return result;
-  if (requiresSnapshot) throw data.noSnapshot(store, result);
+  if (use === "always") throw data.noSnapshot(store, result);
   const isSherd = store.topology.kind === "sherd";
   if (!delivered.isEmpty) store.notify(`warning: ${result} The remaining keys are read one by one.\n`);
   // A key that was delivered twice with different values would be reported as a conflict with the target.

@@ -4,6 +4,7 @@ import * as data from "../data/index.ts";
 import {
   copySource,
   type Monitor,
+  type SnapshotUse,
   storeSink,
   type TransferReport,
   type TransferSink,
@@ -15,7 +16,7 @@ export interface CopyJob {
   readonly to: RespAddress;
   readonly retry: data.RetryOptions;
   readonly existing: data.Existing;
-  readonly requiresSnapshot: boolean;
+  readonly snapshot: SnapshotUse;
   readonly monitor: Monitor;
 }
 
@@ -24,12 +25,12 @@ export interface Copied extends TransferReport {
   readonly otherDatabases: readonly number[];
 }
 
-export function copy({ from, to, retry, existing, requiresSnapshot, monitor }: CopyJob): Promise<Copied> {
+export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob): Promise<Copied> {
   return data.Store.using(from, retry, (source) =>
     data.Store.using(to, retry, async (target) => {
       const databases = await data.databasesOf(source);
       const selected = new Map([...databases].filter(([database]) => database === (from.database ?? database)));
-      const keys = { ...copySource(source, requiresSnapshot), total: data.totalKeys(selected) };
+      const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
       const store = storeSink(target, { existing });
       const sink: TransferSink = (fill, extras) =>
         store((writer) => fill(intoDatabase(writer, to.database, [...selected.keys()])), extras);
