@@ -129,7 +129,8 @@ function serverCertificateFinding(host: string, { certificate, distrust }: Hands
   if (/SELF_SIGNED|ISSUER|SIGNATURE/.test(distrust)) {
     return {
       what: `the server's certificate is signed by an unknown CA (${oneLine(certificate.issuer)})`,
-      advice: "Pass the certificate of that CA with --ca or SHERD_CLIENT_CA (docs/run/connect.md).",
+      advice:
+        "Pass the certificate of that CA with --ca or SHERD_CLIENT_CA. For `sherd copy`, use --from-ca or --to-ca (docs/run/connect.md).",
     };
   }
   return {
@@ -148,7 +149,8 @@ function clientCertificateFinding(
     return { what: `the server refused the TLS handshake (${errorCode})`, advice: "The server's log has the reason." };
   }
   if (cert === undefined) {
-    const advice = "Pass one with --cert and --key, or SHERD_CLIENT_CERT and SHERD_CLIENT_KEY (docs/run/connect.md).";
+    const advice =
+      "Pass one with --cert and --key, or SHERD_CLIENT_CERT and SHERD_CLIENT_KEY. For `sherd copy`, use --from-cert and --from-key, or --to-cert and --to-key (docs/run/connect.md).";
     return isRefused ? { what: "the server requires a client certificate, and none was given", advice } : undefined;
   }
   if (!isRefused && !isDropped) return undefined;
@@ -157,7 +159,8 @@ function clientCertificateFinding(
   if (lapse !== undefined) return { what: `the client certificate ${lapse}`, advice: RENEW };
   return {
     what: `the server rejected the client certificate, which is signed by ${oneLine(certificate.issuer)}`,
-    advice: "It must be signed by a CA that this port trusts, and allow clientAuth. The server's log has the reason.",
+    advice:
+      "It must be signed by a CA that this port trusts, and allow clientAuth. A node's peer port accepts only other nodes, so check the port too. The server's log has the reason.",
   };
 }
 

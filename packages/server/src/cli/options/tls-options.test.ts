@@ -1,3 +1,4 @@
+import { createPrivateKey } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { RespConnection } from "@sherd/client";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -41,4 +42,14 @@ test("files that are only partly renewed are reported once, and the earlier ones
 
   writeFileSync(files.key, renewed.key);
   expect(tls?.cert?.toString().trim()).toBe(renewed.cert.trim());
+});
+
+test("an unusable file is named with its cause", async () => {
+  const authority = await TestAuthority.create();
+  const [files, other] = [await authority.issue("client"), await authority.issue("other")];
+  expect(() => clientTls({ ca: files.key })).toThrow(`${files.key}: the CA file contains no certificate`);
+  expect(() => clientTls({ ...files, key: other.key })).toThrow(`this key and the certificate ${files.cert}`);
+  const key = createPrivateKey(readFileSync(files.key));
+  writeFileSync(files.key, key.export({ type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "secret" }));
+  expect(() => clientTls(files)).toThrow(`${files.key}: the key is encrypted`);
 });

@@ -104,9 +104,21 @@ function readAll({ ca, cert, key }: TlsOptions): ClientTls {
     ...(cert !== undefined && { cert: read(cert) }),
     ...(key !== undefined && { key: read(key) }),
   };
+  if (files.ca?.includes("CERTIFICATE-----") === false)
+    throw new SherdError("SHERD_TLS_CERTIFICATE", `${ca}: the CA file contains no certificate.`);
   try {
     createSecureContext(files);
   } catch (cause) {
+    if (files.key?.includes("ENCRYPTED") === true)
+      throw new SherdError("SHERD_TLS_CERTIFICATE", `${key}: the key is encrypted. Provide an unencrypted key.`, {
+        cause,
+      });
+    if ((cause as NodeJS.ErrnoException).code === "ERR_OSSL_X509_KEY_VALUES_MISMATCH")
+      throw new SherdError(
+        "SHERD_TLS_CERTIFICATE",
+        `${key}: there is a mismatch between this key and the certificate ${cert}.`,
+        { cause },
+      );
     const names = [ca, cert, key].filter((name) => name !== undefined).join(", ");
     throw new SherdError("SHERD_TLS_CERTIFICATE", `${names}: ${(cause as Error).message}.`, { cause });
   }
