@@ -125,7 +125,7 @@ export const bugs: readonly Bug[] = [
     name: "read-without-round",
     what: "a leader serves reads without confirming its leadership",
     make: () => readWithoutRound,
-    profile: "network",
+    profile: "leases",
     breaks: "linearizability",
   },
   {
