@@ -23,4 +23,10 @@ if (program === undefined) {
   process.stderr.write("docs/run/bench.md has the options.\n");
   process.exit(2);
 }
-await import(program[0]);
+try {
+  await import(program[0]);
+} catch (error) {
+  if (!(error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS"))) throw error;
+  process.stderr.write(`${error.message}\ndocs/run/bench.md has the options.\n`);
+  process.exit(2);
+}
