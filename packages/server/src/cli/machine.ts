@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { AGENT_PORT_DEFAULT } from "../daemon/agent/index.ts";
 import { settingNames } from "../daemon/settings/index.ts";
+import { EXIT } from "../terminal/exit-codes.ts";
 import { registerAgentCommands } from "./agent/commands.ts";
 import type { RunAgentOptions } from "./agent/run-agent.ts";
 import { runSubcommand } from "./exit.ts";
@@ -34,5 +35,10 @@ export function register(program: Command): void {
       return runAgent({ ...options, storage }, settingsOf("machine", options));
     }),
   );
+  // The agent's label would swallow this typo, and the request would go to the default agent instead of the named one.
+  machine.hook("preSubcommand", () => {
+    if (machine.getOptionValue("machine") !== undefined)
+      machine.error("error: unknown option '--machine'\n(Did you mean --machines?)", { exitCode: EXIT.error });
+  });
   registerAgentCommands(machine);
 }

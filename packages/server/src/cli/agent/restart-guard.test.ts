@@ -75,6 +75,10 @@ test("a node on an unlisted host prevents a restart only if a quorum depends on 
   expect(await restartFirst({ nodes: ["up"] })).toMatchObject(RESTARTED);
 });
 
+test("--machine is refused as a typo of --machines", async () => {
+  expect(await restartFirst({ nodes: ["up"] }, "--machine", "127.0.0.2")).toMatchObject(refused("--machines?"));
+});
+
 test("a restart waits for a node that is catching up", async () => {
   const { events } = await restartFirst({ nodes: ["up", "up", "late"] });
   expect(events).toEqual(["polled", "polled", "polled", "/stop", "/start"]);
