@@ -32,6 +32,18 @@ test("a tunnel leads to the node's other ports, and never to another cluster", a
   });
 });
 
+test("a tunnel that keeps the number of the HTTP port never leads a write to another server", async () => {
+  const { host, respPort, httpPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  const other = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  const http = await tunnel({ host: "127.0.0.2", port: httpPort }, { host, port: httpPort });
+  await tunnel({ host: "127.0.0.2", port: respPort }, { host, port: other.respPort });
+  expect(await sherd("put", "k", "v", "--url", `http://${http}`)).toEqual({
+    code: 2,
+    output: expect.stringContaining("another server"),
+  });
+  expect(await sherd("get", "k", "--url", `${host}:${other.respPort}`)).toMatchObject({ code: 1 });
+});
+
 test.runIf(await historyHasRelease())("the ports of a 0.4.0 node are found if they are the usual ones", async () => {
   const cli = await releasedSherd("0.4.0");
   const cluster = await TestCluster.create({ nodes: 1, shards: 1, cli: () => cli });

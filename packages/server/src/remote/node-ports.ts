@@ -70,9 +70,14 @@ async function guessPorts(address: RespAddress, connection: RespConnection): Pro
     const detail = `${addressText(address)} runs sherd ${version}, which does not announce its other ports.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail, { advice: NAME_THE_HTTP_PORT });
   }
-  const id = /^run_id:(\w+)/m.exec(textOf(await connection.call(["INFO", "server"])))?.[1];
-  return { kind: "guessed", id, host: address.host, httpPort: HTTP_PORT_DEFAULT + offset };
+  return { kind: "guessed", id: await runIdOf(connection), host: address.host, httpPort: HTTP_PORT_DEFAULT + offset };
 }
+
+/** Returns a server's `run_id`, which is the node's id in every release of sherd, or undefined if INFO is refused. */
+export const askRunId = (address: RespAddress): Promise<string | undefined> => askOnce(address, runIdOf);
+
+const runIdOf = async (connection: RespConnection): Promise<string | undefined> =>
+  /^run_id:(\w+)/m.exec(textOf(await connection.call(["INFO", "server"])))?.[1];
 
 const textOf = (value: RespValue | undefined): string =>
   value instanceof Uint8Array ? utf8(value) : typeof value === "number" ? `${value}` : "";

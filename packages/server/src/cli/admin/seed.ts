@@ -6,7 +6,7 @@ import type { ClusterStatus } from "../../daemon/status-summary.ts";
 import { addressText, basicAuthorization, type RespAddress, type TargetAddress } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";
 import { openTarget } from "../../remote/index.ts";
-import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
+import { askPorts, askRunId, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
 
 const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
   tls,
@@ -53,9 +53,9 @@ export class Seed {
   }
 
   async resp(): Promise<RespAddress> {
-    const address = this.#protocol === "resp" ? this.address : this.#at(await this.#portsOverHttp(), "respPort");
-    await mustReply(address);
-    return address;
+    if (this.#protocol === "http") return this.#respOverHttp();
+    await mustReply(this.address);
+    return this.address;
   }
 
   async grpc(): Promise<TargetAddress> {
@@ -75,10 +75,21 @@ export class Seed {
     return ports.kind === "direct" ? ports : this.#confirm(ports);
   }
 
-  async #portsOverHttp(): Promise<NodeAddresses> {
+  /** A tunnel may keep the number of the HTTP port, while a local Redis listens on the number of the RESP port. */
+  async #respOverHttp(): Promise<RespAddress> {
+    const ports = await this.#portsOverHttp();
+    const address = this.#at(ports, "respPort");
+    await mustReply(address);
+    const id = await askRunId(address);
+    if (id !== undefined && ports.ids.includes(id)) return address;
+    const detail = `The RESP port of ${addressText(this.address)} should be ${addressText(address)}, but another server replies there.`;
+    throw new SherdError("SHERD_UNREACHABLE", detail, { advice: "Name the RESP port, as in --url sherd://HOST:PORT." });
+  }
+
+  async #portsOverHttp(): Promise<NodeAddresses & { readonly ids: readonly string[] }> {
     const { addresses, ids } = await nodeAt(this.address);
-    if (addresses.httpPort === this.address.port) return { ...addresses, host: this.address.host };
-    return this.#confirm({ ...addresses, kind: "forwarded", id: ids[0] });
+    if (addresses.httpPort === this.address.port) return { ...addresses, host: this.address.host, ids };
+    return { ...(await this.#confirm({ ...addresses, kind: "forwarded", id: ids[0] })), ids };
   }
 
   /** Checks that the HTTP port belongs to the named node's cluster. A load balancer may choose any of its nodes. */
