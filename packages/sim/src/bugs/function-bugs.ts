@@ -34,7 +34,7 @@ export const functionBugs: readonly Bug[] = [
     make: () => patched(StoredLibraries, () => ({ writeChanges() {} })),
     ...DEPLOYMENTS,
     profile: "crashes",
-    breaks: "a change of functions is atomic and durable",
+    breaks: ["a change of functions is atomic and durable", "replicas apply entries identically"],
   },
   {
     name: "functions-stay-behind",

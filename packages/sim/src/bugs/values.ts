@@ -112,7 +112,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     commandNames: HASHES,
-    breaks: "replicas apply entries identically",
+    breaks: ["replicas apply entries identically", "the comparison finds equal replicas"],
   },
   {
     name: "value-version-kept",
