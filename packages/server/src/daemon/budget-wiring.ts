@@ -6,7 +6,14 @@ import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
 import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
 import { availableMemory, ThreadHeap } from "../platform/memory.ts";
+import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
+
+/**
+ * V8 sizes its young generation by the host's memory. The row cache cannot make up for that growth later, because the
+ * C library keeps the memory of evicted rows.
+ */
+const YOUNG_GENERATION_FRACTION = 1 / 16;
 
 const mib = (bytes: number): number => Math.round(bytes / 1024 / 1024);
 
@@ -31,6 +38,7 @@ export function controlMemory(
   { log }: Pick<Env, "log">,
   { engine, store, raft }: { readonly engine: ThreadEngine; readonly store: Store; readonly raft: RaftCore },
 ): MemoryController {
+  limitYoungGeneration(budget.totalBytes * YOUNG_GENERATION_FRACTION);
   const controller = new MemoryController(budget, {
     heap: new ThreadHeap(),
     engineBytes: engine.memoryBytes,

@@ -4,9 +4,9 @@ import type { Heap } from "../platform/memory.ts";
 const MIB = 1024 * 1024;
 /**
  * The memory that is not measured while the node runs: Node's code, the compiled WebAssembly, the stacks, the heaps of
- * the engine's threads, and the buffers that those threads have sent.
+ * the engine's threads, and the buffers that those threads have sent. The sizes fit Node 20 and Node 26.
  */
-const RUNTIME_BYTES = 124 * MIB;
+const RUNTIME_BYTES = (Number.parseInt(process.versions.node, 10) > 20 ? 148 : 124) * MIB;
 /** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
 const FRAGMENTATION_FRACTION = 1 / 8;
 /** The part of the budget for garbage. The smaller it is, the more often a full garbage collection has to be forced. */
