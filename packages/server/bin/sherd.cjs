@@ -4,8 +4,8 @@
 // take up to 32 threads (platform/thread-pool.ts).
 process.env.UV_THREADPOOL_SIZE ??= "48";
 
-// V8 may drop or change any flag, so later versions of Node get none. The compilers keep their defaults in all versions,
-// because no other setting has warmed a node up faster (docs/inside/speed.md).
+// V8 may drop or change any flag, so later versions of Node get none here. The compilers keep their defaults in all
+// versions, because no other setting has warmed a node up faster (docs/inside/speed.md).
 const TESTED_NODE_MAX = 26;
 
 // After an idle period, V8 starts a full garbage collection whenever the heap has grown by 30 %. A node's heap is small,
