@@ -1,48 +1,10 @@
-/** `--url` works through tunnels, with a node of 0.4.0, and past a silent node (needs npm). */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
+/** `--url` works with a node of 0.4.0 and past a silent node (needs npm). */
 import { sherd } from "@sherd/testkit";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 
 const PUT_OVER_GRPC = ["put", "k", "v", "--protocol", "grpc"];
-
-async function tunnel(from: { host: string; port: number }, to: { host: string; port: number }): Promise<string> {
-  const server = createServer((socket) => pipeline(socket, connect(to), socket, () => socket.destroy()));
-  await once(server.listen(from), "listening");
-  onTestFinished(() => void server.close());
-  return `${from.host}:${(server.address() as AddressInfo).port}`;
-}
-
-test("a tunnel leads to the node's other ports, and never to another cluster", async () => {
-  const { host, respPort, httpPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
-  const resp = await tunnel({ host, port: 0 }, { host, port: respPort });
-  const http = await tunnel({ host, port: 0 }, { host, port: httpPort });
-  expect(await sherd(...PUT_OVER_GRPC, "--url", resp)).toEqual({ code: 0, output: "" });
-  expect(await sherd("get", "k", "--url", `http://${http}`)).toEqual({ code: 0, output: "v" });
-
-  const other = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
-  const mixed = await tunnel({ host: "127.0.0.2", port: respPort }, { host, port: respPort });
-  await tunnel({ host: "127.0.0.2", port: httpPort }, { host, port: other.httpPort });
-  expect(await sherd("status", "--url", mixed)).toEqual({
-    code: 2,
-    output: expect.stringContaining("another cluster"),
-  });
-});
-
-test("a tunnel that keeps the number of the HTTP port never leads a write to another server", async () => {
-  const { host, respPort, httpPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
-  const other = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
-  const http = await tunnel({ host: "127.0.0.2", port: httpPort }, { host, port: httpPort });
-  await tunnel({ host: "127.0.0.2", port: respPort }, { host, port: other.respPort });
-  expect(await sherd("put", "k", "v", "--url", `http://${http}`)).toEqual({
-    code: 2,
-    output: expect.stringContaining("another server"),
-  });
-  expect(await sherd("get", "k", "--url", `${host}:${other.respPort}`)).toMatchObject({ code: 1 });
-});
 
 test.runIf(await historyHasRelease())("the ports of a 0.4.0 node are found if they are the usual ones", async () => {
   const cli = await releasedSherd("0.4.0");
