@@ -124,3 +124,19 @@ test("a user who may not take snapshots still copies, and no copy has the checkp
   expect(await run("")).toEqual(result(0, /copied 1 key.*\na snapshot of/s));
   expect(await ask(target, "KEYS *")).toEqual(["key"]);
 });
+
+test.for([
+  [1, 1],
+  [1, undefined],
+  [undefined, 1],
+  [undefined, undefined],
+] as const)("a copy from database %s to %s of one cluster is refused, also by another address", async ([from, to]) => {
+  await ask(source, "SET key value");
+  const { respPort, clusterPort } = cluster.firstNode;
+  const copying = copyHere({
+    from: { host: "localhost", port: respPort, database: from },
+    to: { host: "127.0.0.1", port: clusterPort, database: to },
+    existing: "replace",
+  });
+  await expect(copying).rejects.toThrow("the same cluster");
+});

@@ -117,6 +117,11 @@ export class Store {
     return this.#connections.routing;
   }
 
+  /** The `host:port` of each server to which commands go. */
+  get serverNames(): string[] {
+    return (this.isRouting ? leadersOf(this.#connections.ranges) : [this.address]).map(addressName);
+  }
+
   /** Unlike `open`, it runs in the middle of a transfer, so it waits during an outage and may use any known node. */
   async openDatabase(database: number): Promise<Store> {
     const address = { ...this.address, database };

@@ -30,6 +30,7 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
     data.Store.using(to, retry, async (target) => {
       const databases = await data.databasesOf(source);
       const selected = new Map([...databases].filter(([database]) => database === (from.database ?? database)));
+      if (to.database === undefined || selected.has(to.database)) mustBeTwoClusters(source, target);
       const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
       const store = storeSink(target, { existing });
       const sink: TransferSink = (fill, extras) =>
@@ -38,6 +39,17 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       return { ...report, otherDatabases: [...databases.keys()].filter((database) => !selected.has(database)) };
     }),
   );
+}
+
+/**
+ * A copy of a database onto itself would undo the writes and deletions that happen while it runs. Other servers than
+ * sherd may show each user different keys at one address.
+ */
+function mustBeTwoClusters(source: data.Store, target: data.Store): void {
+  const shared = source.serverNames.find((name) => target.serverNames.includes(name));
+  if (shared === undefined || target.topology.kind !== "sherd") return;
+  const detail = `The source and the target are the same cluster (both use ${shared}), so the keys would be copied onto themselves.`;
+  throw new SherdError("SHERD_CONFIG_INVALID", detail, { advice: "Name another cluster or database with --to." });
 }
 
 /**
