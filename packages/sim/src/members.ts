@@ -47,6 +47,8 @@ export class Members {
   readonly #operator: Operator;
   readonly #rivals: RivalOperators | undefined;
   #over = false;
+  /** Changes wait for the corruption, because it needs a stable cluster and they could prevent it for the whole run. */
+  #awaitsCorruption = false;
   readonly #heals: boolean;
 
   /** With `hasRivals`, other operators change the membership concurrently. */
@@ -77,6 +79,7 @@ export class Members {
     if (rivals !== undefined) this.#world.after(POLL_MS, () => this.#startRivals(rivals));
     const random = this.#world.random.stream("damage of members");
     if (!random.chance(0.3)) return;
+    this.#awaitsCorruption = rivals === undefined;
     // Reserve a spare host in case the corrupt node cannot recover.
     const spare = this.#spares.pop() as SimHost;
     this.#world.after(random.between(...CORRUPTION_DELAY_MS), () => this.#corruptRows(random, spare));
@@ -105,6 +108,7 @@ export class Members {
       host.mayHaveLostData = lost;
     });
     if (!lost) return this.#world.after(POLL_MS, () => this.#corruptRows(random, spare));
+    this.#awaitsCorruption = false;
     this.#world.trace.event(`${host.name} loses rows`);
     this.#world.coverage.count("members: rows corrupted");
     this.#look(host, spare);
@@ -140,7 +144,7 @@ export class Members {
     // Leave a corrupt node alone, because it must recover without help.
     const host = this.#random.pick(this.present.filter(({ mayHaveLostData }) => !mayHaveLostData));
     const begun = this.present.every((one) => one.begun);
-    if (!begun) return;
+    if (!begun || this.#awaitsCorruption) return;
     if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.isStable) this.#abandon(host);
     else if (spare === undefined || (this.#members.size > COPIES && this.#random.chance(0.4))) {
       if (this.#members.size > COPIES) this.#remove(host);
