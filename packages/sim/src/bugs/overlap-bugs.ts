@@ -14,7 +14,8 @@ import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
-const DELAY_MS = 40;
+/** A pipeline may wait for many delayed batches, and must still be answered within the limit of a run without faults. */
+const DELAY_MS = 20;
 
 /** The timing that makes such a bug likely to show: no batch fetches needlessly, and a slow link delays a message. */
 export function provoked(delayed?: "finish" | "prepare"): Sabotage {
