@@ -425,7 +425,7 @@ export const bugs: readonly Bug[] = [
     what: "a restarted replica never expires the sessions that it loaded",
     make: () => sessionsKept,
     profile: "crashes",
-    breaks: "each command of a session takes effect once",
+    breaks: ["each command of a session takes effect once", "the comparison finds equal replicas"],
   },
   {
     name: "entry-position-lost",

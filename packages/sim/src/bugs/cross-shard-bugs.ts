@@ -176,7 +176,7 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     ...MIXED,
-    breaks: "strict serializability",
+    breaks: ["strict serializability", "the applied index is atomic with its data"],
   },
   {
     name: "batch-skips-node-session",

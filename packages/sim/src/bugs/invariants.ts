@@ -50,6 +50,7 @@ export const INVARIANTS = [
   "every change of a row changes its version",
   "every page belongs to exactly one value",
   "every slot has exactly one owner",
+  "every value that survives is complete",
   "every write to a moving slot takes effect once",
   "exactly one shard serves each slot",
   "EXEC aborts if a watched key has changed",

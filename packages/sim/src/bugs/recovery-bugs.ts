@@ -85,6 +85,6 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    breaks: "the cluster works after a recovery",
+    breaks: ["the cluster works after a recovery", "every value that survives is complete"],
   },
 ];

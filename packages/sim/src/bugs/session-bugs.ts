@@ -120,7 +120,7 @@ export const sessionBugs: readonly Bug[] = [
     what: "a forwarded write gets the sequence number, and therefore the reply, of another write",
     make: () => sequenceReused,
     profile: "fault-free",
-    breaks: ["linearizability", "SCAN and DBSIZE match the existing keys"],
+    breaks: ["linearizability", "SCAN and DBSIZE match the existing keys", "replies match their commands"],
   },
   {
     name: "replies-swapped",
@@ -134,7 +134,7 @@ export const sessionBugs: readonly Bug[] = [
     what: "sessions are not persisted atomically with the effects of their commands",
     make: () => sessionsForgotten,
     profile: "crashes",
-    breaks: "the applied index is atomic with its data",
+    breaks: ["the applied index is atomic with its data", "replicas apply entries identically"],
   },
   {
     name: "boot-counter-unsaved",
