@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { scaled } from "./packages/server/src/core/base/testing/scale.ts";
+import { V8_FLAGS } from "./packages/sim/src/v8-flags.ts";
 import { constantExports } from "./scripts/constant-exports.ts";
 import { threadSources } from "./scripts/thread-sources.ts";
 
@@ -42,6 +43,7 @@ const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]):
     name,
     testTimeout: scaled(120_000),
     pool: "forks",
+    execArgv: [...V8_FLAGS],
     // By default vitest leaves one CPU unused.
     maxWorkers: availableParallelism(),
     // Isolation would spend nearly half of the time on starting processes and importing modules. No test has global state.

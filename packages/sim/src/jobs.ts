@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { EngineKind } from "./engine/index.ts";
+import { V8_FLAGS } from "./v8-flags.ts";
 
 /** A request to a worker: one seed with its command-line options. It must be serializable as JSON. */
 export interface Job {
@@ -61,7 +62,7 @@ export async function runJobs(
   async function worker(): Promise<void> {
     let job = take();
     if (job === undefined) return;
-    const child = fork(program, { serialization: "json" });
+    const child = fork(program, { serialization: "json", execArgv: [...V8_FLAGS, ...process.execArgv] });
     try {
       for (; job !== undefined; job = take()) {
         if (!done(job, await ask(child, job))) ended = true;

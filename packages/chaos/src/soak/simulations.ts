@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
-import type { Verdict } from "@sherd/sim/verdicts";
+import { V8_FLAGS, type Verdict } from "@sherd/sim/verdicts";
 import type { Result, Task } from "./round.ts";
 
 const WORKER = fileURLToPath(new URL("simulation-worker.js", import.meta.url));
@@ -49,7 +49,7 @@ export class Simulations {
   }
 
   #start(): ChildProcess {
-    const worker = fork(this.#program);
+    const worker = fork(this.#program, { execArgv: [...V8_FLAGS, ...process.execArgv] });
     if (worker.pid !== undefined) setPriority(worker.pid, this.#priority);
     return worker;
   }
