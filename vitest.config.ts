@@ -24,6 +24,7 @@ const alias = [
 const TIMED = "**/*.timed.test.ts";
 /** `npm run slow` and CI run these files. */
 const SLOW = "**/*.slow.test.ts";
+const TIMED_SLOW = "**/*.timed.slow.test.ts";
 /** These tests take minutes or download packages. `npm run long` runs them. */
 const LONG = "test/long/*.test.ts";
 /**
@@ -87,7 +88,8 @@ export default defineConfig({
     projects: [
       inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW] }),
       inProcess("slow-unit", { include: [`packages/*/src/${SLOW}`] }),
-      onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`] }),
+      onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`], exclude: [TIMED_SLOW] }),
+      onProcesses("slow-timed", 2, { include: [`test/${TIMED_SLOW}`], maxWorkers: 1 }),
       onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG] }),
       onProcesses("e2e-timed", 2, { include: [`test/e2e/${TIMED}`], maxWorkers: 1 }),
       onProcesses("long", 3, { include: [LONG], exclude: [TIMED] }),
