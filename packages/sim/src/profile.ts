@@ -56,6 +56,12 @@ export interface Profile {
 
 const KIB = 1024;
 const TINY_CACHE_BYTES: number = 4 * KIB;
+const SLOW_ENGINE_MS = [0.1, 120] as const;
+/**
+ * A node receives its snapshots one at a time, and each chunk needs the engine. With smaller chunks, a slow engine could
+ * not transfer all shards in the time that a cluster has to recover.
+ */
+const SLOW_ENGINE_STORE = { snapshotChunkBytes: 16 * KIB } as const;
 /** The time between two targeted faults. */
 const TARGETED_EVERY_MS = [500, 3_000] as const;
 /** Enough time for a membership change, for a node to fall behind the truncated log, and for that node to return. */
@@ -108,7 +114,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
-    engineMs: random.chance(0.3) ? [0.1, 120] : [0.02, 1.5],
+    engineMs: random.chance(0.3) ? SLOW_ENGINE_MS : [0.02, 1.5],
     // A profile for the workloads over several shards leaves most of its steps to them.
     clients: 3 + random.below(kind.transactions === 1 || kind.moves === 1 ? 1 : 8),
     retryingClients,
@@ -130,8 +136,12 @@ export function drawProfile(random: Random, name = "default"): Profile {
     sizes: {
       largeRequests: FITS_FRAMES,
       ...drawn.sizes,
-      store: { ...drawn.sizes.store, ...kind.store },
-      replies: drawReplyLimits(random.stream("large replies")),
+      store: {
+        ...drawn.sizes.store,
+        ...(compacting && drawn.engineMs === SLOW_ENGINE_MS && SLOW_ENGINE_STORE),
+        ...kind.store,
+      },
+      replies: drawReplyLimits(random.stream("large replies"), isFaultFree),
       moves: drawMoveLimits(random.stream("move limits")),
       ...(random.stream("eager leaders").chance(kind.eagerLeaders ?? 0) && { traffic: EAGER_LEADERS }),
       skipsFetchesEagerly: random.stream("eager batches").chance(0.5),
@@ -172,7 +182,7 @@ function drawMoveLimits(random: Random): MoveLimits {
 }
 
 /** In half of the runs, a reply with a long value is large, and is sent and stored in pieces. */
-function drawReplyLimits(random: Random): LargeReplyLimits {
+function drawReplyLimits(random: Random, isFaultFree: boolean): LargeReplyLimits {
   if (random.chance(0.5)) return LARGE_REPLY_LIMITS;
   return {
     ...LARGE_REPLY_LIMITS,
@@ -181,7 +191,8 @@ function drawReplyLimits(random: Random): LargeReplyLimits {
     pieceBytes: random.pick([200, 700]),
     keptBytesMax: random.pick([3, 100]) * KIB,
     keptMs: random.pick([2_000, 300_000]),
-    memoryBytesMax: random.pick([1, 100]) * KIB,
+    // With the lower limit, concurrent MGETs over several shards are refused, which a run without faults forbids.
+    memoryBytesMax: (isFaultFree ? 100 : random.pick([1, 100])) * KIB,
   };
 }
 
