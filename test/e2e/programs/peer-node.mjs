@@ -1,4 +1,4 @@
-// A process with nothing but the peer transport, for peer-kill.timed.test.ts. Arguments: { id, port, boot, peer } as JSON,
+// A process with nothing but the peer transport, for peer-kill.timed.slow.test.ts. Arguments: { id, port, boot, peer } as JSON,
 // where `peer` is the other node's NodeInfo. Reports { port } when it listens and { up } when the link is up.
 import { crc32 } from "node:zlib";
 import {
