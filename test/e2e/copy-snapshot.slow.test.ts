@@ -140,3 +140,12 @@ test.for([
   });
   await expect(copying).rejects.toThrow("the same cluster");
 });
+
+test.for([1, undefined])(
+  "a copy from database %s onto itself is refused although no keys are counted",
+  async (from) => {
+    const address = { host: "127.0.0.1", port: cluster.firstNode.respPort };
+    const copying = copyHere({ from: { ...address, database: from }, to: { ...address, database: 1 } });
+    await expect(copying).rejects.toThrow("the same cluster");
+  },
+);

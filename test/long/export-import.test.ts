@@ -265,7 +265,7 @@ test("without a quorum, export, import and copy say what they wait for and give 
   const results = await Promise.all([
     sherd("export", file, "--port", `${port}`, "--timeout", "4"),
     sherd("import", file, "--port", `${port}`, "--timeout", "4"),
-    sherd("copy", "--from", `127.0.0.1:${port}`, "--to", `redis://127.0.0.1:${port}/1`, "--timeout", "4"),
+    sherd("copy", "--from", `redis://127.0.0.1:${port}/0`, "--to", `redis://127.0.0.1:${port}/1`, "--timeout", "4"),
   ]);
   for (const name of down) await cluster.start(name);
   const output = expect.stringMatching(/^waiting up to \d s for .*unavailable for 4 s.*quorum/s) as string;

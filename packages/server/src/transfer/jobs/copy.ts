@@ -30,7 +30,9 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
     data.Store.using(to, retry, async (target) => {
       const databases = await data.databasesOf(source);
       const selected = new Map([...databases].filter(([database]) => database === (from.database ?? database)));
-      if (to.database === undefined || selected.has(to.database)) mustBeTwoClusters(source, target);
+      // The counts can be incomplete, so a source without counted keys may still have some in the target's database.
+      const origin = from.database ?? [...selected.keys()][0] ?? to.database;
+      if (origin === (to.database ?? origin)) mustBeTwoClusters(source, target);
       const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
       const store = storeSink(target, { existing });
       const sink: TransferSink = (fill, extras) =>
