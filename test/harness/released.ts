@@ -4,7 +4,13 @@ import { fileURLToPath } from "node:url";
 import { run } from "./external-programs.ts";
 
 /** The commit of each release (docs/formats/README.md). Each of these releases supports a rolling upgrade. */
-const COMMITS = { "0.1.0": "8043f34", "0.2.0": "e6fd413f", "0.3.0": "a9667c37", "0.4.0": "ef53bb8c" } as const;
+const COMMITS = {
+  "0.1.0": "8043f34",
+  "0.2.0": "e6fd413f",
+  "0.3.0": "a9667c37",
+  "0.4.0": "ef53bb8c",
+  "0.5.0": "646d9a7e",
+} as const;
 export type Release = keyof typeof COMMITS;
 export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));

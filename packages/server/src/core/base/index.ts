@@ -55,6 +55,7 @@ export {
   LEVEL_3,
   LEVEL_4,
   LEVEL_5,
+  LEVEL_6,
   LEVEL_NEWEST,
   LEVELS,
   type Level,
