@@ -139,6 +139,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
       store: {
         ...drawn.sizes.store,
         ...(compacting && drawn.engineMs === SLOW_ENGINE_MS && SLOW_ENGINE_STORE),
+        throttlesWrites: !random.stream("backpressure").chance(kind.withoutBackpressure ?? 0),
         ...kind.store,
       },
       replies: drawReplyLimits(random.stream("large replies"), isFaultFree),

@@ -38,6 +38,8 @@ export interface ProfileKind {
   readonly upgradesFrom?: number;
   /** All limits of a node are tiny. */
   readonly tight?: true;
+  /** The share of runs that do not slow writes down, so that they reach the hard limits of the memtable and LSM level 0. */
+  readonly withoutBackpressure?: number;
   /** Options of the store that replace the drawn ones. */
   readonly store?: Partial<StoreOptions>;
   /** The disks of a majority may be corrupted. */
@@ -152,6 +154,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.5,
     tight: true,
+    withoutBackpressure: 0.3,
   },
   "key-index": {
     what: "restarts after which the key index is loaded slot by slot on demand, with a tiny cache and moves of slots",
@@ -247,20 +250,6 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
   },
-  machines: {
-    what: "nodes share machines, which crash, are cut off, are lost, are replaced or have a wrong clock as a whole",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.2,
-  },
-  growth: {
-    what: "many replicas move at once, to new nodes and then into copysets, while machines crash or are cut off",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.2,
-  },
   "old-copy": {
     what: "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
     faults: [],
@@ -291,20 +280,6 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     share: 0,
     network: "good",
     leveldb: 0.3,
-  },
-  "faulty-disks": {
-    what: "one kind of disk operation hangs or is slow, on one node or all, and clients check how soon they are served",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.3,
-  },
-  "leader-return": {
-    what: "a node restarts under load, and must take its leaderships back one at a time",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
   },
   "full-disks": {
     what: "all disks are nearly full at times, with crashes, retries and requests over several shards",
@@ -376,17 +351,39 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     targeted: { "at a batch's step": 0.4, "at a move's step": 0.3, "deposed unawares": 0.6, "restart to lead": 0.5 },
     moves: 0.6,
   },
+  machines: {
+    what: "nodes share machines, which crash, are cut off, are lost, are replaced or have a wrong clock as a whole",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.2,
+  },
+  "faulty-disks": {
+    what: "one kind of disk operation hangs or is slow, on one node or all, and clients check how soon they are served",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.3,
+  },
+  "leader-return": {
+    what: "a node restarts under load, and must take its leaderships back one at a time",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
+  growth: {
+    what: "many replicas move at once, to new nodes and then into copysets, while machines crash or are cut off",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.2,
+  },
 };
-
-/** Seeds below this one skip the profiles of `ONLY_IN_HIGH_SEEDS`, so that the cached seeds keep their profiles. */
-const ALL_PROFILES_SEED_MIN = 2000n;
-const ONLY_IN_HIGH_SEEDS = ["machines", "growth", "faulty-disks", "leader-return"];
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
 export function profileOf(seed: bigint): string {
-  const names = Object.keys(PROFILES).filter(
-    (name) => seed >= ALL_PROFILES_SEED_MIN || !ONLY_IN_HIGH_SEEDS.includes(name),
-  );
+  const names = Object.keys(PROFILES);
   const count = BigInt(names.length);
   return names[Number((seed + count - 1n) % count)] as string;
 }

@@ -33,7 +33,6 @@ import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts"
 import { RollingUpgrade } from "./upgrade.ts";
 import {
   ATOMIC_KEYS,
-  FIRST_ORDER_MODES_SEED,
   fuzzedKeysOf,
   HashOrderClient,
   ModelledClients,
@@ -63,6 +62,8 @@ export interface RunOptions {
   readonly commandNames?: readonly string[] | undefined;
   /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
   readonly startsNew?: boolean;
+  /** If false, a run with pipelines has no clients for the modes of `ordered-pipelines`. */
+  readonly hasOrderModes?: boolean;
   /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
   readonly scenario?: ScenarioName | undefined;
   /** If set, only the faults with these ordinals are injected. */
@@ -274,7 +275,7 @@ class Run {
     const omitsOthers = this.#options.commandNames?.includes("multi") === false;
     const clients = { hasPipelines, hasBlobs, omitsOthers, hasMigrations, movingSlot: this.#movingKeys?.slot };
     const modes = {
-      hasOrderModes: hasPipelines && this.#options.seed >= FIRST_ORDER_MODES_SEED,
+      hasOrderModes: hasPipelines && (this.#options.hasOrderModes ?? true),
       hasMoves: this.#hasMoves,
     };
     const options = { ...clients, ...modes, isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };

@@ -21,10 +21,10 @@ export interface Bug {
   readonly commandNames?: readonly string[];
   /** The bug exists only at the newest format level, so its runs start there. */
   readonly startsNew?: true;
+  /** The bug needs the clients for the modes of `ordered-pipelines`. */
+  readonly hasOrderModes?: true;
   /** For the profile "lost-quorum": the scripted situation that exposes the bug. */
   readonly scenario?: ScenarioName;
-  /** For a bug in a feature that lower seeds leave off (`node/boot.ts`). Defaults to 1. */
-  readonly firstSeed?: bigint;
   /** The invariant that the bug breaks. Of a list, a run must violate one. No other failure counts as finding the bug. */
   readonly breaks: Expectation | readonly Expectation[];
 }
@@ -32,6 +32,7 @@ export interface Bug {
 /** What a bug's runs have in common, with and without the bug. */
 export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & {
   readonly startsNew: boolean;
+  readonly hasOrderModes: boolean;
   readonly scenario: ScenarioName | undefined;
 };
 
@@ -40,12 +41,14 @@ export const settingOf = ({
   engine = "memory",
   commandNames = USUAL,
   startsNew,
+  hasOrderModes,
   scenario,
 }: Bug): BugSetting => ({
   profile,
   engine,
   commandNames,
   startsNew: startsNew === true,
+  hasOrderModes: hasOrderModes === true,
   scenario,
 });
 

@@ -29,7 +29,6 @@ function controlFailureOf(bug: Bug, seed: bigint): string | undefined {
  */
 export const goalOfBug = (bug: Bug): Goal => ({
   name: bug.name,
-  firstSeed: bug.firstSeed ?? 1n,
   run: (seed) => run(bug, seed),
   failureOf: ({ violation, seed }) => violation && controlFailureOf(bug, seed),
   missOf({ violation }) {

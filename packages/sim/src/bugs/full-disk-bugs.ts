@@ -1,6 +1,5 @@
 import { RowContext } from "sherd/core/execution/state-machine";
 import { DatabaseSize } from "sherd/core/storage/store";
-import { FIRST_COUNTING_SEED } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -31,7 +30,6 @@ export const fullDiskBugs: readonly Bug[] = [
       })),
     profile: "tight",
     startsNew: true,
-    firstSeed: FIRST_COUNTING_SEED,
     breaks: "the size equals a recount",
   },
 ];

@@ -2,7 +2,6 @@ import { hashSlotOf } from "sherd/core/base";
 import { keysOf, needsCoordinator, type Reply, slotOfKey } from "sherd/core/execution/commands";
 import { InFlightRequest, SEVERAL_SHARDS, ShardOrder, SlotOrder } from "sherd/core/service/connection";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
-import { FIRST_ORDER_MODES_SEED } from "../workload/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -100,7 +99,7 @@ const BY_SLOT = {
   profile: "transactions",
   commandNames: ["sherd.option"],
   startsNew: true,
-  firstSeed: FIRST_ORDER_MODES_SEED,
+  hasOrderModes: true,
   breaks: "strict serializability",
 } as const;
 

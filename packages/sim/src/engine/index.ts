@@ -13,4 +13,4 @@
  */
 export { LevelStorage } from "./level-storage.ts";
 export { MemoryStorage } from "./memory-storage.ts";
-export { ENGINE_KINDS, type EngineKind, FIRST_SLOW_READS_SEED, type Storage } from "./storage.ts";
+export { ENGINE_KINDS, type EngineKind, type Storage } from "./storage.ts";

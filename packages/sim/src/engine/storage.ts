@@ -8,9 +8,6 @@ export type EngineKind = (typeof ENGINE_KINDS)[number];
 /** Rows by key, in latin1. */
 export type Rows = ReadonlyMap<string, Uint8Array>;
 
-/** Lower seeds, which the deliberate bugs use, run without `EngineHost.hasSlowReads`. */
-export const FIRST_SLOW_READS_SEED = 2_000n;
-
 /** What the engine needs from its process. */
 export interface EngineHost extends Pick<Env, "fatal"> {
   /** A random stream that only this process uses. */

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { FIRST_DISK_MONITOR_SEED } from "../node/boot.ts";
 import { Scenario } from "../testing/scenario.ts";
 
 test.each([400, 500, 1_800])("a shard elects and keeps a leader although all syncs take %i ms", (syncMs) => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
+  const scenario = new Scenario(2_000n);
   const { hosts, elections } = scenario.cluster;
   const writeFor = (seconds: number): void => {
     for (let left = seconds; left > 0; left -= 1) {

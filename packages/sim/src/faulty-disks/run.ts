@@ -78,7 +78,6 @@ class Run {
 
   play(seed: bigint): number {
     const { hosts } = this.#cluster;
-    for (const host of hosts) host.monitorsDisk = true;
     this.#cluster.start();
     this.#runFor(3_000);
     this.#loads = hosts.map((host) => new Load(this.#world, host));

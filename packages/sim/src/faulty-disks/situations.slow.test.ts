@@ -4,7 +4,6 @@ import { ask } from "../testing/ask.ts";
 import { Scenario } from "../testing/scenario.ts";
 import { FAULTY_DISKS, SITUATIONS } from "./index.ts";
 
-/** The disk monitor is on from `FIRST_DISK_MONITOR_SEED`. */
 const SEED = 2_000n;
 const forever = (): number => Number.POSITIVE_INFINITY;
 

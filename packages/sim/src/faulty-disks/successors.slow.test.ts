@@ -1,6 +1,5 @@
 import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
 import { expect, test, vi } from "vitest";
-import { FIRST_DISK_MONITOR_SEED } from "../node/boot.ts";
 import type { SimHost } from "../node/index.ts";
 import { Scenario } from "../testing/scenario.ts";
 
@@ -15,7 +14,7 @@ test.each<[string, (leader: SimHost) => void]>([
   ["is slow", ({ disk }) => disk.operations.delays.set("WAL write", () => 300)],
   ["shuts down", ({ node, process }) => process!.run(() => node!.beginShutdown())],
 ])("a leader that %s gives way to healthy nodes that are still in their backoff", (_name, begin) => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
+  const scenario = new Scenario(2_000n);
   const leader = scenario.leader();
   const others = scenario.others(leader);
   for (const healthyMs of [16_000, 31_000, 16_000]) {
@@ -36,7 +35,7 @@ test.each<[string, (leader: SimHost) => void]>([
 });
 
 test.each([0, 1])("a leader can be drained while the disk of follower %i is stuck", (follower) => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED, undefined, {}, 1);
+  const scenario = new Scenario(2_000n, undefined, {}, 1);
   const leader = scenario.leader();
   const [joining] = scenario.cluster.spares as [SimHost];
   stall(scenario, [scenario.others(leader)[follower]!]);
@@ -51,7 +50,7 @@ test.each([0, 1])("a leader can be drained while the disk of follower %i is stuc
 });
 
 test("a long sync after heavy writing moves no leader", () => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
+  const scenario = new Scenario(2_000n);
   const leader = scenario.leader();
   vi.spyOn(leader.node!.log, "loadAllowanceMs", "get").mockReturnValue(5_000);
   leader.disk.operations.begin("store sync", () => undefined);
@@ -62,7 +61,7 @@ test("a long sync after heavy writing moves no leader", () => {
 });
 
 test("a leader does not count on a follower whose disk is stuck", () => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED);
+  const scenario = new Scenario(2_000n);
   const leader = scenario.leader();
   const follower = scenario.others(leader)[0]!;
   const cause = () =>
@@ -79,7 +78,7 @@ test("a leader does not count on a follower whose disk is stuck", () => {
 });
 
 test("a former leader whose store hangs forwards writes once its own proposals have timed out", () => {
-  const scenario = new Scenario(FIRST_DISK_MONITOR_SEED, undefined, {}, 0, undefined, {
+  const scenario = new Scenario(2_000n, undefined, {}, 0, undefined, {
     store: { cacheBytesMax: 16_384, memtableBytesMax: 131_072, flushBytes: 32_768 },
   });
   const leader = scenario.leader();

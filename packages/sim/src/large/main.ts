@@ -4,7 +4,6 @@ import { encodeMap } from "sherd/core/replication/cluster";
 import { LargeCluster } from "./large-cluster.ts";
 import { Writers } from "./writers.ts";
 
-/** The seed is high enough for every feature that the simulator leaves out of older seeds. */
 const SEED = 1_000_000_000n;
 const NODES_PER_MACHINE = 4;
 const QUIESCE_MS = 7_000;

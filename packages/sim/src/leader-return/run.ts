@@ -75,7 +75,6 @@ class Run {
     });
     const { hosts, plan } = this.#cluster;
     for (const host of hosts) {
-      host.pacesLeaderReturn = true;
       // The disk monitor would keep the leaders from a lagging node by itself.
       host.monitorsDisk = false;
       if (isMixed) host.releaseLevel = OLDER_LEVEL;

@@ -38,15 +38,6 @@ import { observeRaft } from "./observed-raft.ts";
 import { PlantedException, type SimProcess } from "./process.ts";
 import { type Sabotaged } from "./sabotage.ts";
 
-/** Lower seeds, which most deliberate bugs use, run without the reads and messages for the size of the data. */
-export const FIRST_COUNTING_SEED = 100n;
-/** Lower seeds do not slow writes down, so they reach the hard limits of the memtable and of LSM level 0. */
-export const FIRST_BACKPRESSURE_SEED = 1_000n;
-/** Lower seeds run without the disk monitor, except in the profile `faulty-disks`, so stalled nodes keep leading. */
-export const FIRST_DISK_MONITOR_SEED = 2_000n;
-/** In lower seeds, except in the profile `leader-return`, a restarted node accepts all its leaderships at once. */
-export const FIRST_LEADER_RETURN_SEED = 4_000n;
-
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface JoinState {
   /** Whether the membership has changed since the bootstrap. The host stores this outside the data directory. */
@@ -61,7 +52,6 @@ export interface BootOptions extends SimHostOptions {
   readonly clocks: Clocks;
   readonly disk: Disk;
   readonly diskOperations: (() => readonly DiskOperation[]) | undefined;
-  readonly skipsLeaderReturn: boolean;
   readonly engine: ObservedEngine;
   readonly applyMarker: ApplyMarker;
   /** The highest format level that this release supports. */
@@ -112,8 +102,8 @@ export class Boot {
         env,
         engine,
         {
+          throttlesWrites: true,
           ...sizes.store,
-          throttlesWrites: world.seed >= FIRST_BACKPRESSURE_SEED,
           overwritesFreedBlocks: true,
           fingerprintSeeds: [1, 2, 3, 4],
         },
@@ -246,8 +236,6 @@ export class Boot {
         largeRequests: sizes.largeRequests,
         moveLimits: sizes.moves,
         skipsFetchesEagerly: sizes.skipsFetchesEagerly,
-        skipsLeaderReturn: this.#options.skipsLeaderReturn,
-        countsOnlyWithCeiling: world.seed < FIRST_COUNTING_SEED,
         comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,
         emptyShardMs: sizes.emptyShardMs,

@@ -15,17 +15,10 @@ import { Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
 import { SimDisk } from "../disk/index.ts";
-import { type EngineKind, FIRST_SLOW_READS_SEED, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
+import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import {
-  BOOTSTRAPPED,
-  Boot,
-  FIRST_BACKPRESSURE_SEED,
-  FIRST_DISK_MONITOR_SEED,
-  FIRST_LEADER_RETURN_SEED,
-  type JoinState,
-} from "./boot.ts";
+import { BOOTSTRAPPED, Boot, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -131,9 +124,7 @@ export class SimHost {
   /** False if the node must not be started, because it is not yet a member or has failed permanently. */
   installed = true;
   /** Whether the next process watches the ages of its disk operations, and exchanges sync latencies. */
-  monitorsDisk: boolean;
-  /** Whether the next process takes its leaderships back one at a time. */
-  pacesLeaderReturn: boolean;
+  monitorsDisk = true;
   /** The name by which the cluster knows the node. */
   label: string;
   /** The cluster map from which the data directory was created. */
@@ -167,8 +158,6 @@ export class SimHost {
     this.#info = options.info;
     this.name = options.info.name;
     this.label = this.name;
-    this.pacesLeaderReturn = options.world.seed >= FIRST_LEADER_RETURN_SEED;
-    this.monitorsDisk = options.world.seed >= FIRST_DISK_MONITOR_SEED;
     this.plan = options.plan;
     this.#hosts.add(options.info.addresses.host);
     this.#random = options.world.random.stream(`machine ${this.name}`);
@@ -380,7 +369,6 @@ export class SimHost {
       clocks: this.clocks,
       disk: sabotage?.disk?.(mounted, { world: this.#world, process }) ?? mounted,
       engine: this.#makeEngine(process),
-      skipsLeaderReturn: !this.pacesLeaderReturn,
       diskOperations: this.monitorsDisk ? () => this.disk.operations.inFlight : undefined,
       applyMarker: this.#openMarker(process),
       releaseLevel: this.releaseLevel,
@@ -411,8 +399,8 @@ export class SimHost {
     const opened = this.#storage.open({
       random: this.#random.stream(`engine ${this.#starts}`),
       engineMs,
-      pacesWrites: this.#world.seed >= FIRST_BACKPRESSURE_SEED,
-      hasSlowReads: this.#world.seed >= FIRST_SLOW_READS_SEED,
+      pacesWrites: this.#options.sizes.store.throttlesWrites !== false,
+      hasSlowReads: true,
       spoilDatabase: sabotage?.database,
       request: (what) => process.request(what),
       count: (what) => this.#world.coverage.count(what),

@@ -9,7 +9,6 @@
  * - The wrappers between the node and `env` only observe. Deliberate bugs (`Sabotage`) are separate wrappers.
  */
 
-export { FIRST_BACKPRESSURE_SEED, FIRST_COUNTING_SEED } from "./boot.ts";
 export { drawComparisonLimits } from "./comparisons.ts";
 export { SimHost, type Sizes } from "./host.ts";
 export { isAboutSnapshotLease } from "./level-checker.ts";

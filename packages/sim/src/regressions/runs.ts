@@ -1,6 +1,5 @@
 import type { CoverageProbe } from "sherd/core/base";
-import { FIRST_SLOW_READS_SEED } from "../engine/index.ts";
-import { FIRST_BACKPRESSURE_SEED, type Sabotage } from "../node/index.ts";
+import type { Sabotage } from "../node/index.ts";
 import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
 import { type Goal, problemOf } from "../seeds/index.ts";
 import { frequentTransfers, lateCoordinator, lateReplica, upgradeDuringSnapshot } from "./timings.ts";
@@ -10,8 +9,6 @@ export interface Regression {
   readonly name: string;
   readonly what: string;
   readonly run: Partial<Omit<RunOptions, "seed" | "sabotage">> & { readonly profile: string };
-  /** Where the search begins, if lower seeds cannot reach the case. */
-  readonly firstSeed?: bigint;
   /** Creates hooks that make a rare case frequent. Unlike a bug's hooks, they must leave the cluster correct. */
   readonly timing?: () => Sabotage;
   /** The coverage counters that together show that a run has reached the case. */
@@ -66,7 +63,6 @@ export const regressions: readonly Regression[] = [
     name: "parked-read-overtaken",
     what: "a read waits for a slow disk while the engine writes, with crashes and a tiny cache",
     run: { profile: "key-index", engine: "leveldb" },
-    firstSeed: FIRST_SLOW_READS_SEED,
     reaches: ["engine: a parked read was overtaken by a write"],
   },
   {
@@ -92,7 +88,6 @@ export const optionsOfRegression = ({ run, timing }: Regression, seed: bigint): 
 /** Every run of the search must pass, whether or not it reaches the case. */
 export const goalOfRegression = (regression: Regression): Goal => ({
   name: regression.name,
-  firstSeed: regression.firstSeed ?? FIRST_BACKPRESSURE_SEED,
   run: (seed) => runSeed(optionsOfRegression(regression, seed)),
   failureOf(result) {
     const failure = problemOf(result);

@@ -17,7 +17,6 @@ const MISSED = { ...PASSED, coverage: new Coverage(), faults: [], lastEvents: []
 /** A regression run whose seeds have the given results. All other seeds pass without reaching the case. */
 const goalWith = (results: Record<number, Partial<RunResult>>, name = "goal"): Goal => ({
   ...goalOfRegression({ name, what: "", run: { profile: "default" }, reaches: ["the case"] }),
-  firstSeed: 1n,
   run: (seed) => ({ ...MISSED, seed, ...results[Number(seed)] }),
 });
 

@@ -6,8 +6,6 @@ const SEEDS_MAX = 40;
 
 export interface Goal {
   readonly name: string;
-  /** The search begins here, unless the cache has a higher seed. */
-  readonly firstSeed: bigint;
   run(seed: bigint): RunResult;
   /** Returns what is wrong with a run, if anything. That ends the search, so that no later seed can hide it. */
   failureOf(result: RunResult): string | undefined;
@@ -27,8 +25,7 @@ export const problemOf = ({ violation, undecided }: RunResult): string | undefin
 
 /** Runs consecutive seeds, from the cached one on, until one reaches the goal or fails. */
 export function search(goal: Goal, seeds: ReadonlyMap<string, number> = readSeeds()): Search {
-  const cached = BigInt(seeds.get(goal.name) ?? 0);
-  const first = cached > goal.firstSeed ? cached : goal.firstSeed;
+  const first = BigInt(seeds.get(goal.name) ?? 1);
   const misses = new Set<string>();
   for (let seed = first; ; seed += 1n) {
     const result = goal.run(seed);

@@ -18,7 +18,6 @@ export { HashOrderClient, ORDERED_KEYS } from "./hash-order-client.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { MovingKeyClients } from "./moving-key-clients.ts";
-export { FIRST_ORDER_MODES_SEED } from "./order-operator.ts";
 export { Recorder } from "./recorder.ts";
 export { type Outcome, Requester } from "./requester.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";

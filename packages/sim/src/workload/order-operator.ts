@@ -2,9 +2,6 @@ import { pipelineOrderOf } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
 import type { World } from "../world/index.ts";
 
-/** Lower seeds, which most deliberate bugs use, have neither this operator nor the clients of `OrderModes`. */
-export const FIRST_ORDER_MODES_SEED = 3_000n;
-
 const STEP_MS = [50, 600] as const;
 const SATURATION_PROBABILITY = 0.04;
 

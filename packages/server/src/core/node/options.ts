@@ -49,10 +49,6 @@ export interface NodeOptions {
   readonly moveLimits?: MoveLimits | undefined;
   /** For tests: cross-shard batches skip their fetch even where rows are often stale. */
   readonly skipsFetchesEagerly?: boolean | undefined;
-  /** For tests: sizes are neither stored nor reported until `max-data-size` is set. */
-  readonly countsOnlyWithCeiling?: boolean | undefined;
-  /** For tests: after a restart, the node accepts all its leaderships at once. */
-  readonly skipsLeaderReturn?: boolean | undefined;
   readonly comparisonLimits?: ComparisonLimits | undefined;
   readonly busyLimits?: BusyLimits | undefined;
   readonly trafficLimits?: TrafficLimits | undefined;

@@ -150,7 +150,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     broadcast,
     leaderEvents: new LeaderEvents({ name: self.name, env, map, replicas }),
     keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
-    dataSize: new DataSize({ self: self.id, env, links, map, replicas }, options.countsOnlyWithCeiling),
+    dataSize: new DataSize({ self: self.id, env, links, map, replicas }),
     history: new HistoryGuard(options, { map, links, replicas }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),
     clock,
@@ -168,10 +168,10 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
 
 /** A node that has restarted or joined takes its leaderships one at a time. The nodes of a new cluster do not. */
 function wireLeadership(
-  { self, skipsLeaderReturn }: NodeOptions,
+  { self }: NodeOptions,
   deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade">,
 ): Leadership {
-  const isReturning = self.bootCounter > 1 && skipsLeaderReturn !== true;
+  const isReturning = self.bootCounter > 1;
   return new Leadership({ ...deps, leaderReturn: isReturning ? new LeaderReturn(deps) : undefined });
 }
 

@@ -61,16 +61,14 @@ export class DataSize {
   readonly #reports: SizeReports = new SizeReports();
   /** Undefined unless there is a ceiling and a policy that evicts. */
   #backpressure: Backpressure | undefined;
-  #isEnabled: boolean;
   #measuredMs = Number.NEGATIVE_INFINITY;
   /** The result of `#ledBytes` at that time. */
   #measuredBytes = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   #sent: Uint8Array = new Uint8Array(0);
 
-  constructor(deps: Dependencies, countsOnlyWithCeiling = false) {
+  constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#isEnabled = !countsOnlyWithCeiling;
     this.#onMap(deps.map.current);
     deps.map.onChange((map) => this.#onMap(map));
   }
@@ -80,9 +78,8 @@ export class DataSize {
     const hasChanged = maxDataSize !== this.ceiling || maxmemoryPolicy !== this.policy;
     this.ceiling = maxDataSize;
     this.policy = maxmemoryPolicy;
-    if (this.#isEnabled && hasChanged) this.#reports.update([], this.#deps.env.monotonicMs());
+    if (hasChanged) this.#reports.update([], this.#deps.env.monotonicMs());
     if (hasChanged) this.#backpressure = this.#evicts ? new Backpressure(maxDataSize) : undefined;
-    this.#isEnabled ||= maxDataSize > 0;
     this.#reports.retain(new Set(allShardsOf(map).map(({ group }) => group)));
     this.#updateBackpressure();
   }
@@ -121,7 +118,7 @@ export class DataSize {
 
   receive(sizes: readonly ShardSize[]): void {
     // Adding up all shards for each peer's report is costly in a large cluster. For monitoring, `tick` does it in time.
-    if (this.ceiling === 0 && this.#isEnabled) return this.#reports.record(sizes, this.#deps.env.monotonicMs());
+    if (this.ceiling === 0) return this.#reports.record(sizes, this.#deps.env.monotonicMs());
     this.#reports.update(sizes, this.#deps.env.monotonicMs());
     this.#updateBackpressure();
   }
@@ -131,7 +128,6 @@ export class DataSize {
   }
 
   tick(nowMs: number): void {
-    if (!this.#isEnabled) return;
     this.#backpressure?.tick(this.#reports.recentBytes, nowMs);
     if (nowMs - this.#measuredMs >= this.#intervalsMs.changed) this.#report(nowMs);
     this.slowdown.tick();
