@@ -39,6 +39,9 @@ async function fill(redis: Redis, database: number): Promise<void> {
     `select ${database}`,
     `json.set json:large $ ${JSON.stringify(NUMBERS.map((id) => ({ id, text: "é".repeat(100) })))}`,
     "json.set json:large $[7].id 2.50",
+    `json.set json:chunked $ ${JSON.stringify(NUMBERS.map((id) => ({ id, text: "x".repeat(500) })))}`,
+    "json.arrinsert json:chunked $ 100 true",
+    "setrange string:sparse 3000000 x",
     "bf.reserve bloom:scaled 0.01 10",
     `bf.madd bloom:scaled ${NUMBERS.slice(100).join(" ")}`,
     "bf.insert bloom:sparse capacity 1000000 items 7",
@@ -54,6 +57,12 @@ async function useFilters(redis: Redis): Promise<void> {
   const script = "redis.call('set', KEYS[1] .. ':reply', cjson.encode(redis.pcall('json.del', KEYS[1], ARGV[1])))";
   await redis.eval(script, 1, "{a}json", "$[?(@.id%2!=0)]");
   await redis.eval(script, 1, "{b}json", '$[?(@.t[*]=="x")]');
+}
+
+/** Up to level 5, the stored text ends in zeros. The sorted set does not stay, because a later level reads it otherwise. */
+async function storeScore(redis: Redis): Promise<void> {
+  await redis.zadd("score", "1152921504606846976", "m");
+  await redis.eval("redis.call('set', KEYS[1], redis.call('zscore', KEYS[1], 'm'))", 1, "score");
 }
 
 async function exceedCeiling(redis: Redis): Promise<void> {
@@ -158,6 +167,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   // This write is too large for one entry.
   await send(redis, `set staged ${"x".repeat(9_000_000)}`, "copy hash:large {a}hash", "rename {a}hash {b}hash");
   await useFilters(redis);
+  await storeScore(redis);
   save("answers.json", await answersOf(redis));
   await succeed("backup", join(directory, "backups"), ...resp);
   await archivedTime(node);
@@ -167,6 +177,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   // A restart must replay these entries, whatever the store has flushed so far.
   await send(redis, "select 0");
   await useFilters(redis);
+  await storeScore(redis);
   save("last.json", await answersOf(redis));
   await kill(node);
   const names = ["data", "continuous", "backups", "earlier.json", "answers.json", "last.json"];

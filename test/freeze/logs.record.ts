@@ -6,6 +6,7 @@ import { allCommands, commandsByOpcode } from "../../packages/server/src/core/ex
 import { Opcode } from "../../packages/server/src/core/execution/state-machine/index.ts";
 import { replay } from "../../packages/server/src/core/execution/state-machine/testing/replay.ts";
 import type { ShardLimits } from "../../packages/server/src/core/execution/state-machine/types.ts";
+import { chunkedJson, conflicts, scores } from "./level-5-workloads.ts";
 import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
@@ -56,6 +57,9 @@ test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
     ...record("functions and RDB payloads", functionsAndPayloads),
     ...record("scripts", scripts),
     ...record("JSON paths", jsonPaths),
+    ...record("JSON documents in chunks", chunkedJson),
+    ...record("conflicts", conflicts, 2),
+    ...record("scores", scores),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
   const commands = allCommands.map(({ name }) => name).sort();

@@ -118,6 +118,7 @@ const RELEASES = [
   { release: "0.2.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
   { release: "0.3.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
   { release: "0.4.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
+  { release: "0.5.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
 ] as const;
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };
@@ -146,7 +147,7 @@ test.for(RELEASES)(
         output: expect.stringContaining("a snapshot of"),
       });
     }
-    if (release === "0.4.0") await expectEqualReplicas(cluster);
+    if (release >= "0.4.0") await expectEqualReplicas(cluster);
     else expect(await verify(cluster)).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
     // Roll back, on directories to which the new version has written.
     await upgrade.restart("node-1", "old");
