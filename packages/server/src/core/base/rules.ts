@@ -234,6 +234,10 @@ const FIRST_LEVELS = {
   // Level 5: machines
   /** Nodes announce their machines, also without a restart, and replicas move apart if they share one. */
   hasMachines: 5,
+
+  // Level 6: commands
+  /** A whole score between 2^53 and 2^62 has its exact digits, instead of the fewest that identify it and then zeros. */
+  keepsDigitsOfScores: 6,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -1,4 +1,13 @@
-import { ByteWriter, copyPart, digitsOf, putDigits, unreachable, utf8Bytes } from "../../base/index.ts";
+import {
+  ByteWriter,
+  copyPart,
+  digitsOf,
+  LEVEL_NEWEST,
+  type Level,
+  putDigits,
+  unreachable,
+  utf8Bytes,
+} from "../../base/index.ts";
 import { type Aggregate, doubleText, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
 
 const KIB = 1024;
@@ -42,6 +51,8 @@ export type RespVersion = 2 | 3;
  */
 export class ReplyWriter {
   resp: RespVersion = 2;
+  /** The format level whose text doubles get. Only a script needs an older one. */
+  level: Level = LEVEL_NEWEST;
   /** The buffer to which new output is appended. */
   #buffer: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
   /** The output that precedes `#buffer`: views of large values, and a copy of the output that came before each. */
@@ -282,7 +293,7 @@ export class ReplyWriter {
 
   #double(value: number, decimals?: number): void {
     if (Number.isSafeInteger(value) && value >= 0) return this.#integralDouble(value);
-    const text = doubleText(value, decimals);
+    const text = doubleText(value, this.level, decimals);
     if (this.resp === 3) return this.#text(`,${text}\r\n`);
     this.#header(DOLLAR, text.length);
     this.#text(`${text}\r\n`);

@@ -153,6 +153,7 @@ export class RedisCalls implements CallHandler {
 
   begin(run: ScriptRun, budget: number): void {
     this.#current = run;
+    this.#writer.level = run.context.level;
     this.#databaseChanges = undefined;
     this.#slot = run.slot;
     this.#refusesGrowth = run.refusesGrowth;

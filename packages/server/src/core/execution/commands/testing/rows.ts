@@ -182,7 +182,7 @@ export function shown(reply: Reply): string {
     case "set":
       return `[${reply.items.map(shown).join(" ")}]`;
     case "double":
-      return `"${doubleText(reply.value, reply.decimals)}"`;
+      return `"${doubleText(reply.value, LEVEL_NEWEST, reply.decimals)}"`;
     case "bigNumber":
       return `"${reply.text}"`;
     case "byProtocol":

@@ -1,7 +1,14 @@
-import { copyPart, digitsOf, OWN_BUFFER_BYTES_MIN, putDigits } from "../../../../base/index.ts";
+import {
+  copyPart,
+  digitsOf,
+  LEVEL_NEWEST,
+  type Level,
+  OWN_BUFFER_BYTES_MIN,
+  putDigits,
+} from "../../../../base/index.ts";
 import type { Cursor } from "../../../../storage/btree/index.ts";
 import { PackedEntries, PackedItems } from "../../machinery/replies/packed.ts";
-import { REPLY_OVERHEAD_BYTES } from "../../machinery/replies/replies.ts";
+import { doubleText, REPLY_OVERHEAD_BYTES } from "../../machinery/replies/replies.ts";
 import { replyTooLarge } from "../../machinery/replies/reply-errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import type { Reply } from "../../types.ts";
@@ -36,8 +43,10 @@ export class Packer {
   #replyBytes = 0;
   #replyBytesMax = 0;
   #differsInResp3 = false;
+  #level: Level = LEVEL_NEWEST;
 
-  begin({ replyBytesMax }: ReplyLimit): void {
+  begin({ replyBytesMax, level = LEVEL_NEWEST }: ReplyLimit & { readonly level?: Level }): void {
+    this.#level = level;
     this.#replyBytesMax = replyBytesMax;
     this.#at = this.#from;
     this.#finishedParts = undefined;
@@ -172,12 +181,11 @@ export class Packer {
     else this.bulk(tree.value);
   }
 
-  /** Writes a score as the shortest text that parses back to the same number. */
+  /** Writes a score as a text that parses back to the same number. */
   score(score: number): void {
     this.#addToSize(0);
-    const size = Math.abs(score);
     if (Number.isSafeInteger(score)) this.#integer(score);
-    else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
+    else this.#text(doubleText(score, this.#level));
   }
 
   /** Writes an integer as a bulk string. */

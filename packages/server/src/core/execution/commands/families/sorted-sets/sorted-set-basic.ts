@@ -4,7 +4,7 @@ import { word } from "../../machinery/arguments/keywords.ts";
 import { ZADD } from "../../machinery/events/collection-rules.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { err, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
-import { array, bulk, integer } from "../../machinery/replies/replies.ts";
+import { array, bulk, bulkText, doubleText, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
@@ -28,7 +28,7 @@ import { ReplyItems } from "../collections/reply-items.ts";
 import { checkRandomCount, checkSampleSize } from "../collections/reply-size.ts";
 import { SORTED_SET } from "../collections/types.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
-import { double, SortedSet, scoreText } from "./sorted-set.ts";
+import { double, SortedSet } from "./sorted-set.ts";
 import { fastPath, type SortedSetEditor } from "./sorted-set-editor.ts";
 import type { Pair } from "./sorted-set-pop.ts";
 
@@ -177,7 +177,9 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
   const byMember = set?.byMember;
   const visit = (tree: Tree, items: ReplyItems): void => {
     items.bulk(tree.name);
-    if (!options.isNamesOnly) items.add(scoreText(scoreOfKey(tree === byMember ? tree.value : tree.key)));
+    if (options.isNamesOnly) return;
+    // Redis does not use the double type here, not even in RESP3.
+    items.add(bulkText(doubleText(scoreOfKey(tree === byMember ? tree.value : tree.key), context.level)));
   };
   return byMember === undefined
     ? scanWhole(set?.collection, options, set?.tree, visit)

@@ -1,7 +1,6 @@
 import { EMPTY_BYTES, rulesAt, type Slot } from "../../../../base/index.ts";
 import { BufferedCollection, ElementBatch, NO_STORE, type Tree } from "../../../../storage/btree/index.ts";
 import { err } from "../../machinery/replies/errors.ts";
-import { bulkText } from "../../machinery/replies/replies.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import type { CommandContext, Reply } from "../../types.ts";
 import { chargeForMemory } from "../collections/budget.ts";
@@ -193,7 +192,3 @@ export class SortedSet {
 }
 
 export const double = (value: number): Reply => ({ type: "double", value });
-
-/** Returns a score as a bulk string, for the replies in which Redis never uses the double type. */
-export const scoreText = (score: number): Reply =>
-  bulkText(Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");

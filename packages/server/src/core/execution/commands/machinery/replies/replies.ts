@@ -1,4 +1,4 @@
-import { REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX, utf8Bytes } from "../../../../base/index.ts";
+import { type Level, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX, rulesAt, utf8Bytes } from "../../../../base/index.ts";
 import { ONE, type Reply, ZERO } from "../../types.ts";
 import { Packed } from "./packed.ts";
 
@@ -14,10 +14,16 @@ export const mapOf = (entries: readonly (readonly [key: string, value: Reply])[]
 /** Multi-line text that clients display without quoting. */
 export const verbatim = (text: string): Reply => ({ type: "verbatim", format: "txt", text });
 
-/** Returns the text of a reply of the type `double`. */
-export function doubleText(value: number, decimals?: number): string {
+/** Valkey prints whole numbers up to this size as integers. */
+const EXACT_DOUBLE_MAX = 2 ** 62;
+
+/** Returns the text of a score, or of a reply of the type `double`. It depends on the level, because scripts can store it. */
+export function doubleText(value: number, level: Level, decimals?: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
-  return decimals === undefined ? String(value) : value.toFixed(decimals).replace(/\.0*$|(?<=\.\d*[1-9])0+$/, "");
+  if (decimals !== undefined) return value.toFixed(decimals).replace(/\.0*$|(?<=\.\d*[1-9])0+$/, "");
+  const size = Math.abs(value);
+  const isLargeInteger = size > Number.MAX_SAFE_INTEGER && size <= EXACT_DOUBLE_MAX;
+  return isLargeInteger && rulesAt(level).keepsDigitsOfScores ? String(BigInt(value)) : String(value);
 }
 
 /** An upper bound on the size of a reply apart from its data, in every encoding, including that of stored replies. */
