@@ -46,8 +46,8 @@ test("operator commands work with ioredis: MONITOR, CLIENT, CONFIG, SLOWLOG, LAT
   await operator.call("DEBUG", "SLEEP", "0.1");
   // Others may have been slow as well: the machine is shared.
   const entries = (await operator.slowlog("GET", -1)) as [number, number, number, string[]][];
-  const debug = entries.find(([, , , argv]) => argv[0] === "debug");
-  expect(debug?.[3]).toEqual(["debug", "SLEEP", "0.1"]);
+  const debug = entries.find(([, , , argv]) => argv[0] === "DEBUG");
+  expect(debug?.[3]).toEqual(["DEBUG", "SLEEP", "0.1"]);
   expect(debug?.[2]).toBeGreaterThanOrEqual(100_000);
   const latest = (await operator.call("LATENCY", "LATEST")) as [string, number, number, number][];
   expect(latest.map(([event]) => event)).toContain("command");

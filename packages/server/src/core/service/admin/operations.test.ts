@@ -28,8 +28,8 @@ test("SLOWLOG lists the commands that were slow from arrival to reply, newest fi
   run(30, "GET", "slow");
   const [get, set, ...others] = client.ask("SLOWLOG", "GET") as Shown[][];
   const seconds = Math.floor((WALL_MS + 5_051) / 1000);
-  expect(get).toEqual([1, seconds, 30_000, ["get", "slow"], "127.0.0.1:5000", "me"]);
-  expect(set?.slice(0, 4)).toEqual([0, seconds, 12_000, ["set", "slow", "1"]]);
+  expect(get).toEqual([1, seconds, 30_000, ["GET", "slow"], "127.0.0.1:5000", "me"]);
+  expect(set?.slice(0, 4)).toEqual([0, seconds, 12_000, ["SET", "slow", "1"]]);
   expect(others).toEqual([]);
   expect(client.ask("SLOWLOG", "GET", "1")).toHaveLength(1);
   expect(client.ask("SLOWLOG", "GET", "0")).toEqual([]);
@@ -53,10 +53,10 @@ test("SLOWLOG truncates arguments, respects its maximum length, and redacts pass
   client.ask("AUTH", "default", "secret");
   const shown = (client.ask("SLOWLOG", "GET", "10") as Shown[][]).map((entry) => entry[3] as Shown[]);
   expect(shown).toHaveLength(3);
-  const many = shown.find(([name]) => name === "mset") as Shown[];
+  const many = shown.find(([name]) => name === "MSET") as Shown[];
   expect(many).toHaveLength(SLOWLOG_ARGS_MAX);
   expect(many.at(-1)).toBe(`... (${SLOWLOG_ARGS_MAX * 2 + 1 - (SLOWLOG_ARGS_MAX - 1)} more arguments)`);
-  const long = shown.find(([name]) => name === "set") as Shown[];
+  const long = shown.find(([name]) => name === "SET") as Shown[];
   expect(long[2]).toBe(`${"x".repeat(SLOWLOG_ARG_BYTES_MAX)}... (7 more bytes)`);
   expect(JSON.stringify(shown)).not.toContain("secret");
   client.ask("CONFIG", "SET", "slowlog-max-len", "1");
@@ -146,11 +146,11 @@ test("MONITOR shows other clients' commands, without passwords or administrative
   node.iterate();
   const seen = (monitor.take() as string[]).map((line) => line.replace(/^\d+\.\d{6} /, ""));
   expect(seen.slice(0, 5)).toEqual([
-    '[0 127.0.0.1:5000] "set" "k" "a \\"quoted\\" \\\\ line\\r\\n\\x01"',
-    '[0 127.0.0.1:5000] "auth" "(redacted)" "(redacted)"',
-    '[0 127.0.0.1:5000] "hello" "2" "AUTH" "(redacted)" "(redacted)"',
-    '[0 127.0.0.1:5000] "client" "id"',
-    '[0 127.0.0.1:5000] "object" "ENCODING" "k"',
+    '[0 127.0.0.1:5000] "SET" "k" "a \\"quoted\\" \\\\ line\\r\\n\\x01"',
+    '[0 127.0.0.1:5000] "AUTH" "(redacted)" "(redacted)"',
+    '[0 127.0.0.1:5000] "HELLO" "2" "AUTH" "(redacted)" "(redacted)"',
+    '[0 127.0.0.1:5000] "CLIENT" "ID"',
+    '[0 127.0.0.1:5000] "OBJECT" "ENCODING" "k"',
   ]);
   expect(seen[5]).toMatch(/"x+\.\.\. \(904 more bytes\)"$/);
   expect(seen).toHaveLength(6);
@@ -158,7 +158,7 @@ test("MONITOR shows other clients' commands, without passwords or administrative
   // RESET ends monitoring, and is the last command shown.
   monitor.send("RESET");
   node.iterate();
-  expect(monitor.take()).toEqual([expect.stringMatching(/"reset"$/), "RESET"]);
+  expect(monitor.take()).toEqual([expect.stringMatching(/"RESET"$/), "RESET"]);
   client.ask("PING");
   node.iterate();
   expect(monitor.take()).toEqual([]);
@@ -383,18 +383,18 @@ test("COMMANDLOG has the slow log, and logs of large requests and large replies"
   iterate(1);
   client.ask("ECHO", "e".repeat(1_200));
   expect(entriesOf("large-request")).toEqual([
-    [1_220, "echo"],
-    [2_028, "set"],
-    [1_028, "set"],
+    [1_220, "ECHO"],
+    [2_028, "SET"],
+    [1_028, "SET"],
   ]);
-  expect(entriesOf("LARGE-REPLY")).toEqual([[2_032, "get"]]);
+  expect(entriesOf("LARGE-REPLY")).toEqual([[2_032, "GET"]]);
   client.ask("CONFIG", "SET", "commandlog-large-request-max-len", "1", "commandlog-execution-slower-than", "0");
   expect(client.ask("COMMANDLOG", "LEN", "large-request")).toBe(1);
   expect(client.ask("COMMANDLOG", "RESET", "large-reply")).toBe("OK");
   expect(entriesOf("large-reply")).toEqual([]);
   expect(client.ask("CONFIG", "GET", "slowlog-log-slower-than")).toEqual(["slowlog-log-slower-than", "0"]);
   expect(client.ask("COMMANDLOG", "GET", "1", "slow")).toMatchObject([
-    { 3: ["config", "get", "slowlog-log-slower-than"] },
+    { 3: ["CONFIG", "GET", "slowlog-log-slower-than"] },
   ]);
   expect(client.ask("COMMANDLOG", "LEN", "other")).toMatch(/^-ERR type should be one of/);
 });

@@ -17,6 +17,7 @@ import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { SessionHeader } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { CoordinatorRoute, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import { spellingOf } from "../statistics/index.ts";
 import {
   checkPermission,
   concernsKeys,
@@ -255,8 +256,11 @@ export class CommandIntake {
     }
     this.#shared.commands += 1;
     client.commands += 1;
-    if (spec !== undefined) client.lastCommand = spec;
-    if (this.#shared.monitors.size > 0 && spec !== undefined) this.#feedMonitors(spec, args);
+    if (spec !== undefined) {
+      client.lastCommand = spec;
+      client.spelling = spellingOf(parser.source, parser.argStart(nameAt), parser.argEnd(nameAt));
+      if (this.#shared.monitors.size > 0) this.#feedMonitors(spec, args);
+    }
     const notWhileSubscribed = client.subscriber?.checkCommand(spec, args);
     if (notWhileSubscribed !== undefined) return this.#reject(spec, args, notWhileSubscribed);
     if (client.selectFailed && spec !== undefined && concernsKeys(spec, args))
@@ -389,7 +393,7 @@ export class CommandIntake {
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const { tracker } = this.#client;
     const tracked = tracker && this.#shared.tracking.beginRead(tracker, { spec, args }, false);
-    const result = this.#localCommands.execute(spec, args, this.#client);
+    const result = this.#localCommands.execute(spec, args, this.#client, this.#client.spelling);
     if (result instanceof PendingLocalCommand) {
       result.tracked = tracked;
       return this.#awaitLocalReply(result);

@@ -15,4 +15,5 @@ export { type Counts, ResetBaseline } from "./counts.ts";
 export type { LatencyEvent } from "./latency-monitor.ts";
 export { redactedCommand } from "./redacted-command.ts";
 export { SlowCommands } from "./slow-commands.ts";
+export { LOWER_CASE, type Spelling, spellingOf, withSubcommand } from "./spelling.ts";
 export type { CommandClient, TimedCommand, TimedRequest } from "./timed-command.ts";

@@ -20,7 +20,7 @@ const transaction = (...commands: string[][]): string[][] => [["MULTI"], ...comm
 test("a transaction is logged with one argument for each command that runs on a shard", () => {
   const commands = ["SET k v", "PING", "LRANGE jobs 0 -1", "OBJECT ENCODING k", "KEYS *", "SCRIPT EXISTS abc"];
   expect(logged(transaction(...commands.map((line) => line.split(" "))))).toEqual([
-    "exec",
+    "EXEC",
     "set k v",
     "lrange jobs 0 -1",
     "object ENCODING k",
@@ -42,11 +42,11 @@ test("the script of a restricted user is logged as it was sent, without the user
     expect(client.ask("AUTH", "app", "secret")).toBe("OK");
   };
   const script = ["EVAL_RO", "return 1", "1", "k"];
-  expect(logged([script], logIn)).toEqual(["eval_ro", "return 1", "1", "k"]);
-  expect(logged(transaction(script), logIn)).toEqual(["exec", "eval_ro return 1 1 k"]);
+  expect(logged([script], logIn)).toEqual(["EVAL_RO", "return 1", "1", "k"]);
+  expect(logged(transaction(script), logIn)).toEqual(["EXEC", "eval_ro return 1 1 k"]);
 });
 
 test("SHERD.OPEN and SHERD.CLOSE are logged as they were sent", () => {
-  expect(logged([["SHERD.OPEN", "k", "5"]])).toEqual(["sherd.open", "k", "5"]);
-  expect(logged([["SHERD.CLOSE", "k", "1", "5"]])).toEqual(["sherd.close", "k", "1", "5"]);
+  expect(logged([["SHERD.OPEN", "k", "5"]])).toEqual(["SHERD.OPEN", "k", "5"]);
+  expect(logged([["SHERD.CLOSE", "k", "1", "5"]])).toEqual(["SHERD.CLOSE", "k", "1", "5"]);
 });

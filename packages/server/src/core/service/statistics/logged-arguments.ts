@@ -2,8 +2,9 @@ import { ByteWriter, utf8Bytes } from "../../base/index.ts";
 import { type CommandSpec, type TransactionBody, unwrapRestrictedScript } from "../../execution/commands/index.ts";
 import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "./command-log.ts";
 import { redactedCommand } from "./redacted-command.ts";
+import { LOWER_CASE, type Spelling, spelledNames } from "./spelling.ts";
 
-const EXEC = utf8Bytes("exec");
+const EXEC = { name: "exec", opcode: 0 };
 const SPACE = utf8Bytes(" ");
 /** The name EXEC takes one argument of the entry, and the note on omitted commands takes another. */
 const QUEUED_COMMANDS_MAX = SLOWLOG_ARGS_MAX - 2;
@@ -17,13 +18,18 @@ const QUEUED_COMMAND_BYTES_MAX = SLOWLOG_ARG_BYTES_MAX - 28;
  * argument for each of its commands, such as `lrange jobs 0 -1`. They are decoded from the request, so a transaction
  * that is not logged costs nothing.
  */
-export function loggedArguments(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  return spec.commandsIn === undefined ? wordsOf(spec, args) : transactionArguments(spec.commandsIn(args));
+export function loggedArguments(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  spelling: Spelling,
+): readonly Uint8Array[] {
+  if (spec.commandsIn === undefined) return wordsOf(spec, args, spelling);
+  return [...spelledNames(EXEC, spelling), ...transactionArguments(spec.commandsIn(args))];
 }
 
-function wordsOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  const script = unwrapRestrictedScript(spec, args);
-  return script === undefined ? redactedCommand(spec, args) : redactedCommand(script.spec, script.args);
+function wordsOf(spec: CommandSpec, args: readonly Uint8Array[], spelling: Spelling): readonly Uint8Array[] {
+  const command = unwrapRestrictedScript(spec, args) ?? { spec, args };
+  return redactedCommand(command.spec, command.args, spelling);
 }
 
 function transactionArguments(commands: TransactionBody): Uint8Array[] {
@@ -31,11 +37,11 @@ function transactionArguments(commands: TransactionBody): Uint8Array[] {
   for (const { spec, args } of commands) {
     // SCRIPT and FUNCTION are queued as internal commands, whose arguments differ from those that the client sent.
     const isInternal = /^(script|function)\|/.test(spec.name);
-    shown.push(isInternal ? utf8Bytes(spec.name.replace("|", " ")) : joinAndTruncate(wordsOf(spec, args)));
+    shown.push(isInternal ? utf8Bytes(spec.name.replace("|", " ")) : joinAndTruncate(wordsOf(spec, args, LOWER_CASE)));
     if (shown.length === QUEUED_COMMANDS_MAX) break;
   }
   const omitted = commands.length - shown.length;
-  return omitted === 0 ? [EXEC, ...shown] : [EXEC, ...shown, utf8Bytes(`... (${omitted} more commands)`)];
+  return omitted === 0 ? shown : [...shown, utf8Bytes(`... (${omitted} more commands)`)];
 }
 
 /** Joins the words with spaces. Only the bytes that are shown are copied, because a word may be a large value. */

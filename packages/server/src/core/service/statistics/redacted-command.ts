@@ -1,5 +1,6 @@
 import { latin1, utf8Bytes } from "../../base/index.ts";
 import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type Spelling, spelledNames } from "./spelling.ts";
 
 const REDACTED = utf8Bytes("(redacted)");
 /** The Redis settings that hold a secret. Those that sherd lacks are included, because a client may still send them. */
@@ -9,8 +10,12 @@ const SECRET_SETTINGS = /^(requirepass|masterauth|masteruser|tls-key-file-pass|t
  * Returns a command's name and arguments for display, with passwords redacted. `args` excludes the name of the command
  * and, for a subcommand, the name of the subcommand.
  */
-export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  const names = namesOf(spec);
+export function redactedCommand(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  spelling: Spelling,
+): readonly Uint8Array[] {
+  const names = spelledNames(spec, spelling);
   switch (spec.name) {
     case "auth":
     case "acl|setuser":
@@ -25,19 +30,6 @@ export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]):
       // Spreading a million arguments takes ten times as long.
       return names.concat(args);
   }
-}
-
-const encodedNames = new WeakMap<CommandSpec, readonly Uint8Array[]>();
-
-/** The result is cached, because an overloaded node logs commands all the time. */
-function namesOf(spec: CommandSpec): readonly Uint8Array[] {
-  let names = encodedNames.get(spec);
-  if (names === undefined) {
-    const words = spec.name.split("|");
-    names = (spec.opcode === 0 ? words : words.slice(0, 1)).map((name) => utf8Bytes(name));
-    encodedNames.set(spec, names);
-  }
-  return names;
 }
 
 const word = (bytes: Uint8Array | undefined): string => (bytes === undefined ? "" : latin1(bytes).toLowerCase());

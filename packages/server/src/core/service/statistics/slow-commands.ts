@@ -62,7 +62,11 @@ export class SlowCommands {
   }
 
   #addTo(log: CommandLog, lengthMax: number, command: TimedCommand, value: number): void {
-    const shown = loggedArguments(command.clientSpec ?? command.spec, command.clientArgs ?? command.args);
+    const shown = loggedArguments(
+      command.clientSpec ?? command.spec,
+      command.clientArgs ?? command.args,
+      command.spelling,
+    );
     log.add(shown, value, command.owner, Math.floor(this.#wallMs() / 1000), lengthMax);
   }
 

@@ -1,5 +1,6 @@
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
+import type { Spelling } from "./spelling.ts";
 
 /** The client that sent a command, as SLOWLOG shows it. */
 export interface CommandClient {
@@ -16,6 +17,7 @@ export interface TimedCommand {
   /** The command that the client sent. These two default to `spec` and `args`, which may be an internal command. */
   readonly clientSpec?: CommandSpec;
   readonly clientArgs?: readonly Uint8Array[];
+  readonly spelling: Spelling;
   readonly owner: CommandClient;
 }
 

@@ -10,6 +10,7 @@ import {
 } from "../../../execution/commands/index.ts";
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
 import { pubsubHandlers } from "../../pubsub/index.ts";
+import { type Spelling, withSubcommand } from "../../statistics/index.ts";
 import { trackingHandlers } from "../../tracking/index.ts";
 import { subcommandOrArityError } from "../checks/index.ts";
 import { PendingLocalCommand } from "../requests/index.ts";
@@ -52,12 +53,20 @@ export class LocalCommands {
   }
 
   /** Returns the reply, or a `PendingLocalCommand` if the handler will reply later. */
-  execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
+  execute(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    client: Client,
+    spelling: Spelling,
+  ): Reply | PendingLocalCommand {
     const name = args[0];
     const subcommand = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
     const named = subcommand ?? spec;
     const error = subcommandOrArityError(spec, args);
-    if (error === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
+    if (error === undefined) {
+      if (subcommand === undefined) return this.#timed(spec, args, client, spelling);
+      return this.#timed(subcommand, args.slice(1), client, withSubcommand(spelling, spec, name as Uint8Array));
+    }
     this.#shared.commandEvents.onCommand(client, spec, args, error);
     return this.#shared.countRejected(named, error);
   }
@@ -72,7 +81,12 @@ export class LocalCommands {
   }
 
   /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
-  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | PendingLocalCommand {
+  #timed(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    client: Client,
+    spelling: Spelling,
+  ): Reply | PendingLocalCommand {
     const { timer } = this.#shared;
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
@@ -80,7 +94,7 @@ export class LocalCommands {
     this.#shared.commandEvents.onStart(client, spec, args);
     const result = this.#run(spec, args, client);
     this.#shared.commandEvents.onCommand(client, spec, args, result);
-    const command = { spec, args, owner: client };
+    const command = { spec, args, spelling, owner: client };
     if ("type" in result) {
       timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
       return result;

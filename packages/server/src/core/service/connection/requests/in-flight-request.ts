@@ -16,7 +16,13 @@ import {
   type WriterId,
 } from "../../../execution/state-machine/index.ts";
 import { type CostedRequest, NOT_A_SCRIPT } from "../../dispatch/index.ts";
-import { type CommandClient, type CommandStatistics, recordReply, type TimedRequest } from "../../statistics/index.ts";
+import {
+  type CommandClient,
+  type CommandStatistics,
+  recordReply,
+  type Spelling,
+  type TimedRequest,
+} from "../../statistics/index.ts";
 import type { TrackedRead } from "../../tracking/index.ts";
 import { AT_NODE, assertTransition, changeIn, type RequestCounts, RequestState, UNANSWERED } from "./request-state.ts";
 
@@ -69,6 +75,8 @@ export interface RequestOwner extends CommandClient {
   /** The client accepts stale reads (READONLY), so any replica may serve them. */
   readonly allowStale: boolean;
   readonly user: User | undefined;
+  /** The spelling of the command that was parsed last. */
+  readonly spelling: Spelling;
   /** A request updates these two when it changes its state. `order` is the client's `ShardOrder`. */
   readonly requests: RequestCounts;
   readonly order: Record<"started" | "completed" | "encoded", (request: InFlightRequest) => void>;
@@ -127,6 +135,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   droppedReplyBytes = 0;
   /** The reply must also list the commands that scripts have called (see `Request.traced`). */
   traced = false;
+  readonly spelling: Spelling;
   readonly owner: RequestOwner;
   #state: RequestState = RequestState.held;
   readonly #ownSpec: CommandSpec;
@@ -154,6 +163,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.isLogged = isWrite;
     this.arrivedUs = arrivedUs;
     this.checkedForUser = owner.user;
+    this.spelling = owner.spelling;
     this.owner = owner;
   }
 

@@ -11,7 +11,7 @@ import {
 } from "../../../execution/resp/index.ts";
 import type { PipelineOrder } from "../../../replication/cluster/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
-import type { CommandTimer } from "../../statistics/index.ts";
+import { type CommandTimer, LOWER_CASE, type Spelling } from "../../statistics/index.ts";
 import type { Tracker, TrackingClient } from "../../tracking/index.ts";
 import {
   type ClientSocket,
@@ -99,6 +99,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   inputBytes = 0;
   commands = 0;
   lastCommand: CommandSpec | undefined;
+  spelling: Spelling = LOWER_CASE;
   /**
    * The reply of the local command that the client waits for, if any. It is cleared on completion, because a reply may
    * be large and the client may then stay idle for a long time.

@@ -5,7 +5,7 @@ import {
   type Reply,
   scriptCallsOf,
 } from "../../../execution/commands/index.ts";
-import { redactedCommand } from "../../statistics/index.ts";
+import { redactedCommand, withSubcommand } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 
 const MIB = 1024 * 1024;
@@ -33,7 +33,10 @@ export class Monitors {
     const [name] = args;
     const sub = spec.opcode > 0 || name === undefined ? undefined : findSubcommand(spec, name);
     if ((sub ?? spec).flags.includes("admin")) return;
-    const shown = sub === undefined ? redactedCommand(spec, args) : redactedCommand(sub, args.slice(1));
+    const shown =
+      sub === undefined
+        ? redactedCommand(spec, args, from.spelling)
+        : redactedCommand(sub, args.slice(1), withSubcommand(from.spelling, spec, name as Uint8Array));
     this.#send(monitorLine(from.database, from.socket.remoteAddress, shown), wallMs);
   }
 

@@ -213,9 +213,10 @@ export class Transactions implements TransactionState {
       return TOO_MANY_LOCAL_COMMANDS;
     multi.publishes ||= PUBLISHES.has(spec.name);
     const { localBudget } = multi;
+    const { spelling } = this.#client;
     const run = (): Reply => {
       this.#client.isInExec = true;
-      const reply = this.#localCommands.execute(spec, copiedArgs, this.#client);
+      const reply = this.#localCommands.execute(spec, copiedArgs, this.#client, spelling);
       this.#client.isInExec = false;
       assert(!(reply instanceof PendingLocalCommand), "a local command in a transaction replies at once");
       if (spec.family === "pubsub" && this.#client.user !== multi.user) this.#closeIfSubscriptionDenied();
@@ -303,7 +304,10 @@ export class Transactions implements TransactionState {
     if (!client.replies.isEmpty || pause.holds(false)) return undefined;
     const asyncReply = watches.addAcrossShards(client, node, args);
     if ("type" in asyncReply) return asyncReply;
-    return asyncReply.reply ?? new PendingLocalCommand(asyncReply, { spec, args, owner: client }, timer.nowUs());
+    return (
+      asyncReply.reply ??
+      new PendingLocalCommand(asyncReply, { spec, args, spelling: client.spelling, owner: client }, timer.nowUs())
+    );
   }
 
   /** Whether EXEC has all that it needs from WATCH. If not, the connection is woken when EXEC can be tried again. */
