@@ -1,4 +1,4 @@
-import { RespConnection, type RespConnectionOptions } from "./connection.ts";
+import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError, detailOf } from "./errors.ts";
 import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
 import { RespError } from "./protocol/index.ts";
@@ -141,10 +141,17 @@ export class Nodes {
         resolve(`no reply within ${REFRESH_TIMEOUT_MS} ms`);
       }, REFRESH_TIMEOUT_MS);
       this.#timers.add(timer);
-      this.connection(address).send(CLUSTER_SLOTS, (result) => {
+      const done = (result: CommandResult): void => {
         clearTimeout(timer);
         this.#timers.delete(timer);
         resolve(result instanceof ClientError ? result : parseClusterSlots(result, address.host));
+      };
+      const connection = this.connection(address);
+      connection.send(CLUSTER_SLOTS, (result) => {
+        if (!(result instanceof RespError && result.message.includes("cluster support disabled"))) return done(result);
+        // With `respPortMode: single`, a RESP port lists its slots only after this HELLO. Redis refuses both commands.
+        connection.send(["HELLO", `${this.#options.resp ?? 2}`, "WITHPORTS"], () => {});
+        connection.send(CLUSTER_SLOTS, done);
       });
     });
   }

@@ -8,7 +8,7 @@ import type {
   NodeAddresses,
   UserInfo,
 } from "../core/replication/cluster/index.ts";
-import type { DebugCommand, ServerMode } from "../core/service/admin/index.ts";
+import type { DebugCommand, RespPortMode } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -35,7 +35,7 @@ export interface GivenSettings {
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
   /** The mode that the RESP port reports. The default is `cluster`. */
-  readonly respPortMode?: ServerMode | undefined;
+  readonly respPortMode?: RespPortMode | undefined;
   /** The default is the mode `protected`, without further host names. */
   readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */

@@ -30,7 +30,7 @@ export interface SettingValues {
   readonly peerPort?: number;
   readonly httpPort?: number;
   readonly seeds?: readonly string[];
-  readonly respPortMode?: "cluster" | "standalone";
+  readonly respPortMode?: "cluster" | "standalone" | "single";
   readonly memoryMib?: number;
   readonly cacheMib?: number;
   readonly grpcDeadlineMs?: number;
@@ -270,9 +270,9 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   respPortMode: {
     type: "choice",
     group: "Addresses",
-    help: "the mode that INFO, HELLO and CONFIG GET report on the RESP port; choose standalone for software that detects the mode and should use any keys together",
+    help: "what the RESP port looks like to clients; single acts as one Redis server and is best for a new cluster, whereas standalone changes only what INFO, HELLO and CONFIG GET report",
     commands: NODES_AND_SUPERVISORS,
-    choices: ["cluster", "standalone"],
+    choices: ["cluster", "standalone", "single"],
     default: "cluster",
   },
   memoryMib: {

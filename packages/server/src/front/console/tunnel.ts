@@ -67,6 +67,7 @@ export class Tunnels {
       return;
     }
     this.#open.add(connection);
+    connection.knowsSherd = true;
     connection.needsPassword = admitted.needsPassword;
     connection.user = admitted.user;
     client.onDrain = () => connection.onDrain();

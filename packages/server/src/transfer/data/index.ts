@@ -61,9 +61,11 @@ export {
   bulksOf,
   type Command,
   type Fields,
+  fieldsOf,
   firstError,
   isUnknownCommand,
   listOf,
+  SHERD_HELLO,
   textOf,
   type Word,
 } from "./replies.ts";

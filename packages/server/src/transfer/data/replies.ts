@@ -60,5 +60,11 @@ export function clockMs(reply: RespValue | undefined): number {
 export async function confirmingRefusal(send: () => Promise<RespValue>): Promise<RespValue> {
   const reply = await send();
   const isUnclear = reply instanceof RespError && reply.kind === "ERR" && !isUnknownCommand(reply);
-  return isUnclear && !reply.message.includes("cluster support disabled") ? send() : reply;
+  return isUnclear && !isClusterDisabled(reply) ? send() : reply;
 }
+
+export const isClusterDisabled = (reply: RespValue): boolean =>
+  reply instanceof RespError && reply.message.includes("cluster support disabled");
+
+/** With `respPortMode: single`, sherd's RESP port answers CLUSTER SLOTS only on a connection that has sent this. */
+export const SHERD_HELLO: Command = ["HELLO", "2", "WITHPORTS"];

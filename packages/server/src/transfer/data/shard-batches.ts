@@ -1,7 +1,7 @@
 import { keySlot, parseClusterSlots, type RespValue, SLOT_COUNT } from "@sherd/client";
 import { smallValue } from "../../core/execution/commands/index.ts";
 import { SLOT_MAP_AGE_MS_MAX } from "./limits.ts";
-import { type Command, listOf } from "./replies.ts";
+import { type Command, listOf, SHERD_HELLO } from "./replies.ts";
 import { keyInSlot } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
@@ -33,7 +33,8 @@ export class ShardBatches {
 
   async #fetchRanges(): Promise<void> {
     this.#fetchedAtMs = performance.now();
-    const ranges = parseClusterSlots(await this.#store.call(keyInSlot(0), ["CLUSTER", "SLOTS"]), "");
+    const [, slots = null] = await this.#store.pipeline(keyInSlot(0), [SHERD_HELLO, ["CLUSTER", "SLOTS"]]);
+    const ranges = parseClusterSlots(slots, "");
     if (typeof ranges === "string") this.isAvailable = false;
     else for (const [at, { from, to }] of ranges.entries()) this.#ranges.fill(at, from, to + 1);
   }

@@ -17,7 +17,7 @@ import type { RespAddress } from "../../remote/address.ts";
 import { openConnection } from "../../remote/resp.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
-import { type Command, confirmingRefusal, fieldsOf, textOf } from "./replies.ts";
+import { type Command, confirmingRefusal, fieldsOf, isClusterDisabled, SHERD_HELLO, textOf } from "./replies.ts";
 import { outageOf, Retrier, type RetryOptions } from "./retrier.ts";
 
 /**
@@ -276,7 +276,9 @@ async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topol
     latest = connection;
     try {
       const call = (...command: Command): Promise<RespValue> => confirmingRefusal(() => connection.call(command));
-      return withCoverage(await call("HELLO"), await call("CLUSTER", "SLOTS"));
+      const [greeting, slots] = [await call("HELLO"), await call("CLUSTER", "SLOTS")];
+      if (!isClusterDisabled(slots) || !fieldsOf(greeting).has("sherd_version")) return withCoverage(greeting, slots);
+      return withCoverage(await call(...SHERD_HELLO), await call("CLUSTER", "SLOTS"));
     } finally {
       connection.destroy();
     }

@@ -10,6 +10,7 @@ import {
   type TransferSink,
   transfer,
 } from "../driver/index.ts";
+import { warnOfOtherMode } from "./mode-warning.ts";
 
 export interface CopyJob {
   readonly from: RespAddress;
@@ -33,6 +34,7 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       // The counts can be incomplete, so a source without counted keys may still have some in the target's database.
       const origin = from.database ?? [...selected.keys()][0] ?? to.database;
       if (origin === (to.database ?? origin)) mustBeTwoClusters(source, target);
+      await warnOfOtherMode(source, target);
       const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
       const store = storeSink(target, { existing });
       const sink: TransferSink = (fill, extras) =>

@@ -9,6 +9,7 @@ import {
 } from "../driver/index.ts";
 import * as rdb from "../rdb/index.ts";
 import * as replay from "../replay/index.ts";
+import { warnOfModeForFile } from "./mode-warning.ts";
 
 export interface ImportJob {
   readonly store: data.Store;
@@ -43,6 +44,7 @@ async function importRedis(input: rdb.RedisInput, job: ImportJob): Promise<Impor
   const options = { name: input.name, scope: { only: undefined }, skipsUnsupported: job.skipsUnsupported, notify };
   try {
     const found = await replay.survey(input, options);
+    await warnOfModeForFile(input.name, job.store);
     const { commands } = found;
     if (found.isTruncated) notify(`${input.name} ends with an unfinished command or transaction, which is ignored.\n`);
     if (commands === 0) {

@@ -3,6 +3,7 @@ import type { RespAddress } from "../../remote/address.ts";
 import * as data from "../data/index.ts";
 import type { Monitor } from "../driver/index.ts";
 import { type FollowOptions, type Verified, verify } from "../follow/index.ts";
+import { warnOfOtherMode } from "./mode-warning.ts";
 
 export type Sides = Pick<FollowOptions, "source" | "target" | "only">;
 
@@ -17,7 +18,10 @@ export async function withSides<T>(
     throw new SherdError("SHERD_CONFIG_INVALID", `--to names database ${to.database}, so --from must name one too.`);
   const only = from.database === undefined ? undefined : { from: from.database, to: to.database ?? from.database };
   const withTarget = (source?: data.Store): Promise<T> =>
-    data.Store.using({ ...to, database: only?.to }, retry, (target) => body({ source, target, only }));
+    data.Store.using({ ...to, database: only?.to }, retry, async (target) => {
+      if (source !== undefined) await warnOfOtherMode(source, target);
+      return body({ source, target, only });
+    });
   return "host" in from ? data.Store.using(from, retry, withTarget) : withTarget();
 }
 

@@ -33,8 +33,8 @@ import { verifyHandlers } from "./verify.ts";
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { MODULE_LIST } from "./modules.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
-export type { ClientBuffers, ClientStatisticsSource, DebugCommand, ServerInfo, ServerMode } from "./sources.ts";
-export { modeFor } from "./sources.ts";
+export type { ClientBuffers, ClientStatisticsSource, DebugCommand, RespPortMode, ServerInfo } from "./sources.ts";
+export { modeFor, seesSingleServer } from "./sources.ts";
 
 export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   ...aclHandlers(sources),

@@ -4,7 +4,7 @@ import { type KeyCountsByShard, type StatusModel, statusNumbers } from "../../no
 import { LeaderKeyCounts } from "../keyspace/index.ts";
 import { constantFields } from "./info-constants.ts";
 import { moduleFields } from "./modules.ts";
-import { type AdminSources, type Caller, modeFor, type ServerMode } from "./sources.ts";
+import { type AdminSources, type Caller, modeFor, type ServerMode, seesSingleServer } from "./sources.ts";
 
 /**
  * The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it: redis-py
@@ -18,6 +18,7 @@ type Field = readonly [name: string, value: string | number];
 interface InfoSources extends AdminSources {
   readonly status: StatusModel;
   readonly mode: ServerMode;
+  readonly hidesCluster: boolean;
   /**
    * A cluster client sends INFO to every node and adds up the keys, so it is shown those of the shards that this node
    * leads. Other clients are shown the keys of the whole cluster, as with DBSIZE.
@@ -70,11 +71,11 @@ function serverFields({ serverInfo, node, mode }: InfoSources): Field[] {
   ];
 }
 
-function clientFields({ clients, status, settings, tracking }: InfoSources): Field[] {
+function clientFields({ clients, status, settings, tracking, hidesCluster }: InfoSources): Field[] {
   const { largestInputBytes, largestOutputBytes } = clients.buffers();
   return [
     ["connected_clients", clients.connected],
-    ["cluster_connections", status.peers.filter(({ up }) => up).length],
+    ["cluster_connections", hidesCluster ? 0 : status.peers.filter(({ up }) => up).length],
     ["maxclients", settings.clientsMax],
     ["client_recent_max_input_buffer", largestInputBytes],
     ["client_recent_max_output_buffer", largestOutputBytes],
@@ -291,11 +292,14 @@ const sections: readonly Section[] = [
   { name: "Sherd", fields: sherdFields },
   {
     name: "Cluster",
-    fields: ({ node, mode }) => [
-      ["cluster_enabled", mode === "cluster" ? 1 : 0],
-      ["cluster_shards", node.map.shards.length],
-      ["cluster_slots", SLOT_COUNT],
-    ],
+    fields: ({ node, mode, hidesCluster }) =>
+      hidesCluster
+        ? [["cluster_enabled", 0]]
+        : [
+            ["cluster_enabled", mode === "cluster" ? 1 : 0],
+            ["cluster_shards", node.map.shards.length],
+            ["cluster_slots", SLOT_COUNT],
+          ],
   },
   {
     name: "Keyspace",
@@ -331,10 +335,16 @@ export function infoHandlers(sources: AdminSources): NodeHandlers<Caller> {
     info(args, caller) {
       const { id, redirect, isInExec } = caller;
       const mode = modeFor(caller, sources.serverInfo);
+      const hidesCluster = seesSingleServer(caller, sources.serverInfo);
       const requested = args.map((arg) => latin1(arg).toLowerCase());
       const keyScope = redirect ? "led" : "cluster";
       const render = (keysFromLeaders?: KeyCountsByShard): Reply =>
-        verbatim(infoText({ ...sources, status: sources.node.inspect(), mode, keyScope, keysFromLeaders }, requested));
+        verbatim(
+          infoText(
+            { ...sources, status: sources.node.inspect(), mode, hidesCluster, keyScope, keysFromLeaders },
+            requested,
+          ),
+        );
       // The leaders are asked only if the section is named. Health checks and connecting clients send a plain INFO,
       // which must not wait for other nodes.
       if (!requested.includes("keyspace") || isInExec === true) return render();

@@ -17,11 +17,19 @@ export type DebugCommand = "no" | "local" | "yes";
 /** What a server calls itself in INFO and HELLO. */
 export type ServerMode = "cluster" | "standalone";
 
+/** `standalone` changes only the `ServerMode`. With `single`, the RESP ports of all nodes act as one single Redis. */
+export type RespPortMode = ServerMode | "single";
+
 /** The mode that a client is told. The default is `cluster`, because some cluster clients reject any other seed. */
 export const modeFor = (
   { isOnClusterPort }: Pick<Caller, "isOnClusterPort">,
+  { respPortMode = "cluster" }: ServerInfo,
+): ServerMode => (isOnClusterPort || respPortMode === "cluster" ? "cluster" : "standalone");
+
+export const seesSingleServer = (
+  { isOnClusterPort }: Pick<Caller, "isOnClusterPort">,
   { respPortMode }: ServerInfo,
-): ServerMode => (isOnClusterPort ? "cluster" : (respPortMode ?? "cluster"));
+): boolean => respPortMode === "single" && !isOnClusterPort;
 
 /** Information about the process, and operations on it, that core cannot provide because it has no I/O. */
 export interface ServerInfo {
@@ -49,7 +57,7 @@ export interface ServerInfo {
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;
-  readonly respPortMode?: ServerMode | undefined;
+  readonly respPortMode?: RespPortMode | undefined;
   /** Undefined where the node has no real sockets, as in the simulator. */
   readonly transfers?: Transfers;
   /** Undefined where the node has no event log, as in the simulator. */

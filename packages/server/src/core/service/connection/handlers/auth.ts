@@ -68,6 +68,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   // The connection changes only after all arguments have been validated.
   client.user = user;
   client.resp = version;
+  if (withPorts) client.knowsSherd = true;
   if (name !== undefined) client.name = name;
   const fields: [string, Reply][] = [
     ["server", bulkText("redis")],
@@ -84,7 +85,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
 }
 
 /** Lets a client find the node's other ports. A node that is still joining has no addresses in its map. */
-function portFields({ node }: SharedState): [string, Reply][] {
+function portFields({ node, serverInfo }: SharedState): [string, Reply][] {
   const addresses = node.map.nodes.get(node.id)?.addresses;
   if (addresses === undefined) return [];
   return [
@@ -94,6 +95,7 @@ function portFields({ node }: SharedState): [string, Reply][] {
     ["cluster_port", integer(addresses.clusterPort)],
     ["grpc_port", integer(addresses.grpcPort)],
     ["http_port", integer(addresses.httpPort)],
+    ["resp_port_mode", bulkText(serverInfo.respPortMode ?? "cluster")],
   ];
 }
 

@@ -22,6 +22,7 @@ function reset(client: Client, { access, pubsub, monitors, tracking }: SharedSta
   client.user = access.anonymousUser;
   client.resp = 2;
   client.name = "";
+  client.knowsSherd = false;
   client.isReadOnly = false;
   client.atomicMultiKeyCommands = undefined;
   client.orderedPipelines = undefined;

@@ -18,6 +18,7 @@ import type { Client, SharedState } from "../state/index.ts";
 import { authHandlers } from "./auth.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
+import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 import { syncHandlers } from "./sync.ts";
@@ -38,7 +39,7 @@ export class LocalCommands {
     const admin = adminHandlers({ node, serverInfo, access, settings, slow, sinceReset, pubsub, tracking, clients });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
-    this.#handlers = bySpec({
+    const handlers = bySpec({
       ...connectionHandlers(shared),
       ...clientHandlers(shared),
       ...trackingHandlers(shared),
@@ -50,6 +51,9 @@ export class LocalCommands {
       ...keyspace,
       ...clusterCheckHandlers(admin, keyspace),
     });
+    if (serverInfo.respPortMode === "single")
+      for (const [spec, handler] of handlers) handlers.set(spec, hidingCluster(spec, handler));
+    this.#handlers = handlers;
   }
 
   /** Returns the reply, or a `PendingLocalCommand` if the handler will reply later. */

@@ -78,6 +78,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   name = "";
   libraryName = "";
   libraryVersion = "";
+  /** The client is the console or has sent HELLO with WITHPORTS, so `respPortMode: single` hides no command from it. */
+  knowsSherd = false;
   /** The client sent READONLY. */
   isReadOnly = false;
   /** These two are set by SHERD.OPTION. While they are undefined, the settings of the cluster apply. */

@@ -1,0 +1,18 @@
+import { type CommandSpec, err, type NodeHandler } from "../../../execution/commands/index.ts";
+import type { Client } from "../state/index.ts";
+
+/** Clients compare the whole text with that of Redis, so it cannot carry advice. */
+const CLUSTER_DISABLED = err("This instance has cluster support disabled");
+
+/**
+ * Whether a program may send the command to find out if the server is a cluster. That leaves the operators' commands:
+ * sherd's own, which have no Redis version, and SLOT-STATS, which covers the whole cluster only on the RESP port.
+ */
+const revealsCluster = ({ name, family, since }: CommandSpec): boolean =>
+  name === "clusterscan" || (family === "cluster" && since !== "" && name !== "cluster|slot-stats");
+
+/** For `respPortMode: single`: makes the RESP port refuse the commands of Redis Cluster, as a single Redis does. */
+export function hidingCluster(spec: CommandSpec, handler: NodeHandler<Client>): NodeHandler<Client> {
+  if (!revealsCluster(spec)) return handler;
+  return (args, client) => (client.isOnClusterPort || client.knowsSherd ? handler(args, client) : CLUSTER_DISABLED);
+}
