@@ -10,7 +10,7 @@ const THREAD = /(?<=startThread\()new URL\("([\w-]+)\.js", import\.meta\.url\)/g
  * This directory is inside `node_modules`, so that imports of packages resolve and git ignores it. Each run has its
  * own.
  */
-const DIRECTORY = fileURLToPath(new URL(`../node_modules/.cache/threads/${process.pid}`, import.meta.url));
+const DIRECTORY = fileURLToPath(new URL(`../node_modules/.threads/${process.pid}`, import.meta.url));
 
 /**
  * Tests run the TypeScript sources, but vitest does not compile the threads that the code under test starts. This
