@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 350
     concurrency: soak-${{ github.ref }}
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size 1g
     steps:
       - uses: actions/checkout@v5
