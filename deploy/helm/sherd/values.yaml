@@ -16,6 +16,7 @@ bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
   id: ""
   nodes: 3
+  # For a new cluster of three nodes, 1 is recommended (docs/guide/sizing.md#how-many-shards).
   shards: 5
   replicas: 3
   # Set this once the cluster runs. Pods that have all lost their volumes then wait, instead of forming an empty cluster.
