@@ -36,7 +36,7 @@ export const REPORT_NAMES: Readonly<Record<"large" | "backup" | "import" | "arch
   expiry: ["expiry"],
 };
 /** No benchmark stores these reports. */
-const TRANSCRIBED = ["archive-requests", "capacity-noise", "real-nodes", "simulated-nodes", "moving-slots"];
+const TRANSCRIBED = ["real-nodes", "simulated-nodes"];
 /** The name of a comparison with another build is this prefix and the name of the part. */
 export const BESIDE = "beside-";
 
