@@ -31,6 +31,8 @@ export async function installAndUse(source: string, ...flags: string[]): Promise
   const installed = await run("npm", ["install", ...quiet, ...flags, source], { cwd, timeoutMs: INSTALL_MS });
   if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) return "not run: npm reaches no registry here";
   expect(installed, installed.output).toMatchObject({ code: 0 });
+  // The manual's upgrade steps refer to the changelog.
+  expect(readFileSync(join(cwd, "node_modules/sherd/CHANGELOG.md"), "utf8")).toContain("### Required steps");
   copyFileSync(PROGRAM, join(cwd, "installed.mjs"));
   writeFileSync(join(cwd, "readme.mjs"), readmeProgram());
   const used = await run(execPath, ["installed.mjs", ...(await freePorts(5)).map(String)], { cwd });
