@@ -19,8 +19,8 @@ const commandsIn = (text: string): string[] =>
 const promisedBy = (script: string): string[] =>
   [...script.matchAll(/# prints (.+)$/gm)].map(([, words]) => `${words}`);
 
-test("the README's five minutes, as printed", { timeout: START_MS_MAX + SCRIPT_MS_MAX }, async ({ skip }) => {
-  const [first, rest] = readFileSync(join(root, "README.md"), "utf8").split("## Five minutes\n");
+test("the README's commands, as printed", { timeout: START_MS_MAX + SCRIPT_MS_MAX }, async ({ skip }) => {
+  const [first, rest] = readFileSync(join(root, "README.md"), "utf8").split("## A write that survives a kill\n");
   const start = commandsIn(`${first}`)[0]?.split("\n")[0];
   const script = commandsIn(`${rest}`.split("\n## ")[0] ?? "").join("");
   const promised = promisedBy(script);

@@ -26,7 +26,7 @@ test("the pages show rounded medians, the median of the rounds' ratios, and thei
     plain: part({ loads: [{ section: "plain", name: "SET", isHeadline: true, rounds }] }),
     failover: part({ failovers: [{ name: "sherd", kills: [{ gapMs: 30 }, { gapMs: 10 }, { gapMs: 20 }] }] }),
   });
-  expect(pages.get("README.md")).toContain("| plain client: SET | 2,000/s | 4,000/s | 400/s |");
+  expect(pages.get("README.md")).toContain("accepts writes again after 20 ms");
   expect(pages.get("docs/run/performance.md")).toContain("| SET | 2,000/s | 4,000/s | 400/s | 0.30 | 5.0 |");
   expect(pages.get("docs/run/performance.md")).toContain("| sherd | 20 ms | 10 ms | 30 ms | 3 |");
   expect([...pages].find(([path]) => path.endsWith(".svg"))?.[1]).toContain(">0.10 (400/s)<");
@@ -41,9 +41,11 @@ test("applications are summed up by geometric means, and a failure is shown with
     failures: { kvrocks: "ERR no\r\n" },
   });
   const pages = pagesOfParts({ applications: part({ loads: [load("one", 100), load("two", 400)] }) });
-  expect(pages.get("README.md")).toContain("| one | 100/s | 500/s | 1,000/s | fails |");
+  expect(pages.get("README.md")).toContain("| | sherd, one shard | sherd, five shards | Valkey | Kvrocks |");
+  expect(pages.get("docs/run/performance.md")).toContain("| one | 500/s | 100/s | 1,000/s | fails | 0.50 |");
+  expect(pages.get("README.md")).toContain("| one | 500/s | 100/s | 1,000/s | fails |");
   expect(pages.get("README.md")).toContain(
-    "0.20 of Valkey's rate with five shards, and 0.50 with one shard.\nOne shard is 2.5 times",
+    "0.50 of Valkey's rate with one shard, and 0.20 with five.\nOne shard is 2.5 times",
   );
   expect(pages.get("docs/run/performance.md")).toContain('- "two" fails on Kvrocks: `ERR no`');
 });

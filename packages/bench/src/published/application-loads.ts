@@ -134,10 +134,10 @@ export const runFirstRequests: ApplicationLoad["run"] = shared(firstRequest);
 /** The loads that need sherd's coordinator come first and in a row, so that it stays on the client's node. */
 export const APPLICATION_LOADS: readonly [ApplicationLoad, ...ApplicationLoad[]] = [
   { name: "web request, shared connection", isHeadline: true, run: shared(request) },
-  { name: "MULTI on three keys, one at a time", isHeadline: true, run: loop(1, 1, enqueue) },
+  { name: "MULTI on three keys, one at a time", isHeadline: false, run: loop(1, 1, enqueue) },
   { name: "MULTI on three keys, pool", isHeadline: true, run: pooled(enqueue) },
   { name: "BullMQ job", isHeadline: true, run: jobs("bull") },
-  { name: "BullMQ job with a hash tag", isHeadline: true, run: jobs("{bull}") },
+  { name: "BullMQ job with a hash tag", isHeadline: false, run: jobs("{bull}") },
   {
     name: "MGET of 20 keys, pool",
     isHeadline: true,
@@ -145,7 +145,7 @@ export const APPLICATION_LOADS: readonly [ApplicationLoad, ...ApplicationLoad[]]
   },
   { name: "session, shared connection", isHeadline: true, run: shared(session) },
   { name: "rate limiter, shared connection", isHeadline: false, run: shared(limit) },
-  { name: "rate limiter, pool", isHeadline: true, run: pooled(limit) },
+  { name: "rate limiter, pool", isHeadline: false, run: pooled(limit) },
   { name: "sliding window, pool", isHeadline: false, run: pooled(slideWindow) },
   { name: "lock, shared connection", isHeadline: false, run: shared(lock) },
 ];

@@ -1,5 +1,5 @@
-import { factor, labelOf, loadsIn, PUBLISHED_SECTIONS, rateOf, ratioOf } from "./figures.ts";
-import { type LoadResult, type Results, SYSTEMS } from "./results.ts";
+import { factor, labelOf, loadsIn, nameOf, PUBLISHED_SECTIONS, rateOf, ratioOf, systemsOf } from "./figures.ts";
+import type { LoadResult, Results } from "./results.ts";
 
 const WIDTH = 860;
 /** The horizontal extent of the axis. The labels are to its left, and the longest bar's rate is to its right. */
@@ -12,8 +12,8 @@ const SECTION_GAP = 14;
 /** The axis has at most this many steps, of TICK times a power of two. */
 const TICKS_MAX = 6;
 const TICK = 0.25;
-const LEGEND_STEP = 130;
-const COLORS = { sherd: "#2563a8", oneShard: "#7fb0e3", kvrocks: "#5a9a68", etcd: "#d98a1f" } as const;
+const LEGEND_STEP = 145;
+const COLORS = { oneShard: "#2563a8", sherd: "#7fb0e3", kvrocks: "#5a9a68", etcd: "#d98a1f" } as const;
 
 export const text = (x: number, y: number, content: string, anchor = "start"): string =>
   `<text x="${x.toFixed(1)}" y="${y}" text-anchor="${anchor}">${content}</text>`;
@@ -50,7 +50,7 @@ export function chartOf(results: Results): string {
   ]);
   const legend = Object.entries(COLORS).flatMap(([system, color], at) => [
     bar(AXIS_FROM + LEGEND_STEP * at, 38, BAR - 2, color),
-    text(AXIS_FROM + LEGEND_STEP * at + 17, 48, SYSTEMS[system as keyof typeof COLORS]),
+    text(AXIS_FROM + LEGEND_STEP * at + 17, 48, nameOf(system as keyof typeof COLORS, systemsOf(loads))),
   ]);
   const title = "Operations per second, relative to Valkey with appendfsync always";
   return svgOf(title, y + 16, [...legend, ...grid, ...rows]);

@@ -43,6 +43,10 @@ export const systemsOf = (rows: readonly Row<unknown>[]): System[] =>
     rows.some(({ rounds, failures }) => rounds[0]?.[system] !== undefined || failures?.[system] !== undefined),
   );
 
+/** Beside the cluster with one shard, the other cluster's name also gives its number of shards. */
+export const nameOf = (system: System, systems: readonly System[]): string =>
+  system === "sherd" && systems.includes("oneShard") ? "sherd, five shards" : SYSTEMS[system];
+
 export function rateOf(load: LoadResult, system: System): string {
   const rate = medianOf(load, system, "perSecond");
   return rate === undefined ? failureOf(load, system) : `${figure(rate)}/s`;

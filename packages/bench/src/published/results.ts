@@ -3,8 +3,8 @@ import type { WarmUp } from "./level.ts";
 
 /** The systems, with their names in the tables, in the order of the columns. */
 export const SYSTEMS = {
-  sherd: "sherd",
   oneShard: "sherd, one shard",
+  sherd: "sherd",
   other: "other build",
   valkey: "Valkey",
   kvrocks: "Kvrocks",
@@ -45,7 +45,7 @@ export interface Sample {
 
 export interface LoadResult extends Row<Sample> {
   readonly section: Section;
-  /** The README's tables have this load. */
+  /** The README's table has this load. */
   readonly isHeadline: boolean;
   /** The systems whose rate was still rising at the end of their warm-up. */
   readonly stillRising?: readonly System[];

@@ -7,6 +7,7 @@ import {
   loadsIn,
   meanRatioOf,
   medianOf,
+  nameOf,
   PUBLISHED_SECTIONS,
   rateOf,
   ratioOf,
@@ -37,7 +38,7 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
 }
 
 export const paragraphs = (...texts: readonly string[]): string => texts.filter((text) => text !== "").join("\n\n");
-const headsOf = (systems: readonly System[]): string[] => systems.map((system) => SYSTEMS[system]);
+const headsOf = (systems: readonly System[]): string[] => systems.map((system) => nameOf(system, systems));
 const inMs = (ms: number | undefined): string => (ms === undefined ? "" : `${figure(ms)} ms`);
 
 function widestSpreadOf<M>(row: Row<M>, field: keyof M): string {
@@ -64,9 +65,13 @@ function reasonsOf(rows: readonly Row<unknown>[]): string {
 const controlOf = (systems: readonly System[]): System | undefined =>
   systems.find((system) => system !== "sherd" && system !== "oneShard");
 
+/** The cluster that ratios describe: the recommended one, with one shard, if it was measured. */
+const subjectOf = (systems: readonly System[]): System => (systems.includes("oneShard") ? "oneShard" : "sherd");
+
 function ratesTable(loads: readonly LoadResult[]): string {
   if (loads.length === 0) return "";
   const systems = systemsOf(loads);
+  const subject = subjectOf(systems);
   const control = controlOf(systems);
   const each = (load: LoadResult, field: keyof Sample, unit: string): string => {
     const values = systemsOf([load]).map((system) => medianOf(load, system, field));
@@ -76,12 +81,12 @@ function ratesTable(loads: readonly LoadResult[]): string {
   const rows = loads.map((load) => [
     load.name,
     ...systems.map((system) => rateOf(load, system)),
-    ...(control ? [factor(ratioOf(load, "sherd", control))] : []),
+    ...(control ? [factor(ratioOf(load, subject, control))] : []),
     widestSpreadOf(load, "perSecond"),
     each(load, "cpuMicros", "µs"),
     each(load, "p99Ms", "ms"),
   ]);
-  const ratio = control ? [`sherd / ${SYSTEMS[control]}`] : [];
+  const ratio = control ? [`${SYSTEMS[subject]} / ${SYSTEMS[control]}`] : [];
   const head = ["", ...headsOf(systems), ...ratio, "spread", "CPU time per operation", "p99"];
   const rising = loads.flatMap(({ name, stillRising = [] }) =>
     stillRising.map((system) => `- The rate of "${name}" was still rising after the warm-up of ${SYSTEMS[system]}.`),
@@ -108,7 +113,7 @@ function applicationsSummary(loads: readonly LoadResult[]): string {
   const [five, one] = [meanRatioOf(loads, "sherd"), meanRatioOf(loads, "oneShard")];
   if (five === undefined || one === undefined) return "";
   return [
-    `Over all ${loads.length} application loads (geometric mean), sherd has ${factor(five)} of Valkey's rate with five shards, and ${factor(one)} with one shard.`,
+    `Over all ${loads.length} application loads (geometric mean), sherd has ${factor(one)} of Valkey's rate with one shard, and ${factor(five)} with five.`,
     `One shard is ${factor(meanRatioOf(loads, "oneShard", "sherd"))} times as fast as five.`,
   ].join("\n");
 }
@@ -130,8 +135,10 @@ function commandsTable(commands: readonly Row<Timing>[]): string {
   ]);
   const sum = (system: System, field: keyof Timing): number =>
     commands.reduce((total, row) => total + (medianOf(row, system, field) ?? Number.NaN), 0);
-  const [took, wait] = (["tookMs", "waitMs"] as const).map((field) => sum("sherd", field) / sum("valkey", field));
-  const summary = `Together, the commands take ${factor(took)} times as long on sherd as on Valkey, and other clients wait ${factor(wait)} times as long.`;
+  const subject = subjectOf(systems);
+  const layout = subject === "oneShard" ? " with one shard" : "";
+  const [took, wait] = (["tookMs", "waitMs"] as const).map((field) => sum(subject, field) / sum("valkey", field));
+  const summary = `Together, the commands take ${factor(took)} times as long on sherd${layout} as on Valkey, and other clients wait ${factor(wait)} times as long.`;
   const head = ["", ...headsOf(systems), "wait in another shard", "spread"];
   return paragraphs(table(head, rows), Number.isNaN(took) ? "" : summary, reasonsOf(commands));
 }
@@ -206,14 +213,10 @@ function headlines(results: Results, parts: readonly Part[]): string {
   return paragraphs(
     headlineTable(applications),
     applicationsSummary(applications),
-    headlineTable(loadsIn(results, "cluster", "plain", "single")),
     failover === undefined
       ? ""
       : `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(gapsOf(failover)))} (the median of ${failover.kills.length} kills).`,
-    [
-      `These figures are those of sherd ${distinct(parts.map(({ versions }) => versions["sherd"]))}, on one machine with ${distinct(parts.map(({ machine }) => machine.processors))} cores that all nodes share with the load generator.`,
-      agreement(loadsIn(results, ...PUBLISHED_SECTIONS)),
-    ].join("\n"),
+    `These figures are those of sherd ${distinct(parts.map(({ versions }) => versions["sherd"]))}, on one machine with ${distinct(parts.map(({ machine }) => machine.processors))} cores that all nodes share with the load generator.`,
   );
 }
 

@@ -47,7 +47,7 @@ function withRoutedLoads(
     }
     const loadOf = ([test, keys]: KeyedTest): Load => ({
       name: test.name,
-      isHeadline: true,
+      isHeadline: false,
       runners: runnersOf(targets, (target) => ({
         run: (seconds) => withLoad(routedPortOf(target), keys, 1, (load) => load.measure(test, CONNECTIONS, seconds)),
       })),
@@ -104,7 +104,7 @@ async function comparePlain(targets: readonly Target[], plan: Plan): Promise<Mea
 
   const loadOf = (test: Test, connections: number, among = systems): Load => ({
     name: test.name,
-    isHeadline: true,
+    isHeadline: false,
     runners: runnersOf(among, ({ cluster, etcd, generator }) => {
       if (etcd !== undefined) return etcdRunner(etcd, test, connections, etcdKeys);
       const poll = (): Promise<unknown> => generator.measure(get(1), CONNECTIONS, POLL_SECONDS);
