@@ -14,7 +14,7 @@ import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
-import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
+import { expiryIndexLost, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { leaderReturnBugs } from "./leader-return-bugs.ts";
@@ -362,6 +362,13 @@ export const bugs: readonly Bug[] = [
     what: "SCAN omits a key that exists throughout the scan",
     make: () => scanSkips,
     profile: "fault-free",
+    breaks: "SCAN and DBSIZE match the existing keys",
+  },
+  {
+    name: "scan-forgets-former-slots",
+    what: "SCAN on the cluster port omits a shard whose leader has moved since the client asked for the topology",
+    make: () => scanForgetsFormerSlots,
+    profile: "crashes",
     breaks: "SCAN and DBSIZE match the existing keys",
   },
   {

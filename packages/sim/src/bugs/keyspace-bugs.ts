@@ -1,7 +1,9 @@
-import { latin1 } from "sherd/core/base";
+import { latin1, SlotSet } from "sherd/core/base";
 import type { EngineBatch } from "sherd/core/env";
 import { KEY_SCAN } from "sherd/core/execution/state-machine";
+import { ListingScope } from "sherd/core/node";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import { patched } from "./cross-shard-bugs.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
 const KEY_EXPIRY_INDEX = 0x42;
@@ -46,6 +48,12 @@ export const scanSkips: Sabotage = {
       },
     }),
 };
+
+/** On the cluster port, SCAN covers only the shards that the node leads at the time of each call. */
+export const scanForgetsFormerSlots: Sabotage = patched(ListingScope, () => ({
+  slots: () => new SlotSet(),
+  slotsOfScan: () => new SlotSet(),
+}));
 
 /** Only some write batches update the count of keys with a TTL. */
 export const ttlCountStale: Sabotage = {

@@ -8,6 +8,8 @@ export interface Survey {
   readonly ended: number;
   /** The keys that a SCAN returned over all its calls, or the count that DBSIZE returned. */
   readonly seen: ReadonlySet<string> | number;
+  /** Tells which keys the SCAN had to return. The default is all. */
+  readonly covers?: (key: string) => boolean;
 }
 
 /** What an operation implies about the existence of one key. */
@@ -35,7 +37,7 @@ export function checkSurveys(
   others: ReadonlySet<string> = new Set(),
 ): void {
   const keys = eventsByKey(histories);
-  for (const { client, began, ended, seen } of surveys) {
+  for (const { client, began, ended, seen, covers } of surveys) {
     let there = 0;
     let absent = 0;
     for (const [key, { history, events }] of keys) {
@@ -43,6 +45,7 @@ export function checkSurveys(
       if (known === true) there += 1;
       if (known === false) absent += 1;
       if (typeof seen === "number" || known === undefined || known === seen.has(key)) continue;
+      if (known && covers?.(key) === false) continue;
       const what = known ? "missed a key that existed throughout" : "returned a key that did not exist";
       throw broken(`${client}, moments ${began} to ${ended}: SCAN ${what}: ${key}`, { history, moment: ended });
     }

@@ -8,6 +8,7 @@ import { Fuzzer } from "./fuzzer.ts";
 import { HashOrderClient } from "./hash-order-client.ts";
 import { KeyspaceScanner } from "./keyspace-scanner.ts";
 import { SessionIntruder, SilentChangeWatcher } from "./level-3-clients.ts";
+import { MasterScanner } from "./master-scanner.ts";
 import { type Mixture, WORKLOADS, type Workload } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { RetryingClient } from "./retrying-client.ts";
@@ -43,6 +44,7 @@ type SimClient =
   | StaleReader
   | StreamClient
   | KeyspaceScanner
+  | MasterScanner
   | AtomicReadClient;
 
 /** Each workload's weight comes from its own random stream, so adding a workload does not affect the others. */
@@ -106,6 +108,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
     clients.push(new StaleReader(`s${at}`, world, hosts, recorder, hotKeys));
   }
   if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
+  if (surveys) clients.push(new MasterScanner("k2", world, hosts, recorder));
   const hasFuzzers = random.chance(0.6) || load.commandNames !== undefined;
   const vocabulary = vocabularyOf(
     load.commandNames?.filter((name) => !OWN_CLIENTS.includes(name)) ?? drawCommandNames(random.stream("words")),

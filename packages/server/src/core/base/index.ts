@@ -67,6 +67,7 @@ export { RateLimitedLog } from "./rate-limited-log.ts";
 export * from "./request-limits.ts";
 export { firstLevelOf, NEWEST_RULES, type Rule, type Rules, rulesAt } from "./rules.ts";
 export { SeededRandom } from "./seeded-random.ts";
+export { ALL_SLOTS, SlotSet } from "./slot-set.ts";
 export {
   DATABASES,
   databaseOf,

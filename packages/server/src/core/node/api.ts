@@ -20,6 +20,7 @@ import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
+import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
@@ -50,6 +51,8 @@ export interface NodeApi {
   readonly ownerChanges: number;
   /** Returns the leader of the group as far as this node knows. The answer may be out of date. */
   leaderOf(group: GroupId): LeaderHint | undefined;
+  /** Names the masters for a topology, and knows the slots that recent topologies may show at this node. */
+  readonly listingScope: Pick<ListingScope, "nameMasters" | "slots" | "slotsOfScan">;
   /** Returns true if `node` is this node, or if this node has a connection to `node`. */
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */

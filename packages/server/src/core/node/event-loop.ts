@@ -29,6 +29,7 @@ import type { DiskMonitor } from "./disk-health/index.ts";
 import { type SkipDecider, type StoppedReplicas } from "./failed-commands/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
+import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { type MovedSlotRouter } from "./moved-slot-router.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -67,6 +68,7 @@ interface EventLoopDependencies {
   readonly routing: Routing;
   readonly coordinator: Coordinator;
   readonly movedSlots: MovedSlotRouter;
+  readonly listingScope: ListingScope;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
@@ -140,6 +142,7 @@ export class EventLoop {
     store.runIteration();
     this.#writeOutput();
     routing.endIteration();
+    this.#deps.listingScope.endIteration();
     busyNodes.endIteration();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
@@ -239,6 +242,7 @@ export class EventLoop {
     routing.tick(this.#deps.busyNodes.timeoutExtensionMs);
     this.#deps.coordinator.tick();
     this.#deps.movedSlots.tick();
+    this.#deps.listingScope.tick(nowMs);
     // Admission control throttles expensive work only while cheap requests (the foreground load) are arriving.
     admission.foregroundLoad.tick(nowMs);
     admission.replies.tick(nowMs);

@@ -19,6 +19,7 @@
  * - `archive/` provides logs and snapshots to the archiver of a continuous backup.
  * - `cluster-map/` keeps the node's copy of the cluster map, and proposes changes to the map.
  * - `key-changes/` carries keyspace notifications and cache invalidations between nodes.
+ * - `listing-scope/` remembers the slots that clients may still expect SCAN to cover on this node.
  * - `lost-quorum/` is the node's part of `sherd cluster recover`.
  * - `status/` collects the data from which INFO, the metrics and `/status` are rendered.
  *
@@ -51,6 +52,7 @@ export {
   FEED_SILENCE_MS,
   type KeyChanges,
 } from "./key-changes/index.ts";
+export { ListingScope } from "./listing-scope/listing-scope.ts";
 export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";

@@ -49,6 +49,7 @@ import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
+import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
@@ -132,6 +133,10 @@ export class Node implements NodeApi {
 
   leaderOf(group: GroupId): LeaderHint | undefined {
     return this.components.hints.leaderOf(group);
+  }
+
+  get listingScope(): ListingScope {
+    return this.components.listingScope;
   }
 
   isUp(node: NodeId): boolean {

@@ -36,7 +36,7 @@ export interface NodeOptions {
   readonly scripts: LuaRuntimes;
   /** Restricts the exceptions that become error replies. The simulator allows only those that it has planted. */
   readonly mayContain?: (error: unknown) => boolean;
-  /** Called with each newer cluster map, before any other listener. Nodes may have joined, left or moved. */
+  /** Called with each newer cluster map, before the node acts on it. Nodes may have joined, left or moved. */
   readonly onMap?: (map: ClusterMap) => void;
   /** Defaults to the production limits. */
   readonly shardLimits?: ShardLimits | undefined;

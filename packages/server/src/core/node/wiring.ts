@@ -46,6 +46,7 @@ import { EventLoop } from "./event-loop.ts";
 import { type StoppedReplicas, type StopReports, wireFailedCommands } from "./failed-commands/index.ts";
 import { HistoryGuard } from "./history-guard.ts";
 import { KeyChangeLinks } from "./key-changes/index.ts";
+import { ListingScope } from "./listing-scope/listing-scope.ts";
 import { LogEvents } from "./log-events.ts";
 import { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { MovedSlotRouter } from "./moved-slot-router.ts";
@@ -81,6 +82,7 @@ export interface NodeComponents {
   readonly recovery: RecoveryAgent;
   readonly clock: ClusterClock;
   readonly hints: LeaderHints;
+  readonly listingScope: ListingScope;
   readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
@@ -198,6 +200,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const { writeCosts, progressCommand, commandOf } = wireCommands(options, base);
   const onLeaderChange = (group: GroupId): void => {
     base.leaderEvents.onLeaderChange(group);
+    cluster.listingScope.onLeaderChange(group);
     coordinator.checkLeadership();
     routing.retry(group);
     // Clients cannot authenticate until the map records this start of the node. Announce the start as soon as the meta
@@ -236,6 +239,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     upgrade,
     hints,
     leadership,
+    listingScope: new ListingScope({ ...base, disk: options.disk, hints }, self.bootCounter > 1),
     diskMonitor: new DiskMonitor({ ...base, hints, upgrade, leadership }, options.diskOperations),
     saturation,
     coordinator,
@@ -250,6 +254,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };
   map.onChange((newer) => {
+    cluster.listingScope.onMap(newer);
     options.onMap?.(newer);
     mapChanges.onMap();
     bootstrapBarrier.check();

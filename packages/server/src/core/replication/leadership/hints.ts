@@ -138,9 +138,13 @@ export class LeaderHints {
     return (this.#deps.replicas.get(group)?.serves === true || isRecent) && this.reachableLeader(group) !== undefined;
   }
 
+  /** The time since a hint last named a leader of the group that no local replica knew. */
+  hintAgeMs(group: GroupId): number {
+    return this.#deps.env.monotonicMs() - (this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY);
+  }
+
   #hasRecentHint(group: GroupId): boolean {
-    const heardMs = this.#heardMs.get(group) ?? Number.NEGATIVE_INFINITY;
-    return this.#deps.env.monotonicMs() - heardMs <= HINT_TIMEOUT_MS;
+    return this.hintAgeMs(group) <= HINT_TIMEOUT_MS;
   }
 
   /**

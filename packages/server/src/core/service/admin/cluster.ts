@@ -16,12 +16,11 @@ import type { NodeInfo, ShardInfo, SlotRange } from "../../replication/cluster/i
 import { memberHandlers, NODE_NAME_BYTES_MAX } from "./members.ts";
 import type { AdminSources } from "./sources.ts";
 
-/** Returns the nodes of a shard: first the leader, then the reachable nodes, then the others. */
-function membersOf(node: NodeApi, shard: ShardInfo): NodeInfo[] {
-  const leader = node.leaderOf(shard.group)?.node;
-  const rank = (id: NodeId): number => (id === leader ? 0 : id === node.id || node.isUp(id) ? 1 : 2);
+/** Returns the nodes of a shard: first its master, then the reachable nodes, then the others. */
+function membersOf(node: NodeApi, shard: ShardInfo, master: NodeId): NodeInfo[] {
+  const rank = (id: NodeId): number => (id === master ? 0 : id === node.id || node.isUp(id) ? 1 : 2);
   const members: NodeInfo[] = [];
-  for (const { node: id } of shard.replicas) {
+  for (const id of new Set([master, ...shard.replicas.map((replica) => replica.node)])) {
     const info = node.map.nodes.get(id);
     if (info !== undefined) members.push(info);
   }
@@ -39,10 +38,11 @@ const isReachable = (node: NodeApi, id: NodeId): boolean => id === node.id || no
  * that leads any shard is therefore never listed as a replica.
  */
 function slots(node: NodeApi): Reply {
-  const leaders = new Set<NodeId>(node.map.shards.flatMap(({ group }) => node.leaderOf(group)?.node ?? []));
+  const masters = node.listingScope.nameMasters();
+  const leaders = new Set(masters.values());
   const items: Reply[] = [];
   for (const shard of node.map.shards) {
-    const members = membersOf(node, shard)
+    const members = membersOf(node, shard, masters.get(shard.group) as NodeId)
       .filter(({ id }, at) => at === 0 || !(leaders.has(id) || node.isVoteOnly(id, shard.group)))
       .map(({ id, addresses }) =>
         array([bulkText(addresses.host), integer(addresses.clusterPort), bulkText(id), array([])]),
@@ -67,15 +67,16 @@ function shards({ node, serverInfo }: AdminSources): Reply {
   // Redis uses a different field name for a TLS port.
   const port = serverInfo.tls === true ? "tls-port" : "port";
   const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
+  const masters = node.listingScope.nameMasters();
   return array(
     node.map.shards.map((shard) => {
-      const leader = node.leaderOf(shard.group)?.node;
+      const leader = masters.get(shard.group) as NodeId;
       return mapOf([
         ["slots", array(shard.slots.flatMap(({ from, to }) => [integer(from), integer(to)]))],
         [
           "nodes",
           array(
-            membersOf(node, shard).map(({ id, addresses }) =>
+            membersOf(node, shard, leader).map(({ id, addresses }) =>
               mapOf([
                 ["id", bulkText(id)],
                 [port, integer(addresses.clusterPort)],
@@ -94,12 +95,12 @@ function shards({ node, serverInfo }: AdminSources): Reply {
   );
 }
 
-/** Returns the slot ranges that each node leads, in ascending order and with adjacent ranges merged. */
+/** Returns the slot ranges of each master, in ascending order and with adjacent ranges merged. */
 function slotsLed(node: NodeApi): Map<NodeId, SlotRange[]> {
   const led = new Map<NodeId, SlotRange[]>();
+  const masters = node.listingScope.nameMasters();
   for (const shard of node.map.shards) {
-    const leader = node.leaderOf(shard.group)?.node;
-    if (leader === undefined) continue;
+    const leader = masters.get(shard.group) as NodeId;
     const ranges = led.get(leader) ?? [];
     ranges.push(...shard.slots);
     led.set(leader, ranges);

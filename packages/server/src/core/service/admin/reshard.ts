@@ -1,4 +1,4 @@
-import { groupId, latin1, SLOT_COUNT } from "../../base/index.ts";
+import { ALL_SLOTS, groupId, latin1, SLOT_COUNT } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -13,7 +13,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ReshardOrder, SlotMove } from "../../replication/cluster/index.ts";
-import { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "../keyspace/index.ts";
+import { collectSlotStats, type StatsBySlot } from "../keyspace/index.ts";
 import { rebalanceReplicas } from "./rebalance-replicas.ts";
 
 /** A move could not keep to a much lower rate, because it copies at least one chunk of about 1 MiB every 30 s. */

@@ -214,5 +214,5 @@ test("CLUSTER SHARDS, NODES, INFO, MYID, KEYSLOT", () => {
   expect([client.ask("ASKING"), client.ask("READONLY"), client.ask("READWRITE")]).toEqual(["OK", "OK", "OK"]);
   node.leaderless = true;
   expect(client.ask("CLUSTER", "INFO")).toMatch(/^cluster_state:fail\r\n/);
-  expect(client.ask("CLUSTER", "NODES")).not.toContain("0-2729");
+  expect(client.ask("CLUSTER", "NODES")).toMatch(/myself,master .* 0-16383\n/);
 });

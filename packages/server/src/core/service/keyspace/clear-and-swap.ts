@@ -14,8 +14,9 @@ import { CLEAR_KEYS, SWAP } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { combinedError } from "./combined-error.ts";
 import { mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";
+import { slotsToClear } from "./listing.ts";
 import type { ShardOperations } from "./shard-operations.ts";
-import { type KeyspaceClient, oneSlotPerShard, slotsInScope } from "./shards.ts";
+import { type KeyspaceClient, NO_MAP, oneSlotPerShard, slotsInScope } from "./shards.ts";
 
 /** Runs the command on the coordinator, which changes all shards atomically. */
 function coordinate(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): AsyncReply {
@@ -58,11 +59,12 @@ export function clearKeys(
   if (error !== undefined) return error;
   if (mayCoordinate(client, node))
     return coordinate(wholeKeyspace[allDatabases ? "flushall" : "flushdb"], [], client, node);
+  if (node.map.shards.length === 0) return NO_MAP;
   if (node.map.reshard !== undefined) return SLOTS_ARE_MOVING;
   const asyncReply = new AsyncReply();
-  // This node also clears the shards that have no leader. The node that becomes the leader may have skipped them
-  // already.
-  const shards = oneSlotPerShard(slotsInScope(client, node));
+  // This node also clears the shards that it has recently led, and those without a leader. The node that becomes
+  // their leader may have skipped them already.
+  const shards = oneSlotPerShard(slotsToClear(client, node));
   // For CLEAR_KEYS, the multi-slot flag means that the shard clears only the database of the slot.
   if (!allDatabases) for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
   operations.send(client, CLEAR_KEYS, [], shards, (replies) => {

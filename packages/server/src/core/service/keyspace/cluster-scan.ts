@@ -14,6 +14,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { slotOfPattern } from "./listing.ts";
 import { scanFrom, scanOptions } from "./scan.ts";
 import type { KeyPosition } from "./shard-scan.ts";
 import type { KeyspaceClient } from "./shards.ts";
@@ -26,8 +27,6 @@ import type { KeyspaceClient } from "./shards.ts";
 
 const CURSOR = /^[^-{]*-(\{[^}]+\})-(\d{1,20})$/;
 const CURSOR_BYTES_MAX = 128;
-/** Only keys of one slot match a pattern that has a literal hash tag before its first special character. */
-const TAGGED_PATTERN = /^[^*?[\\{]*(\{[^*?[\\}]+\})/;
 
 const INVALID_CURSOR = err("Invalid cursor");
 const INVALID_SLOT = err("Invalid or out of range slot");
@@ -67,11 +66,6 @@ function splitOptions(args: readonly Uint8Array[]): { slot: Slot | undefined; ot
   return { slot, others };
 }
 
-function slotOfPattern(pattern: Uint8Array | undefined): Slot | undefined {
-  const tag = pattern && TAGGED_PATTERN.exec(latin1(pattern))?.[1];
-  return tag === undefined ? undefined : slotOfKey(latin1Bytes(tag));
-}
-
 export function clusterScan(
   [cursor, ...args]: readonly Uint8Array[],
   client: KeyspaceClient,
@@ -88,6 +82,6 @@ export function clusterScan(
   const only = given.slot ?? slotOfPattern(options.pattern);
   if (only !== undefined && (slotOfPattern(options.pattern) ?? only) !== only) return NOTHING;
   const from = position ?? { slot: only ?? (0 as Slot), cursorId: 0 };
-  const iteration = { from, lastSlot: only ?? SLOT_COUNT - 1, cursorOf };
+  const iteration = { from, only, cursorOf };
   return scanFrom(iteration, { ...options, isOfAllShards: true }, client, node, uptimeMs);
 }

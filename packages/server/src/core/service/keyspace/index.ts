@@ -8,7 +8,8 @@
  * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
  *   state for it.
  * - On the cluster port, a command covers only the shards that this node leads, because cluster clients ask every node.
- *   A node leaves a shard out only if it knows that another node leads it.
+ *   A node leaves a shard out only if it knows that another node leads it. SCAN, FLUSHALL, FLUSHDB and KEYS with a
+ *   fixed hash tag also cover the slots that it has recently led (`listing.ts`).
  *
  * It does not: read rows or check expiry (the replica does).
  */
@@ -30,4 +31,4 @@ export {
   sendToShards,
   slotsInScope,
 } from "./shards.ts";
-export { ALL_SLOTS, collectSlotStats, type StatsBySlot } from "./slot-stats.ts";
+export { collectSlotStats, type StatsBySlot } from "./slot-stats.ts";

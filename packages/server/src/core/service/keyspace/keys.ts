@@ -1,4 +1,4 @@
-import { assert, type GroupId, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { ALL_SLOTS, assert, type GroupId, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -12,9 +12,10 @@ import {
   replyLimitText,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { type Listing, planListing, slotOfPattern } from "./listing.ts";
 import { ReplyReservation } from "./reply-reservation.ts";
 import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
-import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
+import type { KeyspaceClient, ShardSlots } from "./shards.ts";
 
 /** KEYS fails after this time, because reading a whole cluster can take very long. */
 const KEYS_MS_MAX = 120_000;
@@ -99,26 +100,32 @@ export class KeysCommand {
       this.#inFlight -= 1;
     });
     let pending = 0;
-    const walk = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
-      scanShard(client, this.#node, ranges, { from, keysMax: SCAN_STEP_KEYS_MAX, pattern }, (result) => {
+    const walk = (part: Listing, from: KeyPosition): void => {
+      scanShard(part.reader, this.#node, part.ranges, { from, keysMax: SCAN_STEP_KEYS_MAX, pattern }, (result) => {
         if (collector.ended) return;
         if ("type" in result) return collector.finish(result);
         collector.add(result.keys);
         if (result.next !== undefined) {
           if (this.#uptimeMs() >= until) return collector.finish(TOO_LONG);
-          if (!collector.ended) walk(ranges, result.next);
+          if (!collector.ended) walk(part, result.next);
           return;
         }
         pending -= 1;
         if (pending === 0) collector.finish();
       });
     };
-    slotsToRead(client, this.#node, (all) => {
+    const only = slotOfPattern(pattern);
+    // Clients concatenate the replies of all masters, but may send a pattern with a fixed tag only to its master.
+    const scope =
+      only === undefined
+        ? { range: ALL_SLOTS, extra: undefined }
+        : { range: { from: only, to: only }, extra: () => this.#node.listingScope.slots() };
+    planListing(client, this.#node, scope, (all) => {
       if (collector.ended) return;
       if ("type" in all) return collector.finish(all);
-      const byShard = rangesByShard(all);
+      const byShard = rangesByShard(all.ranges);
       pending = byShard.length;
-      for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
+      for (const ranges of byShard) walk({ ...all, ranges }, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
       if (pending === 0) collector.finish();
     });
     return collector;

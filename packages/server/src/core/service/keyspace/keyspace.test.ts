@@ -250,3 +250,50 @@ test("CLUSTERSCAN covers all shards on the cluster port, and its cursor hashes t
   expect(client.ask("CLUSTERSCAN", "0", "TYPE", "other")).toBe("-ERR unknown type name 'other'");
   expect(client.ask("CLUSTERSCAN", "5")).toBe("-ERR Invalid cursor");
 });
+
+test("a cursor finishes its slot on a node that has never led it", () => {
+  const { client } = filled(true);
+  expect(client.ask("SCAN", "12182")).toEqual(["0", ["foo"]]);
+  expect(client.ask("SCAN", "12182", "MATCH", "{foo}*")).toEqual(["0", ["foo"]]);
+  expect(client.ask("SCAN", "12181")).toEqual(["0", []]);
+});
+
+test("SCAN and KEYS read only one slot if the pattern fixes the hash tag", () => {
+  const { client } = filled();
+  // The fake node ignores patterns, so the keys show which slots were read.
+  const check = (patterns: string[], keys: string[]): void => {
+    for (const pattern of patterns) {
+      expect(client.ask("SCAN", "0", "MATCH", pattern), pattern).toEqual(["0", keys]);
+      expect(client.ask("KEYS", pattern), pattern).toEqual(keys);
+    }
+  };
+  check(["{foo}*", "a}{foo}?{bar}"], ["foo"]);
+  check(["*{foo}", "?{foo}", "{fo?}*", "{}{foo}*", "[{]{foo}", "{fo\\o}", "{foo"], ["bar", "{bar}2", "foo"]);
+});
+
+test("former slots count for SCAN, FLUSHDB and KEYS with a fixed tag, but not for replies that clients add up", () => {
+  const { node, client } = filled(true);
+  expect(client.ask("KEYS", "{foo}*")).toEqual([]);
+  node.formerSlots = [{ from: 12000, to: 13000 }];
+  expect(client.ask("SCAN", "0")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
+  expect(client.ask("KEYS", "{foo}*")).toEqual(["foo"]);
+  expect([client.ask("KEYS", "*"), client.ask("DBSIZE")]).toEqual([["bar", "{bar}2"], 2]);
+  expect([client.ask("FLUSHDB"), node.rows.size]).toEqual(["OK", 0]);
+});
+
+test("a former leader does not list its own replica's keys after READONLY", () => {
+  const { node, client } = filled(true);
+  node.formerSlots = [{ from: 8192, to: 16383 }];
+  const lagging = encodeKeyScanReply({ keys: [], examined: 0, next: undefined });
+  node.reply = ({ allowStale }) => (allowStale ? lagging : undefined);
+  client.ask("READONLY");
+  expect(client.ask("SCAN", "0", "MATCH", "{foo}*")).toEqual(["0", ["foo"]]);
+  expect(client.ask("KEYS", "{foo}*")).toEqual(["foo"]);
+});
+
+test.each([false, true])("a joining node does not report an empty keyspace (cluster port: %s)", (redirect) => {
+  const { node, client } = filled(redirect);
+  node.map = { ...node.map, shards: [] };
+  for (const command of ["SCAN 0", "KEYS *", "DBSIZE", "FLUSHALL"])
+    expect(client.ask(...command.split(" ")), command).toMatch(/^-CLUSTERDOWN This node has not received/);
+});

@@ -1,4 +1,11 @@
-import { latin1, type RequestLimits, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import {
+  latin1,
+  type RequestLimits,
+  SCAN_STEP_KEYS_MAX,
+  SLOT_COUNT,
+  type Slot,
+  type SlotSet,
+} from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -14,8 +21,9 @@ import {
 import { CURSOR_IDS_END } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { keysOfType } from "./keys-of-type.ts";
+import { type Listing, planListing, slotOfPattern } from "./listing.ts";
 import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
-import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
+import type { KeyspaceClient } from "./shards.ts";
 
 const MIB = 1024 * 1024;
 /** A SCAN call returns what it has found after this many shard reads. */
@@ -38,6 +46,8 @@ const SCAN_MS = 1_000;
  * - An unknown handle restarts the slot, so no key is skipped but some are returned twice. A handle becomes unknown
  *   when the leader changes or restarts, or when it is evicted. Handles of different replicas never collide
  *   (`replica/scan-cursors`).
+ * - On the cluster port, a node reads every slot that a recent topology may show there (`ListingScope`), and the slot
+ *   of the cursor.
  *
  * Termination: every call advances by at least one key or slot unless it restarts a slot, so an iteration ends once
  * leaders are stable.
@@ -53,17 +63,15 @@ export interface ScanOptions {
   readonly count: number;
   /** The TYPE option. */
   readonly kind: string | undefined;
-  /**
-   * The option SHARDS ALL, with which one node scans the whole cluster even on the cluster port. A client that scans
-   * node by node instead misses a slot that moves to a node which it has already scanned.
-   */
+  /** The option SHARDS ALL, with which one node scans the whole cluster even on the cluster port. */
   readonly isOfAllShards: boolean;
 }
 
 /** The slots that an iteration has yet to read, and the form of its cursors. */
 export interface Iteration {
   readonly from: KeyPosition;
-  readonly lastSlot: number;
+  /** Set if the iteration reads only this slot. */
+  readonly only: Slot | undefined;
   readonly cursorOf: (next: KeyPosition) => string;
 }
 
@@ -80,7 +88,7 @@ export function scan(
   if (from === undefined) return INVALID_CURSOR;
   const options = scanOptions(args, node.requestLimits);
   if ("type" in options) return options;
-  return scanFrom({ from, lastSlot: SLOT_COUNT - 1, cursorOf }, options, caller, node, uptimeMs);
+  return scanFrom({ from, only: slotOfPattern(options.pattern), cursorOf }, options, caller, node, uptimeMs);
 }
 
 /** Runs one step of an iteration. The reply is that of SCAN: the next cursor, and the keys that were found. */
@@ -105,46 +113,47 @@ export function scanFrom(
   });
   const finish = (next?: KeyPosition): void =>
     asyncReply.complete(array([bulkText(next === undefined ? "0" : iteration.cursorOf(next)), array(keys.map(bulk))]));
-  const addKeys = (
-    ranges: readonly ShardSlots[],
-    found: readonly Uint8Array[],
-    next: KeyPosition | undefined,
-  ): void => {
+  const addKeys = (listing: Listing, found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
     for (const key of found) {
       bytes += key.length;
       keys.push(key);
     }
     const enough = examined >= count || bytes >= SCAN_BYTES_MAX || reads >= SCAN_READS_MAX;
     if (next === undefined || enough || uptimeMs() >= until) return finish(next);
-    scanNext(ranges, next);
+    scanNext(listing, next);
   };
-  const scanNext = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
+  const scanNext = (listing: Listing, from: KeyPosition): void => {
     const keysMax = Math.min(count - examined, SCAN_STEP_KEYS_MAX);
-    const asked = scanShard(client, node, ranges, { from, keysMax, pattern }, (result) => {
+    const asked = scanShard(listing.reader, node, listing.ranges, { from, keysMax, pattern }, (result) => {
       if (isAbandoned) return;
       if ("type" in result) return asyncReply.complete(result);
       reads += 1;
       examined += result.examined;
-      if (kind === undefined) return addKeys(ranges, result.keys, result.next);
-      keysOfType(client, node, result.keys, kind, (found) => {
+      if (kind === undefined) return addKeys(listing, result.keys, result.next);
+      keysOfType(listing.reader, node, result.keys, kind, (found) => {
         if (isAbandoned) return;
         if ("type" in found) asyncReply.complete(found);
-        else addKeys(ranges, found, result.next);
+        else addKeys(listing, found, result.next);
       });
     });
     if (!asked) finish();
   };
-  slotsToRead(client, node, (ranges) => {
-    if ("type" in ranges) asyncReply.complete(ranges);
-    else if (!isAbandoned) scanNext(upTo(iteration.lastSlot, ranges), iteration.from);
+  const { from, only } = iteration;
+  const range = { from: only ?? from.slot, to: only ?? SLOT_COUNT - 1 };
+  planListing(client, node, { range, extra: () => extraSlotsOf(iteration, node) }, (listing) => {
+    if ("type" in listing) asyncReply.complete(listing);
+    else if (!isAbandoned) scanNext(listing, from);
   });
   return asyncReply;
 }
 
-const upTo = (lastSlot: number, ranges: readonly ShardSlots[]): ShardSlots[] =>
-  ranges
-    .filter(({ from }) => from <= lastSlot)
-    .map((range) => ({ ...range, to: Math.min(range.to, lastSlot) as Slot }));
+/** Returns the slots that a call on the cluster port covers even if another node leads them. */
+function extraSlotsOf({ from, only }: Iteration, { listingScope }: NodeApi): SlotSet {
+  const isFirstCall = from === START;
+  // A scan of one slot needs only its cursor to finish, so it does not keep the node's former slots from expiring.
+  const slots = only === undefined ? listingScope.slotsOfScan(isFirstCall) : listingScope.slots();
+  return isFirstCall ? slots : slots.add([{ from: from.slot, to: from.slot }]);
+}
 
 /** Parses the arguments after the cursor. */
 export function scanOptions(args: readonly Uint8Array[], limits: RequestLimits): ScanOptions | Reply {

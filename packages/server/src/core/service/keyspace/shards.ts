@@ -1,8 +1,11 @@
 import { type GroupId, type Slot, type SlotRange, withDatabaseNumber } from "../../base/index.ts";
-import type { CommandSpec, ErrorReply, Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, type ErrorReply, noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { SHARD_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
 import { executeOrCoordinate } from "./execute.ts";
+
+/** A node that is joining knows no shards, and must not take that for an empty keyspace. */
+export const NO_MAP: ErrorReply = noEffectError("CLUSTERDOWN", "This node has not received the cluster map yet");
 
 /** A range of consecutive slots that one shard owns. */
 export interface ShardSlots {
@@ -56,6 +59,7 @@ export function slotsToRead(
   node: NodeApi,
   done: (ranges: readonly ShardSlots[] | ErrorReply) => void,
 ): void {
+  if (node.map.shards.length === 0) return done(NO_MAP);
   const inScope = slotsInScope(scope, node);
   const ranges = scope.range === undefined ? inScope : intersect(inScope, scope.range);
   const unconfirmed = oneSlotPerShard(scope.redirect ? ranges.filter(({ group }) => !leads(node, group)) : []);
@@ -85,7 +89,7 @@ const intersect = (ranges: readonly ShardSlots[], range: SlotRange): ShardSlots[
     }))
     .filter(({ from, to }) => from <= to);
 
-const leads = (node: NodeApi, group: GroupId): boolean => node.leaderOf(group)?.node === node.id;
+export const leads = (node: NodeApi, group: GroupId): boolean => node.leaderOf(group)?.node === node.id;
 
 /** Returns one slot of each shard, by which requests are routed to that shard. */
 export function oneSlotPerShard(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {

@@ -1,4 +1,4 @@
-import { SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
+import { ALL_SLOTS, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -43,8 +43,6 @@ const MEASURED_SINGLY_MAX = 128;
 const INVALID_SLOT = err("Invalid or out of range slot");
 const INVALID_LIMIT = err(`Limit has to lie in between 1 and ${SLOT_COUNT} (maximum number of slots).`);
 const UNKNOWN_METRIC = err(`Unrecognized sort metric for ORDERBY. The metrics are ${[...METRICS.keys()].join(", ")}.`);
-
-export const ALL_SLOTS: SlotRange = { from: 0, to: SLOT_COUNT - 1 };
 
 export type StatsBySlot = readonly (readonly [slot: number, stats: SlotStats])[];
 

@@ -23,6 +23,8 @@ import {
   rulesAt,
   SLOT_COUNT,
   type Slot,
+  type SlotRange,
+  SlotSet,
   term,
   withDatabaseNumber,
 } from "../../../base/index.ts";
@@ -262,6 +264,14 @@ export class FakeNode implements NodeApi {
       },
     };
   }
+
+  /** The slots that this node has recently led. */
+  formerSlots: readonly SlotRange[] = [];
+  readonly listingScope: NodeApi["listingScope"] = {
+    nameMasters: () => new Map(this.map.shards.map(({ group }) => [group, this.leaderOf(group)?.node ?? this.id])),
+    slots: () => new SlotSet(this.formerSlots),
+    slotsOfScan: () => this.listingScope.slots(),
+  };
 
   isVoteOnly(): boolean {
     return false;

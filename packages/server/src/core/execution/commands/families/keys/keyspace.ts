@@ -11,8 +11,8 @@ import {
 import type { CommandSpec } from "../../types.ts";
 
 /**
- * Commands on the whole keyspace. On the cluster port they cover the shards that the node leads, because cluster
- * clients send them to every node. On the RESP port they cover the whole cluster.
+ * Commands on the whole keyspace. On the cluster port they cover a part of the shards (see `service/keyspace`), because
+ * cluster clients send them to every node. On the RESP port they cover the whole cluster.
  */
 export const keyspaceCommands: readonly CommandSpec[] = [
   ...defineCommands("generic", [

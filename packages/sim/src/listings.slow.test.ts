@@ -1,0 +1,153 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { groupId } from "sherd/core/base";
+import { OK, type Reply } from "sherd/core/execution/commands";
+import { admitNode, drainNode, emptyMap, NEW_DIRECTORY, replaceNode } from "sherd/core/replication/cluster";
+import { expect, test } from "vitest";
+import type { SimHost } from "./node/index.ts";
+import { Scenario } from "./testing/scenario.ts";
+import { ClientConnection } from "./workload/connection.ts";
+import { parseMasters, parseScanReply } from "./workload/master-scanner.ts";
+
+const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`).sort();
+
+/** A cluster with a client that opens a new connection for every command, as a pool may. */
+class Listings extends Scenario {
+  constructor({ shards = 1, copies = 3, spares = 0 } = {}) {
+    super(1n, undefined, {}, spares, NEW_DIRECTORY, {}, shards, () => ({ copies }));
+  }
+
+  ask(host: SimHost, command: string, redirect = true): Reply {
+    const replies: Reply[] = [];
+    const connection = ClientConnection.open(this.world, this.world.random.stream("clients"), host, redirect, {
+      onReply: (reply) => void replies.push(reply),
+      onBroken: () => undefined,
+    })!;
+    connection.send(encodeCommand(command.split(" ") as [string, ...string[]]));
+    this.waitUntil(command, () => replies.length > 0);
+    connection.close();
+    return replies[0]!;
+  }
+
+  fill(): this {
+    for (const key of KEYS) expect(this.ask(this.leader(), `set ${key} v`, false)).toMatchObject({ text: "OK" });
+    return this;
+  }
+
+  /** Returns the sorted keys with their repeats. */
+  scan(host: SimHost, from = "0"): string[] {
+    const { cursor, keys } = parseScanReply(this.ask(host, `scan ${from}`));
+    return [...keys, ...(cursor === "0" ? [] : this.scan(host, cursor))].sort();
+  }
+
+  scanAll(): string[] {
+    return this.cluster.hosts.flatMap((host) => this.scan(host)).sort();
+  }
+
+  losePower(host: SimHost): void {
+    host.process?.crash("power");
+    host.start();
+    this.waitUntil("the restart", () => host.node?.status().ready === true);
+  }
+
+  /** Lets a follower lead until the preferred node takes the shard back for good, and returns that follower. */
+  leadBriefly(meanwhile?: (leader: SimHost) => void): SimHost {
+    const preferred = this.leader();
+    const former = this.others(preferred)[0]!;
+    this.transferLeader(former);
+    meanwhile?.(former);
+    this.waitUntil("the return", () => this.leaders().includes(preferred));
+    this.runFor(100);
+    return former;
+  }
+
+  addSpare(at: SimHost, name?: string): SimHost {
+    const spare = this.cluster.spares[0]!;
+    const credentials = { certified: true, tokenHash: undefined, nowMs: 0 };
+    this.changeMembers(at, (draft) => admitNode(draft, { ...spare.info, name: name ?? spare.name }, credentials));
+    this.waitUntil("its entry in the map", () => at.node!.map.nodes.has(spare.info.id));
+    spare.plan = emptyMap(at.node!.map.clusterId);
+    spare.start();
+    this.waitUntil("its map", () => spare.node?.mapIsCurrent === true);
+    return spare;
+  }
+}
+
+test("elections in a new cluster that has no keys yet do not make listings repeat keys", () => {
+  const scenario = new Listings({ shards: 3 });
+  scenario.leadBriefly();
+  expect(scenario.fill().scanAll()).toEqual(KEYS);
+});
+
+test("a scan finishes a shard whose leader moves to another node between two calls", () => {
+  const scenario = new Listings().fill();
+  let first: Reply = OK;
+  const former = scenario.leadBriefly((leader) => (first = scenario.ask(leader, "scan 0")));
+  const { cursor, keys } = parseScanReply(first);
+  expect([...keys, ...scenario.scan(former, cursor)].sort()).toEqual(KEYS);
+  expect(scenario.scan(former)).toEqual(KEYS);
+});
+
+test("a former leader lists its shard after a power failure, and fails while it is cut off", () => {
+  const scenario = new Listings().fill();
+  const former = scenario.leadBriefly();
+  scenario.losePower(former);
+  expect(scenario.scan(former)).toEqual(KEYS);
+  expect(scenario.leader()).not.toBe(former);
+  scenario.isolate(former);
+  expect(scenario.ask(former, "scan 0").type).toBe("error");
+});
+
+test("a node lists the slots that have moved to a shard on another node, also after a power failure", () => {
+  const scenario = new Listings({ shards: 3, copies: 1 }).fill();
+  const source = scenario.leader();
+  const before = scenario.scan(source);
+  const order = { kind: "range", range: { from: 0, to: 4_000 }, to: groupId(2) } as const;
+  source.process?.run(() => source.node?.reshard({ order, bytesPerSecond: 1e7 }, () => undefined));
+  scenario.waitUntil("the move", () => source.node?.map.layout !== undefined && source.node.map.reshard === undefined);
+  expect(scenario.scan(source)).toEqual(before);
+  scenario.losePower(source);
+  expect(scenario.scan(source)).toEqual(before);
+  expect(scenario.ask(source, "flushall")).toEqual(OK);
+  expect(scenario.scanAll().filter((key) => before.includes(key))).toEqual([]);
+});
+
+test("a drained node lists the shard that it has led, also after a power failure", () => {
+  const scenario = new Listings({ spares: 1 }).fill();
+  const drained = scenario.leader();
+  scenario.addSpare(drained);
+  scenario.changeMembers(drained, (draft) => drainNode(draft, drained.name, "drained"));
+  scenario.waitUntil("the drain", () => drained.node?.replicaOf(scenario.group) === undefined, 60_000);
+  scenario.losePower(drained);
+  expect(scenario.scan(drained)).toEqual(KEYS);
+});
+
+test("a node that replaces a lost leader lists that leader's keys", () => {
+  const scenario = new Listings({ spares: 1 }).fill();
+  const lost = scenario.leader();
+  const other = scenario.others(lost)[0]!;
+  lost.process?.crash("power");
+  scenario.waitUntil("silence", () => other.node?.isUp(lost.info.id) === false);
+  scenario.changeMembers(other, (draft) => replaceNode(draft, lost.name, (node) => other.node!.isUp(node)));
+  expect(scenario.scan(scenario.addSpare(other, lost.name))).toEqual(KEYS);
+});
+
+test("the master that a node names while it knows no leader lists the shard, although it never leads", () => {
+  const scenario = new Listings().fill();
+  const follower = scenario.others(scenario.leader())[1]!;
+  scenario.isolate(follower);
+  scenario.waitUntil("no known leader", () => follower.node?.leaderOf(scenario.group) === undefined);
+  expect([...parseMasters(scenario.ask(follower, "cluster slots")).keys()]).toEqual([follower.info.id]);
+  scenario.cluster.network.heal();
+  scenario.runFor(3_000);
+  expect(scenario.scan(follower)).toEqual(KEYS);
+});
+
+test("FLUSHALL on a former leader clears its shard, and nothing that is written after its reply", () => {
+  const scenario = new Listings().fill();
+  const former = scenario.leadBriefly();
+  expect(scenario.ask(former, "flushall")).toEqual(OK);
+  expect(scenario.ask(scenario.leader(), "set later v")).toEqual(OK);
+  scenario.transferLeader(former);
+  scenario.runFor(10_000);
+  expect(scenario.scan(former)).toEqual(["later"]);
+});
