@@ -63,7 +63,6 @@ export { fitsOneLeaf, InlineCollectionBuilder } from "./inline-collection.ts";
 export { type EntrySortKey, inspectPage, mayFollow, valuePrefixesOf } from "./inspection.ts";
 export { childrenOf, type Element, elementAt, overflowOf } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
-export { forEachMerged } from "./merge-iterator.ts";
 export type { OverflowPages } from "./overflow.ts";
 export { entryCountOf, heightOf } from "./page.ts";
 export { copyOf } from "./page-allocator.ts";

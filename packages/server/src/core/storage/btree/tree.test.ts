@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { bytesEqual, latin1, latin1Bytes, SeededRandom, slot } from "../../base/index.ts";
+import { visitMerged } from "../../execution/commands/families/collections/large/merge.ts";
 import {
   BufferedCollection,
   ElementBatch,
-  forEachMerged,
   hashMember,
   NO_STORE,
   type PageStore,
@@ -233,10 +233,11 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
           if (tree.advanceTo(otherTree)) found.push(latin1(tree.key) + latin1(tree.name));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];
-        forEachMerged([tree, otherTree], (having) => {
+        const steps = visitMerged([tree, otherTree], 7, (having) => {
           const at = [tree, otherTree][having[0] as number] as Tree;
           all.push(`${having.length}${latin1(at.key)}${latin1(at.name)}`);
         });
+        while (!steps.next().done);
         const names = new Set([...model.keys(), ...others]);
         expect(all).toEqual([...names].sort().map((one) => (model.has(one) && others.includes(one) ? 2 : 1) + one));
       }),
