@@ -1,23 +1,22 @@
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { parseArgs } from "node:util";
+import { configDefaults, defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { scaled } from "./packages/server/src/core/base/testing/scale.ts";
 import { V8_FLAGS } from "./packages/sim/src/v8-flags.ts";
-import { constantExports } from "./scripts/constant-exports.ts";
-import { threadSources } from "./scripts/thread-sources.ts";
+import { aliases } from "./scripts/sources/aliases.mjs";
 
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-/** Tests run the TypeScript sources, so that they never test a stale build. */
-const alias = [
-  { find: /^@sherd\/client\/protocol$/, replacement: source("packages/client/src/protocol/index.ts") },
-  { find: /^@sherd\/client$/, replacement: source("packages/client/src/index.ts") },
-  { find: /^sherd\/core\/(.*)$/, replacement: source("packages/server/src/core/$1/index.ts") },
-  { find: /^sherd\/platform\/(.*)$/, replacement: source("packages/server/src/platform/$1/index.ts") },
-  { find: /^@sherd\/sim\/(.*)$/, replacement: source("packages/sim/src/$1/index.ts") },
-  { find: /^@sherd\/testkit$/, replacement: source("packages/testkit/src/index.ts") },
-  { find: /^sherd$/, replacement: source("packages/server/src/index.ts") },
-];
+/**
+ * Node imports these files itself, through the hooks in `scripts/sources`: all sources of the packages but the tests.
+ * `vi.mock` has no effect on their imports, so the two files for which `suggest.test.ts` needs it are excepted.
+ */
+const NATIVE = [/\/packages\/[^/]+\/src\/.*(?<!\.test|cli\/program|completion\/suggest)\.ts$/, /\/scripts\/sources\//];
+
+/** A project's number of workers would otherwise override the option `--maxWorkers`. */
+const { maxWorkers } = parseArgs({ options: { maxWorkers: { type: "string" } }, strict: false }).values;
+const workers = (byDefault: number): number | string => (typeof maxWorkers === "string" ? maxWorkers : byDefault);
 
 // A file's name says its tier. `npm test` runs all files that are neither slow nor long.
 /** These tests of real processes assert durations. They run one file at a time, so that they do not slow each other down. */
@@ -36,6 +35,11 @@ const LIMITS = { testTimeout: scaled(600_000), hookTimeout: 300_000 } as const;
  * disks.
  */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
+/**
+ * From Node 22 on, processes with this variable share their compiled code, and so start sooner. Node checks it against
+ * the source. Tests that measure time or memory start their nodes as users do.
+ */
+const COMPILE_CACHE = { NODE_COMPILE_CACHE: source("node_modules/.cache/compiled") };
 
 /** Defines a project of unit tests. */
 const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration => ({
@@ -46,7 +50,7 @@ const inProcess = (name: string, files: TestProjectInlineConfiguration["test"]):
     pool: "forks",
     execArgv: [...V8_FLAGS],
     // By default vitest leaves one CPU unused.
-    maxWorkers: availableParallelism(),
+    maxWorkers: workers(availableParallelism()),
     // Isolation would spend nearly half of the time on starting processes and importing modules. No test has global state.
     isolate: false,
     sequence: { groupOrder: 0 },
@@ -66,31 +70,35 @@ const onProcesses = (
     ...LIMITS,
     pool: "forks",
     isolate: false,
-    maxWorkers: PROCESSES_WORKERS,
+    maxWorkers: workers(PROCESSES_WORKERS),
     sequence: { groupOrder },
     ...files,
   },
 });
 
 export default defineConfig({
-  plugins: [threadSources(), constantExports()],
-  resolve: { alias },
+  resolve: { alias: aliases },
   test: {
     globalSetup: [source("scripts/require-redis.ts")],
     // Tests must never reach the cluster that the developer's shell names.
     env: { SHERD_URL: "", SHERD_CLIENT_CA: "", SHERD_CLIENT_CERT: "", SHERD_CLIENT_KEY: "" },
-    setupFiles: [source("scripts/seed-properties.ts"), source("scripts/equal-bytes.ts")],
-    // Without the cache, each project would compile the same sources again.
-    experimental: { fsModuleCache: true },
+    server: { deps: { external: NATIVE } },
+    // In watch mode, vitest does not know which tests import a file that Node has loaded.
+    forceRerunTriggers: [...configDefaults.forceRerunTriggers, "**/packages/*/src/**/!(*.test).ts"],
+    setupFiles: [
+      source("scripts/sources/register.mjs"),
+      source("scripts/seed-properties.ts"),
+      source("scripts/equal-bytes.ts"),
+    ],
     // The default of one second is too short on a busy host.
     expect: { poll: { timeout: 60_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],
     projects: [
       inProcess("unit", { include: ["packages/*/src/**/*.test.ts"], exclude: [SLOW] }),
       inProcess("slow-unit", { include: [`packages/*/src/${SLOW}`] }),
-      onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`], exclude: [TIMED_SLOW] }),
+      onProcesses("slow-e2e", 1, { include: [`test/${SLOW}`], exclude: [TIMED_SLOW], env: COMPILE_CACHE }),
       onProcesses("slow-timed", 2, { include: [`test/${TIMED_SLOW}`], maxWorkers: 1 }),
-      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG] }),
+      onProcesses("e2e", 1, { include: ["test/**/*.test.ts"], exclude: [TIMED, SLOW, LONG], env: COMPILE_CACHE }),
       onProcesses("e2e-timed", 2, { include: [`test/e2e/${TIMED}`], maxWorkers: 1 }),
       onProcesses("long", 3, { include: [LONG], exclude: [TIMED] }),
       onProcesses("long-timed", 4, { include: [`test/long/${TIMED}`], maxWorkers: 1 }),

@@ -1,15 +1,12 @@
 // Runs once before all tests. The comparisons with Redis and Valkey are skipped where those are not installed;
 // with SHERD_REQUIRE_REDIS=1, which CI sets, the run fails instead.
-import {
-  REDIS_8,
-  redis8Version,
-  redisVersion,
-  valkeyVersion,
-} from "../packages/server/src/core/execution/commands/testing/redis.ts";
-import { installed } from "../packages/server/src/front/testing/installed.ts";
-
-export function setup(): void {
+export async function setup(): Promise<void> {
   if (process.env["SHERD_REQUIRE_REDIS"] !== "1") return;
+  await import("./sources/register.mjs");
+  const { REDIS_8, redis8Version, redisVersion, valkeyVersion } = await import(
+    "../packages/server/src/core/execution/commands/testing/redis.ts"
+  );
+  const { installed } = await import("../packages/server/src/front/testing/installed.ts");
   const missing = [
     ...(redisVersion() === undefined ? ["redis-server 7"] : []),
     ...(valkeyVersion() === undefined ? ["valkey-server 9"] : []),

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { suggest } from "./suggest.ts";
 
+// oxlint-disable-next-line no-restricted-properties -- vitest.config.ts has vitest load the importers.
 vi.mock("../backup.ts", () => {
   throw new Error("A subcommand was loaded although the command line does not name it.");
 });

@@ -1,0 +1,1 @@
+export const aliases: readonly { find: RegExp; replacement: string }[];
