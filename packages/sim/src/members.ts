@@ -47,8 +47,10 @@ export class Members {
   readonly #operator: Operator;
   readonly #rivals: RivalOperators | undefined;
   #over = false;
-  /** Changes wait for the corruption, because it needs a stable cluster and they could prevent it for the whole run. */
+  /** Corruption needs a stable cluster, which changes could prevent for a whole run. In some runs they wait for it. */
   #awaitsCorruption = false;
+  #isCorrupted = false;
+  #hasJoined = false;
   readonly #heals: boolean;
 
   /** With `hasRivals`, other operators change the membership concurrently. */
@@ -76,22 +78,28 @@ export class Members {
       );
     this.#next();
     const rivals = this.#rivals;
-    if (rivals !== undefined) this.#world.after(POLL_MS, () => this.#startRivals(rivals));
+    // The competing operators need one more host to drain a node.
+    if (rivals !== undefined) this.#addHost(() => rivals.start());
     const random = this.#world.random.stream("damage of members");
-    if (!random.chance(0.3)) return;
+    const corruptsEarly = random.chance(0.3);
+    const joinsFirst = !corruptsEarly && rivals === undefined && random.chance(0.4);
+    if (!corruptsEarly && !joinsFirst) return;
     this.#awaitsCorruption = rivals === undefined;
     // Reserve a spare host in case the corrupt node cannot recover.
     const spare = this.#spares.pop() as SimHost;
-    this.#world.after(random.between(...CORRUPTION_DELAY_MS), () => this.#corruptRows(random, spare));
+    if (joinsFirst) this.#addHost(() => this.#corruptRows(random, spare));
+    else this.#world.after(random.between(...CORRUPTION_DELAY_MS), () => this.#corruptRows(random, spare));
   }
 
-  /** Adds one more host first, so that the competing operators can drain a node. */
-  #startRivals(rivals: RivalOperators): void {
-    if (this.#over) return;
-    if (!this.present.every(({ begun }) => begun)) return this.#world.after(POLL_MS, () => this.#startRivals(rivals));
-    const spare = this.#spares.shift();
-    if (spare !== undefined) this.#join(spare, spare.name);
-    rivals.start();
+  /** Asks for one more host to join, as soon as the cluster has bootstrapped. */
+  #addHost(then: () => void): void {
+    this.#world.after(POLL_MS, () => {
+      if (this.#over) return;
+      if (!this.present.every(({ begun }) => begun)) return this.#addHost(then);
+      const spare = this.#spares.shift();
+      if (spare !== undefined) this.#join(spare, spare.name);
+      then();
+    });
   }
 
   /** Waits until the cluster is healthy, and then makes one host's disk lose rows. */
@@ -109,6 +117,8 @@ export class Members {
     });
     if (!lost) return this.#world.after(POLL_MS, () => this.#corruptRows(random, spare));
     this.#awaitsCorruption = false;
+    this.#isCorrupted = true;
+    if (this.#hasJoined) this.#world.coverage.count("members: corruption after a join");
     this.#world.trace.event(`${host.name} loses rows`);
     this.#world.coverage.count("members: rows corrupted");
     this.#look(host, spare);
@@ -190,6 +200,8 @@ export class Members {
   }
 
   #join(spare: SimHost, label: string): void {
+    this.#hasJoined = true;
+    if (this.#isCorrupted) this.#world.coverage.count("members: join after corruption");
     spare.label = label;
     this.#members.add(spare);
     this.#operator.say(

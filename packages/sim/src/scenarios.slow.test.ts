@@ -1,4 +1,6 @@
+import { clusterSettingsOf } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
+import { readWithoutRound } from "./bugs/raft-bugs.ts";
 import { checkKey } from "./checkers/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
@@ -45,6 +47,31 @@ test("a paused leader that resumes after its successor's election serves no stal
   scenario.waitUntil("the read is answered", () => stale.outcome !== "open");
   expect(checkKey(scenario.cluster.recorder.of("k"))).toEqual({ linearizable: true });
   expect(stale).toMatchObject({ outcome: "done", result: (overwritten as { value?: string }).value });
+});
+
+test.for([
+  { what: "serves no stale read", sabotage: undefined, linearizable: true },
+  { what: "exposes the bug read-without-round", sabotage: readWithoutRound, linearizable: false },
+])("without leases, a leader that has not heard of its successor $what", ({ sabotage, linearizable }) => {
+  const scenario = new Scenario(2n, sabotage);
+  const { network, recorder } = scenario.cluster;
+  const old = scenario.leader();
+  expect(clusterSettingsOf(old.node!.map).readLeases).toBe(false);
+  const before = scenario.send(old, "set", "k");
+  scenario.waitUntil("it is written", () => before.outcome === "done");
+  scenario.isolate(old);
+  // With a slow clock, it does not notice in time that it has lost its quorum.
+  old.setClockRate(0.1);
+  scenario.waitUntil("another leads", () => scenario.leaders().some((host) => host !== old));
+  const overwritten = scenario.send(scenario.leaders().find((host) => host !== old)!, "set", "k");
+  scenario.waitUntil("it is written again", () => overwritten.outcome === "done");
+  expect(scenario.leaders().includes(old)).toBe(true);
+  const read = scenario.send(old, "get", "k");
+  scenario.runFor(100);
+  old.setClockRate(1);
+  network.heal();
+  scenario.waitUntil("the read is answered", () => read.outcome === "done");
+  expect(checkKey(recorder.of("k")).linearizable).toBe(linearizable);
 });
 
 test("acknowledged writes survive a power failure of all nodes under load", () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { runSeed } from "../run.ts";
-import { MACHINES, SITUATIONS } from "./index.ts";
+import { GROWTH, MACHINES, SITUATIONS } from "./index.ts";
 
-const violationOf = (seed: number) =>
-  runSeed({ seed: BigInt(seed), steps: 0, nodes: 3, shards: 2, profile: MACHINES, engine: "memory" }).violation;
+const violationOf = (seed: number, profile: string = MACHINES) =>
+  runSeed({ seed: BigInt(seed), steps: 0, nodes: 3, shards: 2, profile, engine: "memory" }).violation;
 
 test.for(SITUATIONS)("machines fail as a whole: %s", (situation) => {
   expect(violationOf(1 + SITUATIONS.indexOf(situation))).toBeUndefined();
@@ -11,4 +11,8 @@ test.for(SITUATIONS)("machines fail as a whole: %s", (situation) => {
 
 test("one of three machines with three nodes each is lost and replaced", () => {
   expect(violationOf(1 + SITUATIONS.length + SITUATIONS.indexOf("loss"))).toBeUndefined();
+});
+
+test("many replicas move at once to new nodes and into copysets, while machines fail", () => {
+  expect(violationOf(1, GROWTH)).toBeUndefined();
 });

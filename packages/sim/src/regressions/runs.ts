@@ -71,6 +71,18 @@ export const regressions: readonly Regression[] = [
     run: { profile: "moves", commandNames: ["hvals"], startsNew: true },
     reaches: [probe("move: slots handed over"), "hash order: checked"],
   },
+  {
+    name: "join-after-corruption",
+    what: "a node joins after a disk has lost rows",
+    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    reaches: ["members: join after corruption"],
+  },
+  {
+    name: "corruption-after-join",
+    what: "a disk loses rows after a node has joined",
+    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    reaches: ["members: corruption after a join"],
+  },
 ];
 
 export const regressionByName = (name: string): Regression | undefined =>
