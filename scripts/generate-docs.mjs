@@ -49,6 +49,8 @@ export function commandsPage(commands, families) {
     "On the [RESP port](../guide/concepts.md#ports), a command may use any keys. On the cluster port, its keys must be in one",
     "hash slot, and commands such as `SCAN` and `DBSIZE` cover only [the node's part](redis.md#commands-on-the-whole-keyspace).",
     "",
+    "With [`respPortMode: single`](clients.md#the-mode-of-the-resp-port), the commands on this node's subscribers and connections cover all nodes.",
+    "",
     "A command with several keys is atomic on both ports. However, `MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` are",
     "atomic across shards only while [`atomic-multi-key-commands`](../guide/guarantees.md#atomicity) is on, as it is in a",
     "new cluster.",

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { connect, RespConnection } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
+import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
@@ -37,8 +38,17 @@ withRedis("every way of detecting a cluster gets the reply of a single Redis", a
   const subcommands = ["INFO", "SLOTS", "SHARDS", "NODES", "MYID", "LINKS", "HELP", "KEYSLOT k", "KEYSLOT"];
   const lines = [
     ...[...subcommands, "COUNTKEYSINSLOT 1", "GETKEYSINSLOT 1 1", "REPLICAS x"].map((rest) => `CLUSTER ${rest}`),
-    ...["READONLY", "READWRITE", "ASKING", "INFO cluster", "CONFIG GET cluster-enabled", "SELECT 1", "MGET a b c"],
-    ...["EVAL return(1) 2 a b", "MULTI", "CLUSTER INFO", "EXEC"],
+    "READONLY",
+    "READWRITE",
+    "ASKING",
+    "INFO cluster",
+    "CONFIG GET cluster-enabled",
+    "SELECT 1",
+    "MGET a b c",
+    "EVAL return(1) 2 a b",
+    "MULTI",
+    "CLUSTER INFO",
+    "EXEC",
   ];
   for (const line of lines) expect(await orError(node, line), line).toEqual(await orError(redis, line));
   const fields = async (server: RespConnection) =>
@@ -66,6 +76,18 @@ test("the client and the tools work through the RESP port", async () => {
   await succeed("import", file, "--replace", "--url", url);
   expect(await succeed("get", "greeting", "--url", url)).toBe("hello");
   await succeed("cluster", "reshard", "--shards", "7", "--dry-run", "--url", url);
+});
+
+test("a client sees the subscribers and connections of all nodes", async () => {
+  for (const { respPort } of cluster.file.nodes) {
+    const subscriber = new Redis({ host: "127.0.0.1", port: respPort, connectionName: "worker" });
+    onTestFinished(() => subscriber.disconnect());
+    await subscriber.subscribe("news");
+  }
+  const node = await open(cluster.firstNode.respPort);
+  expect(await ask(node, "PUBSUB NUMSUB news")).toEqual(["news", 3]);
+  expect(await ask(node, "PUBLISH news hello")).toBe(3);
+  expect(((await ask(node, "CLIENT LIST")) as string).match(/name=worker/g)).toHaveLength(3);
 });
 
 withRedis("a migration warns if only one side looks like a cluster", async () => {

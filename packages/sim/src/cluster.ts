@@ -10,6 +10,7 @@ import {
   type RecordedLevels,
 } from "sherd/core/replication/cluster";
 import type { ComparisonLimits } from "sherd/core/replication/comparison";
+import type { ServerInfo } from "sherd/core/service/admin";
 import { Agreement, type Handovers } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
@@ -37,6 +38,8 @@ function raftCoreBytes(): Uint8Array {
 export interface ClusterOptions {
   readonly nodes: number;
   readonly shards: number;
+  /** Overrides what the connections of the named node know about their process. */
+  readonly serverInfoOf?: (name: string) => Partial<ServerInfo>;
   /** The replicas of each shard. Defaults to `nodes`. */
   readonly copies?: number;
   /** Replaces the bootstrap plan that follows from the numbers above. */
@@ -115,6 +118,7 @@ export class Cluster {
         info,
         wasm: raftCoreBytes(),
         scripts: this.scripts,
+        serverInfo: options.serverInfoOf?.(info.name),
         sizes: options.sizes,
         comparison,
         mayDiffer: options.mayDiffer,

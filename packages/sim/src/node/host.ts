@@ -55,6 +55,7 @@ export interface Sizes {
 }
 
 export interface SimHostOptions {
+  readonly serverInfo?: Partial<ServerInfo> | undefined;
   readonly world: World;
   readonly network: SimNetwork;
   readonly plan: ClusterMap;
@@ -379,7 +380,10 @@ export class SimHost {
         this.#node = node;
         this.#store = store;
         const served = sabotage?.node?.(node, { world: this.#world, process }) ?? node;
-        this.#connections = new Connections(observeReads(served, this.#options.watcher), FACTS);
+        this.#connections = new Connections(observeReads(served, this.#options.watcher), {
+          ...FACTS,
+          ...this.#options.serverInfo,
+        });
       },
     });
     boot.start();

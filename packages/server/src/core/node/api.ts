@@ -22,6 +22,7 @@ import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
+import type { PeerClientsApi } from "./peer-clients.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -121,9 +122,11 @@ export interface NodeApi {
   publish(published: Published): void;
   /**
    * Registers a listener for the pub/sub messages that no local client has published: those from other nodes, those
-   * from scripts, and keyspace notifications. The bytes of a message are valid only during the call.
+   * from scripts, and keyspace notifications. The bytes of a message are valid only during the call. The listener
+   * returns the number of deliveries.
    */
-  onPublished(listener: (published: Published) => void): void;
+  onPublished(listener: (published: Published) => number): void;
+  readonly peerClients: PeerClientsApi;
   /** Reports which keys change anywhere in the cluster, for client-side caching (CLIENT TRACKING). */
   readonly keyChanges: KeyChanges;
 

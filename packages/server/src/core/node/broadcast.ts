@@ -27,7 +27,7 @@ interface BroadcastDependencies {
  */
 export class Broadcast {
   readonly #deps: BroadcastDependencies;
-  readonly #listeners: ((published: Published) => void)[] = [];
+  readonly #listeners: ((published: Published) => number)[] = [];
   /** The bytes that were published since this class last wrote the links' queues to the sockets. */
   #unwrittenBytes = 0;
 
@@ -35,16 +35,22 @@ export class Broadcast {
     this.#deps = deps;
   }
 
-  onPublished(listener: (published: Published) => void): void {
+  onPublished(listener: (published: Published) => number): void {
     this.#listeners.push(listener);
   }
 
-  publish(published: Published): void {
+  /** `encodedFor` may give a node another encoding of the message. */
+  publish(published: Published, encodedFor?: (node: NodeId) => Uint8Array | undefined): void {
     const { self, env, links, map } = this.#deps;
+    let plain: Uint8Array | undefined;
     let message: Uint8Array | undefined;
     for (const node of map.current.nodes.keys()) {
       if (node === self) continue;
-      message ??= encodePublished(published);
+      message = encodedFor?.(node);
+      if (message === undefined) {
+        plain ??= encodePublished(published);
+        message = plain;
+      }
       links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX);
     }
     if (message === undefined) return;
@@ -58,8 +64,10 @@ export class Broadcast {
     env.requestIteration();
   }
 
-  /** Delivers a message to the local listeners. Its bytes are valid only during the call. */
-  receive(published: Published): void {
-    for (const listener of this.#listeners) listener(published);
+  /** Delivers a message to the local listeners, and counts the deliveries. Its bytes are valid only during the call. */
+  receive(published: Published): number {
+    let deliveries = 0;
+    for (const listener of this.#listeners) deliveries += listener(published);
+    return deliveries;
   }
 }

@@ -57,6 +57,7 @@ export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { openNode } from "./open.ts";
+export { CLIENT_QUERY_MS_MAX } from "./peer-clients.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";

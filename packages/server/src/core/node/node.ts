@@ -52,6 +52,7 @@ import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
+import type { PeerClientsApi } from "./peer-clients.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -105,6 +106,7 @@ export class Node implements NodeApi {
     this.onIterationEnd(() => this.archive.resume());
     this.onTick((nowMs) => {
       this.archive.tick(nowMs);
+      this.components.peerClients.tick(nowMs);
       this.requestLimits = requestLimitsAt(this.components.upgrade.expectedLevel);
       // A tick listener may return a deadline for its next call. Returning none lets an idle node skip ticks.
       return undefined;
@@ -214,7 +216,11 @@ export class Node implements NodeApi {
     this.components.broadcast.publish(published);
   }
 
-  onPublished(listener: (published: Published) => void): void {
+  get peerClients(): PeerClientsApi {
+    return this.components.peerClients;
+  }
+
+  onPublished(listener: (published: Published) => number): void {
     this.components.broadcast.onPublished(listener);
   }
 

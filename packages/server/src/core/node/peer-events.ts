@@ -5,7 +5,7 @@ import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
-import { decodeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
+import { decodeMessage, type KeyChangeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
@@ -20,6 +20,7 @@ import { type StoppedReplicas, type StopReports } from "./failed-commands/index.
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
+import type { PeerClients } from "./peer-clients.ts";
 import type { PeerQueries } from "./peer-queries.ts";
 
 export interface PeerEventsDependencies {
@@ -40,6 +41,7 @@ export interface PeerEventsDependencies {
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly membership: MembershipController;
+  readonly peerClients: PeerClients;
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
@@ -49,6 +51,14 @@ export interface PeerEventsDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
 }
+
+/** The messages that concern this node's connections instead of its replicas. */
+type MessageForClients =
+  | KeyChangeMessage
+  | Extract<
+      PeerMessage,
+      { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply"] }
+    >;
 
 /**
  * Handles the events of the transport. Each message from another node is decoded and passed to the component that it is
@@ -94,6 +104,7 @@ export class PeerEvents implements PeerLinksHandler {
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
     routing.onLinkDown(node);
+    this.#deps.peerClients.linkDown(node);
     this.#deps.queries.linkDown(node);
     leadership.unreachable(node);
     if (refused) leadership.nodeGone(node);
@@ -175,13 +186,6 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.map.sendTo(from);
       case MessageTag.map:
         return deps.map.receive(message.map);
-      case MessageTag.published:
-        return deps.broadcast.receive(message.published);
-      case MessageTag.feedPoll:
-      case MessageTag.feedStatus:
-      case MessageTag.changes:
-      case MessageTag.keyEvents:
-        return deps.keyChanges.receive(from, message);
       case MessageTag.members:
         return deps.membership.receive(message.members);
       case MessageTag.part: {
@@ -189,6 +193,27 @@ export class PeerEvents implements PeerLinksHandler {
         const whole = deps.routing.largeMessages.receive(from, message.part);
         return whole && this.onMessage(from, whole);
       }
+      default:
+        return this.#dispatchForClients(from, message);
+    }
+  }
+
+  #dispatchForClients(from: NodeId, message: MessageForClients): void {
+    const deps = this.#deps;
+    switch (message.tag) {
+      case MessageTag.published:
+        return void deps.broadcast.receive(message.published);
+      case MessageTag.countedPublished:
+        return deps.peerClients.onPublished(from, message.id, message.published);
+      case MessageTag.clientQuery:
+        return deps.peerClients.onQuery(from, message.query);
+      case MessageTag.clientReply:
+        return deps.peerClients.onReply(from, message.query);
+      case MessageTag.feedPoll:
+      case MessageTag.feedStatus:
+      case MessageTag.changes:
+      case MessageTag.keyEvents:
+        return deps.keyChanges.receive(from, message);
       default:
         return unreachable(message);
     }

@@ -51,6 +51,7 @@ import { LogEvents } from "./log-events.ts";
 import { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { MovedSlotRouter } from "./moved-slot-router.ts";
 import type { NodeOptions } from "./options.ts";
+import { PeerClients } from "./peer-clients.ts";
 import { PeerEvents } from "./peer-events.ts";
 import { PeerQueries } from "./peer-queries.ts";
 import type { PersistQueue } from "./persist-queue.ts";
@@ -94,6 +95,7 @@ export interface NodeComponents {
   readonly broadcast: Broadcast;
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
+  readonly peerClients: PeerClients;
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
@@ -250,6 +252,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     archiveLeases: new ArchiveLeases({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),
+    peerClients: new PeerClients({ ...base, upgrade }),
     queries: new PeerQueries({ ...base, upgrade }),
     comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };

@@ -113,6 +113,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.replyPiece; readonly piece: ReplyPiece }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
   | { readonly tag: typeof MessageTag.query | typeof MessageTag.queryReply; readonly query: QueryMessage }
+  | { readonly tag: typeof MessageTag.clientQuery | typeof MessageTag.clientReply; readonly query: QueryMessage }
   | { readonly tag: typeof MessageTag.comparison; readonly comparison: ComparisonMessage }
   | { readonly tag: typeof MessageTag.dataSizes; readonly sizes: readonly ShardSize[] }
   | { readonly tag: typeof MessageTag.history; readonly history: HistoryReport; readonly message: Uint8Array }
@@ -124,6 +125,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
+  | { readonly tag: typeof MessageTag.countedPublished; readonly id: number; readonly published: Published }
   | { readonly tag: typeof MessageTag.busy; readonly notice: BusyNotice }
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage }
   | { readonly tag: typeof MessageTag.part; readonly part: MessagePart };
@@ -156,6 +158,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, hints: decodeHints(input) };
     case MessageTag.query:
     case MessageTag.queryReply:
+    case MessageTag.clientQuery:
+    case MessageTag.clientReply:
       return { tag, query: decodeQuery(input) };
     case MessageTag.comparison:
       return { tag, comparison: decodeComparison(input) };
@@ -177,6 +181,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag };
     case MessageTag.map:
       return { tag, map: decodeMap(input.take(input.remaining), "a peer's message") };
+    case MessageTag.countedPublished:
+      return { tag, id: input.u64(), published: decodePublished(input) };
     case MessageTag.published:
       return { tag, published: decodePublished(input) };
     case MessageTag.members:
@@ -345,9 +351,11 @@ function decodeMembers(bytes: Uint8Array): MembersMessage {
   return { ...(reports && { reports }), ...(step && { step }), ...(damaged && { damaged }) };
 }
 
-export function encodePublished({ sharded, channel, message }: Published): Uint8Array {
-  const out = new ByteWriter(6 + channel.length + message.length);
-  out.u8(MessageTag.published);
+/** With an `id`, the receiver replies with the number of deliveries. */
+export function encodePublished({ sharded, channel, message }: Published, id?: number): Uint8Array {
+  const out = new ByteWriter(14 + channel.length + message.length);
+  out.u8(id === undefined ? MessageTag.published : MessageTag.countedPublished);
+  if (id !== undefined) out.u64(id);
   out.u8(sharded ? 1 : 0);
   out.block(channel);
   out.bytes(message);

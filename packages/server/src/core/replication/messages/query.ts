@@ -1,7 +1,7 @@
 import { type ByteReader, ByteWriter, utf8, utf8Bytes } from "../../base/index.ts";
 import type { MessageTag } from "./tags.ts";
 
-/** A monitoring query to another node, or its reply. */
+/** A query to another node, or its reply. */
 export interface QueryMessage {
   /** The reply repeats the id of the query. */
   readonly id: number;
@@ -9,7 +9,7 @@ export interface QueryMessage {
   readonly body: unknown;
 }
 
-export type QueryTag = typeof MessageTag.query | typeof MessageTag.queryReply;
+export type QueryTag = (typeof MessageTag)["query" | "queryReply" | "clientQuery" | "clientReply"];
 
 export function encodeQuery(tag: QueryTag, { id, body }: QueryMessage): Uint8Array {
   const json = utf8Bytes(JSON.stringify(body ?? null));

@@ -105,8 +105,8 @@ export class ClientReaper {
       if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX && nowMs - sinceMs < UNREAD_REPLIES_STALL_MS) continue;
       this.unreadBytes -= bytes;
       this.closedUnread += 1;
-      const { id, name, socket } = client;
-      const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
+      const { publicId, name, socket } = client;
+      const fields = { client: publicId, name, remote: socket.remoteAddress, unreadBytes: bytes };
       // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
       const message =
         "a client that does not read its replies was closed: the unread replies of all clients exceeded their share of the memory budget (memoryMib), and this client had the most";

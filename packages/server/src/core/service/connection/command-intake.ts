@@ -29,6 +29,7 @@ import {
 } from "./checks/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { LargeCommands } from "./large-commands.ts";
+import { PendingPublishes } from "./pending-publishes.ts";
 import type { RequestSender } from "./request-sender.ts";
 import {
   InFlightRequest,
@@ -94,6 +95,7 @@ export class CommandIntake {
   readonly #sender: RequestSender;
   /** Makes a large command (above about 8 MiB, or with very many arguments) run alone, and reserves its memory. */
   readonly #largeCommands: LargeCommands;
+  readonly #publishes: PendingPublishes;
   readonly #sessionCommands: SessionCommands;
   /** The oldest command that has not started. */
   #held: InFlightRequest | LocalCall | undefined;
@@ -121,6 +123,7 @@ export class CommandIntake {
     this.#replies = client.replies;
     this.#sender = sender;
     this.#largeCommands = new LargeCommands(client, shared);
+    this.#publishes = new PendingPublishes(client, shared);
     this.#sessionCommands = new SessionCommands(client, shared);
   }
 
@@ -371,7 +374,7 @@ export class CommandIntake {
     // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
     // waiting would defeat pipelining.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
-    if (!this.#replies.isEmpty || this.#shared.pause.holdsCommand(spec, args))
+    if (!(this.#replies.isEmpty || this.#publishes.allows(spec)) || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
     if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
     // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
@@ -396,7 +399,7 @@ export class CommandIntake {
     const result = this.#localCommands.execute(spec, args, this.#client, this.#client.spelling);
     if (result instanceof PendingLocalCommand) {
       result.tracked = tracked;
-      return this.#awaitLocalReply(result);
+      return this.#publishes.add(result) || this.#awaitLocalReply(result);
     }
     this.#reply(result);
     tracked?.replied(result);

@@ -54,7 +54,7 @@ export class StalledClients {
     const cause = client.blockedBy === undefined ? UNREAD : BLOCKED;
     const message = `${CLOSED}: ${cause}, and the input buffer of ${limitOf} is full; ${ADVICE}`;
     this.#shared.node.warnRateLimited(`input backlog of ${limitOf}`, message, {
-      client: client.id,
+      client: client.publicId,
       name: client.name,
       remote: client.socket.remoteAddress,
       bufferedBytes: client.backlog.bytes,

@@ -37,6 +37,8 @@ export interface PubSubClient extends Receiver {
   readonly closed: boolean;
   /** The client uses the cluster port, and is redirected to the leader of a shard channel's shard. */
   readonly redirect: boolean;
+  /** The reply to PUBLISH waits for the counts of the other nodes. */
+  readonly countsAllNodes: boolean;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
 }
@@ -100,6 +102,7 @@ function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): NodeHandler<P
     const [channel, message] = args as [Uint8Array, Uint8Array];
     const { keyBytesMax } = node.requestLimits;
     if (channel.length > keyBytesMax) return nameTooLong(channel.length, keyBytesMax);
+    if (client.countsAllNodes) return pubsub.publishAndCount(sharded, channel, message);
     const moved = sharded ? redirected(node, client, [channel]) : undefined;
     return moved ?? integer(pubsub.publish(sharded, channel, message));
   };
@@ -120,7 +123,7 @@ function redirected(node: NodeApi, { redirect }: PubSubClient, channels: readonl
   return movedTo(node, slot, node.shardOf(slot));
 }
 
-function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
+export function channelList(pubsub: PubSub, sharded: boolean): (args: readonly Uint8Array[]) => Reply {
   return (args) => {
     if (args.length > 1) return wrongForm("PUBSUB", sharded ? "shardchannels" : "channels");
     const glob = new Glob(args[0] === undefined ? "*" : latin1(args[0].subarray(0, CHANNEL_BYTES_MAX)));
@@ -137,7 +140,7 @@ function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
   };
 }
 
-function subscriberCounts(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
+export function subscriberCounts(pubsub: PubSub, sharded: boolean): (args: readonly Uint8Array[]) => Reply {
   return (args) => ({
     type: "array",
     items: args.flatMap((channel) => [bulk(channel), integer(pubsub.subscribersOf(sharded, latin1(channel)))]),
@@ -158,10 +161,10 @@ export function pubsubHandlers(pubsub: PubSub, node: NodeApi): NodeHandlers<PubS
     // changed.
     sunsubscribe: unsubscribe(pubsub, "sunsubscribe", "shardChannel"),
     unsubscribe: unsubscribe(pubsub, "unsubscribe", "channel"),
-    "pubsub|channels": channels(pubsub, false),
+    "pubsub|channels": channelList(pubsub, false),
     "pubsub|numpat": () => integer(pubsub.patternCount),
     "pubsub|numsub": subscriberCounts(pubsub, false),
-    "pubsub|shardchannels": channels(pubsub, true),
+    "pubsub|shardchannels": channelList(pubsub, true),
     "pubsub|shardnumsub": subscriberCounts(pubsub, true),
   };
 }

@@ -9,7 +9,7 @@
  * It does not: send messages to other nodes (`node/broadcast` does), own connections (it sees only `Receiver`), or
  * guarantee delivery.
  */
-export { type PubSubClient, pubsubHandlers } from "./handlers.ts";
+export { channelList, type PubSubClient, pubsubHandlers, subscriberCounts } from "./handlers.ts";
 export {
   SUBSCRIBER_UNREAD_BYTES_MAX,
   SUBSCRIBER_UNREAD_BYTES_SOFT,

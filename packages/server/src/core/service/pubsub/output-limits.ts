@@ -110,7 +110,7 @@ export class SubscriberOutputLimits {
     const unreadBytes = this.#watched.get(subscriber)?.bytes;
     this.forget(subscriber);
     this.closed += 1;
-    const fields = { client: subscriber.id, name: subscriber.name, remote: subscriber.socket.remoteAddress };
+    const fields = { client: subscriber.publicId, name: subscriber.name, remote: subscriber.socket.remoteAddress };
     // All slow subscribers share one rate-limit key, so a thousand disconnects produce one log line with a count.
     const all = { ...fields, why, unreadBytes, closedSinceStart: this.closed };
     this.#node.warnRateLimited("slow subscriber", "a subscriber that does not read its messages was closed", all);

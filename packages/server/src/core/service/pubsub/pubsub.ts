@@ -1,5 +1,5 @@
 import { assert, Glob, keyOfMapKey, latin1, latin1Bytes, mapKeyOf } from "../../base/index.ts";
-import { type ErrorReply, err } from "../../execution/commands/index.ts";
+import { AsyncReply, type ErrorReply, err, integer, type Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage } from "./pushed-message.ts";
@@ -65,7 +65,7 @@ export class PubSub {
   constructor(node: NodeApi, outputBytes: number) {
     this.#node = node;
     this.unread = new SubscriberOutputLimits(node, outputBytes);
-    node.onPublished(({ sharded, channel, message }) => void this.#deliver(sharded, channel, message));
+    node.onPublished(({ sharded, channel, message }) => this.#deliver(sharded, channel, message));
     node.onTick((nowMs) => {
       this.unread.onTick(nowMs);
       return undefined;
@@ -76,6 +76,10 @@ export class PubSub {
 
   get channelCount(): number {
     return this.#channels.size;
+  }
+
+  get patterns(): Iterable<string> {
+    return this.#patterns.keys();
   }
 
   get patternCount(): number {
@@ -191,6 +195,14 @@ export class PubSub {
   publish(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
     this.#node.publish({ sharded, channel, message });
     return this.#deliver(sharded, channel, message);
+  }
+
+  /** Like `publish`, but the reply counts the subscriptions on all nodes. */
+  publishAndCount(sharded: boolean, channel: Uint8Array, message: Uint8Array): Reply | AsyncReply {
+    const local = this.#deliver(sharded, channel, message);
+    const reply = new AsyncReply();
+    const done = (remote: number): void => reply.complete(integer(local + remote));
+    return this.#node.peerClients.publish({ sharded, channel, message }, done) ? reply : integer(local);
   }
 
   /**

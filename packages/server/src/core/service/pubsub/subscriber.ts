@@ -14,7 +14,7 @@ export type SubscriptionKind = "channel" | "pattern" | "shardChannel";
 
 /** The connection of a subscriber. */
 export interface Receiver {
-  readonly id: number;
+  readonly publicId: number;
   readonly name: string;
   readonly resp: RespVersion;
   readonly socket: { readonly remoteAddress: string };

@@ -133,7 +133,7 @@ function setCaching([given]: readonly Uint8Array[], { tracker }: TrackingClient)
 
 /** The id that receives the invalidations: 0 for the client itself, and -1 without tracking. */
 export const redirectOf = ({ tracker }: TrackingClient): number =>
-  tracker === undefined ? -1 : (tracker.options.redirect?.id ?? 0);
+  tracker === undefined ? -1 : (tracker.options.redirect?.publicId ?? 0);
 
 function flagsOf({ options, hasCachingForNext, isRedirectBroken }: Tracker): string[] {
   const { mode, isNoLoop } = options;

@@ -84,7 +84,7 @@ export class Tracker {
     const { redirect = client } = this.options;
     if (redirect.closed) {
       this.isRedirectBroken = true;
-      return this.#send(client, new PushedMessage("tracking-redir-broken", integer(redirect.id)));
+      return this.#send(client, new PushedMessage("tracking-redir-broken", integer(redirect.publicId)));
     }
     const names = keys === undefined ? NIL : array(keys.map((key) => bulk(latin1Bytes(key))));
     if (redirect.resp === 3) return this.#send(redirect, new PushedMessage("invalidate", names));

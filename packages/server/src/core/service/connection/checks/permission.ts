@@ -125,7 +125,7 @@ const NAME_SHOWN_BYTES_MAX = 64;
 
 type LoggedDenial = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
 
-function logDenial({ id, socket, name }: Client, shared: SharedState, denial: LoggedDenial): void {
-  const client = `id=${id} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
+function logDenial({ publicId, socket, name }: Client, shared: SharedState, denial: LoggedDenial): void {
+  const client = `id=${publicId} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
   shared.access.log.add({ ...denial, client }, shared.serverInfo.wallMs());
 }

@@ -74,7 +74,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     ["server", bulkText("redis")],
     ["version", bulkText(REDIS_COMPATIBLE_VERSION)],
     ["proto", integer(version)],
-    ["id", integer(client.id)],
+    ["id", integer(client.publicId)],
     ["mode", bulkText(modeFor(client, shared.serverInfo))],
     ["role", bulkText("master")],
     ["modules", MODULE_LIST],

@@ -21,7 +21,11 @@ export const clientTypeOf = ({ subscriber }: Client): ClientType =>
 type Test = (client: Client) => boolean;
 
 /** Returns the clients that match the filters of `CLIENT KILL ID 5 TYPE normal SKIPME no ...`, or an error. */
-export function clientsMatching(args: readonly Uint8Array[], self: Client, shared: SharedState): Client[] | Reply {
+export function clientsMatching(
+  args: readonly Uint8Array[],
+  self: Client | undefined,
+  shared: SharedState,
+): Client[] | Reply {
   const tests: Test[] = [];
   let skipMe = true;
   for (let at = 0; at < args.length; at += 2) {
@@ -47,7 +51,7 @@ function testOf(option: string, value: Uint8Array, { access, serverInfo }: Share
   switch (option) {
     case "id": {
       if (!/^\d{1,15}$/.test(text) || Number(text) === 0) return err("client-id should be greater than 0");
-      return ({ id }) => id === Number(text);
+      return ({ publicId }) => publicId === Number(text);
     }
     case "addr":
       return ({ socket }) => socket.remoteAddress === text;

@@ -27,6 +27,7 @@ import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 /** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
 export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;
 
+export const NO_SUCH_CLIENT: Reply = err("No such client");
 const UNBLOCKED = errorReply("UNBLOCKED", "client unblocked via CLIENT UNBLOCK");
 
 /** The memory of an open connection apart from its buffers: the connection, parser, writer and socket objects. */
@@ -66,7 +67,7 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     usage.waitingBytes +
     pendingBytes;
   const fields: readonly (readonly [string, string | number])[] = [
-    ["id", client.id],
+    ["id", client.publicId],
     ["addr", client.socket.remoteAddress],
     ["laddr", client.socket.localAddress],
     ["fd", -1],
@@ -99,7 +100,7 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(" ");
 }
 
-function list([option, ...values]: readonly Uint8Array[], shared: SharedState): Reply {
+export function list([option, ...values]: readonly Uint8Array[], shared: SharedState): Reply {
   let shown = [...shared.all];
   if (option !== undefined) {
     const [first] = values;
@@ -114,7 +115,7 @@ function list([option, ...values]: readonly Uint8Array[], shared: SharedState): 
         if (id === undefined) return err("Invalid client ID");
         ids.add(Number(id));
       }
-      shown = shown.filter(({ id }) => ids.has(id));
+      shown = shown.filter(({ publicId }) => ids.has(publicId));
     } else {
       return SYNTAX_ERROR;
     }
@@ -135,13 +136,13 @@ function setInfo(args: readonly Uint8Array[], client: Client): Reply {
 }
 
 /** The old form has one argument, an address. The new form has pairs of an option and its value. */
-function kill(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
+export function kill(args: readonly Uint8Array[], client: Client | undefined, shared: SharedState): Reply {
   const old = args.length === 1;
   const chosen = old
     ? [...shared.all].filter(({ socket }) => socket.remoteAddress === latin1(args[0] as Uint8Array))
     : clientsMatching(args, client, shared);
   if (!Array.isArray(chosen)) return chosen;
-  if (old && chosen.length === 0) return err("No such client");
+  if (old && chosen.length === 0) return NO_SUCH_CLIENT;
   for (const each of chosen) {
     // A client that kills itself gets the reply first.
     if (each === client) each.closeAfterReplies();
@@ -150,7 +151,7 @@ function kill(args: readonly Uint8Array[], client: Client, shared: SharedState):
   return old ? OK : integer(chosen.length);
 }
 
-function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState): Reply {
+export function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState): Reply {
   if (rest.length > 0) return wrongForm("CLIENT", "pause");
   const kind = mode === undefined ? "all" : word(mode);
   if (kind !== "all" && kind !== "write") return err("CLIENT PAUSE mode must be WRITE or ALL");
@@ -178,14 +179,14 @@ function reply([mode]: readonly Uint8Array[], { replies }: Client): Reply {
   }
 }
 
-function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: SharedState): Reply {
+export function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: SharedState): Reply {
   if (rest.length > 0) return wrongForm("CLIENT", "unblock");
   if (reason !== undefined && !/^(timeout|error)$/.test(word(reason))) {
     return err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   }
   const id = parseInt64(given as Uint8Array);
   if (id === undefined) return NOT_AN_INTEGER;
-  const waiting = [...all].find((client) => client.id === Number(id))?.blockedBy;
+  const waiting = [...all].find((client) => client.publicId === Number(id))?.blockedBy;
   if (waiting === undefined) return ZERO;
   waiting.unblock?.(reason !== undefined && word(reason) === "error" ? UNBLOCKED : undefined);
   return ONE;
@@ -197,7 +198,7 @@ const onOff = ([mode]: readonly Uint8Array[]): Reply =>
 export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   "client|capa": () => OK,
   "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),
-  "client|id": (_, { id }) => integer(id),
+  "client|id": (_, { publicId }) => integer(publicId),
   "client|info": (_, client) => verbatim(`${describe(client, shared)}\n`),
   "client|kill": (args, client) => kill(args, client, shared),
   "client|list": (args) => list(args, shared),

@@ -6,7 +6,7 @@
  * Invariants
  * - Every command without an opcode has a handler, or the node does not start.
  * - A handler that cannot reply immediately returns an `AsyncReply`, and its command is declared with `repliesAsync`.
- *   INFO is not declared so, because it is allowed in a transaction. It checks `isInExec` instead.
+ *   INFO, PUBLISH and the commands in `all-nodes-commands.ts` check `isInExec` instead.
  *
  * It does not: know about transactions, or decide when a command may run.
  */

@@ -15,6 +15,7 @@ import { trackingHandlers } from "../../tracking/index.ts";
 import { subcommandOrArityError } from "../checks/index.ts";
 import { PendingLocalCommand } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
+import { AllNodes } from "./all-nodes.ts";
 import { authHandlers } from "./auth.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
@@ -51,8 +52,11 @@ export class LocalCommands {
       ...keyspace,
       ...clusterCheckHandlers(admin, keyspace),
     });
+    // A node answers its peers whatever its own mode is.
+    const allNodes = new AllNodes(shared);
     if (serverInfo.respPortMode === "single")
-      for (const [spec, handler] of handlers) handlers.set(spec, hidingCluster(spec, handler));
+      for (const [spec, handler] of handlers)
+        handlers.set(spec, allNodes.extend(spec.name, hidingCluster(spec, handler)));
     this.#handlers = handlers;
   }
 

@@ -26,6 +26,7 @@ export type { ClientSocket } from "./client-socket.ts";
 export { EscalatedRequests } from "./escalated-requests.ts";
 export {
   InFlightRequest,
+  QueuedReply,
   type RequestOwner,
   SEVERAL_SHARDS,
   spansShards,

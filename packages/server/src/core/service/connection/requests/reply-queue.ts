@@ -153,7 +153,7 @@ export class ReplyQueue {
    * Encodes a request's reply, and the later replies that were waiting for it. Returns false, and encodes nothing, if
    * an earlier reply is still missing.
    */
-  complete(request: InFlightRequest): boolean {
+  complete(request: QueuedReply): boolean {
     if (request !== this.#first) {
       this.#countWaiting(request.reply as Reply, 1);
       return false;

@@ -10,6 +10,7 @@ import {
   type RespVersion,
 } from "../../../execution/resp/index.ts";
 import type { PipelineOrder } from "../../../replication/cluster/index.ts";
+import { type ServerInfo, seesSingleServer } from "../../admin/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import { type CommandTimer, LOWER_CASE, type Spelling } from "../../statistics/index.ts";
 import type { Tracker, TrackingClient } from "../../tracking/index.ts";
@@ -68,6 +69,8 @@ export interface ClientUsage {
  */
 export abstract class Client implements RequestOwner, PubSubClient, TrackingClient {
   readonly id: number;
+  /** The id that clients see. `id` stays a small integer, which requests can carry without an allocation. */
+  readonly publicId: number;
   /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
   /** The client connected to the cluster port, where `redirect` is the default. */
@@ -123,6 +126,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   readonly order: ShardOrder = new ShardOrder();
   readonly requests: RequestCounts;
   readonly replies: ReplyQueue;
+  readonly #seesSingleServer: boolean;
   #user: User | undefined;
 
   constructor(
@@ -131,6 +135,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     redirect: boolean,
     shared: {
       requestsInFlight: number;
+      readonly publicIdOffset: number;
+      readonly serverInfo: ServerInfo;
       readonly node: LimitsSource;
       readonly replyMemory: ReplyMemory;
       readonly timer: CommandTimer;
@@ -146,6 +152,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.socket = socket;
     this.redirect = redirect;
     this.isOnClusterPort = redirect;
+    this.publicId = shared.publicIdOffset + id;
+    this.#seesSingleServer = seesSingleServer(this, shared.serverInfo);
     this.openedMs = openedMs;
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
@@ -162,6 +170,10 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
    */
   get allowStale(): boolean {
     return this.isReadOnly && this.tracker?.tracksCommand !== true && this.transaction?.hasWatchOnLeader !== true;
+  }
+
+  get countsAllNodes(): boolean {
+    return this.#seesSingleServer && !this.isInExec;
   }
 
   get resp(): RespVersion {

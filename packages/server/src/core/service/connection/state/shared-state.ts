@@ -59,6 +59,11 @@ export class SharedState {
   readonly commandEvents: CommandEvents;
   readonly dispatcher: Dispatcher;
   readonly serverInfo: ServerInfo;
+  /**
+   * With `respPortMode: single`, a client's id must not name another client on another node. Each process therefore
+   * counts from a random 48-bit number.
+   */
+  readonly publicIdOffset: number;
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
@@ -92,6 +97,10 @@ export class SharedState {
     this.node = node;
     this.commandEvents = new CommandEvents(node);
     this.serverInfo = serverInfo;
+    this.publicIdOffset =
+      serverInfo.respPortMode === "single"
+        ? serverInfo.secrets.randomBytes(6).reduce((sum, byte) => sum * 256 + byte, 0)
+        : 0;
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
@@ -129,8 +138,8 @@ export class SharedState {
     return this.clients.values();
   }
 
-  clientById(id: number): Client | undefined {
-    return this.clients.get(id);
+  clientById(publicId: number): Client | undefined {
+    return this.clients.get(publicId - this.publicIdOffset);
   }
 
   remove(client: Client): void {

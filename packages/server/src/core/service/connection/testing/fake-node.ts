@@ -371,6 +371,17 @@ export class FakeNode implements NodeApi {
     },
   };
 
+  readonly peerClients: NodeApi["peerClients"] = {
+    mayPipeline: true,
+    answerWith: () => {},
+    obstacle: () => undefined,
+    ask: () => false,
+    publish: (published) => {
+      this.publish(published);
+      return false;
+    },
+  };
+
   publish({ sharded, channel, message }: Published): void {
     this.published.push({ sharded, channel: latin1(channel), message: latin1(message) });
   }

@@ -1,0 +1,158 @@
+import { type NodeId, rulesAt } from "../base/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
+import type { CurrentMap } from "../replication/cluster/index.ts";
+import {
+  encodePublished,
+  encodeQuery,
+  MessageTag,
+  type Published,
+  type QueryMessage,
+} from "../replication/messages/index.ts";
+import type { Upgrade } from "../replication/upgrade/index.ts";
+import type { Broadcast } from "./broadcast.ts";
+import { QUERY_REPLY_BYTES_MAX } from "./peer-queries.ts";
+import type { UniqueNumbers } from "./unique-numbers.ts";
+
+const MIB = 1024 * 1024;
+
+/** The link to a host that has vanished goes down before this time, so such a host fails no query. */
+export const CLIENT_QUERY_MS_MAX = 7_000;
+/** A node that takes longer is not waited for again until it replies, so a hanging node delays publishers only once. */
+const PUBLISH_COUNT_MS_MAX = 1_000;
+/** While more than this awaits its counts, each connection has only one PUBLISH in flight. */
+const PUBLISH_IN_FLIGHT_BYTES_MAX = 4 * MIB;
+const PUBLISH_OVERHEAD_BYTES = 512;
+
+/** `silent` has the nodes that are still connected, but have not replied in time. */
+type Completion = (answers: readonly unknown[], silent: ReadonlySet<NodeId>) => void;
+
+interface Round {
+  readonly awaited: Set<NodeId>;
+  readonly answers: unknown[];
+  readonly untilMs: number;
+  readonly done: Completion;
+}
+
+interface PeerClientsDependencies {
+  readonly self: NodeId;
+  readonly env: Pick<Env, "requestIteration" | "monotonicMs">;
+  readonly links: Pick<PeerLinks, "send" | "isUp">;
+  readonly map: CurrentMap;
+  readonly upgrade: Pick<Upgrade, "levelOf">;
+  readonly numbers: Pick<UniqueNumbers, "next">;
+  readonly broadcast: Broadcast;
+}
+
+export type PeerClientsApi = Pick<PeerClients, "answerWith" | "obstacle" | "ask" | "publish" | "mayPipeline">;
+
+/**
+ * Asks all other nodes about their clients, for `respPortMode: single`. A node without a link is left out: it has
+ * usually stopped, and in any case its subscribers get no messages from here.
+ */
+export class PeerClients {
+  readonly #deps: PeerClientsDependencies;
+  readonly #rounds = new Map<number, Round>();
+  readonly #late = new Set<NodeId>();
+  #publishBytes = 0;
+  /** A node that is still starting has no clients, and replies null. */
+  #answer: (query: unknown) => unknown = () => null;
+
+  constructor(deps: PeerClientsDependencies) {
+    this.#deps = deps;
+  }
+
+  answerWith(answer: (query: unknown) => unknown): void {
+    this.#answer = answer;
+  }
+
+  /** Returns the reason why `ask` would miss clients, if there is one. */
+  obstacle(): string | undefined {
+    const { nodes } = this.#deps.map.current;
+    const peers = this.#connectedPeers();
+    if (2 * (peers.length + 1) < nodes.size) return `this node reaches only ${peers.length + 1} of ${nodes.size} nodes`;
+    const older = peers.find((node) => !this.#canAnswer(node));
+    return older && `node ${nodes.get(older)?.name} has just connected, or runs a release before 0.6.0`;
+  }
+
+  /** Sends a JSON value to the peers. Returns false, and never calls `done`, if there is no peer to wait for. */
+  ask(query: unknown, done: Completion): boolean {
+    const { numbers, links, env } = this.#deps;
+    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node));
+    const id = numbers.next();
+    const message = encodeQuery(MessageTag.clientQuery, { id, body: query });
+    for (const node of peers) links.send(node, message, QUERY_REPLY_BYTES_MAX);
+    env.requestIteration();
+    return this.#await(id, peers, CLIENT_QUERY_MS_MAX, done);
+  }
+
+  get mayPipeline(): boolean {
+    return this.#publishBytes < PUBLISH_IN_FLIGHT_BYTES_MAX;
+  }
+
+  /** Publishes a message, and counts the deliveries that the peers confirm. The result is like that of `ask`. */
+  publish(published: Published, done: (deliveries: number) => void): boolean {
+    const id = this.#deps.numbers.next();
+    const counted = encodePublished(published, id);
+    this.#deps.broadcast.publish(published, (node) => (this.#canAnswer(node) ? counted : undefined));
+    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node) && !this.#late.has(node));
+    const bytes = counted.length + PUBLISH_OVERHEAD_BYTES;
+    if (peers.length > 0) this.#publishBytes += bytes;
+    return this.#await(id, peers, PUBLISH_COUNT_MS_MAX, (counts) => {
+      this.#publishBytes -= bytes;
+      done(counts.reduce<number>((sum, count) => sum + Number(count), 0));
+    });
+  }
+
+  onQuery(from: NodeId, { id, body }: QueryMessage): void {
+    this.#reply(from, id, this.#answer(body));
+  }
+
+  onPublished(from: NodeId, id: number, published: Published): void {
+    this.#reply(from, id, this.#deps.broadcast.receive(published));
+  }
+
+  onReply(from: NodeId, { id, body }: QueryMessage): void {
+    this.#late.delete(from);
+    const round = this.#rounds.get(id);
+    if (round?.awaited.delete(from) !== true) return;
+    if (body !== null) round.answers.push(body);
+    if (round.awaited.size === 0) this.#end(id, round);
+  }
+
+  linkDown(node: NodeId): void {
+    this.#late.delete(node);
+    for (const id of this.#rounds.keys()) this.onReply(node, { id, body: null });
+  }
+
+  tick(nowMs: number): void {
+    for (const [id, round] of this.#rounds) if (nowMs >= round.untilMs) this.#end(id, round);
+  }
+
+  #reply(to: NodeId, id: number, body: unknown): void {
+    const reply = encodeQuery(MessageTag.clientReply, { id, body });
+    if (reply.length <= QUERY_REPLY_BYTES_MAX) this.#deps.links.send(to, reply, QUERY_REPLY_BYTES_MAX);
+    else this.#reply(to, id, { error: `a node's reply exceeds ${QUERY_REPLY_BYTES_MAX} bytes; ask for less` });
+  }
+
+  #await(id: number, peers: readonly NodeId[], msMax: number, done: Completion): boolean {
+    if (peers.length === 0) return false;
+    this.#rounds.set(id, { awaited: new Set(peers), answers: [], untilMs: this.#deps.env.monotonicMs() + msMax, done });
+    return true;
+  }
+
+  #end(id: number, { awaited, answers, done }: Round): void {
+    this.#rounds.delete(id);
+    for (const node of awaited) this.#late.add(node);
+    done(answers, awaited);
+  }
+
+  #connectedPeers(): NodeId[] {
+    const { self, map, links } = this.#deps;
+    return [...map.current.nodes.keys()].filter((node) => node !== self && links.isUp(node));
+  }
+
+  #canAnswer(node: NodeId): boolean {
+    const level = this.#deps.upgrade.levelOf(node);
+    return level !== undefined && rulesAt(level).answersClientQueries;
+  }
+}

@@ -1,0 +1,43 @@
+import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type PendingLocalCommand, QueuedReply } from "./requests/index.ts";
+import { type Client, PUBLISHES, type SharedState } from "./state/index.ts";
+
+/**
+ * One connection's PUBLISH commands that wait for the other nodes' counts. Their messages are already sent, so unlike
+ * other local commands they let later commands start. Otherwise a pipeline would take one round trip per message.
+ */
+export class PendingPublishes {
+  readonly #client: Client;
+  readonly #shared: SharedState;
+  #count = 0;
+
+  constructor(client: Client, shared: SharedState) {
+    this.#client = client;
+    this.#shared = shared;
+  }
+
+  /** Whether a local command may start although earlier replies are missing. It must not overtake a write. */
+  allows({ name }: CommandSpec): boolean {
+    const areAllPublishes = this.#count === this.#client.replies.length;
+    return areAllPublishes && PUBLISHES.has(name) && this.#shared.node.peerClients.mayPipeline;
+  }
+
+  /** Queues the command's reply. Returns false, and does nothing, if the command does not publish. */
+  add({ asyncReply, command, fromUs }: PendingLocalCommand): boolean {
+    if (!PUBLISHES.has(command.spec.name)) return false;
+    const { timer, node } = this.#shared;
+    const item = new QueuedReply(undefined);
+    this.#client.replies.enqueue(item);
+    this.#count += 1;
+    asyncReply.await((reply) => {
+      this.#count -= 1;
+      timer.completedLocally(command, reply, timer.sinceUs(fromUs));
+      if (this.#client.closed) return;
+      item.reply = reply;
+      this.#client.replies.complete(item);
+      this.#client.wake();
+      node.requestIteration();
+    });
+    return true;
+  }
+}
