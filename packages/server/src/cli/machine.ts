@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { AGENT_PORT_DEFAULT } from "../daemon/agent/index.ts";
 import { settingNames } from "../daemon/settings/index.ts";
-import { EXIT } from "../terminal/exit-codes.ts";
 import { registerAgentCommands } from "./agent/commands.ts";
 import type { RunAgentOptions } from "./agent/run-agent.ts";
 import { runSubcommand } from "./exit.ts";
@@ -17,8 +16,6 @@ export function register(program: Command): void {
   const machine = program
     .command("machine")
     .description("run the host agent, which keeps the nodes on this host running, or send a request to host agents")
-    // Without this, commander would parse the options after a subcommand as options of the agent.
-    .enablePositionalOptions()
     .option("--storage <path>", "directory for the nodes' data, with a subdirectory per cluster (required)")
     .option("--host <host>", "address to listen on; 0.0.0.0 for all addresses", "127.0.0.1")
     .option("--port <number>", "port to listen on; 0 picks a free port", integerIn(0, 65_535), AGENT_PORT_DEFAULT)
@@ -35,10 +32,5 @@ export function register(program: Command): void {
       return runAgent({ ...options, storage }, settingsOf("machine", options));
     }),
   );
-  // The agent's label would swallow this typo, and the request would go to the default agent instead of the named one.
-  machine.hook("preSubcommand", () => {
-    if (machine.getOptionValue("machine") !== undefined)
-      machine.error("error: unknown option '--machine'\n(Did you mean --machines?)", { exitCode: EXIT.error });
-  });
   registerAgentCommands(machine);
 }

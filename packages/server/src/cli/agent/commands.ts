@@ -65,11 +65,7 @@ export function registerAgentCommands(machine: Command): void {
   );
   onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart, (command) =>
     addAdminOptions(addMachinesOption(command)),
-  ).hook("preAction", (command) => {
-    // The agent's own --host takes the value. Without --http-port it is not needed, because the agents know the address.
-    if (command.getOptionValue("httpPort") !== undefined)
-      command.setOptionValue("host", machine.getOptionValue("host"));
-  });
+  );
   verb("readdress", "restart a cluster's nodes with the new addresses of their hosts, given by --machines")
     .argument("<cluster>", "a cluster such as demo")
     .action((location: string, options: AgentOptions) =>

@@ -32,8 +32,7 @@ export function addTlsOptions(command: Command, side?: Side): Command {
     const alias = connectionOption(`tls-${name} <file>`, help, side).hideHelp();
     command.addOption(option).addOption(alias);
     command.hook("preAction", () => {
-      // `sherd machine` is itself a server, and takes the option away from its subcommands.
-      const file: unknown = command.optsWithGlobals()[alias.attributeName()];
+      const file: unknown = command.getOptionValue(alias.attributeName());
       if (file !== undefined) command.setOptionValueWithSource(option.attributeName(), file, "cli");
     });
   }

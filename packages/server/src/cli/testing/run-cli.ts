@@ -2,6 +2,7 @@
 import { Command, CommanderError } from "commander";
 import { vi } from "vitest";
 import { EXIT } from "../../terminal/exit-codes.ts";
+import { checkUnusedOptions } from "../options/unused-options.ts";
 
 export interface CliResult {
   readonly code: number;
@@ -25,7 +26,7 @@ export async function runCli(register: (program: Command) => void, args: readonl
   try {
     const program = new Command("sherd").exitOverride();
     register(program);
-    await program.parseAsync(args, { from: "user" });
+    await checkUnusedOptions(program).parseAsync(args, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     process.exitCode = EXIT.error;
