@@ -65,6 +65,11 @@ test("the chart passes Helm's linter, and rejects values that cannot work", asyn
   expect(ServiceMonitor?.spec).toMatchObject({ endpoints: [{ tlsConfig }] });
 });
 
+test("the nodes listen on IPv6 and IPv4", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  expect((await render(...SECURE))["ConfigMap"]?.data?.["sherd.yaml"]).toMatch(/^listen: ['"]::['"]$/m);
+});
+
 test("more pods and `bootstrap.done` restart no pod", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
   const [before, after] = [await render(...SECURE), await render(...SECURE, "replicaCount=9", "bootstrap.done=true")];

@@ -1,8 +1,6 @@
 #!/usr/bin/env node
 // This file is CommonJS, because libuv sizes its thread pool at the first use, and loading an ES module is such a use.
-// With the default of four threads, WAL writes would queue behind other file operations. Reads from a slow disk
-// take up to 32 threads (platform/thread-pool.ts).
-process.env.UV_THREADPOOL_SIZE ??= "48";
+require("./environment.cjs");
 
 // V8 may drop or change any flag, so later versions of Node get none here. The compilers keep their defaults in all
 // versions, because no other setting has warmed a node up faster (docs/inside/speed.md).

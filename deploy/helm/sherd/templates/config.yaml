@@ -11,7 +11,7 @@
 {{- $_ := set $cluster "nodes" $nodes -}}
 {{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
 
-{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "0.0.0.0" "insecure" .Values.insecure -}}
+{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "::" "insecure" .Values.insecure -}}
 {{- $consoleHosts := list (include "sherd.service" .) (join "," .Values.settings.consoleHosts) | compact | join "," -}}
 {{- if .Values.tls.existingSecret -}}
 {{- $_ := merge $settings (dict "peerTlsCert" "/etc/sherd-tls/tls.crt" "peerTlsKey" "/etc/sherd-tls/tls.key" "peerTlsCa" "/etc/sherd-tls/ca.crt") -}}

@@ -126,7 +126,7 @@ test.each([
 });
 
 test("a directory without a running cluster is refused", async () => {
-  const { code, err } = await bench("--failover", "--data", "/nonexistent");
+  const { code, err } = await runCli(register, ["bench", "--failover", "--data", "/nonexistent"]);
   expect(err).toMatch(/^SHERD_LOCAL_CLUSTER: \/nonexistent: ENOENT/);
   expect(code).toBe(2);
 });

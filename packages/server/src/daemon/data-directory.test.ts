@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -32,4 +32,24 @@ test("a node that joins as a new member keeps nothing of its attempt to bootstra
   directory.recordAdmission(clusterId("b".repeat(40)));
   await directory.release();
   expect(leftovers.filter((path) => existsSync(path))).toEqual([]);
+});
+
+test.each(["", "log", "store"])("an unreadable lost+found in DATA/%s is accepted and kept", async (folder) => {
+  const path = mkdtempSync(join(tmpdir(), "sherd-"));
+  const found = join(path, folder, "lost+found");
+  const user = process.geteuid?.() ?? 0;
+  onTestFinished(() => {
+    process.seteuid?.(user);
+    chmodSync(found, 0o700);
+    rmSync(path, { recursive: true });
+  });
+  // Root could read it.
+  chmodSync(path, 0o777);
+  process.seteuid?.(user || 65_534);
+  mkdirSync(found, { recursive: true });
+  chmodSync(found, 0);
+  const directory = await openDataDirectory(path, FILE, "a");
+  directory.recordAdmission(clusterId("b".repeat(40)));
+  await directory.release();
+  expect(existsSync(found)).toBe(true);
 });

@@ -1,9 +1,9 @@
 import { accessSync, constants, existsSync, readdirSync, rmSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
 import { PEERS_FILE } from "../core/transport/index.ts";
-import { lockDirectory } from "../platform/disk/index.ts";
+import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { ensureDirectory, syncDirectory, writeFileDurably } from "./durable-file.ts";
@@ -112,7 +112,8 @@ export async function openDataDirectory(
 function discardBootstrapAttempt(path: string): void {
   const { log, store } = dataPaths(path);
   for (const directory of [log, store]) {
-    for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true });
+    for (const name of readdirSync(directory))
+      if (!belongsToVolume(name)) rmSync(join(directory, name), { recursive: true });
     syncDirectory(directory);
   }
   rmSync(join(path, PEERS_FILE), { force: true });
@@ -123,16 +124,17 @@ function discardBootstrapAttempt(path: string): void {
  * up front, because the write-ahead log and the engine would report them as disk failures. A file that is only read, or
  * replaced by a rename, needs only read permission.
  */
-function checkAccess(path: string): void {
-  if (!existsSync(path)) return;
-  accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
-  for (const entry of readdirSync(path, { withFileTypes: true, recursive: true })) {
-    const folder = relative(path, entry.parentPath);
-    // Stale lock sockets are deleted regardless of their owner.
-    if (folder === LOCK_DIRECTORY) continue;
+function checkAccess(path: string, folder = ""): void {
+  const directory = join(path, folder);
+  if (!existsSync(directory)) return;
+  accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
+  // Stale lock sockets are deleted regardless of their owner.
+  if (folder === LOCK_DIRECTORY) return;
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    if (belongsToVolume(entry.name)) continue;
     const written = folder === "log" || folder === "logs" || entry.name === "LOCK";
-    const wanted = entry.isDirectory() ? constants.W_OK | constants.X_OK : written ? constants.W_OK : 0;
-    accessSync(join(entry.parentPath, entry.name), constants.R_OK | wanted);
+    if (entry.isDirectory()) checkAccess(path, join(folder, entry.name));
+    else accessSync(join(directory, entry.name), constants.R_OK | (written ? constants.W_OK : 0));
   }
 }
 

@@ -1,6 +1,5 @@
-import { totalmem } from "node:os";
 import { MEMORY_BUDGET_BYTES_MIN, type MemoryBudget, memoryBudget } from "../core/base/index.ts";
-import { type AvailableMemory, availableMemory } from "../platform/memory.ts";
+import { type AvailableMemory, availableMemory, sharedMemoryBytes } from "../platform/memory.ts";
 
 const MIB = 1024 * 1024;
 /** A container's limit also covers the supervisor and the kernel's page cache for the node's files. */
@@ -26,7 +25,7 @@ export function defaultMemoryMib(
  * limit of a container or service is taken to be the node's own.
  */
 export function defaultBudgetOnMachine(nodes: number, cacheMib: number | undefined): MemoryBudget {
-  const shareMib = defaultMemoryMib(nodes, cacheMib, { bytes: totalmem(), isLimit: false });
+  const shareMib = defaultMemoryMib(nodes, cacheMib, { bytes: sharedMemoryBytes(), isLimit: false });
   const totalMib = Math.min(shareMib, defaultMemoryMib(1, cacheMib));
   return memoryBudget(totalMib * MIB, cacheMib === undefined ? undefined : cacheMib * MIB);
 }

@@ -1,6 +1,7 @@
-import type { BudgetUse } from "../core/base/index.ts";
+import { type BudgetUse, RateLimitedLog } from "../core/base/index.ts";
 import type { FullCompactionControl } from "../core/env/index.ts";
 import type { Node } from "../core/node/index.ts";
+import { CONNECTIONS_MAX } from "../core/service/admin/index.ts";
 import { Connections } from "../core/service/connection/index.ts";
 import { type EventLog } from "../core/service/event-log/index.ts";
 import {
@@ -12,10 +13,12 @@ import {
   MetricsEndpoint,
   nodeTransfers,
   processServerInfo,
+  SocketLimit,
   startGrpc,
   startHttp,
   startResp,
 } from "../front/index.ts";
+import { AMPLE_OPEN_FILES, descriptorShares } from "../platform/descriptors.ts";
 import { openConsole } from "./console/index.ts";
 import { EventCollector } from "./event-log/index.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -44,6 +47,27 @@ function grpcOptions(
   };
 }
 
+/** Fits the connections into the limit on open files. */
+function connectionLimits({ logger }: NodeConfig) {
+  const { clients, refusals, http } = descriptorShares();
+  if (clients < CONNECTIONS_MAX) {
+    logger.warn(
+      { component: "front" },
+      `the limit on open files lowers maxclients to ${clients}; raise it to ${AMPLE_OPEN_FILES} with ulimit -n or LimitNOFILE`,
+    );
+  }
+  const failures = new RateLimitedLog({
+    log: (_, text, fields) => logger.warn({ component: "front", ...fields }, text),
+  });
+  return {
+    clientsMax: Math.min(clients, CONNECTIONS_MAX),
+    socketLimit: new SocketLimit(clients, refusals),
+    httpLimit: new SocketLimit(http, 0),
+    onError: ({ message: error }: Error): void =>
+      failures.log(performance.now(), "warn", error, "a connection could not be accepted", { error }),
+  };
+}
+
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
 export async function openFronts(
   config: NodeConfig,
@@ -54,9 +78,9 @@ export async function openFronts(
   controlFullCompaction: FullCompactionControl,
 ): Promise<Fronts> {
   const { addresses, logger, budget } = config;
-  const onError = (error: Error): void =>
-    logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
-  const at = (port: number): ListenOptions => ({ host: config.listenHost, port, onError, tls: tls.clients });
+  const { clientsMax, socketLimit, httpLimit, onError } = connectionLimits(config);
+  const common = { host: config.listenHost, onError, tls: tls.clients, socketLimit };
+  const at = (port: number): ListenOptions => ({ ...common, port });
   const facts = processServerInfo(VERSION, {
     directory: config.dataDirectory,
     debugCommand: config.debugCommand ?? "no",
@@ -64,11 +88,13 @@ export async function openFronts(
   const transfers = nodeTransfers({
     connections: () => connections,
     tls: tls.clients,
+    socketLimit,
     onExportFailed: (error) => logger.warn({ component: "front", error }, "the export for SYNC failed"),
   });
   const events = new EventCollector(node, node.components.queries, eventLog);
   const connections: Connections = new Connections(node, {
     ...facts,
+    clientsMax,
     transfers,
     controlFullCompaction,
     readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
@@ -99,6 +125,7 @@ export async function openFronts(
     open.push(
       await startHttp(node, {
         ...at(addresses.httpPort),
+        socketLimit: httpLimit,
         metrics,
         access,
         traffic: () => ({ commands: connections.commands, minutes: browserConsole.history.minutes }),

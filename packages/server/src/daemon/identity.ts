@@ -23,6 +23,7 @@ import {
   OUTDATED,
   type RecordedLevels,
 } from "../core/replication/cluster/index.ts";
+import { belongsToVolume } from "../platform/disk/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";
@@ -119,14 +120,14 @@ export const isBootstrapped = (path: string): boolean => nodeFs.existsSync(join(
 export function checkForeign(path: string, fs: FileSystem = nodeFs): void {
   if (!fs.existsSync(path) || fs.existsSync(join(path, IDENTITY_FILE))) return;
   const ours = new Set(["log", "store", "logs", LOCK_DIRECTORY, IDENTITY_FILE + TEMP_SUFFIX]);
-  const foreign = fs.readdirSync(path).filter((name) => !ours.has(name));
+  const foreign = fs.readdirSync(path).filter((name) => !ours.has(name) && !belongsToVolume(name));
   if (foreign.length > 0) {
     throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${path} has no ${IDENTITY_FILE}, but contains ${foreign[0]}.`);
   }
   // The identity is written first, so data without it means that the file was lost or was not copied.
   for (const part of ["log", "store"]) {
     const inside = join(path, part);
-    if (fs.existsSync(inside) && fs.readdirSync(inside).length > 0) {
+    if (fs.existsSync(inside) && !fs.readdirSync(inside).every(belongsToVolume)) {
       throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${inside} contains files, but ${path} has no ${IDENTITY_FILE}.`);
     }
   }

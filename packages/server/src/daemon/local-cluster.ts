@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { decodeMap, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
-import { lockDirectory } from "../platform/disk/index.ts";
+import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
@@ -86,7 +86,7 @@ function checkForeign(data: string): void {
   if (!existsSync(data) || existsSync(join(data, CLUSTER_FILE))) return;
   const ours = (name: string): boolean =>
     name === LOCK_DIRECTORY || name === CLUSTER_FILE + TEMP_SUFFIX || isMembershipMarker(name);
-  const foreign = readdirSync(data).filter((name) => !ours(name));
+  const foreign = readdirSync(data).filter((name) => !ours(name) && !belongsToVolume(name));
   if (foreign.length === 0) return;
   throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but contains ${foreign[0]}.`);
 }

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { Server } from "node:net";
 import { tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -200,7 +201,7 @@ test("a node starts from a file with more nodes than the limit for seeds", async
   const nodes = Array.from({ length: NODES_MAX }, (_, at) => ({ name: `n${at}`, host: `10.0.0.${at}` }));
   const file = { cluster: "e".repeat(40), shards: 5, replicas: 3, nodes };
   writeFileSync(join(root, "cluster.json"), formatClusterFile(checkClusterFile(file, "test")));
-  await run({ name: "n7", seeds: ["10.0.1.1:7100"] });
+  await run({ name: "n7", listenHost: "127.0.0.1", seeds: ["10.0.1.1:7100"] });
   expect(config?.seeds).toHaveLength(SEEDS_MAX);
   expect(config?.seeds[0]).toBe("10.0.1.1:7100");
 });
@@ -316,6 +317,27 @@ test.each([
   await run({}, () => Promise.reject(error));
   expect(await host.ended).toBe(code);
   expect(log()).toContain(error.message);
+});
+
+/** Makes the next attempt to listen fail, as it does on a host in that state. */
+const failListening = (code: string) =>
+  vi.spyOn(Server.prototype, "listen").mockImplementationOnce(function (this: Server) {
+    this.emit("error", Object.assign(new Error(code), { code }));
+    return this;
+  });
+
+test.each(["EADDRNOTAVAIL", "ENOTFOUND", "EAI_AGAIN"])("%s allows a restart, and counts no boot", async (code) => {
+  using _ = failListening(code);
+  await run();
+  expect(config).toBeUndefined();
+  expect(await host.ended).toBe(1);
+  expect(existsSync(join(root, options({}).name))).toBe(false);
+});
+
+test("without IPv6, listening on all addresses uses IPv4", async () => {
+  using _ = failListening("EAFNOSUPPORT");
+  await run({ listenHost: "::" });
+  expect(config?.listenHost).toBe("0.0.0.0");
 });
 
 test("a rejection before the log is open exits with EXIT_REFUSED", async () => {

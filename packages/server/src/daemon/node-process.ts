@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type MemoryBudget, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
+import { threadPoolWarning } from "../platform/thread-pool.ts";
 import {
   addressesOf,
   type ClusterFile,
@@ -23,7 +24,7 @@ import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits
 import { membershipMarkerPath } from "./membership-marker.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
-import { socketText, withFreePorts } from "./ports.ts";
+import { isLateAddress, socketText, usableListenHost, withFreePorts } from "./ports.ts";
 import { onStopSignals } from "./stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
 import { withTimeout } from "./timeout.ts";
@@ -123,7 +124,7 @@ async function run(
 ): Promise<void> {
   const startedAtMs = Date.now();
   checkNodeOptions(options);
-  const warnings = [...(options.warnings ?? [])];
+  const warnings = [options.warnings ?? [], threadPoolWarning() ?? []].flat();
   const { users: userSettings, ...given } = options;
   const users = usersOfSettings(userSettings ?? {}, (warning) => warnings.push(warning));
   const { clusterFile } = options;
@@ -132,7 +133,9 @@ async function run(
   const planned =
     file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
   const asked = { ...addressesOf(planned), ...options.addresses };
-  const [addresses] = (await withFreePorts([asked], options.listenHost)) as [NodeAddresses];
+  // Failed attempts must not raise the boot counter, by which the cluster recognizes an outdated directory.
+  const listenHost = await usableListenHost(options.listenHost ?? asked.host);
+  const [addresses] = (await withFreePorts([asked], listenHost)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
   const log = openLog({
     directory: dataPaths(directory.path).logs,
@@ -160,7 +163,7 @@ async function run(
     levels: directory.levels,
     dataDirectory: directory.path,
     addresses,
-    listenHost: options.listenHost ?? addresses.host,
+    listenHost,
     plan: identity.plan,
     seeds: seedsOf(file, options),
     joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
@@ -257,7 +260,7 @@ const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.te
 
 /** Distinguishes permanent errors from transient ones, such as a port or lock that is still held, or a full disk. */
 function exitCodeOf(error: unknown): number {
-  if (!(error instanceof SherdError)) return EXIT_FAILED;
+  if (!(error instanceof SherdError) || isLateAddress(error.cause)) return EXIT_FAILED;
   const mayPass = [
     "SHERD_ADDRESS_IN_USE",
     "SHERD_APPLY_FAILED",

@@ -63,9 +63,28 @@ export async function withFreePorts<Node extends Ports>(nodes: readonly Node[], 
   }
 }
 
+/** These errors can end without an operator: an interface gets its address, or a name begins to resolve. */
+const LATE_ADDRESS = /^(EADDRNOTAVAIL|ENODEV|ENOTFOUND|EAI_\w+)$/;
+
+export const isLateAddress = (cause: unknown): boolean =>
+  LATE_ADDRESS.test((cause as NodeJS.ErrnoException | undefined)?.code ?? "");
+
+/** Returns the address on which a node can listen for `host`. Throws SHERD_CONFIG_INVALID with the system's cause. */
+export async function usableListenHost(host: string): Promise<string> {
+  const cause = await tryListen(host, ANY_PORT);
+  // A host that is out of ephemeral ports still has the address.
+  if (cause === undefined || cause.code === "EADDRINUSE") return host;
+  // `::` stands for all addresses of both families, also if the kernel has no IPv6.
+  if (host === "::" && cause.code === "EAFNOSUPPORT") return "0.0.0.0";
+  throw new SherdError("SHERD_CONFIG_INVALID", `Cannot listen on ${host}: ${cause.message}.`, {
+    cause,
+    advice: "If the network is still starting, try again. Otherwise correct the host, or set --listen.",
+  });
+}
+
 function tryListen(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
-    const server = createServer();
+    const server = createServer((socket) => socket.destroy());
     server.once("error", (error) => resolve(error));
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(undefined)));
   });

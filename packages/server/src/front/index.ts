@@ -14,3 +14,4 @@ export { type ExtraRoutes, openHttp, startHttp } from "./http/index.ts";
 export type { Front, ListenOptions } from "./listen.ts";
 export { MetricsEndpoint } from "./metrics/index.ts";
 export { nodeTransfers, processServerInfo, startResp } from "./resp/index.ts";
+export { SocketLimit } from "./socket-limit.ts";

@@ -1,6 +1,7 @@
 import { createServer, type Server, type ServerOpts, type Socket } from "node:net";
 import { LEADER_WAIT_MS, SherdError } from "../core/base/index.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
+import type { SocketLimit } from "./socket-limit.ts";
 
 /** The address that a server listens on. Port 0 picks a free port, which `Front.port` reports. */
 export interface ListenOptions {
@@ -13,6 +14,8 @@ export interface ListenOptions {
   readonly onError?: (error: Error) => void;
   /** If set, the port accepts only TLS. Otherwise it uses plain text. */
   readonly tls?: TlsPort | undefined;
+  /** The port's share of the file descriptors. */
+  readonly socketLimit?: SocketLimit | undefined;
 }
 
 /**
@@ -54,7 +57,14 @@ export function socketServer(
 }
 
 /** Throws SHERD_ADDRESS_IN_USE, or SHERD_CONFIG_INVALID for an address that this host does not have. */
-export function listen(server: Server, portName: string, { host, port, onError }: ListenOptions): Promise<number> {
+export function listen(
+  server: Server,
+  portName: string,
+  { host, port, onError, socketLimit }: ListenOptions,
+  beyondLimit: "replies" | "closes" = "closes",
+): Promise<number> {
+  socketLimit?.apply(server, beyondLimit);
+  server.on("drop", () => onError?.(new Error(`the ${portName} port has too many connections`)));
   return new Promise((resolve, reject) => {
     server.on("error", (error: NodeJS.ErrnoException) => {
       if (server.listening) onError?.(error);

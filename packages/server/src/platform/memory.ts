@@ -1,16 +1,21 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { inheritedMemoryLimit } from "./cgroup.ts";
 
 export interface AvailableMemory {
   readonly bytes: number;
-  /** True if `bytes` is the limit of a container or a service, and false if it is all of the host's memory. */
+  /** True if `bytes` is the limit of a container or a service, and false if other programs share it. */
   readonly isLimit: boolean;
 }
 
-/** The memory available to this process: the host's memory, or the limit of its control group if that is lower. */
-export function availableMemory(): AvailableMemory {
-  const host = totalmem();
+/** The memory that this process shares with others: the host's, or the lower limit of a parent control group. */
+export function sharedMemoryBytes(inheritedLimit: number = inheritedMemoryLimit()): number {
+  return inheritedLimit === process.constrainedMemory() ? totalmem() : Math.min(totalmem(), inheritedLimit);
+}
+
+/** The memory available to this process: the shared memory, or the limit of its own control group if that is lower. */
+export function availableMemory(host: number = sharedMemoryBytes()): AvailableMemory {
   const limit = process.constrainedMemory();
   return limit > 0 && limit < host ? { bytes: limit, isLimit: true } : { bytes: host, isLimit: false };
 }

@@ -11,6 +11,8 @@ const CONCURRENT_READS_MAX = 32;
 
 /** Worker threads inherit the pool's description under this key. */
 const KEY = "sherd thread pool";
+/** `bin/environment.cjs` records under this key whether the pool had started before its size was set. */
+const STARTED_EARLY_KEY = "sherd thread pool started early";
 const INITIAL_ENVIRONMENT = "/proc/self/environ";
 
 interface Pool {
@@ -23,7 +25,11 @@ interface Pool {
 const threadsFor = (setting: string | undefined): number =>
   setting === undefined ? DEFAULT_THREADS : Math.max(1, Number.parseInt(setting, 10) || 1);
 
-const OWN_PROCESS: Pool = { threads: threadsFor(env["UV_THREADPOOL_SIZE"]), nodes: Int32Array.of(1) };
+const WANTED_THREADS = threadsFor(env["UV_THREADPOOL_SIZE"]);
+const OWN_PROCESS: Pool = {
+  threads: getEnvironmentData(STARTED_EARLY_KEY) === true ? certainThreads() : WANTED_THREADS,
+  nodes: Int32Array.of(1),
+};
 const sharedPool = (): Pool | undefined => getEnvironmentData(KEY) as Pool | undefined;
 
 /** Returns how many cold reads one node may have in flight now. It can be 0. */
@@ -31,6 +37,11 @@ export function concurrentReadsMax(): number {
   const { threads, nodes } = sharedPool() ?? OWN_PROCESS;
   const spare = threads - Math.min(RESERVED_THREADS_MAX, Math.ceil(threads / 2));
   return Math.min(CONCURRENT_READS_MAX, Math.floor(spare / Math.max(1, Atomics.load(nodes, 0))));
+}
+
+export function threadPoolWarning(): string | undefined {
+  if (OWN_PROCESS.threads >= WANTED_THREADS) return undefined;
+  return `a preloaded module has started the thread pool with only ${OWN_PROCESS.threads} of ${WANTED_THREADS} threads, which slows the disk down; set UV_THREADPOOL_SIZE=${WANTED_THREADS} in the node's environment`;
 }
 
 /** Call this before an embedded node's thread starts, and call its result when that thread has exited. */
@@ -45,5 +56,5 @@ export function joinThreadPool(): () => void {
 function certainThreads(): number {
   const initial = existsSync(INITIAL_ENVIRONMENT) ? readFileSync(INITIAL_ENVIRONMENT, "latin1").split("\0") : [];
   const setting = initial.find((variable) => variable.startsWith("UV_THREADPOOL_SIZE="))?.split("=")[1];
-  return Math.min(threadsFor(setting), OWN_PROCESS.threads);
+  return Math.min(threadsFor(setting), WANTED_THREADS);
 }

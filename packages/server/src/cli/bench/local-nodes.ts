@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
-import { lockHolder } from "../../platform/disk/index.ts";
+import { belongsToVolume, lockHolder } from "../../platform/disk/index.ts";
 import type { ClientTls } from "../../remote/address.ts";
 
 /** The timeout of a readiness request to a local node. */
@@ -71,7 +71,7 @@ function listNodes(data: string): LocalNode[] {
 function directoriesOf(data: string): string[] {
   try {
     const entries = readdirSync(data, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
+    return entries.filter((entry) => entry.isDirectory() && !belongsToVolume(entry.name)).map((entry) => entry.name);
   } catch (error) {
     throw new SherdError("SHERD_LOCAL_CLUSTER", `${data}: ${(error as Error).message}.`, { cause: error });
   }

@@ -95,7 +95,10 @@ export function resolveSettings(given: Given): Resolved {
   if (problems.length > 0) throw invalid(problems);
   const set = all.filter(({ value }) => value !== undefined).map(({ name, value }) => [name, value]);
   const warnings = [...all.flatMap(secretWarnings), ...warningsOf(environment)];
-  return { command, values: Object.fromEntries(set) as SettingValues, all, warnings };
+  const values = Object.fromEntries(set) as SettingValues;
+  if (given.flags.joinToken !== undefined && values.join === undefined)
+    warnings.push("--join-token has no effect without --join");
+  return { command, values, all, warnings };
 }
 
 /** Warns about suspicious characters in a secret. Secrets are never printed, so the user could not see them later. */

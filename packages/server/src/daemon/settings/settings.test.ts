@@ -283,3 +283,10 @@ test("docs/run/configuration.md matches the table", () => {
   const committed = readFileSync(new URL("../../../../../docs/run/configuration.md", import.meta.url), "utf8");
   expect(committed, "stale; run `node scripts/generate-docs.mjs`").toBe(configurationPage(settings));
 });
+
+test("--join-token without an address to join gets a warning", () => {
+  const warningsWith = (environment: Record<string, string>) =>
+    resolveSettings({ command: "node", flags: { joinToken: "t" }, environment }).warnings;
+  expect(warningsWith({})).toEqual(["--join-token has no effect without --join"]);
+  expect(warningsWith({ SHERD_JOIN: "127.0.0.1:7100" })).toEqual([]);
+});

@@ -247,7 +247,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   listen: {
     type: "listen",
     group: "Addresses",
-    help: "address to listen on, if it differs from host (for example, 0.0.0.0 in a container)",
+    help: "address to listen on, if it differs from host (in a container, 0.0.0.0 for IPv4, or :: for IPv6 and IPv4)",
     commands: ["node"],
     defaultText: "the same as host",
   },

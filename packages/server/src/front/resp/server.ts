@@ -3,6 +3,7 @@ import type { Connection, Connections } from "../../core/service/connection/inde
 import { onChunk } from "../../platform/net/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type ListenOptions, listen, socketServer } from "../listen.ts";
+import type { SocketLimit } from "../socket-limit.ts";
 import { InputThrottle } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
@@ -21,14 +22,14 @@ const TOO_MANY_CLIENTS = "-ERR max number of clients reached\r\n";
  * it, so limits such as the maximum number of clients apply to the two ports together.
  */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
-  const sockets = new RespSockets(connections, options.redirect);
+  const sockets = new RespSockets(connections, options.redirect, options.socketLimit);
   const { open } = sockets;
   const portName = options.redirect ? "cluster" : "RESP";
   const socketOptions = { allowHalfOpen: true, noDelay: true };
   const { server, endHandshakes } = socketServer(options, portName, socketOptions, (socket) => {
     sockets.accept(socket);
   });
-  const port = await listen(server, portName, options);
+  const port = await listen(server, portName, options, "replies");
   return {
     host: options.host,
     port,
@@ -59,6 +60,7 @@ export class RespSockets {
   readonly open: Map<Socket, Connection> = new Map();
   readonly #connections: Connections;
   readonly #redirect: boolean;
+  readonly #limit: SocketLimit | undefined;
   /** Limits the bytes that the port reads at a time, so that clients that send large values cannot delay the others. */
   readonly #throttle = new InputThrottle();
   /**
@@ -67,7 +69,8 @@ export class RespSockets {
    */
   readonly #lingering = new LingeringSockets();
 
-  constructor(connections: Connections, redirect: boolean) {
+  constructor(connections: Connections, redirect: boolean, limit?: SocketLimit) {
+    this.#limit = limit;
     this.#connections = connections;
     this.#redirect = redirect;
   }
@@ -76,6 +79,12 @@ export class RespSockets {
   accept(socket: Socket): Connection | undefined {
     // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
     socket.on("error", () => {});
+    if (this.#limit?.isExceeded === true) {
+      this.#connections.rejected += 1;
+      // A lingering close would keep the descriptor that the next refusal needs.
+      socket.end(TOO_MANY_CLIENTS, () => socket.destroy());
+      return undefined;
+    }
     const client = new TcpClientSocket(socket);
     const connection = this.#connections.open(client, this.#redirect);
     if (connection === undefined) {

@@ -3,8 +3,13 @@ import type { ClientSocket } from "../../core/service/connection/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
 import { ThrottledInput } from "./input-throttle.ts";
 
-export const socketAddress = (host: string | undefined, port: number | undefined): string =>
-  host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+/** A port that listens on both families reports an IPv4 address with this prefix. */
+const MAPPED_IPV4 = /^::ffff:(?=\d+\.)/;
+
+export function socketAddress(reported: string | undefined, port: number | undefined): string {
+  const host = reported?.replace(MAPPED_IPV4, "");
+  return host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
 
 /** Adapts a TCP socket to `ClientSocket`. */
 export class TcpClientSocket extends ThrottledInput implements ClientSocket {

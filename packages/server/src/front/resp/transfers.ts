@@ -9,6 +9,7 @@ import { ClientError, encodeCommand, RespConnection, RespError } from "@sherd/cl
 import type { RdbJob, RemoteServer, Transfers } from "../../core/service/admin/index.ts";
 import type { Connections } from "../../core/service/connection/index.ts";
 import type { TlsPort } from "../../platform/tls/index.ts";
+import type { SocketLimit } from "../socket-limit.ts";
 import { RespSockets } from "./server.ts";
 
 const PROGRAM = fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url));
@@ -29,15 +30,16 @@ export interface TransferOptions {
   readonly connections: () => Connections;
   /** If the client ports use TLS, MIGRATE does too, with the same certificate and CA. */
   readonly tls: TlsPort | undefined;
+  readonly socketLimit: SocketLimit;
   readonly onExportFailed: (message: string) => void;
 }
 
 /** Implements `Transfers`: the outgoing connections of MIGRATE, and the child process that exports for SYNC. */
 export const nodeTransfers = (options: TransferOptions): Transfers => ({
-  connect: (host, port, timeoutMs) => connect(host, port, timeoutMs, options.tls),
+  connect: (host, port, timeoutMs) => connect(host, port, timeoutMs, options),
   exportRdb(job) {
     const cancelled = new AbortController();
-    runExport(job, options.connections(), cancelled.signal).then(
+    runExport(job, options, cancelled.signal).then(
       () => job.done(undefined),
       ({ message }: Error) => {
         if (!cancelled.signal.aborted) options.onExportFailed(message);
@@ -48,7 +50,19 @@ export const nodeTransfers = (options: TransferOptions): Transfers => ({
   },
 });
 
-function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort | undefined): RemoteServer {
+const NO_DESCRIPTOR: RemoteServer = {
+  call: (_, done) => queueMicrotask(() => done({ status: "lost", text: "this node has too many connections" })),
+  close: () => {},
+};
+
+function connect(
+  host: string,
+  port: number,
+  timeoutMs: number,
+  { tls: tlsPort, socketLimit }: TransferOptions,
+): RemoteServer {
+  const release = socketLimit.reserve();
+  if (release === undefined) return NO_DESCRIPTOR;
   const tls = tlsPort && { secureContext: tlsPort.identity.certificate.context };
   const connection = new RespConnection({ host, port, tls, connectTimeoutMs: timeoutMs, replyTimeoutMs: timeoutMs });
   return {
@@ -59,7 +73,10 @@ function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort
         // MIGRATE deletes the key after a success, so an unexpected reply must count as a failure.
         else done(result === "OK" ? { status: "done" } : { status: "lost", text: "the reply is not OK" });
       }),
-    close: () => connection.destroy(),
+    close() {
+      connection.destroy();
+      release();
+    },
   };
 }
 
@@ -69,7 +86,8 @@ function connect(host: string, port: number, timeoutMs: number, tlsPort: TlsPort
  * The child must act as the user who sent SYNC, but the node does not know that user's password. The node therefore
  * opens a private port, and gives the child a random token. A connection that presents the token acts as that user.
  */
-async function runExport(job: RdbJob, connections: Connections, signal: AbortSignal): Promise<void> {
+async function runExport(job: RdbJob, options: TransferOptions, signal: AbortSignal): Promise<void> {
+  const connections = options.connections();
   const token = randomBytes(32).toString("hex");
   const sockets = new RespSockets(connections, false);
   const accepted = new Set<Socket>();
@@ -82,6 +100,7 @@ async function runExport(job: RdbJob, connections: Connections, signal: AbortSig
     });
   });
   server.maxConnections = PRIVATE_CONNECTIONS_MAX;
+  options.socketLimit.apply(server, "closes");
   // If a connection cannot be accepted, the export's process retries or fails. The error must not end the node.
   server.on("error", () => undefined);
   try {

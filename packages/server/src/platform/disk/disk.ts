@@ -21,6 +21,7 @@ import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
 import { DiskOperations, newOperationTable, type OperationTable } from "../disk-operations.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
+import { belongsToVolume } from "./volume.ts";
 
 /** Zeros are written and synced in pieces, because one sync of a whole segment would delay the write-ahead log. */
 const ZERO_PIECE_BYTES = 1024 * 1024;
@@ -50,7 +51,8 @@ class PlatformDisk implements Disk {
   }
 
   list(directory: string): string[] {
-    return this.#readingIfThere(directory, (path) => readdirSync(path).sort()) ?? [];
+    const names = this.#readingIfThere(directory, (path) => readdirSync(path).sort()) ?? [];
+    return names.filter((name) => !belongsToVolume(name));
   }
 
   makeDirectory(directory: string): void {

@@ -20,3 +20,4 @@ export {
   probeLockHolder,
   usesDirectory,
 } from "./lock.ts";
+export { belongsToVolume } from "./volume.ts";

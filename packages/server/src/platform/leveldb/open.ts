@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
+import { descriptorShares } from "../descriptors.ts";
 import { newOperationTable, type OperationTable } from "../disk-operations.ts";
 import { startThread } from "../thread.ts";
 import { BlockingReplies } from "./blocking-replies.ts";
@@ -11,7 +12,6 @@ import { type DatabaseOptions, failureCodeOf } from "./database.ts";
 import { syncDirectory } from "./disk-files.ts";
 import { LevelEngine, type Transport } from "./engine.ts";
 import type { Reply } from "./messages.ts";
-import { openTablesMax } from "./open-tables.ts";
 import type { ThreadData } from "./thread.ts";
 import { memoryBytesIn, newSharedState, wake } from "./wake.ts";
 
@@ -102,7 +102,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     memtableBytes,
     // A batch that fills the memtable would become a table at once anyway.
     directTableBytesMin: Math.min(DATABASE_DEFAULTS.directTableBytesMin, memtableBytes),
-    openTablesMax: openTablesMax(),
+    openTablesMax: descriptorShares().tables,
     tableCacheBytes: given.tableCacheBytes ?? DATABASE_DEFAULTS.tableCacheBytes,
   };
   await prepareDirectory(given.path);

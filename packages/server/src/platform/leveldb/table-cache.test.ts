@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { openTablesMax } from "./open-tables.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -42,8 +41,4 @@ test("the table cache is limited by its bytes and by the number of open files, w
   expect(reread({ tableCacheBytes: 1 << 20, openTablesMax: 1_000 }).opened).toBe(0);
   expect(reread({ tableCacheBytes: 16 << 10, openTablesMax: 1_000 }).openNow).toBeLessThan(TABLES / 3);
   expect(reread({ tableCacheBytes: 1 << 20, openTablesMax: 100 }).openNow).toBeLessThanOrEqual(100);
-});
-
-test("open tables leave descriptors for clients", () => {
-  expect([1_024, 20_000, 65_536].map((limit) => openTablesMax(limit))).toEqual([256, 8_000, 50_000]);
 });

@@ -1,6 +1,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../../core/env/index.ts";
+import { descriptorShares } from "../descriptors.ts";
 import { createTlsServer, dialTls, type TlsIdentity, tlsFailureText } from "../tls/index.ts";
 import { onBorrowedChunk } from "./chunks.ts";
 import { SocketWriter } from "./socket-writer.ts";
@@ -54,6 +55,11 @@ class NodeNetwork implements PlatformNetwork {
       tls === undefined
         ? { server: createServer(options, onSocket), endHandshakes: () => {} }
         : createTlsServer({ identity: tls, clientAuth: "peer" }, "peer port", options, onSocket);
+    server.maxConnections = descriptorShares().acceptedPeers;
+    server.on("drop", () => {
+      const message = `the peer port has refused a connection, because ${server.maxConnections} are open; if nodes need them, raise the limit on open files`;
+      this.#failures.log(performance.now(), "warn", "drop", message, {});
+    });
     this.#server = server;
     this.#endHandshakes = endHandshakes;
     this.#server.on("error", (error) => {

@@ -44,7 +44,7 @@ export class Settings {
   timeoutSeconds = 0;
   /** The idle time before TCP keepalive probes start. A change affects new connections only. 0 disables keepalive. */
   tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
-  clientsMax: number = CONNECTIONS_MAX;
+  clientsMax: number;
   /** The keys that the node remembers for client-side caching. With 0, only their memory is limited. */
   trackedKeysMax = 1_000_000;
   /** Until the cluster is at format level 3, `notify-keyspace-events` is only stored here, and has no effect. */
@@ -65,8 +65,9 @@ export class Settings {
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
 
-  /** Both arguments are start-up settings, which CONFIG GET reports. */
-  constructor(directory: string, debugCommand: string) {
+  /** The arguments are fixed at the start. CONFIG SET cannot raise `maxclients` above `clientsMax`. */
+  constructor(directory: string, debugCommand: string, clientsMax: number = CONNECTIONS_MAX) {
+    this.clientsMax = clientsMax;
     const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...inertSettings()];
     const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
     this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
@@ -124,7 +125,7 @@ export class Settings {
       number("timeout", timeout, "timeoutSeconds"),
       number("tcp-keepalive", timeout, "tcpKeepaliveSeconds"),
       number("tracking-table-max-keys", [0, Number.MAX_SAFE_INTEGER], "trackedKeysMax"),
-      number("maxclients", [1, CONNECTIONS_MAX], "clientsMax"),
+      number("maxclients", [1, this.clientsMax], "clientsMax"),
       number("slowlog-log-slower-than", threshold, "slowlogSlowerThanUs"),
       number("slowlog-max-len", length, "slowlogLength"),
       number("commandlog-execution-slower-than", threshold, "slowlogSlowerThanUs"),

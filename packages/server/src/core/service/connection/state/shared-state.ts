@@ -106,7 +106,7 @@ export class SharedState {
     this.backlogs = new Backlogs(this.budget.inputBytes);
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
-    this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand);
+    this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.pubsub = new PubSub(node, this.budget.outputBytes);
     const { outputBytes } = this.budget;
     this.tracking = new Tracking({ node, unread: this.pubsub.unread, settings: this.settings, outputBytes });
