@@ -179,6 +179,13 @@ function wireLeadership(
   return new Leadership({ ...deps, leaderReturn: isReturning ? new LeaderReturn(deps) : undefined });
 }
 
+/**
+ * The nodes that miss the bootstrap are recorded as dead, so that the others raise the format level without them. Such a
+ * node must run this release or a newer one when it connects.
+ */
+const wireBootstrapBarrier = ({ self, env, levels }: NodeOptions, map: LocalMap): BootstrapBarrier =>
+  new BootstrapBarrier(self.id, map, env, (excluded) => levels.raise(levels.minPeerLevel, excluded));
+
 /** Constructs the parts of command handling that look at this node's replicas. */
 function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
   const { env, raft, map, replicas, admission } = base;
@@ -210,11 +217,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     if (group === META_GROUP && !map.isCurrent) mapChanges.retry();
   };
 
-  // The nodes that miss the bootstrap are recorded as dead, so that the others raise the format level without them.
-  // Such a node must run this release or a newer one when it connects.
-  const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (excluded) =>
-    levels.raise(levels.minPeerLevel, excluded),
-  );
+  const bootstrapBarrier = wireBootstrapBarrier(options, map);
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = wireLeadership(options, { ...base, hints, upgrade });
