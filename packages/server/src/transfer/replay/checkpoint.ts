@@ -162,6 +162,26 @@ export class CheckpointKey {
     return replies.filter((_, at) => at % 2 === 1);
   }
 
+  /** Returns for each command the error with which the target refuses to queue it, if any. No command runs. */
+  async refusalsOf(commands: readonly Command[]): Promise<(RespError | undefined)[]> {
+    const { store } = this;
+    return store.retry(() =>
+      store.withConnection(store.address, async (connection) => {
+        const refusals: (RespError | undefined)[] = [];
+        for (const command of commands) {
+          // The command is not pipelined with MULTI, because it would run if that failed.
+          const begun = await connection.call(["MULTI"]);
+          if (begun instanceof RespError && outageOf(begun) !== undefined) return [begun];
+          if (begun instanceof RespError) throw this.#refused(begun);
+          const [queued, discarded] = await Promise.all([connection.call(command), connection.call(["DISCARD"])]);
+          if (discarded instanceof RespError) throw this.#refused(discarded);
+          refusals.push(queued instanceof RespError ? queued : undefined);
+        }
+        return refusals;
+      }),
+    );
+  }
+
   get #where(): string {
     return `The key ${this.name} at ${this.store.name}`;
   }

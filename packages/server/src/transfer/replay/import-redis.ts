@@ -174,7 +174,7 @@ async function applyFile(
     if (key.current?.phase === "loading") await loadSnapshot(key, stream, options);
     else if (found.snapshot !== undefined) await readRdb(stream, options.name, {});
     const { offset } = key.current as Checkpoint;
-    const replayer = new Replayer(key, options);
+    const replayer = new Replayer(key, { ...options, maySplitTransactions: true });
     await stream.skip(offset);
     for await (const chunk of stream.take(found.commandBytes - offset)) {
       await replayer.take(chunk);

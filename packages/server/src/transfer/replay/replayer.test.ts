@@ -4,7 +4,7 @@ import { array, bulk, FakeServer, NIL, OK } from "../../../../client/src/testing
 import { Store } from "../data/index.ts";
 import { CheckpointKey } from "./checkpoint.ts";
 import { TtlHolder } from "./held-ttls.ts";
-import { Replayer } from "./replayer.ts";
+import { Replayer, type ReplayOptions } from "./replayer.ts";
 
 /** Replays one command. Without `execReply`, the target closes the connection instead of answering EXEC. */
 async function replay(command: readonly string[], execReply?: string) {
@@ -20,6 +20,12 @@ async function replay(command: readonly string[], execReply?: string) {
     if (execReply === undefined) connection.close();
     return execReply;
   });
+  const { replayer, key, notices } = await replayerFor(server);
+  await replayer.take(Buffer.from(encodeCommand(command)));
+  return { commands: server.commands, notices, omissions: key.current?.omissions };
+}
+
+async function replayerFor(server: FakeServer, options: Partial<ReplayOptions> = {}) {
   onTestFinished(() => server.stop());
   const store = await Store.open({ host: "127.0.0.1", port: server.port }, { timeoutMs: 5_000, notify: () => {} });
   onTestFinished(() => store.destroy());
@@ -28,9 +34,8 @@ async function replay(command: readonly string[], execReply?: string) {
   await key.commit({ run: "", phase: "replaying", keys: 0, offset: 0, database: 0, held, omissions: 0 });
   const notices: string[] = [];
   const notify = (line: string): void => void notices.push(line);
-  const replayer = new Replayer(key, { name: "source", scope: { only: undefined }, skipsUnsupported: false, notify });
-  await replayer.take(Buffer.from(encodeCommand(command)));
-  return { commands: server.commands, notices, omissions: key.current?.omissions };
+  const defaults = { name: "source", scope: { only: undefined }, skipsUnsupported: false, notify };
+  return { replayer: new Replayer(key, { ...defaults, ...options }), key, notices };
 }
 
 test("a transaction whose reply is lost runs once, and the user learns that its errors are unknown", async () => {
@@ -45,4 +50,42 @@ test("a command is reported if the target refuses only some of its items", async
     notices: [expect.stringMatching(/BF.MADD "seen" .* failed at the target: .*filter is full/)],
     omissions: 1,
   });
+});
+
+const SYMBOLS: Record<string, string[]> = {
+  "(": ["MULTI"],
+  ")": ["EXEC"],
+  "?": ["NEW.COMMAND"],
+  $: ["SCRIPT", "LOAD", ""],
+};
+
+// A letter is an INCR of that key. The target refuses the key X, and transactions with more than four keys.
+test.for<[string, Partial<ReplayOptions>, string, RegExp]>([
+  ["a(bcde)f", {}, "a bcde f", /^$/],
+  ["(abcd)e", {}, "abcd e", /^$/],
+  ["a(b$c)", {}, "a bc", /^$/],
+  ["a(bcX)d", {}, "a", /INCR "X" .* except those of its transaction/],
+  ["a(bc?)d", {}, "a", /NEW.COMMAND .* except those of its transaction/],
+  ["(aXbXc)", { skipsUnsupported: true }, "abc", /^(.*"X".* was skipped.*\n){2}$/],
+  ["a(bcdef)", {}, "a", /transaction of 5 commands that the target cannot take at once/],
+  ["(abcde)", { skipsUnsupported: true }, "ab cde", /^warning: .* applied in parts.\n$/],
+  ["(abcde)", { maySplitTransactions: true }, "ab cde", /^$/],
+])("the log %s with %j is committed as %j", async ([log, options, expected, output]) => {
+  const committed: string[] = [];
+  let [keys, checkpoint, queued] = ["", NIL, NIL];
+  const server = await FakeServer.start(([name, key, value = ""]) => {
+    if (name === "MULTI") keys = "";
+    if (name === "INCR") keys += key;
+    if (name === "SET") queued = bulk(value);
+    if (name === "GET") return checkpoint;
+    if (name !== "EXEC") return key === "X" ? "-ERR refused\r\n" : OK;
+    if (keys.includes("X") || keys.length > 4) return "-EXECABORT discarded\r\n";
+    if (keys !== "") committed.push(keys);
+    checkpoint = queued;
+    return array();
+  });
+  const { replayer, notices } = await replayerFor(server, options);
+  const bytes = Buffer.concat(Array.from(log, (symbol) => encodeCommand(SYMBOLS[symbol] ?? ["INCR", symbol])));
+  await replayer.take(bytes).catch((error: Error) => notices.push(error.message));
+  expect([committed.join(" "), notices.join("")]).toEqual([expected, expect.stringMatching(output)]);
 });

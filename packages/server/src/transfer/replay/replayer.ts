@@ -30,6 +30,8 @@ export interface ReplayOptions {
   readonly scope: Scope;
   /** What the target cannot take is left out, instead of stopping the work. */
   readonly skipsUnsupported: boolean;
+  /** An import may split them, because its target is not used before the end. */
+  readonly maySplitTransactions?: boolean;
   readonly notify: (line: string) => void;
   /**
    * Called for each of the source's commands that concerns the target, after it has been applied. `offset` is its end.
@@ -52,10 +54,25 @@ interface Step {
   readonly isInTransaction: boolean;
 }
 
+type CommandStep = Step & { readonly action: { readonly kind: "command" } };
+
+const isCommand = (step: Step): step is CommandStep => step.action.kind === "command";
+
+/** Returns the position of the MULTI before the step at `at`, or `at` if that step is not in a transaction. */
+function transactionStart(steps: readonly Step[], at: number): number {
+  let start = at;
+  while (steps[start - 1]?.isInTransaction === true) start -= 1;
+  return start;
+}
+
+/** Returns a position near the middle that is between two transactions, or 0 if there is none. */
+const middleBoundary = (steps: readonly Step[]): number =>
+  transactionStart(steps, steps.length >> 1) || steps.slice(0, -1).findIndex((step) => !step.isInTransaction) + 1;
+
 /**
  * Applies the source's commands to the target, each exactly once. The commands that have arrived go into as few
  * transactions as possible, which end where the source's do. So the target is in a state that the source has had,
- * except while a transaction beyond the limits above is applied in parts.
+ * except while a transaction that it cannot take at once is applied in parts, which `#commit` reports.
  */
 export class Replayer {
   /** The commands on keys that this process has applied. */
@@ -70,6 +87,8 @@ export class Replayer {
   readonly #steps: Step[] = [];
   #omissions: number;
   #notices = 0;
+  /** Whether the target has only a part of a transaction of the source. */
+  #isSplit = false;
   #allowsJsonScripts: boolean | undefined;
 
   /** The key must have a checkpoint. The input must begin at its offset. */
@@ -145,11 +164,13 @@ export class Replayer {
         this.#omit(step, `was skipped: ${action.reason}.`);
         continue;
       }
-      await this.#commit(steps.slice(from, at));
+      // Functions and scripts change no keys, so they may run ahead of their transaction. Clearing keys must not.
+      const end = action.kind === "clear" ? at : Math.max(from, transactionStart(steps, at));
+      await this.#commit(steps.slice(from, end));
       await this.#runAlone(step);
-      // The next commit includes this step, so the checkpoint moves past it before another step runs outside a
-      // transaction.
-      from = at;
+      // The next commit includes this step, so the checkpoint moves past it before a step of a later transaction runs
+      // alone.
+      from = end;
     }
     await this.#commit(steps.slice(from));
     await this.saveOmissionCount();
@@ -170,7 +191,7 @@ export class Replayer {
   async #commit(steps: readonly Step[]): Promise<void> {
     const last = steps.at(-1);
     if (last === undefined) return;
-    const run = steps.filter((step): step is Step & { action: { kind: "command" } } => step.action.kind === "command");
+    const run = steps.filter(isCommand);
     const position = {
       offset: last.offset,
       database: last.database,
@@ -183,6 +204,12 @@ export class Replayer {
       next,
     );
     if (result instanceof RespError) return this.#commitInParts(steps, result);
+    if (last.isInTransaction && !this.#isSplit && this.#options.maySplitTransactions !== true) {
+      this.#options.notify(
+        `warning: ${this.#options.name}: the target cannot take the transaction at offset ${last.offset} at once, so it is applied in parts.\n`,
+      );
+    }
+    this.#isSplit = last.isInTransaction;
     this.commands += run.length;
     for (const { action, words, offset } of steps)
       if (action.kind !== "nothing") this.#options.onWrite?.(words, offset);
@@ -202,24 +229,47 @@ export class Replayer {
     );
   }
 
-  /** The transaction may be too large, or have a command that the target rejects. Bisection finds that one. */
+  /** The batch may be too large, or have a command that the target rejects. Bisection finds that one's transaction. */
   async #commitInParts(steps: readonly Step[], refusal: RespError): Promise<void> {
-    const [first] = steps as [Step];
-    if (REFUSES_ALL.has(refusal.kind) || (steps.length === 1 && first.action.kind !== "command")) {
+    const commands = steps.filter(isCommand);
+    if (REFUSES_ALL.has(refusal.kind) || commands.length === 0) {
       const detail = `${this.#key.store.name} refused a transaction: ${sentence(refusal.message)}`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-    if (steps.length === 1) {
-      this.#refuse(first, refusal.message);
-      return this.#commit([{ ...first, action: { kind: "nothing" } }]);
-    }
-    await this.#commit(steps.slice(0, steps.length >> 1));
-    await this.#commit(steps.slice(steps.length >> 1));
+    const boundary = middleBoundary(steps);
+    if (boundary > 0) return this.#commitInTwo(steps, boundary);
+    if (commands.length === 1) return this.#commitWithout(steps, [refusal]);
+    const isAlreadySplit = this.#isSplit || steps.at(-1)?.isInTransaction === true;
+    if (isAlreadySplit || this.#options.maySplitTransactions === true) return this.#commitInTwo(steps);
+    const refusals = await this.#key.refusalsOf(commands.map(({ action }) => action.command));
+    if (refusals.some((one) => one !== undefined)) return this.#commitWithout(steps, refusals);
+    if (this.#options.skipsUnsupported) return this.#commitInTwo(steps);
+    const detail = `${this.#describe(commands[0] as Step)} begins a transaction of ${countOf(commands.length, "command")} that the target cannot take at once: ${sentence(refusal.message)} All earlier transactions have been applied.`;
+    const advice = "With --skip-unsupported it is applied in parts. --start-over copies the current keys instead.";
+    throw new SherdError("SHERD_RDB_UNSUPPORTED", detail, { advice });
+  }
+
+  async #commitInTwo(steps: readonly Step[], at: number = steps.length >> 1): Promise<void> {
+    await this.#commit(steps.slice(0, at));
+    await this.#commit(steps.slice(at));
+  }
+
+  /** Stops at the refused commands, or skips them. `refusals` has an element for each step that is a command. */
+  #commitWithout(steps: readonly Step[], refusals: readonly (RespError | undefined)[]): Promise<void> {
+    let next = 0;
+    const rest = steps.map((step): Step => {
+      const refusal = isCommand(step) ? refusals[next++] : undefined;
+      if (refusal === undefined) return step;
+      this.#refuse(step, refusal.message);
+      return { ...step, action: { kind: "nothing" } };
+    });
+    return this.#commit(rest);
   }
 
   #refuse(step: Step, reason: string): void {
     if (this.#options.skipsUnsupported) return this.#omit(step, `was skipped: ${sentence(reason)}`);
-    const detail = `${this.#describe(step)} cannot be applied: ${sentence(reason)} All earlier commands have been applied.`;
+    const exception = this.#isSplit ? ", but only a part of its transaction" : ", except those of its transaction";
+    const detail = `${this.#describe(step)} cannot be applied: ${sentence(reason)} All earlier commands have been applied${step.isInTransaction ? exception : ""}.`;
     throw new SherdError("SHERD_RDB_UNSUPPORTED", detail);
   }
 
