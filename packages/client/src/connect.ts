@@ -8,6 +8,7 @@ import { Requests } from "./requests.ts";
 import { Router } from "./routing/index.ts";
 import { type Address, parseAddress } from "./slot-map.ts";
 import { StaleReads } from "./stale-reads.ts";
+import { splitUrl } from "./url.ts";
 
 /** Options of {@link connect}. */
 export interface ConnectOptions<V = string> {
@@ -29,13 +30,14 @@ export interface ConnectOptions<V = string> {
   readonly hooks?: Hooks;
 }
 
-const PORT_DEFAULT = 7_379;
+const DEFAULT_PORTS = { sherd: 7_379, redis: 6_379 } as const;
 
 /**
  * Connects to a cluster and fetches its slot map.
  *
  * @param where - Options, or a URL of the form `sherd://user:password@host:port,host:port/database`. Only one host is
- *   required, and the default port is 7379. The scheme `sherds://` enables TLS.
+ *   required, and the default port is 7379. With `redis://` or `valkey://` it is 6379. An added `s`, as in
+ *   `sherds://`, enables TLS.
  * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable, or accepts the credentials and
  *   the database number.
  * @throws `RangeError` if the URL or an address is malformed.
@@ -90,19 +92,13 @@ function addressOf(text: string): Address {
   return address;
 }
 
-const URL_FORM = /^sherd(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?([^@/]+)(?:\/(\d{1,2})?)?$/;
-
 function parseUrl(url: string): ConnectOptions {
-  const parts = URL_FORM.exec(url);
-  // The message does not quote the URL, because the URL may contain a password.
-  if (parts === null)
+  const parts = splitUrl(url);
+  if (typeof parts === "string") throw new RangeError(`The URL ${parts}.`);
+  const { scheme, tls, servers, ...access } = parts;
+  // A server such as `user:password` lacks its `@host`, and the error of a connection would show it.
+  if (scheme === "http" || servers.some((server) => /^[^:]*:\d*[^:\d][^:]*$/.test(server)))
     throw new RangeError("The URL must have the form sherd://user:password@host:port,host:port/database.");
-  const [, secure, username, password, hosts = "", database] = parts;
-  return {
-    addresses: hosts.split(",").map((host) => (/:\d+$/.test(host) ? host : `${host}:${PORT_DEFAULT}`)),
-    ...(username && { username: decodeURIComponent(username) }),
-    ...(password !== undefined && { password: decodeURIComponent(password) }),
-    ...(database !== undefined && { database: Number(database) }),
-    ...(secure && { tls: {} }),
-  };
+  const addresses = servers.map((server) => (/:\d+$/.test(server) ? server : `${server}:${DEFAULT_PORTS[scheme]}`));
+  return { ...access, addresses, ...(tls && { tls: {} }) };
 }

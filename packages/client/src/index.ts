@@ -59,3 +59,4 @@ export { type Address, addressName, parseAddress, parseClusterSlots, SLOT_COUNT,
 export type { StaleOptions, StaleValue } from "./stale-reads.ts";
 export type { Message, SubscribeOptions, Subscription } from "./subscription.ts";
 export type { Transaction } from "./transaction.ts";
+export { splitUrl, type UrlParts } from "./url.ts";

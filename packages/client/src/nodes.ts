@@ -105,6 +105,7 @@ export class Nodes {
         if (result.cause instanceof RespError) rejection ??= result.cause;
       } else if (typeof result === "string") {
         reasons.push(`${addressName(address)}: ${result}`);
+        if (result.startsWith("NOAUTH")) rejection ??= new RespError(result);
       } else {
         this.#adopt(result);
         return;
@@ -160,5 +161,6 @@ export class Nodes {
 /** Returns the advice for a node's error reply to the handshake, if the reply shows which option is wrong. */
 function adviceForHandshake({ message }: RespError): string | undefined {
   if (/DB index/.test(message)) return "Check the database number, which must be from 0 to 15.";
-  return /^(WRONGPASS|NOAUTH)|password/.test(message) ? "Check the username and the password." : undefined;
+  if (message.startsWith("NOAUTH")) return "Give a password. In a URL it follows a colon: sherd://:password@host.";
+  return /^WRONGPASS|password/.test(message) ? "Check the username and the password." : undefined;
 }

@@ -49,6 +49,7 @@ export function credentialsOf(
   const prefix = sidePrefix(side);
   throw new SherdError(
     "SHERD_CONFIG_INVALID",
-    `--${prefix}user needs a password: set ${variables.password}, or pass --${prefix}password.`,
+    `--${prefix}user needs a password: set ${variables.password}, or pass --${prefix}password. ` +
+      "In a URL, a single word before the @ is a user. A password follows a colon, as in redis://:password@host.",
   );
 }

@@ -1,3 +1,4 @@
+import { splitUrl, type UrlParts } from "@sherd/client";
 import { NODES_MAX, SherdError } from "../../core/base/index.ts";
 import { CLUSTER_PORT_DEFAULT, HTTP_PORT_DEFAULT, RESP_PORT_DEFAULT } from "../../remote/address.ts";
 
@@ -16,9 +17,6 @@ export interface ClusterUrl {
 const DEFAULT_PORTS = { sherd: CLUSTER_PORT_DEFAULT, redis: RESP_PORT_DEFAULT, http: HTTP_PORT_DEFAULT } as const;
 const PORT_MAX = 65_535;
 const HOST_AND_PORT = /^(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/;
-/** The credentials end at the last `@`, so a password may contain one. */
-const URL_FORM = /^(sherd|redis|http)(s?):\/\/(?:([^:]*)(?::(.*))?@)?([^/@]*)(?:\/(\d{1,9})?)?$/is;
-const SECOND_URL = /,\s*(?:sherd|redis|http)s?:\/\//i;
 
 /**
  * Parses `host[:port],...` or `scheme://[user][:password@]host[:port],...[/database]`. Errors name `source`, which is
@@ -26,14 +24,14 @@ const SECOND_URL = /,\s*(?:sherd|redis|http)s?:\/\//i;
  */
 export function parseClusterUrl(text: string, source: string): ClusterUrl {
   const invalid = (problem: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", `${source} ${problem}.`);
-  if (SECOND_URL.test(text)) throw invalid("must be one URL that lists the nodes, such as sherd://db1,db2,db3");
-  const [, name = "redis", secure, user, password, hosts = text, database] = URL_FORM.exec(text.trim()) ?? [];
-  const scheme = name.toLowerCase() as keyof typeof DEFAULT_PORTS;
-  const nodes = hosts.split(",").map((server) => {
+  const parts: Partial<UrlParts> | string = text.includes("://") ? splitUrl(text) : {};
+  if (typeof parts === "string") throw invalid(parts);
+  const { scheme = "redis", tls, username: user, password, servers = text.split(","), database } = parts;
+  const nodes = servers.map((server) => {
     const [, ipv6, host = ipv6, portText] = HOST_AND_PORT.exec(server.trim()) ?? [];
     if (host === undefined) {
       throw invalid(
-        "must be host:port or a URL such as redis://user:password@host:6379/0, without query parameters. The schemes are sherd, redis and http, with an added s for TLS",
+        "must be host:port or a URL such as redis://user:password@host:6379/0, without query parameters. The schemes are sherd, redis, valkey and http, with an added s for TLS",
       );
     }
     const port = portText === undefined ? DEFAULT_PORTS[scheme] : Number(portText);
@@ -41,19 +39,12 @@ export function parseClusterUrl(text: string, source: string): ClusterUrl {
     return { host, port };
   });
   if (nodes.length > NODES_MAX) throw invalid(`may list at most ${NODES_MAX} nodes`);
-  const decoded = (part: string): string => {
-    try {
-      return decodeURIComponent(part);
-    } catch {
-      throw invalid("has an invalid percent escape in its user or password. Write a percent sign as %25");
-    }
-  };
   return {
     protocol: scheme === "http" ? "http" : "resp",
     nodes,
-    ...(secure ? { tls: true } : {}),
-    ...(user ? { user: decoded(user) } : {}),
-    ...(password ? { password: decoded(password) } : {}),
-    ...(database === undefined ? {} : { database: Number(database) }),
+    ...(tls ? { tls: true } : {}),
+    ...(user ? { user } : {}),
+    ...(password ? { password } : {}),
+    ...(database === undefined ? {} : { database }),
   };
 }
