@@ -38,6 +38,12 @@ const send = (client: ClusterConnections, args: readonly string[] = SET): Promis
 
 const writes = (server: FakeServer): string[] => server.commands.filter((command) => command.startsWith("SET"));
 
+/** A node whose slot map shows that it belongs to the cluster. */
+const member =
+  (handler: FakeHandler): FakeHandler =>
+  (args, connection) =>
+    args[0] === "CLUSTER" ? slotsReply([0, 16_383, (servers[0] as FakeServer).port]) : handler(args, connection);
+
 /** A node that owns no slots and redirects to the owner. */
 const movedTo =
   (owner: () => number): FakeHandler =>
@@ -65,17 +71,18 @@ test("after the first MOVED, commands go directly to the owner", async () => {
 });
 
 test("a burst of MOVED replies fetches the slot map once", async () => {
-  const owner = await serve(() => OK);
+  const owner = await serve(member(() => OK));
   const other = await serve(movedTo(() => owner.port));
   const client = cluster([other]);
   await Promise.all(Array.from({ length: 1_000 }, () => send(client)));
   await expect.poll(() => client.routing).toBe(true);
   const asked = [...owner.commands, ...other.commands].filter((command) => command === "CLUSTER SLOTS");
-  expect(asked).toHaveLength(1);
+  // The identity check asks the owner, and also the seed if the map has not arrived yet.
+  expect([2, 3]).toContain(asked.length);
 });
 
 test("a refresh before the first command avoids all redirections", async () => {
-  const owner = await serve(() => OK);
+  const owner = await serve(member(() => OK));
   const other = await serve(movedTo(() => owner.port));
   const client = cluster([other]);
   await client.refresh();
@@ -85,16 +92,18 @@ test("a refresh before the first command avoids all redirections", async () => {
 });
 
 test("ASK redirects only one command, which is preceded by ASKING", async () => {
-  const target = await serve(() => OK);
+  const target = await serve(member(() => OK));
   let asks = 1;
-  const source = await serve(() => {
-    asks -= 1;
-    return asks >= 0 ? `-ASK ${SLOT} 127.0.0.1:${target.port}\r\n` : OK;
-  });
+  const source = await serve(
+    member(() => {
+      asks -= 1;
+      return asks >= 0 ? `-ASK ${SLOT} 127.0.0.1:${target.port}\r\n` : OK;
+    }),
+  );
   const client = cluster([source]);
   expect([await send(client), await send(client)]).toEqual(["OK", "OK"]);
-  expect(target.commands).toEqual(["ASKING", "SET k v"]);
-  expect(source.commands).toEqual(["SET k v", "SET k v"]);
+  expect(target.commands).toEqual(["CLUSTER SLOTS", "ASKING", "SET k v"]);
+  expect(writes(source)).toEqual(["SET k v", "SET k v"]);
 });
 
 test("TRYAGAIN, CLUSTERDOWN and LOADING are retried until the command succeeds", async () => {
@@ -221,7 +230,7 @@ test("destroy fails commands that are waiting for a retry", async () => {
 test("connections to nodes that left the map are closed", async () => {
   let ranges = "";
   const stays = await serve((args) => (args[0] === "CLUSTER" ? ranges : OK));
-  const leaves = await serve(() => OK);
+  const leaves = await serve(member(() => OK));
   ranges = slotsReply([0, 16_383, leaves.port]);
   const client = cluster([stays]);
   await client.refresh();
@@ -236,10 +245,12 @@ test("connections to nodes that left the map are closed", async () => {
 test("a command group is sent back to back, and is redirected and retried as a whole", async () => {
   const transaction = [["MULTI"], ["GET", "k"], ["EXEC"]];
   const refusals = ["-TRYAGAIN later\r\n"];
-  const owner = await serve(([name]) => {
-    if (name === "EXEC") return refusals.shift() ?? array(bulk("v"));
-    return name === "MULTI" ? OK : "+QUEUED\r\n";
-  });
+  const owner = await serve(
+    member(([name]) => {
+      if (name === "EXEC") return refusals.shift() ?? array(bulk("v"));
+      return name === "MULTI" ? OK : "+QUEUED\r\n";
+    }),
+  );
   const redirects = movedTo(() => owner.port);
   const other = await serve((args, connection) => {
     if (args[0] === "MULTI") return OK;
@@ -250,7 +261,7 @@ test("a command group is sent back to back, and is redirected and retried as a w
   expect(replies).toEqual(["OK", "QUEUED", [new Uint8Array(Buffer.from("v"))]]);
   expect(other.commands.slice(0, 4)).toEqual(["MULTI", "GET k", "EXEC", "SET k v"]);
   const whole = ["MULTI", "GET k", "EXEC"];
-  expect(owner.commands.filter((command) => !command.startsWith("SET"))).toEqual([...whole, ...whole]);
+  expect(owner.commands.filter((command) => !command.startsWith("SET"))).toEqual(["CLUSTER SLOTS", ...whole, ...whole]);
 });
 
 test("a command group returns a persistent error as its only reply, and rejects on a lost connection", async () => {

@@ -1,6 +1,7 @@
 import { RETRYABLE_ERRORS } from "./attempts.ts";
 import type { CommandResult, RespConnectionOptions, ResultHandler } from "./connection.ts";
 import { ClientError } from "./errors.ts";
+import type { ClusterIdentity } from "./identity.ts";
 import { COMMANDS_MAX, REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, RETRY_MS_MAX } from "./limits.ts";
 import { Nodes } from "./nodes.ts";
 import { CommandWriter, encodeCommand, keySlot, RespError, type RespValue } from "./protocol/index.ts";
@@ -12,6 +13,8 @@ export interface ClusterOptions {
   readonly seeds: readonly Address[];
   /** Options for every connection. See `RespConnectionOptions`. */
   readonly connection?: Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
+  /** Recognizes the nodes of the cluster. By default, all seeds are taken to belong to it. */
+  readonly identity?: ClusterIdentity;
   /** How many MOVED and ASK redirections a command follows before it backs off. The default is 5. */
   readonly redirectsMax?: number;
   /** How long a command that had no effect is retried, in milliseconds. The default is 10,000. */
@@ -94,10 +97,15 @@ export class ClusterConnections {
   constructor(options: ClusterOptions) {
     if (options.seeds.length === 0) throw new RangeError("ClusterOptions.seeds must contain at least one address.");
     this.#options = options;
-    this.#nodes = new Nodes(options.seeds, options.connection ?? {}, {
-      onMap: (ranges) => this.#map.replace(ranges),
-      onDisconnected: (address) => this.#handleDisconnect(address),
-    });
+    this.#nodes = new Nodes(
+      options.seeds,
+      options.connection ?? {},
+      {
+        onMap: (ranges) => this.#map.replace(ranges),
+        onDisconnected: (address) => this.#handleDisconnect(address),
+      },
+      options.identity,
+    );
     this.#redirectsMax = options.redirectsMax ?? REDIRECTS_MAX;
     this.#commandsMax = options.commandsMax ?? COMMANDS_MAX;
   }

@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { ClientError, type Outcome } from "./errors.ts";
+import { ClientError, type Outcome, UnconfirmedServer } from "./errors.ts";
 import {
   CONNECT_TIMEOUT_MS,
   INFLIGHT_MAX,
@@ -19,6 +19,11 @@ import {
   type RespValue,
 } from "./protocol/index.ts";
 import { withServerName } from "./server-name.ts";
+
+/** Sends a command and resolves with its reply. */
+export type Ask = (command: readonly string[]) => Promise<RespValue>;
+/** Resolves with the reason why the server is not the expected one, or with undefined if it is. */
+export type IdentityCheck = (ask: Ask) => Promise<string | undefined>;
 
 /** Options of {@link RespConnection}. */
 export interface RespConnectionOptions {
@@ -40,6 +45,11 @@ export interface RespConnectionOptions {
   readonly database?: number | undefined;
   /** The protocol version. Version 3 is negotiated with `HELLO 3`. The default is 2, which sends no HELLO. */
   readonly resp?: 2 | 3;
+  /**
+   * Runs after the handshake, before any other command is written. If it fails, the connection closes with
+   * SHERD_CLIENT_CONNECT, as if nothing listened at the address.
+   */
+  readonly checkIdentity?: IdentityCheck | undefined;
   /** Timeout for connecting and for the handshake, in milliseconds. The default is 5,000. */
   readonly connectTimeoutMs?: number;
   /**
@@ -109,7 +119,7 @@ export class RespConnection {
   /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
   #largeWriteUntilMs = 0;
   #replyTimer: NodeJS.Timeout | undefined;
-  readonly #connectTimer: NodeJS.Timeout;
+  #connectTimer: NodeJS.Timeout;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
   #closeWhenIdle = false;
 
@@ -121,12 +131,7 @@ export class RespConnection {
     this.#inflightMax = options.inflightMax ?? INFLIGHT_MAX;
     this.#unsentBytesMax = options.unsentBytesMax ?? UNSENT_BYTES_MAX;
     this.#replyTimeoutMs = options.replyTimeoutMs ?? REPLY_TIMEOUT_MS;
-    const connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
-    this.#connectTimer = setTimeout(() => {
-      this.#closeWith(
-        this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${connectTimeoutMs} ms.`),
-      );
-    }, connectTimeoutMs);
+    this.#connectTimer = this.#mustOpenWithin(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
     this.#socket = this.#dial();
     this.#socket.on(options.tls === undefined ? "connect" : "secureConnect", () => this.#connected());
     this.#socket.on("error", (cause: Error & { readonly reason?: unknown }) => {
@@ -284,10 +289,16 @@ export class RespConnection {
     return tls === undefined ? connect(where) : connectTls({ ...withServerName(tls, host), ...where }).setNoDelay(true);
   }
 
+  #mustOpenWithin(timeoutMs: number): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#closeWith(this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${timeoutMs} ms.`));
+    }, timeoutMs);
+  }
+
   #connected(): void {
-    this.#state = "open";
-    if (this.#handshakeCommands === 0) this.#opened();
-    if (!this.#isSelecting) return this.#writeBuffered();
+    if (this.#options.checkIdentity === undefined) this.#state = "open";
+    if (this.#handshakeCommands === 0) return this.#handshakeEnded();
+    if (this.#state === "open" && !this.#isSelecting) return this.#writeBuffered();
     const handshake = Buffer.concat(this.#unwritten.splice(0, this.#handshakeCommands));
     this.#unwrittenBytes -= handshake.length;
     this.#socket.write(handshake);
@@ -305,14 +316,39 @@ export class RespConnection {
       return;
     }
     this.#handshakeCommands -= 1;
-    if (this.#handshakeCommands > 0) return;
-    this.#opened();
-    this.#scheduleWrite();
+    if (this.#handshakeCommands === 0) this.#handshakeEnded();
+  }
+
+  #handshakeEnded(): void {
+    const { checkIdentity } = this.#options;
+    if (checkIdentity === undefined) return this.#opened();
+    // A busy server gets as long as for any reply. A connection for blocking commands has no such limit of its own.
+    clearTimeout(this.#connectTimer);
+    this.#connectTimer = this.#mustOpenWithin(Math.min(this.#replyTimeoutMs, REPLY_TIMEOUT_MS));
+    const fail = (cause: Error): void => this.#closeWith(this.#socketError(cause.message, cause));
+    checkIdentity((command) => this.#askAhead(command)).then(
+      (problem) => (problem === undefined ? this.#opened() : fail(new UnconfirmedServer(problem))),
+      fail,
+    );
+  }
+
+  /** Sends a command ahead of those that wait for the connection to open. */
+  #askAhead(command: readonly string[]): Promise<RespValue> {
+    return new Promise((resolve, reject) => {
+      if (this.#closeReason !== undefined) return reject(this.#closeReason);
+      const done: ResultHandler = (result) => (result instanceof ClientError ? reject(result) : resolve(result));
+      if (this.inflight === 0) this.#startReplyTimer();
+      this.#pending.splice(this.#pending.length - this.#unwritten.length, 0, done);
+      this.#socket.write(encodeCommand(command));
+    });
   }
 
   #opened(): void {
+    if (this.#state === "closed") return;
+    this.#state = "open";
     clearTimeout(this.#connectTimer);
     for (const waiter of this.#openWaiters.splice(0)) waiter.resolve();
+    this.#writeBuffered();
   }
 
   #scheduleWrite(): void {
@@ -356,7 +392,7 @@ export class RespConnection {
 
   /** Passes a reply to the oldest pending command. Returns false if the connection is closed afterwards. */
   #completeNext(reply: RespValue): boolean {
-    if (this.#firstPending >= this.#pending.length) {
+    if (this.inflight <= (this.#state === "connecting" ? this.#unwritten.length : 0)) {
       this.#closeWith(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent an unsolicited reply.`, "unknown"));
       return false;
     }

@@ -99,3 +99,6 @@ export class ClientError extends Error {
 export function detailOf({ code, message }: ClientError): string {
   return message.replace(`${code}: `, "").replace(` ${clientErrorCatalogue[code]}`, "").replace(/\.$/, "");
 }
+
+/** The `cause` of SHERD_CLIENT_CONNECT if a server replies, but has not shown that it is the expected one. */
+export class UnconfirmedServer extends Error {}

@@ -13,6 +13,7 @@
  *   command may have taken effect.
  * - A command that may have taken effect is retried only by a `Client`, and only with the same session and sequence
  *   number, so that the shard deduplicates it (`routing/`).
+ * - An address that a server has announced gets no command of the application until `identity.ts` has checked it.
  * - Every queue is bounded. `limits.ts` names each limit and gives its reason.
  */
 
@@ -37,11 +38,19 @@ export { ClusterConnections, type ClusterOptions } from "./cluster.ts";
 export { bytesCodec, type Codec, jsonCodec, textCodec } from "./codec.ts";
 export type { CommandOptions } from "./commands.ts";
 export { type ConnectOptions, connect } from "./connect.ts";
-export { type CommandResult, RespConnection, type RespConnectionOptions, type ResultHandler } from "./connection.ts";
+export {
+  type Ask,
+  type CommandResult,
+  type IdentityCheck,
+  RespConnection,
+  type RespConnectionOptions,
+  type ResultHandler,
+} from "./connection.ts";
 export type { Answer, AnswerHandler, Ending } from "./deprecated.ts";
-export { ClientError, type ClientErrorCode, clientErrorCatalogue, type Outcome } from "./errors.ts";
+export { ClientError, type ClientErrorCode, clientErrorCatalogue, type Outcome, UnconfirmedServer } from "./errors.ts";
 export type { JsonValue } from "./exact-json.ts";
 export type { Attributes, CallEnd, Hooks } from "./hooks.ts";
+export { ClusterIdentity, checkSherdNode } from "./identity.ts";
 export type { JsonDocuments, JsonPath, JsonResults, JsonSetOptions, JsonType } from "./json-documents.ts";
 export {
   encodeCommand,

@@ -1,5 +1,6 @@
 import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError, detailOf } from "./errors.ts";
+import { ClusterIdentity } from "./identity.ts";
 import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
 import { RespError } from "./protocol/index.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
@@ -18,6 +19,7 @@ const CLUSTER_SLOTS = ["CLUSTER", "SLOTS"];
 
 /** Tracks the nodes of a cluster: the slot map, and one lazily opened connection per node. */
 export class Nodes {
+  readonly identity: ClusterIdentity;
   readonly #seeds: readonly Address[];
   readonly #options: SharedConnectionOptions;
   readonly #events: NodesEvents;
@@ -29,7 +31,13 @@ export class Nodes {
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(seeds: readonly Address[], options: SharedConnectionOptions, events: NodesEvents) {
+  constructor(
+    seeds: readonly Address[],
+    options: SharedConnectionOptions,
+    events: NodesEvents,
+    identity?: ClusterIdentity,
+  ) {
+    this.identity = identity ?? new ClusterIdentity(seeds, options);
     this.#seeds = seeds;
     this.#options = options;
     this.#events = events;
@@ -55,6 +63,7 @@ export class Nodes {
       ...this.#options,
       host: address.host,
       port: address.port,
+      checkIdentity: this.identity.memberCheck(address),
       onClosed: (reason) => {
         if (this.#connections.get(name) === connection) this.#connections.delete(name);
         if (!this.#closed) this.#events.onDisconnected(address, reason);
@@ -145,6 +154,7 @@ export class Nodes {
       const done = (result: CommandResult): void => {
         clearTimeout(timer);
         this.#timers.delete(timer);
+        if (!(result instanceof ClientError)) this.identity.learn(result);
         resolve(result instanceof ClientError ? result : parseClusterSlots(result, address.host));
       };
       const connection = this.connection(address);

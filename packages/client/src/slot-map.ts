@@ -65,7 +65,7 @@ export class SlotMap {
 
 const decoder = new TextDecoder();
 
-function text(value: RespValue | undefined): string | undefined {
+export function text(value: RespValue | undefined): string | undefined {
   if (typeof value === "string") return value;
   return value instanceof Uint8Array ? decoder.decode(value) : undefined;
 }
@@ -77,6 +77,17 @@ function parseNode(value: RespValue | undefined, defaultHost: string): Address |
   if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65_535) return undefined;
   // A null or empty host refers to the host that was queried.
   return { host: text(items[0]) || defaultHost, port };
+}
+
+/** Maps the id of each node in a reply to CLUSTER SLOTS to its `host:port`. */
+export function nodeIdsIn(reply: RespValue, askedHost: string): Map<string, string> {
+  const names = new Map<string, string>();
+  for (const node of Array.isArray(reply) ? (reply as readonly RespValue[]).flat() : []) {
+    const address = parseNode(node, askedHost);
+    const id = address && text((node as readonly RespValue[])[2]);
+    if (address !== undefined && id) names.set(id, addressName(address));
+  }
+  return names;
 }
 
 const isSlot = (value: unknown): value is number =>

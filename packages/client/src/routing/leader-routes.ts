@@ -97,7 +97,8 @@ export class LeaderRoutes {
       this.#opened.delete(connection);
       options.onClosed?.(reason);
     };
-    const connection = new RespConnection({ ...this.#options, ...options, host, port, onClosed });
+    const checkIdentity = this.#nodes.identity.memberCheck(node);
+    const connection = new RespConnection({ ...this.#options, ...options, host, port, checkIdentity, onClosed });
     this.#opened.add(connection);
     // The reply is ignored. A port that always forwards, or a server that cannot forward, may reject SHERD.FORWARD;
     // later commands then get that port's usual replies, possibly MOVED.

@@ -25,21 +25,23 @@ const withCoordinator = (map: ClusterMap): ClusterMap =>
 async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = true) {
   const asked: string[] = [];
   let level = LEVEL_1;
-  const resp = createServer((socket) =>
-    socket
-      .on("error", () => socket.destroy())
-      .on("data", (bytes) => {
-        const argv = bytes
-          .toString()
-          .split("\r\n")
-          .filter((word) => /^[^*$]/.test(word));
-        if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
-        asked.push(argv.join(" "));
-        if (reply === "+OK") level = LEVEL_NEWEST;
-        socket.write(`${reply}\r\n`);
-      }),
-  );
-  const respPort = await listening(resp);
+  const resp = (at: number): Server =>
+    createServer((socket) =>
+      socket
+        .on("error", () => socket.destroy())
+        .on("data", (bytes) => {
+          const argv = bytes
+            .toString()
+            .split("\r\n")
+            .filter((word) => /^[^*$]/.test(word));
+          if (argv[0] === "INFO") return void socket.write(`+run_id:${[...(map as ClusterMap).nodes.keys()][at]}\r\n`);
+          if (argv[0] !== "CLUSTER") return void socket.write("+PONG\r\n");
+          asked.push(argv.join(" "));
+          if (reply === "+OK") level = LEVEL_NEWEST;
+          socket.write(`${reply}\r\n`);
+        }),
+    );
+  const respPorts = await Promise.all(newest.map((_, at) => listening(resp(at))));
   let map: ClusterMap | undefined;
   const httpPorts = await Promise.all(
     newest.map((speaks, at) =>
@@ -59,7 +61,10 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
     ),
   );
   const file = fileWith(httpPorts);
-  map = bootstrapPlan({ ...file, nodes: file.nodes.map((node) => ({ ...node, respPort })) });
+  map = bootstrapPlan({
+    ...file,
+    nodes: file.nodes.map((node, at) => ({ ...node, respPort: respPorts[at] as number })),
+  });
   return { asked, flags: ["cluster", "upgrade", "--http-port", `${httpPorts[0]}`] };
 }
 

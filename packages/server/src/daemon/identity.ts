@@ -237,3 +237,12 @@ function checkOwner(identity: Identity, path: string, file: ClusterFile | undefi
     `The cluster was bootstrapped with ${was}; the file now says ${is}. Only addresses, machines and zones can be changed in the file: restore the original shards, replicas, nodes and assignment, if it had one. \`sherd cluster reshard\` changes the number of shards of a running cluster.`,
   );
 }
+
+/** Returns undefined if the identity file is missing, corrupt or of a newer release, which is for the node to report. */
+export function readableNodeId(path: string): NodeId | undefined {
+  try {
+    return identityOf(path).node;
+  } catch {
+    return undefined;
+  }
+}

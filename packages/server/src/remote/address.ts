@@ -1,3 +1,5 @@
+import type { IdentityCheck } from "@sherd/client";
+
 export interface Credentials {
   readonly username: string;
   readonly password: string;
@@ -26,6 +28,8 @@ export interface RespAddress {
   readonly credentials?: Credentials | undefined;
   /** The default is 0. */
   readonly database?: number | undefined;
+  /** An address that a server has announced must have this check, which every connection to it runs. */
+  readonly checkIdentity?: IdentityCheck | undefined;
   /** All commands go to this address, and none to the addresses that a sherd cluster announces. */
   readonly isOnlyRoute?: boolean | undefined;
 }
@@ -33,6 +37,8 @@ export interface RespAddress {
 /** The address and protocol that a subcommand connects to. */
 export interface TargetAddress extends RespAddress {
   readonly protocol: "resp" | "grpc";
+  /** The id of the node that has announced this gRPC port. The server there must be in its cluster. */
+  readonly announcedBy?: string | undefined;
 }
 
 /** Formats `host:port`, with brackets around an IPv6 address. */

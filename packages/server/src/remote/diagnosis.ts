@@ -3,7 +3,7 @@
  * connection, a timeout or an obscure OpenSSL error, so the port is probed.
  */
 import { X509Certificate } from "node:crypto";
-import { RespError } from "@sherd/client";
+import { RespError, UnconfirmedServer } from "@sherd/client";
 import { SherdError } from "../core/base/index.ts";
 import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
 import { addressText, GRPC_PORT_DEFAULT, HTTP_PORT_DEFAULT, RESP_PORT_DEFAULT, type RespAddress } from "./address.ts";
@@ -78,6 +78,7 @@ async function explain(address: RespAddress, error: SherdError, expected?: Proto
 function innermostCode(error: unknown): string | undefined {
   let [link, code]: [unknown, string | undefined] = [error, undefined];
   for (; link instanceof Error && !(link instanceof RespError); link = link.cause) {
+    if (link instanceof UnconfirmedServer) return undefined;
     if ("code" in link && typeof link.code === "string") code = link.code;
   }
   return link instanceof RespError ? undefined : code;

@@ -54,6 +54,7 @@ interface Methods {
 
 /** The relative path is the same from src/remote and from dist/remote. */
 const PROTO_FILE: string = fileURLToPath(new URL("../../proto/kvstore.proto", import.meta.url));
+const HEALTH_FILE: string = fileURLToPath(new URL("../../proto/health.proto", import.meta.url));
 
 export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTarget> {
   const definition = loadSync(PROTO_FILE, { keepCase: true, defaults: true });
@@ -72,7 +73,38 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
     client.close();
     throw new SherdError("SHERD_UNREACHABLE", `gRPC at ${host}:${address.port}: ${sentence(cause.message)}`, { cause });
   }
+  const problem = address.announcedBy && (await identityProblem(client, address.announcedBy));
+  if (problem) {
+    client.close();
+    const advice = "Name the gRPC port with --host and --port.";
+    throw new SherdError("SHERD_UNREACHABLE", `gRPC at ${host}:${address.port}: ${sentence(problem)}`, { advice });
+  }
   return new GrpcTarget(client, definition["KVStore"] as unknown as Methods, address.credentials);
+}
+
+/** Before 0.6.0 a node does not know `sherd.member`, and its gRPC port shows no identity at all. */
+async function identityProblem(client: Client, nodeId: string): Promise<string | undefined> {
+  const { Check } = loadSync(HEALTH_FILE)["grpc.health.v1.Health"] as unknown as {
+    Check: MethodDefinition<object, object>;
+  };
+  const errorFor = (service: string): Promise<ServiceError | null> =>
+    new Promise((resolve) => {
+      const options = { deadline: Date.now() + CALL_TIMEOUT_MS };
+      client.makeUnaryRequest(
+        Check.path,
+        Check.requestSerialize,
+        Check.responseDeserialize,
+        { service },
+        options,
+        resolve,
+      );
+    });
+  const isUnknown = ({ code }: ServiceError): boolean => code === status.NOT_FOUND || code === status.UNIMPLEMENTED;
+  const ofNode = await errorFor(`sherd.member/${nodeId}`);
+  if (ofNode === null || !isUnknown(ofNode)) return ofNode?.message;
+  const ofAny = await errorFor("sherd.member");
+  if (ofAny === null) return "the cluster announces this address, but another cluster replies there";
+  return isUnknown(ofAny) ? undefined : ofAny.message;
 }
 
 /** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */

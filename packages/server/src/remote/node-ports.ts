@@ -74,8 +74,6 @@ async function guessPorts(address: RespAddress, connection: RespConnection): Pro
 }
 
 /** Returns a server's `run_id`, which is the node's id in every release of sherd, or undefined if INFO is refused. */
-export const askRunId = (address: RespAddress): Promise<string | undefined> => askOnce(address, runIdOf);
-
 const runIdOf = async (connection: RespConnection): Promise<string | undefined> =>
   /^run_id:(\w+)/m.exec(textOf(await connection.call(["INFO", "server"])))?.[1];
 

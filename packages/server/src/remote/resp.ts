@@ -5,9 +5,10 @@ import {
   RespConnection,
   type RespConnectionOptions,
   RespError,
+  UnconfirmedServer,
 } from "@sherd/client";
 import { type ErrorCode, SherdError, utf8Bytes } from "../core/base/index.ts";
-import type { RespAddress, TargetAddress } from "./address.ts";
+import { addressText, type RespAddress, type TargetAddress } from "./address.ts";
 import { diagnosed } from "./diagnosis.ts";
 import {
   DELETED,
@@ -24,6 +25,13 @@ import {
 const SET = utf8Bytes("SET");
 const GET = utf8Bytes("GET");
 const DEL = utf8Bytes("DEL");
+
+export const connectionOptions = ({
+  tls,
+  database,
+  credentials,
+  checkIdentity,
+}: RespAddress): Omit<RespConnectionOptions, "host" | "port"> => ({ tls, database, checkIdentity, ...credentials });
 
 export async function openRespTarget(address: TargetAddress): Promise<KeyValueTarget> {
   // Probe with a single connection, so that a wrong port fails at once. The cluster client would keep retrying.
@@ -51,19 +59,28 @@ function withNewConnection<T>(
   timeouts: Pick<RespConnectionOptions, "connectTimeoutMs" | "replyTimeoutMs">,
   use: (connection: RespConnection) => Promise<T>,
 ): Promise<T> {
-  const { host, port, tls, credentials, database } = address;
+  const { host, port, credentials } = address;
   const open = async (): Promise<T> => {
     try {
-      const connection = await RespConnection.open({ host, port, tls, database, ...credentials, ...timeouts });
+      const connection = await RespConnection.open({ host, port, ...connectionOptions(address), ...timeouts });
       // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
       // NOAUTH is left to the caller, because the commands have different error codes and exit codes for it.
       if (credentials === undefined) await connection.call(["PING"]);
       return await use(connection);
     } catch (error) {
-      throw error instanceof ClientError ? connectionError(address, error) : error;
+      throw error instanceof ClientError ? (identityError(address, error) ?? connectionError(address, error)) : error;
     }
   };
   return diagnosed(address, open, "RESP");
+}
+
+/** Returns the error to report if a connection has failed its identity check. */
+export function identityError(address: RespAddress, error: ClientError): SherdError | undefined {
+  if (!(error.cause instanceof UnconfirmedServer)) return undefined;
+  return new SherdError("SHERD_UNREACHABLE", `${addressText(address)}: ${sentence(error.cause.message)}`, {
+    cause: error,
+    advice: "Run the command on a host that reaches the nodes at their own addresses (docs/run/connect.md).",
+  });
 }
 
 function connectionError({ host, port, database, credentials }: RespAddress, error: ClientError): SherdError {
@@ -91,7 +108,7 @@ class RespTarget implements KeyValueTarget {
   constructor(address: TargetAddress) {
     this.#connections = new ClusterConnections({
       seeds: [address],
-      connection: { tls: address.tls, database: address.database, ...address.credentials },
+      connection: connectionOptions(address),
     });
   }
 

@@ -6,6 +6,8 @@ import type { NodeId } from "../../core/base/index.ts";
 import { bootstrapPlan } from "../../daemon/plan.ts";
 import { clusterMapToJson } from "../../daemon/plan-json.ts";
 import { fileWith, statusOf } from "../../daemon/testing/status-replies.ts";
+import { clusterOf } from "../agent/cluster-access.ts";
+import type { FoundNode } from "../agent/nodes.ts";
 import { register } from "../cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 import { adminClient } from "./client.ts";
@@ -17,16 +19,21 @@ async function listen(server: Server): Promise<number> {
 }
 
 /** Starts three fake nodes. Each command takes the next of `replies`, where undefined closes the connection. */
-async function fakeCluster(replies: (string | undefined)[] = []) {
+async function fakeCluster(replies: (string | undefined)[] = [], info?: string) {
   const states: ("up" | "down" | "foreign")[] = ["up", "up", "up"];
-  const resp = createServer((socket) => {
-    socket.on("error", () => socket.destroy());
-    socket.on("data", (request) => {
-      const reply = request.includes("PING") ? "+PONG" : replies.shift();
-      if (reply === undefined) socket.destroy();
-      else socket.write(`${reply}\r\n`);
+  // The nodes tell their ids as 0.4.0 does.
+  const resp = (at: number): Server =>
+    createServer((socket) => {
+      socket.on("error", () => socket.destroy());
+      socket.on("data", (request) => {
+        if (request.includes("HELLO")) return void socket.write("-ERR Syntax error in HELLO option\r\n");
+        if (request.includes("INFO"))
+          return void socket.write(`${info ?? `+run_id:${[...bootstrapPlan(file).nodes.keys()][at]}`}\r\n`);
+        const reply = request.includes("PING") ? "+PONG" : replies.shift();
+        if (reply === undefined) socket.destroy();
+        else socket.write(`${reply}\r\n`);
+      });
     });
-  });
   const serve = (at: number): Server =>
     createHttpServer(({ socket }, response) => {
       if (states[at] === "down") return void socket.destroy();
@@ -35,10 +42,10 @@ async function fakeCluster(replies: (string | undefined)[] = []) {
         JSON.stringify({ ...statusOf(map, [...map.nodes.keys()][at] as NodeId), map: clusterMapToJson(map) }),
       );
     });
-  const respPort = await listen(resp);
+  const respPorts = await Promise.all(states.map((_, at) => listen(resp(at))));
   const ports = await Promise.all(states.map((_, at) => listen(serve(at))));
   const file = fileWith(ports);
-  const nodes = file.nodes.map((node) => ({ ...node, respPort }));
+  const nodes = file.nodes.map((node, at) => ({ ...node, respPort: respPorts[at] as number }));
   const url = `http://127.0.0.1:${ports[0]}`;
   return { states, url, run: (...args: string[]) => runCli(register, ["cluster", ...args, "--url", url]) };
 }
@@ -74,4 +81,23 @@ test("a change with an unknown result is reported as such, and is not repeated",
   const { code, out } = await run("replace", "node-2", "--json");
   expect([code, JSON.parse(out)]).toMatchObject([1, { ok: false, indeterminate: true }]);
   expect(await run("replace", "node-2", "--json")).toMatchObject({ code: 2, out: "" });
+});
+
+test.for([
+  ["+run_id:stranger", "HEAL", /another server replies there/],
+  ["+run_id:stranger", "RECOVER", /another server replies there/],
+  ["-LOADING no users", "HEAL", /does not identify itself/],
+  ["-LOADING no users", "RECOVER", /"done"/],
+] as const)("a RESP port whose INFO is %s, asked for CLUSTER %s", async ([info, subcommand, expected]) => {
+  const client = adminClient({ url: (await fakeCluster(["+done"], info)).url }, "changes");
+  const [node] = (await client.status()).nodes;
+  expect(node && (await client.call(node, ["CLUSTER", subcommand]).then(JSON.stringify, String))).toMatch(expected);
+});
+
+test("a node that an agent reports must be in the cluster at its address", async () => {
+  const { nodes } = await adminClient({ url: (await fakeCluster()).url }, "reads").status();
+  const reported = (changes: object) =>
+    ({ location: "demo", report: { ...nodes[0], ...changes } }) as unknown as FoundNode;
+  await clusterOf(reported({}), {});
+  await expect(clusterOf(reported({ id: "stranger" }), {})).rejects.toThrow("does not have it");
 });

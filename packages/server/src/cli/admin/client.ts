@@ -1,5 +1,12 @@
 /** The connection of an administrative command to its cluster. */
-import { ClientError, type RespConnection, RespError } from "@sherd/client";
+import {
+  type Ask,
+  ClientError,
+  checkSherdNode,
+  type IdentityCheck,
+  type RespConnection,
+  RespError,
+} from "@sherd/client";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
@@ -21,7 +28,7 @@ export const adminClient = (options: ConnectionOptions, effect: Effect): AdminCl
 export type Answer = { readonly reply: unknown } | { readonly refusal: string };
 export type TextAnswer = { readonly text: string } | { readonly refusal: string };
 
-type Node = Pick<NodeSummary, "name" | "addresses">;
+type Node = Pick<NodeSummary, "id" | "name" | "addresses">;
 type StatusSource = Pick<Cluster, "name" | "status">;
 
 /**
@@ -87,16 +94,20 @@ export class AdminClient {
 
   /** Runs `body` with one connection, so that all of its commands reach the same process. */
   async withConnection<Result>(
-    { addresses }: Node,
+    { id, addresses }: Node,
     body: (connection: RespConnection) => Promise<Result>,
+    check: typeof checkSherdNode = checkSherdNode,
   ): Promise<Result> {
     const { openConnection } = await import("../../remote/resp.ts");
-    const connection = await openConnection(this.#cluster.at({ host: addresses.host, port: addresses.respPort }));
+    const checkIdentity: IdentityCheck = (ask) => check(ask, [id]);
+    const address = this.#cluster.at({ host: addresses.host, port: addresses.respPort });
+    const connection = await openConnection({ ...address, checkIdentity });
     return body(connection).finally(() => connection.destroy());
   }
 
   async call(node: Node, command: readonly string[]): Promise<Answer> {
-    const reply = await this.withConnection(node, (connection) => connection.call(command));
+    const check = command[1] === "RECOVER" ? checkForRecovery : checkSherdNode;
+    const reply = await this.withConnection(node, (connection) => connection.call(command), check);
     return reply instanceof RespError ? { refusal: reply.message.replace(/^ERR /, "") } : { reply };
   }
 
@@ -109,6 +120,12 @@ export class AdminClient {
     if (typeof reply === "string" || typeof reply === "number") return { text: `${reply}` };
     return { refusal: `${node.name} sent an unexpected reply` };
   }
+}
+
+/** Up to 0.4.0, a node that has restarted without a quorum cannot tell its id, and only a recovery can change that. */
+async function checkForRecovery(ask: Ask, ids: readonly string[]): Promise<string | undefined> {
+  const problem = await checkSherdNode(ask, ids);
+  return problem?.includes("LOADING") === true ? undefined : problem;
 }
 
 /** The first change of the membership gives a cluster a new id, but the nodes keep theirs. */

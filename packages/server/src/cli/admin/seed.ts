@@ -1,4 +1,5 @@
 /** Finds the other ports of a node from the one that a URL names. None of this needs a quorum. */
+import { checkSherdNode, type IdentityCheck } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
 import type { AskOptions } from "../../daemon/status.ts";
@@ -6,7 +7,7 @@ import type { ClusterStatus } from "../../daemon/status-summary.ts";
 import { addressText, basicAuthorization, type RespAddress, type TargetAddress } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";
 import { openTarget } from "../../remote/index.ts";
-import { askPorts, askRunId, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
+import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
 
 const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
   tls,
@@ -60,7 +61,7 @@ export class Seed {
 
   async grpc(): Promise<TargetAddress> {
     const ports = this.#protocol === "resp" ? await this.#portsOverResp() : await this.#portsOverHttp();
-    const address = { ...this.#at(ports, "grpcPort"), protocol: "grpc" } as const;
+    const address = { ...this.#at(ports, "grpcPort"), protocol: "grpc", announcedBy: ports.ids[0] } as const;
     (await openTarget(address)).close();
     return address;
   }
@@ -70,20 +71,21 @@ export class Seed {
   }
 
   /** Avoids the HTTP port if it can, because the user may lack the permission to read the status. */
-  async #portsOverResp(): Promise<Pick<NodeAddresses, "host" | "grpcPort">> {
+  async #portsOverResp(): Promise<Pick<NodeAddresses, "host" | "grpcPort"> & { readonly ids: readonly string[] }> {
     const ports = await askPorts(this.address);
-    return ports.kind === "direct" ? ports : this.#confirm(ports);
+    const ids = ports.id === undefined ? [] : [ports.id];
+    return { ...(ports.kind === "direct" ? ports : await this.#confirm(ports)), ids };
   }
 
   /** A tunnel may keep the number of the HTTP port, while a local Redis listens on the number of the RESP port. */
   async #respOverHttp(): Promise<RespAddress> {
     const ports = await this.#portsOverHttp();
-    const address = this.#at(ports, "respPort");
+    // A long command may reconnect to a node that has joined since.
+    const checkIdentity: IdentityCheck = async (ask) =>
+      (await checkSherdNode(ask, ports.ids)) && checkSherdNode(ask, (await nodeAt(this.address)).ids);
+    const address = { ...this.#at(ports, "respPort"), checkIdentity };
     await mustReply(address);
-    const id = await askRunId(address);
-    if (id !== undefined && ports.ids.includes(id)) return address;
-    const detail = `The RESP port of ${addressText(this.address)} should be ${addressText(address)}, but another server replies there.`;
-    throw new SherdError("SHERD_UNREACHABLE", detail, { advice: "Name the RESP port, as in --url sherd://HOST:PORT." });
+    return address;
   }
 
   async #portsOverHttp(): Promise<NodeAddresses & { readonly ids: readonly string[] }> {

@@ -46,7 +46,10 @@ async function askNode(node: FoundNode, options: GrowOptions): Promise<RunningCl
   const { name, addresses } = node.report;
   const { host, peerPort } = addresses;
   const { client, status } = await clusterOf(node, options);
-  const reply = await client.callForText(node.report, ["CLUSTER", "JOIN-TOKEN"]);
+  const member = status.nodes.find((one) => one.name === name);
+  if (member === undefined)
+    throw new SherdError("SHERD_OPERATION_FAILED", `${name} is not in the cluster at ${client.name}.`);
+  const reply = await client.callForText({ ...member, addresses }, ["CLUSTER", "JOIN-TOKEN"]);
   if ("refusal" in reply) throw new SherdError("SHERD_OPERATION_FAILED", `${name}: ${reply.refusal}.`);
   const joining = { join: socketText(host, peerPort), token: reply.text };
   const meta = allGroupsOf(status).find(({ group }) => group === META_GROUP);

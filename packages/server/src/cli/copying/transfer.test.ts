@@ -86,7 +86,7 @@ test("all commands report a source that denies its functions, and only a backup 
   const [url, directory] = [await serveAt({ FUNCTION: "-NOPERM no\r\n" }), newDirectory()];
   const report = { problems: ["source-denied"], functions: { refusal: "NOPERM no." } };
   expect(await json("export", join(directory, "file"), "--url", url)).toMatchObject({ ...report, code: 0, ok: true });
-  expect(await json("copy", "--from", url, "--to", url)).toMatchObject({ ...report, code: 0, ok: true });
+  expect(await json("copy", "--from", url, "--to", await serveAt())).toMatchObject({ ...report, code: 0, ok: true });
   const path = expect.stringMatching(/\.incomplete$/) as string;
   expect(await json("backup", directory, "--url", url)).toMatchObject({ ...report, code: 1, ok: false, path });
 });
@@ -146,6 +146,6 @@ test("the forms that need no cluster do not read SHERD_URL", async () => {
   expect(await sherd("backup", directory, "--verify")).toMatchObject({ code: 0 });
   expect(await sherd("restore", directory, "--list")).toMatchObject({ code: 0 });
   expect(await sherd("restore", fileWithKey(), "--output", "-")).toMatchObject({ code: 0 });
-  expect(await sherd("copy", "--from", url, "--to", url)).toMatchObject({ code: 0 });
+  expect(await sherd("copy", "--from", url, "--to", await serveAt())).toMatchObject({ code: 0 });
   expect((await sherd("export", "--data", directory)).err).toContain(directory);
 });

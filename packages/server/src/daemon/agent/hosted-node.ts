@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
 import { mainThreadCpuTicks } from "../cpu-time.ts";
 import type { RunFile } from "../data-directory.ts";
-import { isBootstrapped, wasRemoved } from "../identity.ts";
+import { isBootstrapped, readableNodeId, wasRemoved } from "../identity.ts";
 import { STOP_MS_MAX } from "../limits.ts";
 import { describeExit, EXIT_REFUSED, Supervision, type SupervisionLimits } from "../supervision.ts";
 import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
@@ -119,6 +119,7 @@ export class HostedNode {
     const node = this.#options.node();
     const run = this.running ? this.#process.run : undefined;
     return {
+      id: this.running && isBootstrapped(directory) ? readableNodeId(directory) : undefined,
       name: node.name,
       addresses: addressesOf(node),
       state: this.#stateWith(run),

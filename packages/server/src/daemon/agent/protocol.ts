@@ -64,6 +64,8 @@ export function removalBlocker(
 }
 
 export interface NodeReport {
+  /** The id of a running node that has completed the bootstrap. Agents before 0.6.0 do not report it. */
+  readonly id?: string | undefined;
   readonly name: string;
   readonly addresses: NodeAddresses;
   readonly state: NodeState;

@@ -29,12 +29,23 @@ export class Health {
   readonly #watchers: Watchers<HealthResponse> = new Watchers();
   #closed = false;
 
-  /** `names` are the services that report SERVING when the node is ready. */
-  constructor(server: Server, proto: Proto, names: Iterable<string>, ready: () => boolean) {
+  /**
+   * `names` are the services that report SERVING when the node is ready. `Check` also knows `sherd.member`, and
+   * `sherd.member/ID` for each node of the cluster, so that a client can confirm an id without learning one.
+   */
+  constructor(
+    server: Server,
+    proto: Proto,
+    names: Iterable<string>,
+    ready: () => boolean,
+    members: () => Iterable<string>,
+  ) {
     this.#ready = ready;
     const known: ReadonlySet<string> = new Set(["", ...names]);
     const Check: handleUnaryCall<HealthRequest, HealthResponse> = (call, callback) => {
-      if (known.has(call.request.service)) callback(null, this.#status());
+      const { service } = call.request;
+      const isMember = (): boolean => [...members()].some((id) => service === `sherd.member/${id}`);
+      if (known.has(service) || service === "sherd.member" || isMember()) callback(null, this.#status());
       else callback({ code: status.NOT_FOUND, details: "this node has no such service" });
     };
     const Watch: handleServerStreamingCall<HealthRequest, HealthResponse> = (stream) =>

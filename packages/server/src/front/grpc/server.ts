@@ -48,7 +48,13 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   addKvStore(server, calls);
   addStore(server, proto, node, calls);
   const maps = addCluster(server, proto, node, calls);
-  const health = new Health(server, healthProto, stores.keys(), () => node.status().ready);
+  const health = new Health(
+    server,
+    healthProto,
+    stores.keys(),
+    () => node.status().ready,
+    () => node.map.nodes.keys(),
+  );
   addReflection(server, loadProto("reflection.proto"), [proto, kvStoreProto, healthProto]);
   const sockets = ownSockets(server, options, authFailures);
   sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;

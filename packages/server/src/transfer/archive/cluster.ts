@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type Address, addressName, ClientError, type RespConnection, RespError, type RespValue } from "@sherd/client";
+import { type Address, addressName, ClientError, type IdentityCheck, RespError, type RespValue } from "@sherd/client";
 import {
   isSuspect,
   LOG_DROPPED,
@@ -109,7 +109,7 @@ class RemoteCluster implements ArchivedCluster {
 
   constructor(seed: RespAddress, { destination, users }: ClusterOptions) {
     this.#seed = seed;
-    this.#connections = new NodeConnections(seed, (connection, node) => this.#checkCluster(connection, node));
+    this.#connections = new NodeConnections(seed, (node) => this.#checkFor(node));
     this.#leaseName = createHash("sha256").update(destination).digest("hex").slice(0, 16);
     this.#mapCommand = users ? ["MAP", "USERS"] : ["MAP"];
   }
@@ -193,13 +193,18 @@ class RemoteCluster implements ArchivedCluster {
     }
   }
 
-  /** The address of a stopped node may be reused. Only the address that the user has given may lead to a new cluster. */
-  async #checkCluster(connection: RespConnection, node: Address): Promise<RespError | undefined> {
-    if (this.#map === undefined || addressName(node) === addressName(this.#seed)) return undefined;
-    const reply = await connection.call(["SHERD.ARCHIVE", "MAP"]);
-    if (reply instanceof RespError) return new RespError(`TRYAGAIN ${reply.message}`);
-    const isSame = originalIdOf(mapIn(reply, node)) === originalIdOf(this.#map);
-    return isSame ? undefined : new RespError("TRYAGAIN The node belongs to another cluster");
+  /**
+   * Only the address that the user has given may lead to a new cluster. The check compares cluster maps, because the
+   * archiver may know the cluster only from its archive, and its user may not run CLUSTER SLOTS.
+   */
+  #checkFor(node: Address): IdentityCheck | undefined {
+    if (addressName(node) === addressName(this.#seed)) return this.#seed.checkIdentity;
+    return async (ask) => {
+      const reply = await ask(["SHERD.ARCHIVE", "MAP"]);
+      if (reply instanceof RespError) return reply.message;
+      const isSame = this.#map !== undefined && originalIdOf(mapIn(reply, node)) === originalIdOf(this.#map);
+      return isSame ? undefined : "The node belongs to another cluster";
+    };
   }
 
   #allNodes(): Address[] {

@@ -1,4 +1,12 @@
-import { type Address, addressName, ClientError, RespConnection, RespError, type RespValue } from "@sherd/client";
+import {
+  type Address,
+  addressName,
+  ClientError,
+  type IdentityCheck,
+  RespConnection,
+  RespError,
+  type RespValue,
+} from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { sentence } from "../../remote/types.ts";
@@ -7,8 +15,7 @@ const CONNECT_TIMEOUT_MS = 2_000;
 /** After its connection has failed, a node is asked last for this long. */
 const AVOIDED_MS = 10_000;
 
-/** Checks a new connection, and returns the reason why it must not be used, if there is one. */
-type Check = (connection: RespConnection, node: Address) => Promise<RespError | undefined>;
+type Check = (node: Address) => IdentityCheck | undefined;
 
 /** A pool of connections for SHERD.ARCHIVE. Each has one command in flight, so that a slow group delays no other. */
 export class NodeConnections {
@@ -39,8 +46,7 @@ export class NodeConnections {
     const name = addressName(node);
     try {
       this.#mustBeOpen();
-      const connection = this.#takeIdle(name) ?? (await this.#connect(node));
-      if (connection instanceof RespError) return connection;
+      const connection = this.#takeIdle(name) ?? this.#connect(node);
       const reply = await connection.call(["SHERD.ARCHIVE", ...args.map(String)]);
       if (this.#all.has(connection)) this.#idle.set(connection, name);
       if (reply instanceof RespError && reply.kind === "CLUSTERDOWN") this.#avoid(name);
@@ -73,13 +79,14 @@ export class NodeConnections {
     return undefined;
   }
 
-  async #connect(node: Address): Promise<RespConnection | RespError> {
+  #connect(node: Address): RespConnection {
     const { tls, credentials } = this.#seed;
     const connection: RespConnection = new RespConnection({
       host: node.host,
       port: node.port,
       tls,
       ...credentials,
+      checkIdentity: this.#check(node),
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       onClosed: () => {
         this.#all.delete(connection);
@@ -87,10 +94,6 @@ export class NodeConnections {
       },
     });
     this.#all.add(connection);
-    const refusal = await this.#check(connection, node);
-    if (refusal === undefined) return connection;
-    this.#avoid(addressName(node));
-    connection.destroy();
-    return refusal;
+    return connection;
   }
 }

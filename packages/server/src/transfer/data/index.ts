@@ -78,6 +78,7 @@ export {
   pace,
 } from "./report.ts";
 export { outageOf, type RetryOptions } from "./retrier.ts";
+export { isSameStore } from "./same-store.ts";
 export { scanAllKeys } from "./scan.ts";
 export { type StoredScripts, storeScripts } from "./scripts.ts";
 export { WeightedSemaphore } from "./semaphore.ts";

@@ -3,10 +3,12 @@ import {
   addressName,
   ClientError,
   ClusterConnections,
+  ClusterIdentity,
   type CommandResult,
   keySlot,
   parseClusterSlots,
   RespConnection,
+  type RespConnectionOptions,
   RespError,
   type RespValue,
   SLOT_COUNT,
@@ -14,7 +16,7 @@ import {
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
-import { openConnection } from "../../remote/resp.ts";
+import { connectionOptions, identityError, openConnection } from "../../remote/resp.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
 import { type Command, confirmingRefusal, fieldsOf, isClusterDisabled, SHERD_HELLO, textOf } from "./replies.ts";
@@ -51,6 +53,7 @@ export class Store {
   /** `host:port`, for messages. */
   readonly name: string;
   readonly topology: Topology;
+  readonly identity: ClusterIdentity;
   /** Receives a line for the user. */
   readonly notify: RetryOptions["notify"];
   readonly #retrier: Retrier;
@@ -61,14 +64,21 @@ export class Store {
   #forwarding: Promise<Store> | undefined;
   #isDestroyed = false;
 
-  private constructor(address: RespAddress, topology: Topology, retrier: Retrier, otherSeeds: readonly Address[] = []) {
+  private constructor(
+    address: RespAddress,
+    { topology, identity }: Pick<Store, "topology" | "identity">,
+    retrier: Retrier,
+    otherSeeds: readonly Address[] = [],
+  ) {
     this.address = address;
     this.name = addressName(address);
     this.topology = topology;
+    this.identity = identity;
     this.notify = retrier.notify;
     this.#retrier = retrier;
     this.#connections = new ClusterConnections({
       seeds: [address, ...otherSeeds],
+      identity,
       connection: { ...connectionOptions(address), inflightMax: COMMANDS_MAX },
       commandsMax: COMMANDS_MAX,
       retryMsMax: QUIET_RETRY_MS,
@@ -78,11 +88,13 @@ export class Store {
   /** Rejects as `openTarget` does, and if a Redis Cluster has a master that is unreachable from here. */
   static async open(address: RespAddress, options: RetryOptions): Promise<Store> {
     const retrier = new Retrier(addressName(address), options);
-    const topology = await topologyOf(address, retrier);
-    if (address.isOnlyRoute === true && topology.kind === "sherd") return new Store(address, topology, retrier);
-    const unreachable = await firstUnreachable(topology.slots, address);
+    const identity = new ClusterIdentity([address], connectionOptions(address));
+    const topology = await topologyOf(address, retrier, identity);
+    const store = new Store(address, { topology, identity }, retrier);
+    if (address.isOnlyRoute === true && topology.kind === "sherd") return store;
+    const failures = await Promise.all(leadersOf(topology.slots).map((leader) => store.#probe(leader)));
+    const unreachable = failures.find((failure) => failure !== undefined);
     if (unreachable !== undefined && topology.kind === "cluster") throw unreachable;
-    const store = new Store(address, topology, retrier);
     // A sherd node forwards commands, so one reachable address is enough. That is slower, and the node must stay up.
     if (unreachable === undefined && topology.kind !== "single") await store.#startRouting();
     return store;
@@ -96,6 +108,29 @@ export class Store {
     } finally {
       store.destroy();
     }
+  }
+
+  /** Returns an error unless the leader answers at its announced address. */
+  async #probe(leader: Address): Promise<SherdError | undefined> {
+    try {
+      const timeouts = {
+        connectTimeoutMs: REACH_TIMEOUT_MS,
+        ...(this.topology.kind === "sherd" && { replyTimeoutMs: REACH_TIMEOUT_MS }),
+      };
+      (await RespConnection.open({ ...this.#optionsFor(leader), ...timeouts })).destroy();
+      return undefined;
+    } catch (cause) {
+      if (!(cause instanceof ClientError)) throw cause;
+      const detail = `${addressName(leader)}, which the cluster announces, does not answer.`;
+      return identityError(leader, cause) ?? new SherdError("SHERD_UNREACHABLE", detail, { cause });
+    }
+  }
+
+  /** A Redis node's announced address is checked even if it equals the named one, which a tunnel may take elsewhere. */
+  #optionsFor(server: Address): RespConnectionOptions {
+    const isRedisNode = this.topology.kind === "cluster" && server !== this.address;
+    const checkIdentity = isRedisNode ? this.identity.redisNodeCheck(server) : this.identity.memberCheck(server);
+    return { ...connectionOptions(this.address), host: server.host, port: server.port, checkIdentity };
   }
 
   /** Fetches the slot map, which a busy node may not send in time. Destroys the store if that fails. */
@@ -117,11 +152,6 @@ export class Store {
     return this.#connections.routing;
   }
 
-  /** The `host:port` of each server to which commands go. */
-  get serverNames(): string[] {
-    return (this.isRouting ? leadersOf(this.#connections.ranges) : [this.address]).map(addressName);
-  }
-
   /** Unlike `open`, it runs in the middle of a transfer, so it waits during an outage and may use any known node. */
   async openDatabase(database: number): Promise<Store> {
     const address = { ...this.address, database };
@@ -136,7 +166,7 @@ export class Store {
 
   async #derive(address: RespAddress, retrier: Retrier): Promise<Store> {
     const leaders = leadersOf(this.#connections.ranges);
-    const store = this.#adopt(new Store(address, this.topology, retrier, leaders));
+    const store = this.#adopt(new Store(address, this, retrier, leaders));
     if (this.isRouting) await store.#startRouting();
     return store;
   }
@@ -214,12 +244,12 @@ export class Store {
   }
 
   /** Opens a connection that never reconnects. The caller destroys it, or else the store does. */
-  connect({ host, port }: Address, onClosed?: () => void): RespConnection {
+  connect(server: Address, onClosed?: () => void): RespConnection {
     const forget = (): void => {
       this.#dependents.delete(connection);
       onClosed?.();
     };
-    const connection = new RespConnection({ ...connectionOptions(this.address), host, port, onClosed: forget });
+    const connection = new RespConnection({ ...this.#optionsFor(server), onClosed: forget });
     return this.#adopt(connection);
   }
 
@@ -253,8 +283,6 @@ export class Store {
   }
 }
 
-const connectionOptions = ({ tls, database, credentials }: RespAddress) => ({ tls, database, ...credentials });
-
 /** Reports a refused SELECT at once. An unreachable server is left to the retries of the requests that follow. */
 async function mustNotRefuse(address: RespAddress): Promise<void> {
   try {
@@ -265,7 +293,7 @@ async function mustNotRefuse(address: RespAddress): Promise<void> {
 }
 
 /** Asks the server what it is. A cluster must announce a leader for every slot, or keys would be missed silently. */
-async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topology> {
+async function topologyOf(address: RespAddress, retrier: Retrier, identity: ClusterIdentity): Promise<Topology> {
   const name = addressName(address);
   // The first connection is not retried: a user who mistyped the address wants to know at once.
   let first: RespConnection | undefined = await openConnection(address);
@@ -292,6 +320,7 @@ async function topologyOf(address: RespAddress, retrier: Retrier): Promise<Topol
   const version = greeting.has("version") ? textOf(greeting.get("version")) : undefined;
   const isSherd = greeting.has("sherd_version");
   const isValkey = textOf(greeting.get("server")) === "valkey";
+  identity.learn(slotsReply);
   const slots = parseClusterSlots(slotsReply, address.host);
   if (typeof slots !== "string") return { kind: isSherd ? "sherd" : "cluster", version, isValkey, slots };
   if (!isSherd && textOf(greeting.get("mode")) !== "cluster") return { kind: "single", version, isValkey, slots: [] };
@@ -308,22 +337,6 @@ function withCoverage(hello: RespValue, slotsReply: RespValue): RespValue[] {
   const served = typeof slots === "string" ? SLOT_COUNT : slots.reduce((sum, { from, to }) => sum + to - from + 1, 0);
   if (served === SLOT_COUNT) return [hello, slotsReply];
   return [hello, new RespError(`CLUSTERDOWN the cluster serves ${served} of its ${SLOT_COUNT} slots`)];
-}
-
-/** The error for the first leader that does not answer at its announced address, if there is one. */
-async function firstUnreachable(slots: readonly SlotRange[], address: RespAddress): Promise<SherdError | undefined> {
-  const options = { ...connectionOptions(address), connectTimeoutMs: REACH_TIMEOUT_MS };
-  const attempts = leadersOf(slots).map(async ({ host, port }) => {
-    try {
-      (await RespConnection.open({ ...options, host, port })).destroy();
-      return undefined;
-    } catch (cause) {
-      if (!(cause instanceof ClientError)) throw cause;
-      const detail = `${host}:${port}, which the cluster announces, does not answer.`;
-      return new SherdError("SHERD_UNREACHABLE", detail, { cause });
-    }
-  });
-  return (await Promise.all(attempts)).find((error) => error !== undefined);
 }
 
 /** The distinct leaders of these ranges. */

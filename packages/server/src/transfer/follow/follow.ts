@@ -233,6 +233,7 @@ function followerOf(
   const name = master === undefined ? `master ${index + 1}` : addressName(master.address);
   const access = masters && {
     address: () => ({ ...masters.store.address, ...masters.list[index]?.address }),
+    runsAt: masters.runsAt.bind(masters),
     state: () => masters.stateOf(index),
     isShuttingDown: () => masters.isShuttingDown(index),
   };

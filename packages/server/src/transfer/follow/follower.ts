@@ -24,6 +24,7 @@ const SNAPSHOT_DELAY_MS_MAX = 60_000;
 /** All refer to the current master, which a failover changes. */
 interface MasterAccess {
   address(): RespAddress;
+  runsAt(address: RespAddress, processId: string | undefined): Promise<boolean>;
   state(): Promise<MasterState>;
   isShuttingDown(): Promise<boolean>;
 }
@@ -187,13 +188,14 @@ export class Follower {
   }
 
   async #connectAndReceive(): Promise<void> {
-    const address = (this.#options.master as MasterAccess).address();
+    const master = this.#options.master as MasterAccess;
+    const address = master.address();
     const link = new MasterLink(address);
     this.#link = link;
     const timer = setInterval(() => this.#acknowledge(), ACK_INTERVAL_MS);
     try {
       const from = this.#spool.position;
-      const start = await link.start(from);
+      const start = await link.start(from, (processId) => master.runsAt(address, processId));
       if (start.isFull) await this.#receiveSnapshot(link, start, addressName(address));
       else this.#spool.continueAs(start.replicationId);
       if (this.#applying !== undefined) this.#applying.applier.processId = start.processId;

@@ -3,7 +3,7 @@ import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { bulk, FakeServer, OK } from "../../../../client/src/testing/fake-server.ts";
 import { TestAuthority } from "../../platform/tls/testing/authority.ts";
-import { MasterLink } from "./master-link.ts";
+import { LinkLost, MasterLink } from "./master-link.ts";
 
 test.each([
   ["localhost", ["localhost", "localhost"]],
@@ -30,6 +30,20 @@ test.each([
   (await RespConnection.open(address)).destroy();
   const link = new MasterLink(address);
   onTestFinished(() => link.close());
-  expect(await link.start(undefined)).toEqual({ replicationId: "id", offset: 7, isFull: true, processId: "abc" });
+  expect(await link.start(undefined, () => Promise.resolve(true))).toEqual({
+    replicationId: "id",
+    offset: 7,
+    isFull: true,
+    processId: "abc",
+  });
   expect(names).toEqual(expected);
+});
+
+test("a server that is not the announced master is not asked for its data", async () => {
+  const server = await FakeServer.start(([name]) => (name === "INFO" ? bulk("run_id:stranger\r\n") : OK));
+  onTestFinished(() => server.stop());
+  const link = new MasterLink({ host: "127.0.0.1", port: server.port });
+  onTestFinished(() => link.close());
+  await expect(link.start(undefined, (id) => Promise.resolve(id === "master"))).rejects.toThrow(LinkLost);
+  expect(server.commands).toEqual(["INFO server"]);
 });

@@ -71,7 +71,10 @@ export class MasterLink {
    * Asks for the stream from a position on. With `isFull`, the master sends a snapshot first, and its stream begins at
    * the returned position. Otherwise only the id may be new, after a failover.
    */
-  async start(from: Position | undefined): Promise<Start> {
+  async start(
+    from: Position | undefined,
+    isMaster: (processId: string | undefined) => Promise<boolean>,
+  ): Promise<Start> {
     await this.#connected();
     const { credentials } = this.#address;
     if (credentials !== undefined) {
@@ -79,6 +82,8 @@ export class MasterLink {
       await this.#ask(["AUTH", ...(username === undefined ? [] : [username]), password]);
     }
     const processId = await this.#processId();
+    if (!(await isMaster(processId)))
+      throw new LinkLost("the server there is not the master that the cluster announces");
     await this.#ask(["REPLCONF", "capa", "eof", "capa", "psync2"]);
     // Otherwise Valkey 9 writes an older RDB version, and fails at a value of a newer type. Redis replies with an error.
     this.#socket.write(encodeCommand(["REPLCONF", "version", "9.2.0"]));

@@ -99,6 +99,13 @@ export class Masters {
     return reply !== undefined && infoField(reply, "shutdown_in_milliseconds") !== undefined;
   }
 
+  /** Whether a connection that has passed the identity check finds this `run_id` at the address. */
+  async runsAt(address: Address, processId: string | undefined): Promise<boolean> {
+    if (this.store.topology.kind === "single") return true;
+    const reply = await this.#askOnce(address, ["INFO", "server"]);
+    return reply !== undefined && infoField(reply, "run_id") === processId;
+  }
+
   /** Returns undefined if the server does not answer. */
   async #askOnce(address: Address, command: readonly string[]): Promise<RespValue | undefined> {
     try {

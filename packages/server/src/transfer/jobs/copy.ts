@@ -33,7 +33,7 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       const selected = new Map([...databases].filter(([database]) => database === (from.database ?? database)));
       // The counts can be incomplete, so a source without counted keys may still have some in the target's database.
       const origin = from.database ?? [...selected.keys()][0] ?? to.database;
-      if (origin === (to.database ?? origin)) mustBeTwoClusters(source, target);
+      if (origin === (to.database ?? origin)) await mustBeTwoStores(source, target);
       await warnOfOtherMode(source, target);
       const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
       const store = storeSink(target, { existing });
@@ -45,14 +45,11 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
   );
 }
 
-/**
- * A copy of a database onto itself would undo the writes and deletions that happen while it runs. Other servers than
- * sherd may show each user different keys at one address.
- */
-function mustBeTwoClusters(source: data.Store, target: data.Store): void {
-  const shared = source.serverNames.find((name) => target.serverNames.includes(name));
-  if (shared === undefined || target.topology.kind !== "sherd") return;
-  const detail = `The source and the target are the same cluster (both use ${shared}), so the keys would be copied onto themselves.`;
+/** A copy of a database onto itself would undo the writes and deletions that happen while it runs. */
+async function mustBeTwoStores(source: data.Store, target: data.Store): Promise<void> {
+  if (!(await data.isSameStore(source, target))) return;
+  const what = target.topology.kind === "single" ? "the same server or replicate the same data" : "the same cluster";
+  const detail = `The source ${source.name} and the target ${target.name} are ${what}, so the keys would be copied onto themselves.`;
   throw new SherdError("SHERD_CONFIG_INVALID", detail, { advice: "Name another cluster or database with --to." });
 }
 

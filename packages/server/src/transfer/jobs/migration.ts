@@ -30,6 +30,10 @@ export async function compareSides(
   { target, only }: Sides,
   monitor: Monitor,
 ): Promise<Verified & { readonly isEqual: boolean }> {
+  if (only?.from === only?.to && (await data.isSameStore(source, target)))
+    source.notify(
+      `warning: ${target.name} is the source itself, or its master or replica, so this verifies no copy.\n`,
+    );
   const counts = [...(await data.databasesOf(source))].filter(([database]) => (only?.from ?? database) === database);
   const progress = monitor.startProgress("verify", data.totalKeys(new Map(counts)));
   const found = await verify(source, target, only, (done) => progress.update(done)).finally(() => progress.stop());

@@ -15,6 +15,7 @@ import {
   SYNTAX_ERROR,
   word,
 } from "../../../execution/commands/index.ts";
+import { originalIdOf } from "../../../replication/cluster/index.ts";
 import { MODULE_LIST, modeFor, REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
 import { authenticate } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -96,6 +97,7 @@ function portFields({ node, serverInfo }: SharedState): [string, Reply][] {
     ["grpc_port", integer(addresses.grpcPort)],
     ["http_port", integer(addresses.httpPort)],
     ["resp_port_mode", bulkText(serverInfo.respPortMode ?? "cluster")],
+    ["cluster_id", bulkText(originalIdOf(node.map))],
   ];
 }
 
