@@ -1,16 +1,14 @@
 import type { NodeSpec } from "@sherd/testkit";
 import { Cluster, Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../harness/cluster.ts";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
 /** ioredis runs with its default options, including its own retries. sherd needs no special option. */
-const cluster = clusterForFile({
-  // As in Redis Cluster, a scan or flush of all nodes misses a shard whose leader moves meanwhile.
-  replicas: 1,
-});
+const cluster = clusterForFile();
 
-function clusterClient(): Cluster {
-  const client = new Cluster(cluster().file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort })));
+function clusterClient({ file } = cluster()): Cluster {
+  const client = new Cluster(file.nodes.map(({ host, clusterPort }) => ({ host, port: clusterPort })));
   onTestFinished(() => client.disconnect());
   return client;
 }
@@ -80,7 +78,8 @@ describe.each(CLIENTS)("ioredis, %s", (kind, connect) => {
   });
 
   test("walks over all keys", async () => {
-    const client = connect();
+    // The sum of DBSIZE over the cluster ports is exact only while no leader moves.
+    const client = kind === "cluster" ? clusterClient(await TestCluster.start({ replicas: 1 })) : connect();
     const keys = Array.from({ length: 500 }, (_, n) => `walk:${n}`);
     await Promise.all(keys.map((key) => client.set(key, "1")));
     const nodes = client instanceof Cluster ? client.nodes("master") : [client];

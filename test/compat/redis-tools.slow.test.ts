@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import type { NodeSpec } from "@sherd/testkit";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { run } from "../harness/external-programs.ts";
@@ -6,21 +7,22 @@ import { run } from "../harness/external-programs.ts";
 const cli = await run("redis-cli", ["--version"]);
 if (cli.code !== 0) console.warn("SKIPPED: redis-cli and redis-benchmark are not installed (apt package redis-tools)");
 
-/** Tests the command-line tools that operators use. The tests share one cluster, and each uses its own keys. */
+/** Tests the command-line tools that operators use. The tests share two clusters, and each uses its own keys. */
 describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   let respPort: string;
   let clusterPort: string;
-  let address: string;
-  let forwarding: string;
   beforeAll(async () => {
-    // The cluster tools need a stable slot map, and a change of leader resets the counters of --hotkeys.
+    const cluster = await TestCluster.shared({ fixedLeaders: true });
+    respPort = String(cluster.firstNode.respPort);
+    clusterPort = String(cluster.firstNode.clusterPort);
+    return () => cluster.dispose();
+  });
+
+  /** The cluster tools need a stable slot map, and a change of leader resets the counters of --hotkeys. */
+  let unreplicated: NodeSpec;
+  beforeAll(async () => {
     const cluster = await TestCluster.shared({ replicas: 1, fixedLeaders: true });
-    const [node] = cluster.file.nodes;
-    if (node === undefined) throw new Error("three nodes were asked for");
-    respPort = String(node.respPort);
-    clusterPort = String(node.clusterPort);
-    address = `${node.host}:${node.clusterPort}`;
-    forwarding = `${node.host}:${node.respPort}`;
+    unreplicated = cluster.firstNode;
     return () => cluster.dispose();
   });
 
@@ -47,10 +49,14 @@ describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   });
 
   test("--cluster check, info and call", async () => {
+    const address = `${unreplicated.host}:${unreplicated.clusterPort}`;
+    const forwarding = `${unreplicated.host}:${unreplicated.respPort}`;
+    const port = String(unreplicated.respPort);
+    await ask("-p", port, "mset", ...Array.from({ length: 50 }, (_, n) => [`counted:${n}`, "v"]).flat());
     const checked = await ask("--cluster", "check", address);
     expect(checked).toContain("[OK] All nodes agree about slots configuration.");
     expect(checked).toContain("[OK] All 16384 slots covered.");
-    const keys = await ask("-p", respPort, "dbsize");
+    const keys = await ask("-p", port, "dbsize");
     for (const each of [address, forwarding]) {
       expect(await ask("--cluster", "info", each)).toContain(`[OK] ${keys} keys in 3 masters`);
     }
@@ -58,8 +64,9 @@ describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
   });
 
   test("--hotkeys finds the keys that are used most", async () => {
-    await ask("-p", respPort, "-r", "300", "incr", "hot");
-    const ended = await run("redis-cli", ["-p", respPort, "--hotkeys"]);
+    const port = String(unreplicated.respPort);
+    await ask("-p", port, "-r", "300", "incr", "hot");
+    const ended = await run("redis-cli", ["-p", port, "--hotkeys"]);
     expect(ended.output).toMatch(/hot key found with counter: 1\d\tkeyname: "hot"/);
   });
 
@@ -100,7 +107,7 @@ describe.skipIf(cli.code !== 0)("redis-cli and redis-benchmark", () => {
     ["-p", "resp"],
     ["--cluster -p", "cluster"],
   ] as const)("redis-benchmark %s %s", async (flags, port) => {
-    const args = [...flags.split(" "), port === "resp" ? respPort : clusterPort];
+    const args = [...flags.split(" "), port === "resp" ? respPort : String(unreplicated.clusterPort)];
     const ended = await run("redis-benchmark", [
       ...args,
       "-q",

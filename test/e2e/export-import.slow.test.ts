@@ -29,8 +29,7 @@ let port = 0;
 let node: RespConnection;
 
 beforeAll(async () => {
-  // A change of leader can lose keyspace events.
-  cluster = await TestCluster.shared({ replicas: 1 });
+  cluster = await TestCluster.shared();
   port = cluster.node("node-1").respPort;
 });
 afterAll(() => cluster.dispose());
@@ -136,6 +135,11 @@ test("a key that a batch cannot store is stored or reported by itself, and a rep
 });
 
 test("a batch is right and sends each key's events, also if its keys are no longer in one shard", async () => {
+  // A change of leader can lose keyspace events.
+  const cluster = await TestCluster.start({ replicas: 1 });
+  const port = cluster.firstNode.respPort;
+  const node = await RespConnection.open({ host: "127.0.0.1", port });
+  onTestFinished(() => node.destroy());
   const events: string[] = [];
   const onPush = ({ items }: RespPush): void =>
     void events.push(items.slice(2).map(textOf).join(" ").split(":")[1] ?? "");
@@ -143,7 +147,6 @@ test("a batch is right and sends each key's events, also if its keys are no long
   onTestFinished(() => listener.destroy());
   await node.call(["CONFIG", "SET", "notify-keyspace-events", "KA"]);
   await cluster.awaitPropagation();
-  onTestFinished(async () => void (await node.call(["CONFIG", "SET", "notify-keyspace-events", ""])));
   listener.send(["PSUBSCRIBE", "__keyspace@0__:*"], () => undefined);
   await expect.poll(() => events).toHaveLength(1);
   smallValue.begin("set", 0);

@@ -56,8 +56,7 @@ const SAME = [
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  // The replies on the cluster port depend on which node leads.
-  cluster = await TestCluster.shared({ shards: 4, replicas: 1, fixedLeaders: true });
+  cluster = await TestCluster.shared({ shards: 4, fixedLeaders: true });
   return () => cluster.dispose();
 });
 
@@ -120,6 +119,8 @@ test.skipIf(version === undefined)("the keys of a cluster are those of a Redis t
 });
 
 test("on the cluster port a node speaks for the shards that it leads; all nodes together for the cluster", async () => {
+  // These replies depend on which node leads.
+  const cluster = await TestCluster.start({ shards: 4, replicas: 1, fixedLeaders: true });
   const plain = (await connect("respPort", cluster))[0] as Asker;
   const nodes = await connect("clusterPort", cluster);
   const keys = Array.from({ length: 300 }, (_, n) => `key:${n}`).sort();

@@ -9,7 +9,7 @@ import { TestCluster } from "../harness/cluster.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.shared({ replicas: 1, fixedLeaders: true });
+  cluster = await TestCluster.shared({ fixedLeaders: true });
   return () => cluster.dispose();
 });
 
