@@ -219,7 +219,7 @@ export function checkHost(text: string, option: string, use: "reach" | "listen")
 }
 
 /** Validates a name given in `option`. Throws SHERD_CONFIG_INVALID. */
-export function checkName(text: string, option: string): void {
+function checkName(text: string, option: string): void {
   checkOption(nameSchema, text, option);
 }
 

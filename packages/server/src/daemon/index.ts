@@ -21,11 +21,10 @@ export {
   type ClusterFileNode,
   checkClusterFile,
   DEFAULT_PORTS,
-  formatClusterFile,
   parseClusterFile,
 } from "./cluster-file.ts";
 export { Launcher } from "./launcher.ts";
-export { type LocalCluster, openLocalCluster, portsFrom } from "./local-cluster.ts";
+export { type LocalCluster, openLocalCluster } from "./local-cluster.ts";
 export { runNode } from "./node-process.ts";
 export { checkPortsFree } from "./ports.ts";
 export { checkSharedSettings } from "./shared-settings.ts";

@@ -90,7 +90,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
 }
 
 /** Describes the planned cluster and which host failures it tolerates. */
-export function describePlan(location: string, file: ClusterFile, machines: number): string {
+function describePlan(location: string, file: ClusterFile, machines: number): string {
   const shape = `${countOf(file.nodes.length, "node")} on ${countOf(machines, "host")}, ${countOf(file.shards, "shard")}, ${countOf(file.replicas, "replica")} per shard`;
   const stopped = shardsStoppedBy(file);
   const risks =

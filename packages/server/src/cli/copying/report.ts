@@ -9,7 +9,7 @@ import { printReport, type ReportOptions } from "../admin/report.ts";
 
 const warn = (text: string): void => void process.stderr.write(text);
 
-export const TERMINAL: Monitor = { notify: writeText, warn, startProgress };
+const TERMINAL: Monitor = { notify: writeText, warn, startProgress };
 
 /** Prints the notices and the summary of one command, and measures its time. */
 export class Reporter {

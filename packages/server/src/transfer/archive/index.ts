@@ -11,7 +11,7 @@
  * This module does not decide which times are restorable (`core/archive` does), and replays nothing.
  */
 export { Catalog } from "./catalog.ts";
-export { checkArchive, type Damage } from "./check.ts";
+export { checkArchive } from "./check.ts";
 export { openArchivedCluster } from "./cluster.ts";
 export { follow } from "./follow.ts";
-export type { ArchivedCluster, GroupRows, ReplayInput, Span } from "./types.ts";
+export type { Span } from "./types.ts";

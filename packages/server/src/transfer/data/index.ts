@@ -30,7 +30,7 @@
 export * as backups from "./backups.ts";
 export { ClusterSnapshot } from "./cluster-snapshot.ts";
 export { EXPIRY_TOLERANCE_MS } from "./compare.ts";
-export { COMPRESSIONS, type Compression, compressionOfName } from "./compression.ts";
+export type { Compression } from "./compression.ts";
 export { type Coverage, covering, EVERY_DATABASE, EVERY_SLOT, mustCover } from "./coverage.ts";
 export { databasesOf, databasesToRead, totalKeys } from "./databases.ts";
 export { DeliveredKeys } from "./delivered-keys.ts";
@@ -60,7 +60,6 @@ export { type DataRecord, type KeyName, type KeyTally, LeftOut, type LeftOutKey,
 export {
   bulksOf,
   type Command,
-  type Fields,
   fieldsOf,
   firstError,
   isUnknownCommand,

@@ -12,4 +12,4 @@
 export { isDirectoryStore } from "./directory.ts";
 export { isObjectUrl, openBucket, openObjectStore, parseObjectUrl, warnIfOtherUrl } from "./open.ts";
 export type { S3Store } from "./s3.ts";
-export type { ObjectInfo, ObjectStore } from "./types.ts";
+export type { ObjectStore } from "./types.ts";

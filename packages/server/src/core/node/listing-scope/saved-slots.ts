@@ -1,7 +1,7 @@
 import { ALL_SLOTS, latin1, latin1Bytes, type RateLimitedLog, type SlotRange, SlotSet } from "../../base/index.ts";
 import type { Disk, Env } from "../../env/index.ts";
 
-export const FORMER_SLOTS_FILE = "former-slots";
+const FORMER_SLOTS_FILE = "former-slots";
 
 export interface SavedSlotsDependencies {
   readonly env: Pick<Env, "monotonicMs">;

@@ -5,7 +5,7 @@ import type { ClockVotes } from "./clock-votes.ts";
 /** A node follows corrections of its wall clock up to this size. A larger step needs a majority. */
 const STEP_MS_MAX = 1_000;
 /** Clocks agree if they are at most this far apart. NTP keeps them within 100 ms. */
-export const CLOCK_OFFSET_MS_MAX = 5_000;
+const CLOCK_OFFSET_MS_MAX = 5_000;
 /**
  * A delayed message makes its sender's clock appear to be behind. A peer's clock can therefore contradict the local one
  * only after its samples have been steady for STEADY_MS, which takes three leader hints. The hints that have queued up

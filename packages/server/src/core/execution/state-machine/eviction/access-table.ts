@@ -1,7 +1,7 @@
 import { databaseOf, type Slot } from "../../../base/index.ts";
 
 /** The keys that a node remembers. Each takes 8 bytes. */
-export const ACCESS_TABLE_KEYS: number = 2 ** 20;
+const ACCESS_TABLE_KEYS: number = 2 ** 20;
 /** A key's count of accesses is halved for each such period without an access. */
 export const ACCESS_HALF_LIFE_MS: number = 10 * 60_000;
 const COUNT_MASK = 0xff;

@@ -12,7 +12,7 @@ export const BUCKETS: number = bucketOf(SCORE_MAX) + 1;
 /** This fraction of the evictable bytes may be evicted. A leader therefore reads about four keys to evict one. */
 const COLD_FRACTION = 1 / 4;
 /** A part of a sweep may have met only hot keys. Keys that were used within this time wait for complete sweeps. */
-export const RECENT_MS = 60_000;
+const RECENT_MS = 60_000;
 /** Eviction goes below the ceiling by this fraction of the evictable bytes, so that batches are not tiny. */
 const MARGIN_FRACTION = 0.01;
 /** The fraction of the ceiling that the batches of all shards may free together. It bounds the effect of late reports. */
