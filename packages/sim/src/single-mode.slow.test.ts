@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { encodeCommand } from "@sherd/client/protocol";
+import { emptyMap } from "sherd/core/replication/cluster";
+import { Reporter } from "sherd/core/service/console";
 import { expect, test, vi } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -143,4 +145,19 @@ test("a node of an older release gets messages in their old form, and no query",
   expect(client.ask("PUBLISH c m", "PUBSUB NUMPAT")).toEqual(["1", expect.stringContaining("before 0.6.0")]);
   expect(subscribers[1]!.take(1)).toEqual(['["message" "c" "m"]']);
   expect(counted).not.toHaveBeenCalled();
+});
+
+test("a node that has no cluster map yet does not take its own clients for all", () => {
+  const { peerClients, map } = start().hosts[0]!.node!.components;
+  expect(peerClients.obstacle()).toBeUndefined();
+  const empty = emptyMap(map.current.clusterId);
+  vi.spyOn(map, "current", "get").mockReturnValue(empty);
+  expect(peerClients.obstacle()).toContain("not a member");
+});
+
+test("the console shows the ids that CLIENT KILL takes", () => {
+  const { hosts, client } = start();
+  const [id] = client.ask("CLIENT ID");
+  const reporter = new Reporter({ connections: hosts[0]!.connections } as ConstructorParameters<typeof Reporter>[0]);
+  expect(JSON.stringify(reporter.answer({ topic: "clients", afterMs: 0 }))).toContain(`"id":${id},`);
 });

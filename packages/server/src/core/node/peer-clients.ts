@@ -68,6 +68,7 @@ export class PeerClients {
   /** Returns the reason why `ask` would miss clients, if there is one. */
   obstacle(): string | undefined {
     const { nodes } = this.#deps.map.current;
+    if (!nodes.has(this.#deps.self)) return "this node is not a member of the cluster";
     const peers = this.#connectedPeers();
     if (2 * (peers.length + 1) < nodes.size) return `this node reaches only ${peers.length + 1} of ${nodes.size} nodes`;
     const older = peers.find((node) => !this.#canAnswer(node));

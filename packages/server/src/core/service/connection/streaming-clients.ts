@@ -53,8 +53,8 @@ export class StreamingClients {
 
   #close(client: Client, message: string): void {
     this.#onClosed();
-    const { id, name, socket, replies } = client;
-    const fields = { client: id, name, remote: socket.remoteAddress, replyBytes: replies.largeBytes };
+    const { publicId, name, socket, replies } = client;
+    const fields = { client: publicId, name, remote: socket.remoteAddress, replyBytes: replies.largeBytes };
     this.#shared.node.warnRateLimited(message, message, fields);
     client.kill();
   }

@@ -172,7 +172,7 @@ export class Reporter {
     const { all, size, serverInfo, nowMs } = this.#sources.connections;
     const busiest = [...all].sort((left, right) => right.commands - left.commands).slice(0, ROWS_MAX);
     const rows = busiest.map((client) => ({
-      id: client.id,
+      id: client.publicId,
       address: client.socket.remoteAddress,
       name: client.name.slice(0, NAME_CHARACTERS_MAX),
       user: client.user?.name,
