@@ -148,7 +148,7 @@ test("the errors for a parent directory and for a running node's directory say w
   writeFileSync(dataPaths(node).identity, "");
   expect((await check("--data", parent)).err).toContain(`node directories in it, such as ${node}.`);
   const lock = await lockDirectory(node);
-  const { err } = await check("--data", node);
+  const { err } = await runCli(register, ["check", "--data", node]);
   await lock.release();
   expect(err).toMatch(/^SHERD_DATA_IN_USE: Process \d+ uses \S+ Stop the node first/);
 });
