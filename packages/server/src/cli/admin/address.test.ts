@@ -6,6 +6,7 @@ import { resolveSettings } from "../../daemon/settings/index.ts";
 import { TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { register } from "../kv.ts";
 import { addTlsOptions } from "../options/tls-options.ts";
+import { checkUnusedOptions } from "../options/unused-options.ts";
 import { runCli } from "../testing/run-cli.ts";
 import { resolveCluster, resolveSide } from "./address.ts";
 
@@ -93,7 +94,7 @@ test("certificate variables turn TLS on, unless a flag replaces them", async () 
 test("--tls-ca also works below a command that has this option itself", () => {
   const parent = new Command().option("--tls-ca <file>");
   const child = addTlsOptions(parent.command("list")).action(() => {});
-  parent.parse(["list", "--tls-ca", "ca.pem", "--tls-key", "a.key"], { from: "user" });
+  checkUnusedOptions(parent).parse(["list", "--tls-ca", "ca.pem", "--tls-key", "a.key"], { from: "user" });
   expect(child.opts()).toMatchObject({ ca: "ca.pem", key: "a.key" });
 });
 

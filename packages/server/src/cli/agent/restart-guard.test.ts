@@ -76,7 +76,7 @@ test("a node on an unlisted host prevents a restart only if a quorum depends on 
 });
 
 test("--machine is refused as a typo of --machines", async () => {
-  expect(await restartFirst({ nodes: ["up"] }, "--machine", "127.0.0.2")).toMatchObject(refused("--machines?"));
+  expect(await restartFirst({ nodes: ["up"] }, "--machine", "127.0.0.2")).toMatchObject(refused("with --machines."));
 });
 
 test("a restart waits for a node that is catching up", async () => {
