@@ -30,7 +30,18 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   const { nodes, shards, replicas, host, listen } = resolved.values;
   const data = resolved.values.data as string;
   const { clients } = tlsSettings(resolved.values);
-  const cluster = await openLocalCluster({ data, nodes, shards, replicas, host, listen, ports: resolved.values });
+  const isModeGiven = resolved.all.some(({ name, source }) => name === "respPortMode" && source.kind !== "default");
+  const respPortMode = isModeGiven ? resolved.values.respPortMode : undefined;
+  const cluster = await openLocalCluster({
+    data,
+    nodes,
+    shards,
+    replicas,
+    host,
+    listen,
+    respPortMode,
+    ports: resolved.values,
+  });
   try {
     const newClusterHost = cluster.created ? cluster.file.nodes[0]?.host : undefined;
     await checkSharedSettings(resolved.values, { newClusterHost, warn: print });
@@ -46,6 +57,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
         // The default comes first, so that an explicit setting overrides it.
         [variableName("memoryMib")]: String(defaultMemoryMib(cluster.file.nodes.length, resolved.values.cacheMib)),
         ...nodeEnvironment(resolved, process.env),
+        [variableName("respPortMode")]: cluster.respPortMode,
       },
       print,
     });

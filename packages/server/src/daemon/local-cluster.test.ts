@@ -103,3 +103,10 @@ test("a port in use is reported with its node and option before anything starts"
     server.close();
   }
 });
+
+test("the mode single is remembered until another mode is given, and other modes are not", async () => {
+  const modes = [];
+  for (const respPortMode of ["single", undefined, undefined, "standalone", undefined] as const)
+    modes.push((await begin({ respPortMode })).respPortMode);
+  expect(modes).toEqual(["single", "single", "single", "standalone", undefined]);
+});

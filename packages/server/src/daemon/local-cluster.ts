@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { decodeMap, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
+import type { RespPortMode } from "../core/service/admin/index.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import {
   type ClusterFile,
@@ -16,7 +17,7 @@ import {
   readClusterFile,
 } from "./cluster-file.ts";
 import { usingDirectory } from "./data-directory.ts";
-import { ensureDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
 import { isMembershipMarker } from "./membership-marker.ts";
 import { ANY_PORT, withFreePorts } from "./ports.ts";
@@ -25,6 +26,8 @@ export const LOCAL_NODES_DEFAULT = 3;
 export const SHARDS_DEFAULT = 5;
 export const REPLICAS_DEFAULT = 3;
 const CLUSTER_FILE = "cluster.json";
+/** This empty file records `respPortMode: single`. The cluster file must stay readable for older releases. */
+const SINGLE_MODE_FILE = "resp-port-mode-single";
 const LOOPBACK = "127.0.0.1";
 
 /** The options of `sherd start`. An undefined option keeps its previous value, or gets its default in a new cluster. */
@@ -36,6 +39,8 @@ export interface LocalClusterOptions {
   readonly host?: string | undefined;
   /** The address that the nodes listen on, if it differs from `host`. */
   readonly listen?: string | undefined;
+  /** Only `single` is kept for later starts. */
+  readonly respPortMode?: RespPortMode | undefined;
   /** The ports of the first node. Each further node adds 1. With 0, each node gets a free port. */
   readonly ports: Partial<Record<PortName, number>>;
 }
@@ -48,7 +53,9 @@ export interface LocalCluster {
   readonly shards: number;
   /** False if the cluster already existed. */
   readonly created: boolean;
-  /** Durably writes the cluster file. Call it after all checks for the start have passed. */
+  /** The given or remembered mode, if any. */
+  readonly respPortMode: RespPortMode | undefined;
+  /** Durably writes the cluster file and the mode. Call it after all checks for the start have passed. */
   save(): Promise<void>;
   release(): Promise<void>;
 }
@@ -70,11 +77,24 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
       const nodes = await withFreePorts(asked.nodes, options.listen);
       const file = checkClusterFile({ ...asked, nodes }, found === undefined ? "The cluster" : path);
+      const wasSingle = existsSync(join(options.data, SINGLE_MODE_FILE));
+      const respPortMode = options.respPortMode ?? (wasSingle ? "single" : undefined);
       const save = (): Promise<void> =>
-        usingDirectory(options.data, () => writeFileDurably(path, formatClusterFile(file)));
+        usingDirectory(options.data, () => {
+          saveMode(options.data, respPortMode);
+          writeFileDurably(path, formatClusterFile(file));
+        });
       const running = { ...file, nodes: remainingNodesOf(file, options.data) };
       const shards = currentShardsOf(file, options.data);
-      return { file: running, path, shards, created: found === undefined, save, release: () => lock.release() };
+      return {
+        file: running,
+        path,
+        shards,
+        respPortMode,
+        created: found === undefined,
+        save,
+        release: () => lock.release(),
+      };
     } catch (error) {
       await lock.release();
       throw error;
@@ -82,10 +102,22 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
   });
 }
 
+function saveMode(data: string, mode: RespPortMode | undefined): void {
+  const path = join(data, SINGLE_MODE_FILE);
+  if (mode === "single") writeFileDurably(path, "");
+  else if (existsSync(path)) {
+    rmSync(path);
+    syncDirectory(data);
+  }
+}
+
 function checkForeign(data: string): void {
   if (!existsSync(data) || existsSync(join(data, CLUSTER_FILE))) return;
   const ours = (name: string): boolean =>
-    name === LOCK_DIRECTORY || name === CLUSTER_FILE + TEMP_SUFFIX || isMembershipMarker(name);
+    name === LOCK_DIRECTORY ||
+    name === CLUSTER_FILE + TEMP_SUFFIX ||
+    name.startsWith(SINGLE_MODE_FILE) ||
+    isMembershipMarker(name);
   const foreign = readdirSync(data).filter((name) => !ours(name) && !belongsToVolume(name));
   if (foreign.length === 0) return;
   throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but contains ${foreign[0]}.`);
