@@ -575,3 +575,9 @@ test.for([
     expect(client.ask("CONFIG", "GET", "cluster-enabled")).toEqual(["cluster-enabled", word]);
   },
 );
+
+test("with respPortMode single, ROLE lists replicas only on the cluster port", () => {
+  const two = world({ nodes: [{ clusterPort: 7379 }, { clusterPort: 7380 }] }, { respPortMode: "single" });
+  expect(two.another(false).ask("ROLE")).toEqual(["master", 10, []]);
+  expect(two.another(true).ask("ROLE")).toEqual(["master", 10, [["127.0.0.1", "7380", "10"]]]);
+});
