@@ -73,6 +73,11 @@ test.for(["cluster", "single"])("another cluster at the announced addresses is l
   expect(await sherd("cluster", "heal", "--replace-after", "1h", "--url", `http://${HERE}:${http.port}`)).toEqual(
     refused,
   );
+  await tunnel(local(bystander.httpPort), node.httpPort);
+  expect(await sherd("export", "--url", `http://${HERE}:${http.port}`)).toEqual({
+    code: 2,
+    output: expect.stringContaining("another cluster replies there. Name the RESP port"),
+  });
   const second = await tunnel(named, node.respPort, ELSEWHERE);
   expect(await sherd("put", "k", "v", "--protocol", "grpc", "--url", `${ELSEWHERE}:${second.port}`)).toEqual(refused);
   await expect(copying(named, second)).rejects.toThrow("the same cluster");

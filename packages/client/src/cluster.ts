@@ -25,6 +25,8 @@ export interface ClusterOptions {
   readonly retryDelayMsMax?: number;
   /** Maximum number of pending commands. Further commands fail with SHERD_CLIENT_BUSY. The default is 16,384. */
   readonly commandsMax?: number;
+  /** Called with the failure of a command that will be retried. It must not throw. */
+  readonly onRetry?: (failure: CommandResult) => void;
 }
 
 interface Command {
@@ -312,6 +314,7 @@ export class ClusterConnections {
     }, command.delayMs);
     this.#timers.add(timer);
     command.delayMs = Math.min(command.delayMs * 2, this.#options.retryDelayMsMax ?? RETRY_DELAY_MS_MAX);
+    this.#options.onRetry?.(last);
   }
 
   #finish(command: Command, result: CommandResult): void {

@@ -44,7 +44,8 @@ async function withTarget(
   effect: Effect,
   body: (target: KeyValueTarget) => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  const target = await openTarget(await resolveCluster(options, effect).target());
+  const address = await resolveCluster(options, effect).target();
+  const target = await openTarget(address, (text) => process.stderr.write(`warning: ${text}\n`));
   try {
     return await body(target);
   } finally {

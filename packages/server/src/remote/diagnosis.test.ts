@@ -1,11 +1,13 @@
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { FakeServer } from "../../../client/src/testing/fake-server.ts";
 import { SherdError } from "../core/base/index.ts";
 import { TestAuthority } from "../platform/tls/testing/authority.ts";
 import { diagnosed } from "./diagnosis.ts";
-import { openConnection } from "./resp.ts";
+import { openConnection, openRespTarget } from "./resp.ts";
+import { replyOf } from "./types.ts";
 
 test.each([
   ["ENOTFOUND", "the host name could not be resolved"],
@@ -30,4 +32,33 @@ test("an expired server certificate is reported with its date", async () => {
   await expect(openConnection({ host: "127.0.0.1", port, tls: { ca: Buffer.from(authority.text) } })).rejects.toThrow(
     "the server's certificate expired at 2021-01-01T00:00:00.000Z",
   );
+});
+
+test.for([undefined, { username: "u", password: "p" }])(
+  "maxclients is named with the login %j",
+  async (credentials) => {
+    const server = await FakeServer.start(() => "-ERR max number of clients reached\r\n");
+    onTestFinished(() => server.stop());
+    await expect(openConnection({ host: "127.0.0.1", port: server.port, credentials })).rejects.toThrow(
+      /^SHERD_UNREACHABLE.*max number of clients.*raise maxclients/,
+    );
+  },
+);
+
+test("a redirection to another server is reported once, while the command is retried", async () => {
+  const other = await FakeServer.start(() => "-ERR This instance has cluster support disabled\r\n");
+  onTestFinished(() => other.stop());
+  const named = await FakeServer.start(([name]) =>
+    name === "GET" ? `-MOVED 0 127.0.0.1:${other.port}\r\n` : "+OK\r\n",
+  );
+  onTestFinished(() => named.stop());
+  const warnings: string[] = [];
+  const target = await openRespTarget({ protocol: "resp", host: "127.0.0.1", port: named.port }, (text) =>
+    warnings.push(text),
+  );
+  const reply = replyOf((done) => target.get(new Uint8Array(), done));
+  await expect.poll(() => other.accepted, { timeout: 5_000 }).toBeGreaterThan(2);
+  target.close();
+  await reply;
+  expect(warnings).toEqual([expect.stringMatching(/another server replies.*name the RESP port/)]);
 });

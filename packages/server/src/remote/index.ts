@@ -16,13 +16,13 @@ export { describeReply, type KeyValueTarget, type ReplyHandler, replyOf, type Ta
 
 /**
  * Opens a new connection. Rejects with SHERD_UNREACHABLE if no server responds, and with SHERD_TLS_MISMATCH if only one
- * side uses TLS.
+ * side uses TLS. `warn` is called at most once, when a command starts to wait for a node that it was redirected to.
  */
-export async function openTarget(address: TargetAddress): Promise<KeyValueTarget> {
+export async function openTarget(address: TargetAddress, warn?: (text: string) => void): Promise<KeyValueTarget> {
   // Load only the libraries of the protocol in use.
   if (address.protocol === "grpc") {
     const { openGrpcTarget } = await import("./grpc.ts");
     return diagnosed(address, () => openGrpcTarget(address), "gRPC");
   }
-  return (await import("./resp.ts")).openRespTarget(address);
+  return (await import("./resp.ts")).openRespTarget(address, warn);
 }

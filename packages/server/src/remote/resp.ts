@@ -33,11 +33,11 @@ export const connectionOptions = ({
   checkIdentity,
 }: RespAddress): Omit<RespConnectionOptions, "host" | "port"> => ({ tls, database, checkIdentity, ...credentials });
 
-export async function openRespTarget(address: TargetAddress): Promise<KeyValueTarget> {
+export async function openRespTarget(address: TargetAddress, warn?: (text: string) => void): Promise<KeyValueTarget> {
   // Probe with a single connection, so that a wrong port fails at once. The cluster client would keep retrying.
   const probe = await openConnection(address);
   probe.destroy();
-  return new RespTarget(address);
+  return new RespTarget(address, warn);
 }
 
 /** Rejects with the same errors as `openTarget`. */
@@ -65,13 +65,30 @@ function withNewConnection<T>(
       const connection = await RespConnection.open({ host, port, ...connectionOptions(address), ...timeouts });
       // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
       // NOAUTH is left to the caller, because the commands have different error codes and exit codes for it.
-      if (credentials === undefined) await connection.call(["PING"]);
+      const full = credentials === undefined ? maxClientsError(address, await connection.call(["PING"])) : undefined;
+      if (full !== undefined) {
+        connection.destroy();
+        throw full;
+      }
       return await use(connection);
     } catch (error) {
-      throw error instanceof ClientError ? (identityError(address, error) ?? connectionError(address, error)) : error;
+      if (!(error instanceof ClientError)) throw error;
+      throw maxClientsError(address, error.cause) ?? identityError(address, error) ?? connectionError(address, error);
     }
   };
   return diagnosed(address, open, "RESP");
+}
+
+/** A server at its limit sends this error in place of the first reply, and closes the connection. */
+export const isMaxClientsReply = (reply: unknown): reply is RespError =>
+  reply instanceof RespError && reply.message.startsWith("ERR max number of clients");
+
+function maxClientsError(address: RespAddress, reply: unknown): SherdError | undefined {
+  if (!isMaxClientsReply(reply)) return undefined;
+  return new SherdError("SHERD_UNREACHABLE", `RESP at ${addressText(address)}: ${sentence(reply.message)}`, {
+    cause: reply,
+    advice: "Name another node, close some clients, or raise maxclients and the server's limit of open files.",
+  });
 }
 
 /** Returns the error to report if a connection has failed its identity check. */
@@ -105,10 +122,21 @@ const isAboutCredentials = ({ kind, message }: RespError): boolean => kind !== "
 class RespTarget implements KeyValueTarget {
   readonly #connections: ClusterConnections;
 
-  constructor(address: TargetAddress) {
+  constructor(address: TargetAddress, warn?: (text: string) => void) {
+    let hasWarned = false;
     this.#connections = new ClusterConnections({
       seeds: [address],
       connection: connectionOptions(address),
+      // Retrying is right after a leader has failed, which cannot be told from a tunnel.
+      onRetry: (error) => {
+        if (hasWarned || this.#connections.redirected === 0) return;
+        if (!(error instanceof ClientError) || error.code !== "SHERD_CLIENT_CONNECT") return;
+        hasWarned = true;
+        const reason = error.cause instanceof Error ? error.cause.message : "it does not reply";
+        warn?.(
+          `${addressText(address)} redirects to a node that cannot be used: ${sentence(reason)} Retrying. Through a tunnel, name the RESP port instead of the cluster port.`,
+        );
+      },
     });
   }
 

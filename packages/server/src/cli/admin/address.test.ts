@@ -105,3 +105,8 @@ test.each(["node", "start", "machine"] as const)("sherd %s ignores the variables
     resolveSettings({ command, flags: {}, environment: {} }),
   );
 });
+
+test("an empty --host gets a warning", async () => {
+  const server = await serve();
+  expect((await put("--host", "", "--port", `${server.port}`)).err).toContain("warning: --host is empty");
+});

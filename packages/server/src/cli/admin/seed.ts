@@ -9,6 +9,9 @@ import { diagnosed } from "../../remote/diagnosis.ts";
 import { openTarget } from "../../remote/index.ts";
 import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
 
+const NAME_THE_DATA_PORT =
+  "Name the RESP port as --url redis://HOST:PORT, or the gRPC port with --host and --port (docs/run/connect.md).";
+
 const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
   tls,
   authorization: credentials && basicAuthorization(credentials),
@@ -98,14 +101,12 @@ export class Seed {
   async #confirm(ports: NodePorts): Promise<NodeAddresses> {
     const http = this.#at(ports, "httpPort");
     const named = addressText(this.address);
+    const advice = this.#protocol === "http" ? NAME_THE_DATA_PORT : NAME_THE_HTTP_PORT;
     const { addresses, ids } = await nodeAt(http).catch((cause: unknown) => {
       if (!(cause instanceof SherdError) || cause.code !== "SHERD_UNREACHABLE") throw cause;
       const which =
         ports.kind === "guessed" ? "does not announce its HTTP port, and the usual one" : "replies, but its HTTP port";
-      throw new SherdError(cause.code, `${named} ${which} cannot be used. ${cause.detail}`, {
-        cause,
-        advice: NAME_THE_HTTP_PORT,
-      });
+      throw new SherdError(cause.code, `${named} ${which} cannot be used. ${cause.detail}`, { cause, advice });
     });
     const isSame =
       ports.id === undefined
@@ -113,6 +114,6 @@ export class Seed {
         : ids.includes(ports.id);
     if (isSame) return { ...addresses, host: http.host, httpPort: http.port };
     const detail = `The HTTP port of ${named} should be ${addressText(http)}, but another cluster replies there.`;
-    throw new SherdError("SHERD_UNREACHABLE", detail, { advice: NAME_THE_HTTP_PORT });
+    throw new SherdError("SHERD_UNREACHABLE", detail, { advice });
   }
 }

@@ -106,3 +106,11 @@ test("a server at its limit of clients does not count as one without functions",
   });
   expect((await readFunctions(store)).texts).toHaveLength(1);
 });
+
+test("opening a store waits for a server that is at maxclients", async () => {
+  const server = await FakeServer.start((_, { id }) => (id < 3 ? "-ERR max number of clients reached\r\n" : OK));
+  onTestFinished(() => server.stop());
+  const store = await Store.open({ host: "127.0.0.1", port: server.port }, { timeoutMs: 5_000, notify: () => {} });
+  store.destroy();
+  expect(server.accepted).toBeGreaterThan(2);
+});

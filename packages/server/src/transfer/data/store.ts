@@ -16,7 +16,7 @@ import {
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
-import { connectionOptions, identityError, openConnection } from "../../remote/resp.ts";
+import { connectionOptions, identityError, isMaxClientsReply, openConnection } from "../../remote/resp.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
 import { type Command, confirmingRefusal, fieldsOf, isClusterDisabled, SHERD_HELLO, textOf } from "./replies.ts";
@@ -296,7 +296,11 @@ async function mustNotRefuse(address: RespAddress): Promise<void> {
 async function topologyOf(address: RespAddress, retrier: Retrier, identity: ClusterIdentity): Promise<Topology> {
   const name = addressName(address);
   // The first connection is not retried: a user who mistyped the address wants to know at once.
-  let first: RespConnection | undefined = await openConnection(address);
+  let first = await openConnection(address).catch((error: unknown) => {
+    // A server that is at its limit of clients has shown that the address is right.
+    if (error instanceof SherdError && isMaxClientsReply(error.cause)) return undefined;
+    throw error;
+  });
   let latest = first;
   const ask = async (): Promise<RespValue[]> => {
     const connection = first ?? new RespConnection({ ...connectionOptions(address), ...address });
@@ -311,7 +315,7 @@ async function topologyOf(address: RespAddress, retrier: Retrier, identity: Clus
       connection.destroy();
     }
   };
-  const [hello, slotsReply = null] = await retrier.run(ask).finally(() => latest.destroy());
+  const [hello, slotsReply = null] = await retrier.run(ask).finally(() => latest?.destroy());
   if (hello instanceof RespError && ["NOAUTH", "NOPERM", "WRONGPASS"].includes(hello.kind)) {
     throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${name}: ${sentence(hello.message)}`);
   }
