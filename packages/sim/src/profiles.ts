@@ -379,6 +379,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.2,
   },
+  "broken-links": {
+    what: "some links stay broken, and every node that reaches a quorum within one relay must serve meanwhile",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

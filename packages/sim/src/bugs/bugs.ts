@@ -21,6 +21,7 @@ import { leaderReturnBugs } from "./leader-return-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
 import { levelBugs } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
+import { linkBugs } from "./link-bugs.ts";
 import {
   diskAcknowledgesEarly,
   logLosesLastEntry,
@@ -469,6 +470,7 @@ export const bugs: readonly Bug[] = [
   ...machineBugs,
   ...diskHealthBugs,
   ...leaderReturnBugs,
+  ...linkBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...memberBugs,

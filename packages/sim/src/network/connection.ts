@@ -20,6 +20,7 @@ export class SimConnection implements Connection {
   readonly endpoint: Endpoint;
   handler: ConnectionHandler | undefined;
   other: SimConnection | undefined;
+  hasDialed = false;
   /** Whether this end is closed, so that the handler gets no more events. */
   closed = false;
   readonly #world: World;
@@ -30,6 +31,9 @@ export class SimConnection implements Connection {
   readonly #parcels: Parcel[] = [];
   #inFlightBytes = 0;
   #full = false;
+  /** The events that wait while the process does not read. */
+  readonly #unread: (() => void)[] = [];
+  #paused = false;
   /** Whether the connection is broken, so that no data is sent or received. */
   #broken = false;
   /** Whether the end of the stream has been sent or suppressed. */
@@ -58,6 +62,15 @@ export class SimConnection implements Connection {
     return !this.#full;
   }
 
+  pause(): void {
+    this.#paused = true;
+  }
+
+  resume(): void {
+    this.#paused = false;
+    this.#world.after(0, () => this.#readWaiting());
+  }
+
   close(): void {
     if (this.closed) return;
     this.#leave();
@@ -81,6 +94,12 @@ export class SimConnection implements Connection {
     this.#truncate();
     if (this.other !== undefined) this.#finish();
     this.end("ended");
+  }
+
+  /** Nothing is sent or received any more, and the process is not notified. */
+  dropPackets(): void {
+    this.#broken = true;
+    this.#finished = true;
   }
 
   /** The host vanishes silently. Data in flight may arrive, but the end of the stream never does. */
@@ -135,11 +154,21 @@ export class SimConnection implements Connection {
 
   #arrive(parcel: Parcel): void {
     const other = this.other as SimConnection;
-    if ("end" in parcel) return other.end(parcel.end);
+    if ("end" in parcel) return other.#deliver(() => other.end(parcel.end));
     const { bytes } = parcel;
     this.#world.trace.mix(crc32(bytes));
     const at = this.#random.chance(WHOLE_PROBABILITY) ? bytes.length : this.#random.below(bytes.length + 1);
-    for (const piece of [bytes.slice(0, at), bytes.slice(at)]) if (piece.length > 0) other.#receive(piece);
+    for (const piece of [bytes.slice(0, at), bytes.slice(at)])
+      if (piece.length > 0) other.#deliver(() => other.#receive(piece));
+  }
+
+  #deliver(event: () => void): void {
+    this.#unread.push(event);
+    this.#readWaiting();
+  }
+
+  #readWaiting(): void {
+    while (!this.#paused && this.#unread.length > 0) this.#unread.shift()?.();
   }
 
   #receive(piece: Uint8Array): void {

@@ -68,6 +68,7 @@ export function faultyLinks(
     writeQueued: () => links.writeQueued(),
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),
+    healthOf: (node) => links.healthOf?.(node),
   };
 }
 

@@ -38,6 +38,8 @@ export class SimNetwork {
   readonly repliesLostTo: Set<NodeId> = new Set();
   /** The groups whose replicas get no Raft messages, or only those without entries, so that their leader stays. */
   readonly lostInGroup: Map<GroupId, "messages" | "appends"> = new Map();
+  /** A firewall drops the connections that the first node of each pair dials to the second. */
+  readonly #filtered: Set<Link> = new Set();
   readonly #links: Map<string, Link> = new Map();
   readonly #endpoints: Map<string, Endpoint> = new Map();
   readonly #gone: Map<string, Gone> = new Map();
@@ -109,6 +111,18 @@ export class SimNetwork {
     this.#link(from, to).unblock();
   }
 
+  /** Makes a firewall drop the connections that `from` dials to `to`. Those that `to` dials keep working. */
+  filterDials(from: NodeId, to: NodeId): void {
+    this.#filtered.add(this.#link(from, to));
+    for (const { connections } of this.#endpoints.values()) {
+      for (const end of connections) {
+        if (end.link !== this.#link(from, to) || !end.hasDialed) continue;
+        end.dropPackets();
+        end.other?.dropPackets();
+      }
+    }
+  }
+
   /** Adds latency and limits the bandwidth in one direction. */
   slow(from: NodeId, to: NodeId, addedMs: number, bytesPerMs: number): void {
     this.#link(from, to).slow(addedMs, bytesPerMs);
@@ -117,6 +131,7 @@ export class SimNetwork {
   /** Ends all network faults. */
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
+    this.#filtered.clear();
     this.repliesLostTo.clear();
     this.lostInGroup.clear();
     for (const link of this.#links.values()) {
@@ -149,6 +164,7 @@ export class SimNetwork {
     const link = this.#link(from.node, node ?? from.node);
     const here = new SimConnection(this.#world, this.#random, from, link, address);
     here.handler = handler;
+    here.hasDialed = true;
     if (node !== undefined) link.attempt(() => this.#receiveSyn(here, address));
     else if (this.#random.chance(NO_ROUTE_PROBABILITY)) link.attempt(() => here.end("failed"));
     return here;
@@ -156,7 +172,7 @@ export class SimNetwork {
 
   /** Handles the arrival of a connection's first packet (SYN) at the address. */
   #receiveSyn(here: SimConnection, address: string): void {
-    if (here.closed) return;
+    if (here.closed || this.#filtered.has(here.link)) return;
     const back = this.#link(here.link.to, here.link.from);
     const target = this.#endpoints.get(address);
     if (target === undefined) {

@@ -243,6 +243,8 @@ export const SNAPSHOT_WINDOW_CHUNKS = 4;
 export const SNAPSHOT_KEPT_MS = 180_000;
 
 // --- Peers
+/** The connections that a node relays for others. A broken link needs two, and each takes two file descriptors. */
+export const RELAYED_CONNECTIONS_MAX = 128;
 /** The messages to a peer are combined into one frame up to this size. A larger message gets its own frame. */
 export const PEER_FRAME_BYTES_TARGET: number = 1 * MIB;
 /** A message above this size is received into memory that is never reused, so the receiver may retain views of it. */

@@ -40,5 +40,5 @@ export {
   type FullCompactionStatus,
   isCompacting,
 } from "./full-compaction.ts";
-export type { PeerLinks, PeerLinksHandler } from "./links.ts";
+export type { LinkHealth, PeerLinks, PeerLinksHandler } from "./links.ts";
 export type { CloseReason, Connection, ConnectionHandler, Network } from "./network.ts";

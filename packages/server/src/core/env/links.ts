@@ -7,7 +7,7 @@ import type { NodeId } from "../base/index.ts";
  */
 export interface PeerLinks {
   /**
-   * Queues a copy of the message, so the caller may reuse the buffer at once. Drops the message if there is no link or
+   * Queues a copy of the message, so the caller may reuse the buffer at once. Drops the message if the link is down or
    * its queue is full. `to` must not be this node.
    * - `queuedBytesMax` is a lower queue limit, for messages that may be lost but must not delay others. It applies only
    *   if the queue is not empty.
@@ -33,6 +33,20 @@ export interface PeerLinks {
   writeQueued(): void;
   /** True if the link is usable in both directions. */
   isUp(node: NodeId): boolean;
+  /** Returns undefined for a node to which this one keeps no link. */
+  healthOf?(node: NodeId): LinkHealth | undefined;
+}
+
+export interface LinkHealth {
+  readonly state: "direct" | "relayed" | "down";
+  /** The node through which a relayed link runs. */
+  readonly relay: NodeId | undefined;
+  /** The shortest of the last few round trips, which excludes most waits in queues. A new link has none yet. */
+  readonly roundTripMs: number | undefined;
+  /** How often the link has failed and returned while both processes kept running. */
+  readonly breaks: number;
+  /** True if the link has broken repeatedly in the last minutes. */
+  readonly isUnstable: boolean;
 }
 
 /** These methods are never called from within `send`, `writeQueued` or `isUp`, and may call all three. */

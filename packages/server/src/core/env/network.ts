@@ -22,6 +22,9 @@ export interface Connection {
    * it queues.
    */
   write(bytes: Uint8Array): boolean;
+  /** Stops reading, so that the sender gets backpressure. Data that has already been read may still be delivered. */
+  pause(): void;
+  resume(): void;
   /**
    * Closes the connection. Written data is still sent if the peer reads it soon. The handler receives no further
    * events.

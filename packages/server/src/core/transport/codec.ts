@@ -47,6 +47,8 @@ export const FRAME_PONG = 6;
 export const FRAME_JOIN_REQUEST = 7;
 export const FRAME_JOIN_REPLY = 8;
 export const FRAME_BUSY = 9;
+export const FRAME_ROUTES = 10;
+export const FRAME_RELAY_REQUEST = 11;
 
 /** The first frame that each side of a connection sends. */
 export interface Hello {

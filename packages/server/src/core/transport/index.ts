@@ -16,19 +16,28 @@
  * node's data directory and its boot counter (the number of times that it has started). It also lists all other nodes
  * that the sender knows. Later changes to that list spread by gossip.
  *
+ * A node that cannot dial a peer dials it through a third node, a *relay*, which only copies bytes (`relay.ts`). Nodes
+ * tell each other whom they cannot dial (`route-table.ts`). The direct path is probed, and takes over when it is stable.
+ * To the layers above, each change of route is an ordinary reconnection.
+ *
  * A new node waits until enough peers know its directory id before its replicas vote. This wait is the *bootstrap
  * barrier*, and a node that has passed it is *bootstrapped*.
  *
  * Invariants
  * - No message from a node is delivered before its directory id and boot counter are durable on this node.
  * - A node that presents an unexpected directory id or an older boot counter is refused and told why.
+ * - A link carries messages only while it is up at one of its ends, so Raft and routing agree on which links work.
+ * - A relay connects only members, over one hop, and holds a bounded number of their bytes.
  * - Malformed input can do no more than close its connection.
  * - Time is counted in ticks, so a stall of this process does not make its peers look silent.
  * - The send queue is bounded. Messages that do not fit are dropped and counted.
  *
  * This folder does not interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
+export { DirectProbe } from "./direct-probe.ts";
 export { JoinClient } from "./join-client.ts";
+export { Link } from "./link.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
+export { RouteTable } from "./route-table.ts";
 export type { Peers, PeersHandler } from "./types.ts";

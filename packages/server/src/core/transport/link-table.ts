@@ -2,6 +2,7 @@ import { assert, NODES_MAX, type NodeId, type RateLimitedLog } from "../base/ind
 import type { Env } from "../env/index.ts";
 import { Link, peerAddress } from "./link.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
+import { RouteTable } from "./route-table.ts";
 import type { Seeds } from "./seeds.ts";
 import type { PeerAddress, PeerStream } from "./stream.ts";
 import type { PeersMap } from "./types.ts";
@@ -11,8 +12,8 @@ interface LinkTableDependencies {
   readonly self: NodeId;
   readonly registry: PeerRegistry;
   readonly seeds: Seeds;
-  /** Opens an outgoing stream. `expected` is the node that should answer, or undefined for a seed. */
-  dial(address: PeerAddress, expected: NodeId | undefined): PeerStream;
+  /** Opens an outgoing stream. `expected` is the node that should answer, or undefined for a seed or a probe. */
+  dial(address: PeerAddress, expected: NodeId | undefined, relay?: Link): PeerStream;
   /** Closes a stream, and removes it from its link. */
   drop(stream: PeerStream): void;
 }
@@ -23,6 +24,7 @@ export class LinkTable {
   readonly #links = new Map<NodeId, Link>();
   /** The other nodes in the cluster map. The set is empty while this node has no map. */
   #members: ReadonlySet<NodeId> = new Set();
+  readonly routes: RouteTable = new RouteTable(this.#links, (node) => this.isMember(node));
 
   constructor(deps: LinkTableDependencies) {
     this.#deps = deps;
@@ -85,8 +87,34 @@ export class LinkTable {
       link.logDropped(warnings, nowMs, registry.get(link.node)?.name);
       link.tolerateBlockedPeer();
       link.sendGossipAndPing(registry, nowMs);
+      this.#probeDirectPath(link, nowMs);
+      if (link.needsRelay) this.#dialThroughRelay(link);
       if (link.outgoing === undefined && !this.#isWanted(link)) this.#links.delete(link.node);
     }
+    this.routes.announce();
+  }
+
+  /** Moves a relayed link back to its direct path once that is stable. The layers above see a reconnection. */
+  #probeDirectPath(link: Link, nowMs: number): void {
+    const { probe } = link;
+    if (probe === undefined) return;
+    if (probe.hasPassed(link.quality.isUnstable(nowMs))) {
+      this.#deps.drop(link.outgoing as PeerStream);
+      return this.dial(link);
+    }
+    probe.tick(nowMs, (hasFailed) => {
+      if (hasFailed) link.rotateAddresses();
+      return this.#deps.dial(link.address as PeerAddress, undefined);
+    });
+  }
+
+  /** A random choice spreads the load, and gets past a relay that keeps failing. The next attempt is direct again. */
+  #dialThroughRelay(link: Link): void {
+    link.needsRelay = false;
+    const relays = this.routes.relaysTo(link.node);
+    if (relays.length === 0 || !this.isMember(link.node)) return;
+    const relay = relays[(this.#deps.env.random32() >>> 0) % relays.length];
+    link.outgoing = this.#deps.dial(link.address as PeerAddress, link.node, relay);
   }
 
   /** Dials the peers whose backoff has ended. The seeds are dialed too while a peer is missing or there is no map. */
@@ -108,10 +136,12 @@ export class LinkTable {
         isOutgoingReady && outgoing?.target?.host === host && outgoing.target.port === port,
     );
 
-  /** Dials the peer now, regardless of the backoff, if the link is wanted and lacks an outgoing stream. */
+  /** Dials the peer directly, regardless of the backoff, if the link is wanted and lacks an outgoing stream. */
   dial(link: Link): void {
     const { address } = link;
     if (address === undefined || link.outgoing !== undefined || !this.#isWanted(link)) return;
+    link.needsRelay = false;
+    link.hadRelay = this.routes.relaysTo(link.node).length > 0;
     link.outgoing = this.#deps.dial(address, link.node);
   }
 

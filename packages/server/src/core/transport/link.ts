@@ -1,10 +1,13 @@
 import { assert, type NodeId, type RateLimitedLog, rulesAt } from "../base/index.ts";
-import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
+import type { CloseReason, Env, LinkHealth, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
+import { DirectProbe } from "./direct-probe.ts";
 import { FrameQueue } from "./frame-queue.ts";
 import { PEER_PING_MS } from "./limits.ts";
+import { LinkQuality } from "./link-quality.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
-import type { PeerAddress, PeerStream } from "./stream.ts";
+import { isRelay, type Route } from "./relay-codec.ts";
+import type { DialTarget, PeerAddress, PeerStream } from "./stream.ts";
 
 const PEER_REDIAL_MS_MIN = 50;
 const PEER_REDIAL_MS_MAX = 1_000;
@@ -51,6 +54,17 @@ export class Link {
   readonly node: NodeId;
   readonly queue: FrameQueue;
   readonly backoff: Backoff;
+  readonly quality: LinkQuality = new LinkQuality();
+  /** True if a relay reached the peer when the last direct dial began. A failure then lies with the path, not the peer. */
+  hadRelay = false;
+  /** True if the next tick should dial through a relay. */
+  needsRelay = false;
+  /** The relay of the last outgoing stream that completed its handshake. */
+  outgoingRelay: NodeId | undefined;
+  /** The relay of the incoming stream, as the peer has last reported it. */
+  #incomingRelay: NodeId | undefined;
+  /** Exists while the outgoing stream is relayed and ready. */
+  probe: DirectProbe | undefined;
   /** The stream that this node dialed. It is ready once its `peer` is set. */
   outgoing: PeerStream | undefined;
   /** The stream that the peer dialed, once its handshake has been accepted. */
@@ -59,9 +73,9 @@ export class Link {
   up = false;
   /** True if the link has been up and the exit of the peer's process has not been reported since. */
   #mayReportExit = false;
-  /** True if dialing `#provenAddress` failed with ECONNREFUSED, which shows that the peer's process has exited. */
+  /** True if dialing `#provenAddress` failed with ECONNREFUSED, here or on the relay. The peer's process has exited. */
   isPortClosed = false;
-  /** The address of the last outgoing stream that completed its handshake. */
+  /** The address of the last outgoing stream that completed its handshake, unless that was relayed. */
   #provenAddress: PeerAddress | undefined;
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
@@ -96,15 +110,15 @@ export class Link {
     this.#droppedMessagesLogged = this.droppedMessages;
   }
 
-  /** Returns the control stream, if it has completed its handshake. */
-  #controlStream(): PeerStream | undefined {
+  /** The control stream, if it has completed its handshake. */
+  get controlStream(): PeerStream | undefined {
     const stream = this.#isMessageStreamOutgoing ? this.incoming : this.outgoing;
     return stream?.peer === undefined ? undefined : stream;
   }
 
   /** See `PeerLinks.sendBusy`. */
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
-    const control = this.#controlStream();
+    const control = this.controlStream;
     this.#unsentBusyEnd = undefined;
     if (control === undefined || !rulesAt(control.peerLevel).announcesBusyNodes) return;
     if (!control.hasBackpressure) control.sendBusy(message, isBlocked);
@@ -118,7 +132,7 @@ export class Link {
 
   /** Call every tick. While the peer's event loop is blocked, its message stream is silent, and must not time out. */
   tolerateBlockedPeer(): void {
-    if ((this.#controlStream()?.blockedNotices ?? 0) > 0) this.messageStream?.restartSilenceTimeout();
+    if ((this.controlStream?.blockedNotices ?? 0) > 0) this.messageStream?.restartSilenceTimeout();
   }
 
   /** Call every tick. If the outgoing stream is ready, sends the registry's new changes and, when due, a ping. */
@@ -154,6 +168,39 @@ export class Link {
     return stream?.peer === undefined ? undefined : stream;
   }
 
+  /**
+   * True if the link is up at either end. The peer's end can be up as soon as it has this node's hello, and its first
+   * requests need their replies. One stream alone carries nothing: Raft would otherwise keep a leader to which no node
+   * forwards requests.
+   */
+  carriesMessages(): boolean {
+    const { messageStream, incoming, outgoing } = this;
+    return messageStream !== undefined && incoming !== undefined && outgoing?.sentClusterId !== undefined;
+  }
+
+  get route(): Route {
+    if (this.isOutgoingReady) return this.outgoingRelay ?? "direct";
+    return this.isPortClosed && this.incoming === undefined ? "exited" : "unreachable";
+  }
+
+  /** Call with the route by which the peer says that it reaches this node. */
+  onPeerRoute(route: Route): void {
+    if (route === "direct") this.#incomingRelay = undefined;
+    else if (isRelay(route)) this.#incomingRelay = route;
+  }
+
+  get #relay(): NodeId | undefined {
+    return this.outgoingRelay ?? this.#incomingRelay;
+  }
+
+  health(nowMs: number): LinkHealth {
+    const { roundTripMs, breaks } = this.quality;
+    const isUnstable = this.quality.isUnstable(nowMs);
+    if (!this.up) return { state: "down", relay: undefined, roundTripMs: undefined, breaks, isUnstable };
+    const relay = this.#relay;
+    return { state: relay === undefined ? "direct" : "relayed", relay, roundTripMs, breaks, isUnstable };
+  }
+
   /** Removes a closed stream. If it carried the messages, the send queue is dropped too. */
   remove(stream: PeerStream): void {
     const outgoing = this.outgoing === stream;
@@ -170,10 +217,12 @@ export class Link {
     return dialed !== undefined && accepted !== undefined && dialed.bootCounter === accepted.bootCounter;
   }
 
-  /** Call when the outgoing stream has completed its handshake with the peer at `address`. */
-  onOutgoingReady(address: PeerAddress, nowMs: number): void {
-    this.#provenAddress = { host: address.host, port: address.port };
-    this.preferAddress(this.#provenAddress);
+  /** Call when the outgoing stream has completed its handshake with the peer. */
+  onOutgoingReady({ host, port, relay }: DialTarget, nowMs: number): void {
+    this.outgoingRelay = relay;
+    this.#provenAddress = relay === undefined ? { host, port } : undefined;
+    if (this.#provenAddress === undefined) this.probe = new DirectProbe();
+    else this.preferAddress(this.#provenAddress);
     this.isPortClosed = false;
     this.#pingedMs = nowMs;
   }
@@ -182,7 +231,12 @@ export class Link {
   outgoingEnded(reason: CloseReason, nowMs: number): boolean {
     const stream = this.outgoing as PeerStream;
     const wasReady = stream.peer !== undefined;
+    const wasDirect = stream.target?.relay === undefined;
     this.remove(stream);
+    this.probe = undefined;
+    // A direct path that connects, but keeps falling silent, is no better than one that does not connect.
+    const keepsFailing = reason === "failed" && this.quality.isUnstable(nowMs);
+    this.needsRelay = wasDirect && (wasReady ? keepsFailing : this.hadRelay);
     if (wasReady && nowMs - stream.startedMs >= PEER_REDIAL_MS_MAX) {
       this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
       this.backoff.reset();
@@ -193,7 +247,7 @@ export class Link {
       return true;
     }
     // The first address may have changed since this stream was dialed, and has then not been tried yet.
-    if (!wasReady && sameAddress(stream.target, this.address)) this.#rotate();
+    if (!wasReady && wasDirect && sameAddress(stream.target, this.address)) this.rotateAddresses();
     this.backoff.failed(nowMs);
     return false;
   }
@@ -206,6 +260,7 @@ export class Link {
     const address = peerAddress(info);
     this.preferAddress(address);
     this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
+    this.#incomingRelay = undefined;
     const stale: PeerStream[] = [];
     for (const stream of [this.outgoing, this.incoming]) {
       if (stream === undefined) continue;
@@ -220,18 +275,20 @@ export class Link {
   }
 
   /** Reports state changes since the last call to the handler. Must be called after every change to the streams. */
-  reportChanges(handler: PeerLinksHandler): void {
+  reportChanges(handler: PeerLinksHandler, nowMs: number): void {
     if (this.usable !== this.up) {
       this.up = !this.up;
       if (this.up) {
         this.#mayReportExit = true;
         this.isPortClosed = false;
+        this.quality.onUp(nowMs, ((this.outgoing as PeerStream).peer as NodeInfo).bootCounter);
         handler.onUp(this.node);
       } else {
+        this.quality.onDown(nowMs, this.#relay !== undefined);
         handler.onDown(this.node, false);
       }
     }
-    if (this.#mayReportExit && this.isPortClosed && !this.isOutgoingReady && this.incoming === undefined) {
+    if (this.#mayReportExit && this.route === "exited") {
       this.#mayReportExit = false;
       handler.onDown(this.node, true);
     }
@@ -250,7 +307,7 @@ export class Link {
   }
 
   /** Moves the first address, which failed, to the end of the list. */
-  #rotate(): void {
+  rotateAddresses(): void {
     const first = this.#addresses.shift();
     if (first !== undefined) this.#addresses.push(first);
   }

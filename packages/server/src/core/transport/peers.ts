@@ -1,5 +1,14 @@
-import { assert, type ErrorCode, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
-import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../env/index.ts";
+import {
+  assert,
+  type ErrorCode,
+  type Level,
+  type NodeId,
+  RateLimitedLog,
+  rulesAt,
+  SherdError,
+  TICK_MS,
+} from "../base/index.ts";
+import type { CloseReason, Connection, ConnectionHandler, Env, LinkHealth, Network } from "../env/index.ts";
 import type { JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import { ClusterIdCheck } from "./cluster-id-check.ts";
 import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
@@ -7,8 +16,11 @@ import { HandshakeValidator } from "./handshake-validation.ts";
 import type { Link } from "./link.ts";
 import { LinkTable } from "./link-table.ts";
 import { type Learned, PeerRegistry } from "./peer-registry.ts";
+import { Relay } from "./relay.ts";
+import type { RelayRequest, Routes } from "./relay-codec.ts";
+import { dialThroughRelay } from "./relayed-connection.ts";
 import { Seeds } from "./seeds.ts";
-import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
+import { type DialTarget, type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
 
 /** Maximum number of accepted connections that have not completed their handshake. Further connections are closed. */
@@ -45,6 +57,8 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #registry: PeerRegistry;
   readonly #seeds: Seeds;
   readonly #links: LinkTable;
+  readonly #relay: Relay;
+  readonly #newestLevel: Level;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
   /** The links that have been given messages since the last `writeQueued`. */
@@ -64,6 +78,8 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
     this.#registry = new PeerRegistry(env, disk, self, (node) => this.#links.has(node));
     this.#seeds = new Seeds(env, options.seeds);
+    this.#relay = new Relay(network);
+    this.#newestLevel = options.levels.newest;
     this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
     this.#validator = new HandshakeValidator(
@@ -77,7 +93,7 @@ class PeerNetwork implements Peers, StreamOwner {
       self: id,
       registry: this.#registry,
       seeds: this.#seeds,
-      dial: (address, expected) => this.#dialStream(address, expected),
+      dial: (address, expected, relay) => this.#dialStream(address, expected, relay),
       drop: (stream) => this.#drop(stream, "failed"),
     });
     this.#links.setMembers(options.map);
@@ -95,7 +111,7 @@ class PeerNetwork implements Peers, StreamOwner {
   send(to: NodeId, message: Uint8Array | readonly Uint8Array[], queuedBytesMax?: number, isImmutable?: boolean): void {
     assert(to !== this.#self.nodeId, "a node sends nothing to itself over the network");
     const link = this.#links.get(to);
-    if (link?.messageStream === undefined) return;
+    if (link?.carriesMessages() !== true) return;
     if (!link.queue.push(message, queuedBytesMax, isImmutable)) {
       link.droppedMessages += 1;
       return;
@@ -134,6 +150,10 @@ class PeerNetwork implements Peers, StreamOwner {
     return this.#links.get(node)?.up ?? false;
   }
 
+  healthOf(node: NodeId): LinkHealth | undefined {
+    return this.#links.get(node)?.health(this.#nowMs);
+  }
+
   known(): NodeAddressBook {
     return this.#registry.nodes;
   }
@@ -151,6 +171,7 @@ class PeerNetwork implements Peers, StreamOwner {
     for (const stream of this.#streams) stream.close();
     this.#streams.clear();
     this.#links.clear();
+    this.#relay.close();
     this.#dirty = [];
     this.#registry.save();
   }
@@ -159,6 +180,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (this.#closed) return;
     this.#nowMs += elapsedTicks * TICK_MS;
     for (const stream of this.#streams) this.#checkStream(stream);
+    this.#relay.tick(elapsedTicks * TICK_MS);
     this.#links.tick(this.#nowMs, this.#warnings);
     this.#dialMissing();
     this.#registry.save();
@@ -185,11 +207,16 @@ class PeerNetwork implements Peers, StreamOwner {
     if (!this.#closed) this.#links.dialMissing(this.#nowMs);
   }
 
-  #dialStream(address: PeerAddress, expected: NodeId | undefined): PeerStream {
+  #dialStream(address: PeerAddress, expected: NodeId | undefined, relay?: Link): PeerStream {
     const { host, port } = address;
-    const stream = new PeerStream(this.#env, this, this.#nowMs, { host, port, expected });
+    const stream = new PeerStream(this.#env, this, this.#nowMs, { host, port, expected, relay: relay?.node });
     this.#streams.add(stream);
-    stream.attach(this.#network.dial(host, port, stream));
+    const through = relay?.outgoing?.target;
+    if (through === undefined) stream.attach(this.#network.dial(host, port, stream));
+    else {
+      const request = { from: this.#self.nodeId, directory: this.#self.directoryId, to: expected as NodeId };
+      stream.attach(dialThroughRelay(this.#env, this.#network, through, request, stream));
+    }
     return stream;
   }
 
@@ -234,6 +261,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#onLearned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
+    stream.exchangesRoutes = rulesAt(Math.min(this.#newestLevel, stream.peerLevel)).relaysConnections;
     if (stream.target === undefined) this.#acceptIncoming(stream, hello);
     else if (stream.target.expected === sender.id) this.#acceptOutgoing(stream, sender);
     else this.#onReachedOtherNode(stream, stream.target, sender);
@@ -290,7 +318,7 @@ class PeerNetwork implements Peers, StreamOwner {
     link.isPortClosed = false;
     link.backoff.reset();
     this.#links.dial(link);
-    link.reportChanges(this.#handler);
+    link.reportChanges(this.#handler, this.#nowMs);
   }
 
   /** Completes the handshake of an outgoing stream that reached the expected node. */
@@ -299,17 +327,18 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#clusterIds.onHandshake(stream.target as PeerAddress);
     assert(link.outgoing === stream, "a link has one outgoing stream");
     stream.accept(sender);
-    link.onOutgoingReady(stream.target as PeerAddress, this.#nowMs);
-    link.reportChanges(this.#handler);
+    link.onOutgoingReady(stream.target as DialTarget, this.#nowMs);
+    link.reportChanges(this.#handler, this.#nowMs);
   }
 
   /**
-   * A seed replied, or the address now belongs to another node. The sender's own addresses were recorded from its
-   * hello.
+   * A seed or a probe was answered, or the address now belongs to another node. The sender's own addresses were recorded
+   * from its hello.
    */
-  #onReachedOtherNode(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
-    if (this.#links.isMember(sender.id)) {
+  #onReachedOtherNode(stream: PeerStream, target: DialTarget, sender: NodeInfo): void {
+    if (this.#links.isMember(sender.id) && target.relay === undefined) {
       const link = this.#links.getOrCreate(sender.id);
+      link.probe?.onAnswer(stream);
       if (!link.isOutgoingReady) {
         link.addFallbackAddress(target);
         link.backoff.reset();
@@ -347,6 +376,32 @@ class PeerNetwork implements Peers, StreamOwner {
       this.#shutDown(code, `Refused by ${who}: ${refusal.detail}`);
   }
 
+  onRelayRequest(stream: PeerStream, request: RelayRequest): void {
+    const address = this.#links.routes.addressFor(request);
+    if (address !== undefined && !this.#relay.open(stream, request, address))
+      this.#warnings.log(this.#nowMs, "warn", "relay", "this node relays too many connections to accept another", {});
+    // This leaves the connection open if the relay has taken it over.
+    this.#drop(stream, "failed");
+  }
+
+  onRoutes(stream: PeerStream, routes: Routes): void {
+    const sender = (stream.peer as NodeInfo).id;
+    this.#links.get(sender)?.onPeerRoute(routes.get(this.#self.nodeId) ?? "direct");
+    // Only its relay can see that the port of a relayed peer is closed.
+    for (const [node, route] of routes) {
+      const link = this.#links.get(node);
+      if (route !== "exited" || link?.outgoingRelay !== sender) continue;
+      link.isPortClosed = true;
+      link.reportChanges(this.#handler, this.#nowMs);
+    }
+  }
+
+  /** A ping on the message stream waits behind messages, so only the control stream measures the network. */
+  onRoundTrip(stream: PeerStream, ms: number): void {
+    const link = this.#links.get((stream.peer as NodeInfo).id);
+    if (link?.controlStream === stream) link.quality.onRoundTrip(ms);
+  }
+
   onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {
     for (const node of nodes) this.#learn(node);
   }
@@ -376,14 +431,14 @@ class PeerNetwork implements Peers, StreamOwner {
       const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
       if (link?.incoming !== stream) return;
       link.remove(stream);
-      link.reportChanges(this.#handler);
+      link.reportChanges(this.#handler, this.#nowMs);
     } else if (target.expected === undefined) {
       this.#seeds.failed(stream, this.#nowMs);
     } else {
       const link = this.#links.get(target.expected);
       if (link?.outgoing !== stream) return;
       if (link.outgoingEnded(reason, this.#nowMs)) this.#links.dial(link);
-      link.reportChanges(this.#handler);
+      link.reportChanges(this.#handler, this.#nowMs);
     }
   }
 

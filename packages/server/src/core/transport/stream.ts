@@ -1,4 +1,13 @@
-import { assert, ByteWriter, type ClusterId, type ErrorCode, LEVEL_1, type Level, type NodeId } from "../base/index.ts";
+import {
+  assert,
+  ByteWriter,
+  type ClusterId,
+  type ErrorCode,
+  LEVEL_1,
+  type Level,
+  type NodeId,
+  u32At,
+} from "../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import {
@@ -11,6 +20,8 @@ import {
   FRAME_PING,
   FRAME_PONG,
   FRAME_REFUSE,
+  FRAME_RELAY_REQUEST,
+  FRAME_ROUTES,
   type Hello,
   MalformedPeerBytes,
   PEER_PROTOCOL_VERSION,
@@ -31,6 +42,7 @@ import { FrameReader, forEachMessage } from "./frame-reader.ts";
 import { beginFrame, endFrame } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
 import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
+import { type RelayRequest, type Routes, readRelayRequest, readRoutes, writeRoutes } from "./relay-codec.ts";
 
 const KIB = 1024;
 
@@ -49,7 +61,11 @@ export interface PeerAddress {
 
 export interface DialTarget extends PeerAddress {
   readonly expected: NodeId | undefined;
+  /** The node through which the stream is dialed, if it is not dialed directly. */
+  readonly relay?: NodeId | undefined;
 }
+
+type OpenConnectionHandler = Omit<ConnectionHandler, "onOpen">;
 
 /** Receives the events of a stream. No method is called after `close`. */
 export interface StreamOwner {
@@ -61,6 +77,11 @@ export interface StreamOwner {
   /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
   onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void;
   onJoinReply(stream: PeerStream, reply: JoinReply): void;
+  /** An incoming stream asks to be relayed. The owner calls `handOver`, or closes the stream. */
+  onRelayRequest?(stream: PeerStream, request: RelayRequest): void;
+  onRoutes?(stream: PeerStream, routes: Routes): void;
+  /** The dialing side has measured the round trip of a ping. */
+  onRoundTrip?(stream: PeerStream, ms: number): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
   onDrain(stream: PeerStream): void;
@@ -96,11 +117,21 @@ export class PeerStream implements ConnectionHandler {
   gossipedVersion = 0;
   /** The number of consecutive busy frames in which the peer has said that a long command blocks its event loop. */
   blockedNotices = 0;
+  /** True if both nodes support the rule `relaysConnections`. */
+  exchangesRoutes = false;
+  peerRoutes: Routes | undefined;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
   readonly #reader: FrameReader;
   #connection: Connection | undefined;
+  /** Receives the connection's events after `handOver`. */
+  #successor: OpenConnectionHandler | undefined;
+  #sentRoutes: Routes | undefined;
+  /** When the first ping after the last pong was sent. */
+  #pingSentMs: number | undefined;
+  /** The next ping passes this measurement on to the peer. */
+  #unsentRoundTripMs: number | undefined;
   /** The bytes of the peer's preamble received so far. */
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
   #preambleLength = 0;
@@ -149,6 +180,13 @@ export class PeerStream implements ConnectionHandler {
     this.#reader.bodyBytesMax = PEER_FRAME_BYTES_MAX;
   }
 
+  /** Ends this stream, but leaves its connection open. The caller must close that. */
+  handOver(successor: OpenConnectionHandler): Connection {
+    this.closed = true;
+    this.#successor = successor;
+    return this.#connection as Connection;
+  }
+
   close(): void {
     if (this.closed) return;
     this.closed = true;
@@ -165,7 +203,8 @@ export class PeerStream implements ConnectionHandler {
     const busyMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_BUSY_GAP_MS;
     const silenceMsMax = this.blockedNotices === 0 ? PEER_SILENCE_MS : busyMsMax;
     if (this.peer !== undefined) return nowMs - this.#lastActiveMs > silenceMsMax ? "silent" : undefined;
-    return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
+    const hops = this.target?.relay === undefined ? 1 : 2;
+    return nowMs - this.startedMs > (this.#connecting ? hops * PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }
 
   /** Restarts the timeout for silence, as if the peer had sent something. */
@@ -236,7 +275,21 @@ export class PeerStream implements ConnectionHandler {
   }
 
   sendPing(): void {
-    this.#send((out) => out.bytes(PING_BODY));
+    if (this.hasBackpressure) return;
+    this.#pingSentMs ??= this.#env.monotonicMs();
+    const roundTripMs = this.exchangesRoutes ? this.#unsentRoundTripMs : undefined;
+    this.#unsentRoundTripMs = undefined;
+    this.#send((out) => {
+      out.bytes(PING_BODY);
+      if (roundTripMs !== undefined) out.u32(Math.round(1_000 * Math.min(roundTripMs, PEER_BUSY_SILENCE_MS)));
+    });
+  }
+
+  /** Does nothing if these routes have been sent, or under backpressure, so the caller must repeat the call. */
+  sendRoutes(routes: Routes): void {
+    if (!this.exchangesRoutes || routes === this.#sentRoutes || this.hasBackpressure) return;
+    this.#sentRoutes = routes;
+    this.#send((out) => writeRoutes(out, routes));
   }
 
   /**
@@ -262,18 +315,21 @@ export class PeerStream implements ConnectionHandler {
   }
 
   onDrain(): void {
+    if (this.#successor !== undefined) return this.#successor.onDrain();
     this.hasBackpressure = false;
     this.#wasActive = true;
     this.#owner.onDrain(this);
   }
 
   onClose(reason: CloseReason): void {
+    this.#successor?.onClose(reason);
     if (this.closed) return;
     this.closed = true;
     this.#owner.onEnd(this, reason);
   }
 
   onData(bytes: Uint8Array): void {
+    if (this.#successor !== undefined) return this.#successor.onData(bytes);
     this.#wasActive = true;
     let rest = bytes;
     if (this.#preambleLength < PREAMBLE_BYTES) {
@@ -328,30 +384,52 @@ export class PeerStream implements ConnectionHandler {
       return !this.closed;
     }
     const rest = body.subarray(1);
-    if (kind === FRAME_HELLO && !this.#helloSeen) {
-      this.#helloSeen = true;
+    if (kind === FRAME_REFUSE) this.#owner.onRefusal(this, readRefusal(rest));
+    else if (kind === FRAME_PONG && this.#isOutgoing() && rest.length === 0) this.#onPong();
+    else if (!this.#helloSeen) this.#handleFirstFrame(kind, rest);
+    else if (this.peer !== undefined) this.#handleControlFrame(kind, rest);
+    else throw unexpectedFrame(kind);
+    return !this.closed;
+  }
+
+  #handleFirstFrame(kind: number, rest: Uint8Array): void {
+    this.#helloSeen = true;
+    if (kind === FRAME_HELLO) {
       const hello = readHello(rest);
       this.receivedClusterId = hello.cluster;
       if (hello.levels !== undefined) this.peerLevel = hello.levels.newest;
       this.#owner.onHello(this, hello);
-    } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#isOutgoing()) {
-      this.#helloSeen = true;
+    } else if (kind === FRAME_JOIN_REQUEST && !this.#isOutgoing()) {
       this.#owner.onJoinRequest(this, readJoinRequest(rest));
-    } else if (kind === FRAME_JOIN_REPLY && this.#isOutgoing() && !this.#helloSeen) {
-      this.#helloSeen = true;
+    } else if (kind === FRAME_RELAY_REQUEST && !this.#isOutgoing()) {
+      this.#owner.onRelayRequest?.(this, readRelayRequest(rest));
+    } else if (kind === FRAME_JOIN_REPLY && this.#isOutgoing()) {
       this.#owner.onJoinReply(this, readJoinReply(rest));
-    } else if (kind === FRAME_REFUSE) {
-      this.#owner.onRefusal(this, readRefusal(rest));
-    } else if (kind === FRAME_GOSSIP && this.peer !== undefined) {
+    } else throw unexpectedFrame(kind);
+  }
+
+  #handleControlFrame(kind: number, rest: Uint8Array): void {
+    if (kind === FRAME_GOSSIP) {
       this.#owner.onGossip(this, readGossip(rest));
-    } else if (kind === FRAME_BUSY && this.peer !== undefined && rest.length > 1) {
+    } else if (kind === FRAME_BUSY && rest.length > 1) {
       this.blockedNotices = rest[0] === 0 ? 0 : this.blockedNotices + 1;
       this.#owner.onMessage(this, rest.subarray(1));
-    } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
+    } else if (kind === FRAME_ROUTES && this.exchangesRoutes) {
+      this.peerRoutes = readRoutes(rest);
+      this.#owner.onRoutes?.(this, this.peerRoutes);
+    } else if (kind === FRAME_PING && (rest.length === 0 || (rest.length === 4 && this.exchangesRoutes))) {
       this.#send((out) => out.bytes(PONG_BODY));
-    } else if (kind !== FRAME_PONG || !this.#isOutgoing() || rest.length > 0) {
-      throw new MalformedPeerBytes(`an unexpected frame of kind ${kind}`);
-    }
-    return !this.closed;
+      if (rest.length > 0) this.#owner.onRoundTrip?.(this, u32At(rest, 0) / 1_000);
+    } else throw unexpectedFrame(kind);
+  }
+
+  #onPong(): void {
+    const sentMs = this.#pingSentMs;
+    this.#pingSentMs = undefined;
+    if (sentMs === undefined) return;
+    this.#unsentRoundTripMs = this.#env.monotonicMs() - sentMs;
+    this.#owner.onRoundTrip?.(this, this.#unsentRoundTripMs);
   }
 }
+
+const unexpectedFrame = (kind: number): Error => new MalformedPeerBytes(`an unexpected frame of kind ${kind}`);

@@ -187,6 +187,14 @@ class NodeConnection implements Connection {
     return !this.#full;
   }
 
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
   close(): void {
     if (this.#done) return;
     this.#done = true;

@@ -42,7 +42,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     throw new Error("peers do not use this");
   };
   return {
-    monotonicMs: absent,
+    monotonicMs: () => 0,
     wallMs: absent,
     random32,
     checksum: crc32,

@@ -6,11 +6,13 @@ import type { CloseReason, Connection, ConnectionHandler, Network } from "../../
  * closes. All events pass through one queue, in an order that depends only on the seed.
  *
  * Faults: `kill` (the process exits: streams close and dials are refused), `unplug` (the host vanishes: nothing is
- * delivered, and both ends consider their streams open), `stall` (the process stops reading), `closePort` and `reset`.
+ * delivered, and both ends consider their streams open), `stall` (the process stops reading), `closePort`, `reset`
+ * and `separate`.
  */
 export class MemoryWorld {
   readonly #random: SeededRandom;
   readonly #hosts = new Map<string, MemoryHost>();
+  readonly #separated = new Set<string>();
   #events: (() => void)[] = [];
   /** Streams are split into chunks of 1 to `pieceBytesMax` bytes. */
   pieceBytesMax = 64 * 1024;
@@ -49,8 +51,8 @@ export class MemoryWorld {
     const host = this.#host(address);
     host.unplugged = false;
     for (const end of host.ends) {
-      end.resume();
-      end.other?.resume();
+      end.transmit();
+      end.other?.transmit();
     }
   }
 
@@ -73,6 +75,20 @@ export class MemoryWorld {
     }
   }
 
+  /** Drops all packets between two processes, until `rejoin`. */
+  separate(one: string, other: string): void {
+    this.#separated.add(`${one} ${other}`).add(`${other} ${one}`);
+  }
+
+  rejoin(): void {
+    this.#separated.clear();
+    for (const host of this.#hosts.values()) for (const end of host.ends) end.transmit();
+  }
+
+  areSeparated(one: string, other: string): boolean {
+    return this.#separated.has(`${one} ${other}`);
+  }
+
   stall(address: string): void {
     this.#host(address).stalled = true;
   }
@@ -80,7 +96,7 @@ export class MemoryWorld {
   unstall(address: string): void {
     const host = this.#host(address);
     host.stalled = false;
-    for (const end of host.ends) end.other?.resume();
+    for (const end of host.ends) end.other?.transmit();
   }
 
   /** Runs until no event is pending. */
@@ -149,7 +165,8 @@ class MemoryHost implements Network {
 
   #connect(here: MemoryConnection, target: MemoryHost | undefined): void {
     // There is no reply, so the dialer must time out.
-    if (here.closed || this.unplugged || target?.unplugged) return;
+    if (here.closed || this.unplugged || target?.unplugged || this.world.areSeparated(this.address, here.remote))
+      return;
     if (target === undefined || !target.alive || target.accept === undefined) {
       here.end(target === undefined ? "failed" : "refused");
       return;
@@ -177,6 +194,7 @@ class MemoryConnection implements Connection {
   #sentBytes = 0;
   #full = false;
   #moving = false;
+  #paused = false;
   /** The other end is notified of the close after the last byte. */
   #finished = false;
 
@@ -193,8 +211,17 @@ class MemoryConnection implements Connection {
     this.#sentBytes += bytes.length;
     this.#full = this.#sentBytes > this.#host.world.bufferBytes;
     this.#sent.push(this.#full ? bytes : bytes.slice());
-    this.resume();
+    this.transmit();
     return !this.#full;
+  }
+
+  pause(): void {
+    this.#paused = true;
+  }
+
+  resume(): void {
+    this.#paused = false;
+    this.other?.transmit();
   }
 
   close(): void {
@@ -202,7 +229,7 @@ class MemoryConnection implements Connection {
     this.closed = true;
     this.#finished = true;
     this.#host.ends.delete(this);
-    this.resume();
+    this.transmit();
   }
 
   /** The process has exited, so the bytes in flight are lost. */
@@ -211,7 +238,7 @@ class MemoryConnection implements Connection {
     this.#finished = true;
     this.#sent.length = 0;
     this.#host.ends.delete(this);
-    this.resume();
+    this.transmit();
   }
 
   end(reason: CloseReason): void {
@@ -221,7 +248,7 @@ class MemoryConnection implements Connection {
     this.handler?.onClose(reason);
   }
 
-  resume(): void {
+  transmit(): void {
     if (this.#moving || this.other === undefined) return;
     this.#moving = true;
     this.#host.world.later(() => {
@@ -232,7 +259,8 @@ class MemoryConnection implements Connection {
 
   #move(): void {
     const other = this.other as MemoryConnection;
-    if (this.#host.unplugged || other.#host.unplugged || other.#host.stalled) return;
+    if (this.#host.unplugged || other.#host.unplugged || other.#host.stalled || other.#paused) return;
+    if (this.#host.world.areSeparated(this.#host.address, other.#host.address)) return;
     const first = this.#sent.shift();
     if (first === undefined) {
       if (this.#finished) other.end("ended");
@@ -245,7 +273,7 @@ class MemoryConnection implements Connection {
     if (!other.closed) other.handler?.onData(piece);
     // Overwrite the chunk, so that a handler that kept a view of it sees garbage.
     piece.fill(0xee);
-    this.resume();
+    this.transmit();
   }
 
   #drained(): void {

@@ -1,0 +1,53 @@
+import { NODES_MAX, type NodeId } from "../base/index.ts";
+import type { Link } from "./link.ts";
+import type { RelayRequest, Routes } from "./relay-codec.ts";
+import type { PeerAddress } from "./stream.ts";
+
+/** Tells the peers which nodes this one cannot dial, and finds relays from what they tell in turn. */
+export class RouteTable {
+  readonly #links: ReadonlyMap<NodeId, Link>;
+  readonly #isMember: (node: NodeId) => boolean;
+  /** It is replaced at each change, so that a stream can tell whether it has sent the current one. */
+  #own: Routes = new Map();
+
+  constructor(links: ReadonlyMap<NodeId, Link>, isMember: (node: NodeId) => boolean) {
+    this.#links = links;
+    this.#isMember = isMember;
+  }
+
+  /** Call every tick. It sends nothing unless a route has changed or a stream is new. */
+  announce(): void {
+    if (this.#hasChanged()) {
+      const routes = [...this.#links].flatMap(([node, { route }]) =>
+        route === "direct" ? [] : [[node, route] as const],
+      );
+      this.#own = new Map(routes.slice(0, NODES_MAX));
+    }
+    for (const link of this.#links.values()) link.controlStream?.sendRoutes(this.#own);
+  }
+
+  #hasChanged(): boolean {
+    for (const { node, route } of this.#links.values()) if (route !== (this.#own.get(node) ?? "direct")) return true;
+    return false;
+  }
+
+  /** Returns the links to the nodes that can relay to `target`. A node whose event loop is blocked cannot. */
+  relaysTo(target: NodeId): Link[] {
+    return [...this.#links.values()].filter(
+      ({ node, up, route, controlStream }) =>
+        up &&
+        route === "direct" &&
+        controlStream?.peerRoutes?.has(target) === false &&
+        controlStream.blockedNotices === 0 &&
+        this.#isMember(node),
+    );
+  }
+
+  /** Returns the address at which this node reaches the request's target, or undefined if it must not relay. */
+  addressFor({ from, directory, to }: RelayRequest): PeerAddress | undefined {
+    const isFromPeer = this.#links.get(from)?.incoming?.peer?.directory === directory;
+    if (!isFromPeer || !this.#isMember(from) || !this.#isMember(to) || from === to) return undefined;
+    const link = this.#links.get(to);
+    return link?.route === "direct" ? link.outgoing?.target : undefined;
+  }
+}
