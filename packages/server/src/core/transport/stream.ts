@@ -53,6 +53,11 @@ const KIB = 1024;
 const PEER_HELLO_BYTES_MAX = 256 * KIB;
 const PEER_DIAL_MS = 1_000;
 const PEER_HANDSHAKE_MS = 2_000;
+/**
+ * A drain shows that the peer reads only if this many ticks in a row have found the connection full. With TLS, every
+ * write applies backpressure for a moment, and then drains into the kernel's buffer even if the peer has vanished.
+ */
+const BACKPRESSURE_TICKS_MIN = 2;
 
 export interface PeerAddress {
   readonly host: string;
@@ -142,6 +147,7 @@ export class PeerStream implements ConnectionHandler {
   #lastActiveMs: number;
   /** True if the peer has shown activity since the last tick. */
   #wasActive = false;
+  #backpressureTicks = 0;
   /** Whether messages were received, and whether messages were sent, since the last `takeNeedsPing`. */
   #receivedMessages = false;
   #sentMessages = false;
@@ -200,6 +206,7 @@ export class PeerStream implements ConnectionHandler {
   checkTimeouts(nowMs: number): "late" | "silent" | undefined {
     if (this.#wasActive) this.#lastActiveMs = nowMs;
     this.#wasActive = false;
+    this.#backpressureTicks = this.hasBackpressure ? this.#backpressureTicks + 1 : 0;
     const busyMsMax = this.blockedNotices === 1 ? PEER_BUSY_SILENCE_MS : PEER_BUSY_GAP_MS;
     const silenceMsMax = this.blockedNotices === 0 ? PEER_SILENCE_MS : busyMsMax;
     if (this.peer !== undefined) return nowMs - this.#lastActiveMs > silenceMsMax ? "silent" : undefined;
@@ -317,7 +324,7 @@ export class PeerStream implements ConnectionHandler {
   onDrain(): void {
     if (this.#successor !== undefined) return this.#successor.onDrain();
     this.hasBackpressure = false;
-    this.#wasActive = true;
+    if (this.#backpressureTicks >= BACKPRESSURE_TICKS_MIN) this.#wasActive = true;
     this.#owner.onDrain(this);
   }
 
