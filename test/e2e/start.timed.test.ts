@@ -48,10 +48,9 @@ test("a new user's first minutes: start, three clients, check, status, Ctrl-C, a
   await grpcSmoke(ports.grpc);
   redisCliSmoke(ports);
 
-  // A shard has no leader for a moment while its leadership follows the traffic.
-  await expect
-    .poll(() => sherd("status", "--http-port", `${ports.http}`))
-    .toEqual({ code: 0, output: expect.stringContaining("Every shard has a leader.") });
+  const status = await sherd("status", "--http-port", `${ports.http}`);
+  expect(status.code).toBe(0);
+  expect(status.output).toContain("Every shard has a leader.");
 
   expect(await launcher.signal("SIGINT")).toEqual({ code: 0, signal: null });
   expect(launcher.output).toContain("Stopped.");

@@ -71,7 +71,7 @@ async function foreignClients(cluster: TestCluster, client: IssuedFiles, tls: Se
     code: 0,
     output: "7",
   });
-  await expect.poll(() => sherd("status", "--http-port", `${httpPort}`, ...flags)).toMatchObject({ code: 0 });
+  expect(await sherd("status", "--http-port", `${httpPort}`, ...flags)).toMatchObject({ code: 0 });
   const nameless = await sherd("get", "io7", "--port", `${respPort}`, "--ca", client.ca);
   expect([nameless.code, nameless.output]).toEqual([2, expect.stringMatching(/SHERD_/)]);
 }

@@ -93,7 +93,9 @@ function checkPlacement({ nodes, groups }: ClusterStatus): void {
   const zones = new Map(nodes.map(({ name, zone }) => [name, `${zone}`]));
   for (const { replicas } of groups.filter(({ slots }) => slots.length > 0))
     expect(replicas.map(({ node }) => `${zones.get(node)}`).sort()).toEqual(["x", "y", "z"]);
-  expect(nodes.filter(({ replicas }) => replicas >= (3 * SHARDS) / NODES)).toHaveLength(NODES);
+  expect(nodes.filter(({ state, replicas }) => state === "ready" && replicas >= (3 * SHARDS) / NODES)).toHaveLength(
+    NODES,
+  );
 }
 
 test(`a cluster grows to ${NODES} nodes, loses a zone and is restarted, and no acknowledged write is lost`, async () => {
@@ -108,7 +110,7 @@ test(`a cluster grows to ${NODES} nodes, loses a zone and is restarted, and no a
   const writes = new UniqueWrites(cluster.connect(), 200);
   await phase("growth", async () => {
     await plan("--extend", cluster.clusterFile, "--nodes-per-host", `${PER_HOST}`);
-    const status = await cluster.status();
+    const status = JSON.parse(await ask(cluster, "status", "--json")) as ClusterStatus;
     checkPlacement(status);
     const added = status.nodes.filter(({ name }) => !founders.includes(name));
     return { nodes: NODES, moved: added.reduce((sum, { replicas }) => sum + replicas, 0) };
@@ -137,6 +139,6 @@ test(`a cluster grows to ${NODES} nodes, loses a zone and is restarted, and no a
   await phase("verification", async () => ({
     verified: (await laterWrites.stopAndVerify()) + (await writes.stopAndVerify()),
   }));
-  checkPlacement(await cluster.status());
+  checkPlacement(JSON.parse(await ask(cluster, "status", "--json")) as ClusterStatus);
   await phase("idle", () => idleCostOf(cluster));
 }, 1_200_000);

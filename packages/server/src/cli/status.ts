@@ -15,6 +15,7 @@ import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
+import { settledStatus } from "./admin/settled-status.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions, type ConnectionOptions } from "./options/connection.ts";
@@ -24,7 +25,8 @@ export function register(program: Command): void {
     .description("show nodes, shards, leaders, lag and problems; exits with 1 if a shard has no leader or has diverged")
     .action((options: ConnectionOptions & ReportOptions) =>
       runSubcommand(async () => {
-        const status = await resolveCluster(options, "reads").status(true);
+        const cluster = resolveCluster(options, "reads");
+        const status = await settledStatus(() => cluster.status(true));
         printReport(options, status, [formatStatus(status).trimEnd()]);
         return status.ok && divergedNodes(status).length === 0 ? EXIT.ok : EXIT.no;
       }),
