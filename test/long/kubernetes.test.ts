@@ -29,6 +29,17 @@ const SERVICE = "db-sherd.test.svc.cluster.local";
 const DOMAIN = "db-sherd-nodes.test.svc.cluster.local";
 const WAIT_MS = 120_000;
 
+test.for([
+  ["image.tag=0.10.0", "/servingz"],
+  ["settings.closeWhenCutOff=true", "/servingz"],
+  ["image.tag=0.5.0", "/readyz"],
+  ["settings.stopWaitSeconds=0", "/readyz"],
+] as const)("with %s, the chart's readiness probe is %s", async ([value, path], { skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { StatefulSet } = await render(...SECURE, value);
+  expect(StatefulSet?.spec.template.spec.containers[0].readinessProbe).toMatchObject({ httpGet: { path } });
+});
+
 test("the chart passes Helm's linter, and rejects values that cannot work", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
   for (const values of [

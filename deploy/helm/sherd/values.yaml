@@ -54,6 +54,7 @@ persistence:
 
 # Further settings for every node, by their names in docs/run/configuration.md. Here, stopWaitSeconds defaults to 600.
 # Give a new cluster `respPortMode: single`. It is no default, because an upgrade must not change the mode.
+# With `closeWhenCutOff: true`, clients leave a pod that has lost its peers.
 settings: {}
 
 # `required` gives every pod a host of its own. `preferred` is for test clusters with fewer hosts than pods.

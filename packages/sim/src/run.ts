@@ -14,6 +14,7 @@ import {
   type Operation,
 } from "./checkers/index.ts";
 import { Cluster } from "./cluster.ts";
+import { CUT_OFF, playCutOff } from "./cut-off/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { EVICTION, playEviction } from "./eviction/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
@@ -126,6 +127,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
     if (options.profile === BROKEN_LINKS) return runScripted(options, playBrokenLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
+    if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);
     if (options.profile === MACHINES) return runScripted(options, playMachines);

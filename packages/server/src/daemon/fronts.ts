@@ -99,6 +99,7 @@ export async function openFronts(
     controlFullCompaction,
     readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
     respPortMode: config.respPortMode,
+    closeWhenCutOff: config.closeWhenCutOff,
     tls: tls.clients !== undefined,
     budget,
     budgetUse,

@@ -36,6 +36,8 @@ export interface GivenSettings {
   readonly debugCommand?: DebugCommand;
   /** The mode that the RESP port reports. The default is `cluster`. */
   readonly respPortMode?: RespPortMode | undefined;
+  /** Whether a node that reaches no shard's leader closes the connections that need one. */
+  readonly closeWhenCutOff?: boolean | undefined;
   /** The default is the mode `protected`, without further host names. */
   readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */

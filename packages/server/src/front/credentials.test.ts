@@ -230,6 +230,7 @@ test("gRPC: a retried call is checked against the current rules", async () => {
 
 test("HTTP: health needs no password, and status needs the permission for INFO", async () => {
   const { http } = await start("prometheus on >pw +info", "alice on >pw ~* +get", "default >secret");
+  expect(await http("/servingz")).toBe(200);
   expect([await http("/healthz"), await http("/readyz"), await http("/nothing")]).toEqual([200, 200, 404]);
   expect(await http("/status")).toBe(401);
   expect(await http("/metrics")).toBe(401);

@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { ceilingBugs } from "./ceiling-bugs.ts";
 import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
+import { cutOffBugs } from "./cut-off-bugs.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { diskHealthBugs } from "./disk-health-bugs.ts";
 import { evictionBugs } from "./eviction-bugs.ts";
@@ -473,6 +474,7 @@ export const bugs: readonly Bug[] = [
   ...linkBugs,
   ...throwingRequestBugs,
   ...failedCommandBugs,
+  ...cutOffBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

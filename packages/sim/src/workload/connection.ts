@@ -12,6 +12,8 @@ export interface ConnectionHandler {
   onBroken(): void;
   /** The node has dropped the connection. */
   onDestroyed?(): void;
+  /** The node has closed its side, and all its replies have arrived. */
+  onClosed?(): void;
 }
 
 /**
@@ -98,7 +100,11 @@ export class ClientConnection {
       pendingBytes: 0,
       pause: () => {},
       resume: () => {},
-      close: () => {},
+      close: () => {
+        if (this.#handler.onClosed === undefined) return;
+        const delayMs = Math.max(0, this.#toClientMs - this.#world.nowMs) + LATENCY_MS[0];
+        this.#world.after(delayMs, () => this.#handler.onClosed?.());
+      },
       destroy: () => this.#handler.onDestroyed?.(),
       write: (bytes) => {
         const copy = bytes.slice();

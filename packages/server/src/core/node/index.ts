@@ -76,6 +76,7 @@ export type {
 export { describeGroups, listed } from "./status/names.ts";
 export { type LevelsStatus, type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { type CoordinationReason, newPathCounts, type StallReason } from "./status/path-counts.ts";
+export { ServingMonitor } from "./status/serving-monitor.ts";
 export { TickClock } from "./tick-clock.ts";
 export type { TickListener } from "./tick-schedule.ts";
 export { WriteCostEstimator } from "./write-cost-estimator.ts";

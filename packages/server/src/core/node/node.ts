@@ -305,6 +305,10 @@ export class Node implements NodeApi {
 
   // --- Monitoring
 
+  get isCutOff(): boolean {
+    return this.components.collector.serving.isCutOff && this.recovery.refusal === undefined;
+  }
+
   inspect(): StatusModel {
     return this.components.collector.collect();
   }

@@ -18,6 +18,7 @@ export interface SettingValues {
   readonly join?: readonly string[];
   readonly joinToken?: string;
   readonly stopWaitSeconds?: number;
+  readonly closeWhenCutOff?: boolean;
   readonly data?: string;
   readonly nodes?: number;
   readonly shards?: number;
@@ -196,6 +197,13 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     min: 0,
     max: 86_400,
     default: 0,
+  },
+  closeWhenCutOff: {
+    type: "boolean",
+    group: "Cluster",
+    help: "while the node reaches no shard's leader, close the plain connections that need one, so that their clients reconnect to another node",
+    commands: NODES_AND_SUPERVISORS,
+    default: false,
   },
   data: {
     type: "path",

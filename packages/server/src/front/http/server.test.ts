@@ -32,6 +32,14 @@ test("/healthz reports that the process is alive, and /readyz that the node is r
   expect(((await (await ask("/status")).json()) as { problems: unknown }).problems).toEqual(node.problems);
 });
 
+test("/servingz can pass on a node that is not ready, and names its reasons when it fails", async () => {
+  node.ready = false;
+  expect((await ask("/servingz")).status).toBe(200);
+  node.isCutOff = true;
+  const response = await ask("/servingz");
+  expect([response.status, await response.text()]).toEqual([503, "not serving: cut-off (see /status for details)\n"]);
+});
+
 test("/status returns the node's state and its map", async () => {
   const response = await ask("/status");
   expect(response.headers.get("content-type")).toBe("application/json; charset=utf-8");

@@ -40,7 +40,7 @@ export interface HttpOptions extends ListenOptions {
   readonly further?: ExtraRoutes | undefined;
 }
 
-/** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */
+/** Serves `/healthz`, `/readyz`, `/servingz`, `/status` and `/metrics`. */
 export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   const { further } = options;
   const { onUpgrade, onClose } = further ?? {};
@@ -115,11 +115,14 @@ function serve(node: NodeApi, path: string, response: ServerResponse, traffic: H
     case "/readyz":
       serveReady(node.inspect(), response);
       return;
+    case "/servingz":
+      serveServing(node.inspect(), response);
+      return;
     case "/status":
       sendJson(response, statusBody(node, response.req, traffic?.()));
       return;
     default:
-      send(response, 404, "text/plain", "known paths: /healthz /readyz /status /metrics\n");
+      send(response, 404, "text/plain", "known paths: /healthz /readyz /servingz /status /metrics\n");
   }
 }
 
@@ -140,6 +143,11 @@ function serveReady({ ready, problems }: StatusModel, response: ServerResponse):
   if (ready) return send(response, 200, "text/plain", "ready\n");
   const kinds = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
   send(response, 503, "text/plain", `not ready: ${[...kinds].join(", ")} (see /status for details)\n`);
+}
+
+function serveServing({ notServing }: StatusModel, response: ServerResponse): void {
+  if (notServing.length === 0) return send(response, 200, "text/plain", "serving\n");
+  send(response, 503, "text/plain", `not serving: ${notServing.join(", ")} (see /status for details)\n`);
 }
 
 function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]>, response: ServerResponse): void {

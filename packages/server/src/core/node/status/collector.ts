@@ -53,6 +53,7 @@ import { MoveTimer } from "./move-timer.ts";
 import { overdueGroupsOf, type RequestQueues } from "./overdue-groups.ts";
 import { newPathCounts, type PathCounts } from "./path-counts.ts";
 import { findProblems } from "./problems.ts";
+import { isCatchingUp, ServingMonitor } from "./serving-monitor.ts";
 import { StallMonitor } from "./stall-monitor.ts";
 
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
@@ -107,6 +108,7 @@ export class StatusCollector {
   stopProblems: readonly Problem[] = [];
   readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
+  readonly serving: ServingMonitor;
   readonly #self: NodeInfo;
   readonly #deps: CollectorDependencies;
   readonly #lockTimer: LockTimer;
@@ -117,6 +119,7 @@ export class StatusCollector {
   constructor(self: NodeInfo, deps: CollectorDependencies & RequestQueues) {
     this.#self = self;
     this.#deps = deps;
+    this.serving = new ServingMonitor(deps);
     this.#lockTimer = new LockTimer(deps.replicas);
     const leadsCoordinator = (): boolean => {
       const group = coordinatorOf(deps.map.current);
@@ -125,6 +128,7 @@ export class StatusCollector {
     this.#moveTimer = new MoveTimer({ ...deps, leadsCoordinator });
     this.#stalls = new StallMonitor(deps, (nowMs) => overdueGroupsOf(deps, nowMs));
     deps.loop.onTick((nowMs) => {
+      this.serving.tick(nowMs);
       this.#moveTimer.tick(nowMs);
       this.#lockTimer.tick(nowMs);
       this.#stalls.tick(nowMs);
@@ -147,7 +151,8 @@ export class StatusCollector {
   collect(): StatusModel {
     const observed = this.#observe();
     const problems = [...findProblems(observed), ...this.daemonProblems, ...this.stopProblems];
-    return { ...observed, problems, ready: !problems.some(({ unready }) => unready) };
+    const notServing = this.serving.reasonsAmong(problems);
+    return { ...observed, problems, notServing, ready: !problems.some(({ unready }) => unready) };
   }
 
   #observe(): NodeObservations {
@@ -232,7 +237,7 @@ export class StatusCollector {
       damaged: replica.corruption?.message,
       check: checkStatusOf(this.#deps.map.current, replica),
       voterSets: voterSetsOf(stateMachine.applied.confState),
-      isCatchingUp: stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica),
+      isCatchingUp: isCatchingUp(replica, catchUp),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,

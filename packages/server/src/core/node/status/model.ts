@@ -36,8 +36,12 @@ export interface StatusModel extends NodeObservations {
    * restart may then proceed to the next node. Shards without slots are ignored, except for the coordinator's.
    */
   readonly ready: boolean;
+  /** Why clients are better off on another node. It is empty if they are not. See `ServingMonitor`. */
+  readonly notServing: readonly NotServingReason[];
   readonly problems: readonly Problem[];
 }
+
+export type NotServingReason = Problem["kind"] | "cut-off";
 
 /** The part of the status model that is observed. Problems and readiness are derived from it. */
 export interface NodeObservations {

@@ -12,6 +12,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     map,
     mapIsCurrent: true,
     ready: true,
+    notServing: [],
     problems: [],
     levels: { ...NEW_DIRECTORY, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
     shuttingDown: false,

@@ -58,6 +58,8 @@ export interface ServerInfo {
   readonly directory: string;
   readonly debugCommand: DebugCommand;
   readonly respPortMode?: RespPortMode | undefined;
+  /** Whether a node that reaches no shard's leader closes the connections that need one. */
+  readonly closeWhenCutOff?: boolean | undefined;
   /** The highest `maxclients` that the limit on open files allows. */
   readonly clientsMax?: number;
   /** Undefined where the node has no real sockets, as in the simulator. */

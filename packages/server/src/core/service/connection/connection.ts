@@ -222,6 +222,17 @@ export class Connection extends Client implements ScheduledWork {
 
   override revokeAccess(): void {
     this.user = undefined;
+    this.#closeAfterStartedCommands();
+  }
+
+  override dismiss(error: Reply): boolean {
+    if (this.#isClosing) return false;
+    this.#closeAfterStartedCommands();
+    this.blockedBy?.unblock?.(error);
+    return true;
+  }
+
+  #closeAfterStartedCommands(): void {
     this.#intake.dropHeld();
     this.closeAfterReplies();
     this.#scheduleAndRequestIteration();

@@ -8,6 +8,7 @@ import { Connection } from "./connection.ts";
 import { LocalCommands } from "./handlers/index.ts";
 import { type ClientSocket, PendingLocalCommand } from "./requests/index.ts";
 import { type Client, SharedState } from "./state/index.ts";
+import { StrandedClients } from "./stranded-clients.ts";
 
 /**
  * All connections of a node, on the RESP port and the cluster port. This class opens them, and notifies them of
@@ -16,6 +17,7 @@ import { type Client, SharedState } from "./state/index.ts";
 export class Connections extends SharedState {
   readonly reaper: ClientReaper = new ClientReaper(this);
   readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.reaper));
+  readonly #stranded: StrandedClients = new StrandedClients(this);
   #lastId = 0;
   /**
    * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
@@ -55,6 +57,7 @@ export class Connections extends SharedState {
     if (this.isShuttingDown) this.wakeAll();
     this.waits.tick(nowMs);
     this.reaper.tick(nowMs);
+    this.#stranded.tick(nowMs);
     this.slow.watch(this.node.latencySources);
     const hasStalled = this.reaper.stalled.tick(nowMs);
     return this.isShuttingDown || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;

@@ -39,6 +39,8 @@ export class ReplyQueue {
   #largeWaitingBytes = 0;
   /** The client has too much unread output, or a large reply is being sent. No command starts meanwhile. */
   isBackedUp = false;
+  /** A command has failed because its shard was unavailable. `StrandedClients` reads and resets this. */
+  wasRefused = false;
   /** The items whose replies have not been encoded, oldest first. */
   #first: QueuedReply | undefined;
   #last: QueuedReply | undefined;
@@ -285,6 +287,7 @@ export class ReplyQueue {
 
   /** Encodes a reply, and returns its size for COMMANDLOG. Returns 0 for pub/sub output and for a suppressed reply. */
   #encode(reply: Reply): number {
+    if (reply.type === "error") this.wasRefused ||= reply.kind === "CLUSTERDOWN" || reply.kind === "INDETERMINATE";
     // As in Redis, CLIENT REPLY does not suppress pub/sub output.
     if (isPubSubOutput(reply)) {
       this.out.reply(reply);

@@ -251,6 +251,11 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   abstract sendUnsolicited(reply: Reply): void;
   /** Accepts no further commands, and closes the connection once all replies are sent. */
   abstract closeAfterReplies(): void;
+  /**
+   * Starts no further command, and closes the connection once the commands in flight have their replies. A blocking
+   * command that has taken nothing ends with `error`. Returns false if the connection was already closing.
+   */
+  abstract dismiss(error: Reply): boolean;
   /** Closes the connection immediately. Commands in flight still execute, and their replies are discarded. */
   abstract kill(): void;
   /**

@@ -100,6 +100,7 @@ export class FakeNode implements NodeApi {
   largeRequests: LargeRequestLimits = LARGE_REQUEST_LIMITS;
   readonly id: NodeId;
   map: ClusterMap;
+  isCutOff = false;
   readonly rows: Map<string, Row>;
   /** Requests that have not been run, in the order they came. */
   readonly waiting: Request[] = [];
@@ -217,6 +218,7 @@ export class FakeNode implements NodeApi {
     return {
       ...idleStatusModel(this.id, this.map),
       ready: this.ready,
+      notServing: this.isCutOff ? ["cut-off"] : [],
       problems: this.problems,
       keysLed: rows.length,
       keysByDatabase: (scope) =>

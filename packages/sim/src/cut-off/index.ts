@@ -1,0 +1,1 @@
+export { CUT_OFF, playCutOff, SITUATIONS } from "./run.ts";

@@ -1,0 +1,288 @@
+import { type GroupId, groupId, META_GROUP } from "sherd/core/base";
+import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
+import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
+import { Cluster } from "../cluster.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import { makePlan } from "../plan.ts";
+import { Violation, type World } from "../world/index.ts";
+import { ScriptedClient } from "./client.ts";
+
+export const CUT_OFF = "cut-off";
+
+/** Consecutive seeds, from 1 on, play these in turn. */
+export const SITUATIONS = [
+  "a pop is in flight",
+  "a node returns far behind",
+  "the Sentinel master loses its peers",
+  "the setting is off",
+  "processes stall",
+  "leaders change",
+  "a shard is down for everyone",
+  "a minority keeps its own links",
+] as const;
+type Situation = (typeof SITUATIONS)[number];
+
+/** The other situations have three nodes and one shard. Here, some nodes know a leader only from its hints. */
+const LAYOUTS: Partial<Record<Situation, { readonly nodes: number; readonly shards: number }>> = {
+  "processes stall": { nodes: 4, shards: 1 },
+  "a shard is down for everyone": { nodes: 4, shards: 2 },
+  "a minority keeps its own links": { nodes: 4, shards: 1 },
+};
+
+const KIB = 1024;
+const COPIES = 3;
+const SHARD = groupId(1);
+const ASK_SENTINEL = "sentinel get-master-addr-by-name mymaster";
+const LETS_GO = "a node that is cut off lets its clients go";
+const KEEPS = "no connection is closed needlessly";
+const ANSWERS = "a connection closes only after its replies";
+const PROBE = "the probe tells where clients are served";
+
+interface Options {
+  readonly seed: bigint;
+  readonly sabotage?: Sabotage;
+}
+
+/** Returns the number of replies. Throws a `Violation` if an invariant is broken. */
+export const playCutOff = (world: World, options: Options): number => new Run(world, options).play();
+
+const probe = ({ node }: SimHost): readonly string[] => node?.inspect().notServing ?? ["down"];
+const isReady = ({ node }: SimHost): boolean => node?.inspect().ready === true;
+
+function check(
+  invariant: string,
+  clients: readonly ScriptedClient[],
+  holds: (client: ScriptedClient) => boolean,
+): void {
+  for (const client of clients) if (!holds(client)) throw new Violation(invariant, client.history);
+}
+
+class Run {
+  readonly #world: World;
+  readonly #situation: Situation;
+  readonly #cluster: Cluster;
+  readonly #clients: ScriptedClient[] = [];
+
+  constructor(world: World, { seed, sabotage }: Options) {
+    this.#world = world;
+    this.#situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1) as Situation;
+    const { nodes, shards } = LAYOUTS[this.#situation] ?? { nodes: 3, shards: 1 };
+    const plan = makePlan(nodes, shards, COPIES);
+    this.#cluster = new Cluster(world, {
+      nodes,
+      shards,
+      plan: { ...plan, metaReplicas: plan.metaReplicas.slice(0, COPIES) },
+      sabotage,
+      serverInfoOf: () => ({ closeWhenCutOff: this.#situation !== "the setting is off" }),
+      comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
+      network: {
+        latencyMs: [0.1, 2],
+        lossProbability: 0,
+        reorderProbability: 0,
+        duplicateProbability: 0,
+        lateProbability: 0,
+      },
+      sizes: {
+        log: { directory: "log", segmentBytes: 4096 * KIB, frameBytesMax: 256 * KIB },
+        store: { cacheBytesMax: 1024 * KIB },
+      },
+      diskWriteMs: [0.1, 2],
+      engineMs: [0.02, 1],
+      newDirectoryLevels: NEW_DIRECTORY,
+    });
+  }
+
+  play(): number {
+    this.#cluster.start();
+    this.#runFor(this.#world.random.stream(CUT_OFF).between(8_000, 9_000));
+    this.#world.coverage.count(`cut off: ${this.#situation}`);
+    this.#situations[this.#situation]();
+    return this.#clients.reduce((sum, { replies }) => sum + replies.length, 0);
+  }
+
+  readonly #situations: Readonly<Record<Situation, () => void>> = {
+    "a pop is in flight": () => {
+      const leader = this.#leaderOf(SHARD);
+      const victim = this.#others(leader)[0] as SimHost;
+      this.#send(victim, "rpush jobs job");
+      this.#runFor(200);
+      for (const other of this.#others(victim)) this.#cluster.network.block(other.info.id, victim.info.id);
+      const [worker, subscriber] = [this.#send(victim, "blpop jobs 0"), this.#send(victim, "subscribe news")];
+      this.#await(LETS_GO, "the subscriber's end", 10_000, () => subscriber.isClosed);
+      check("the pop has taken effect", [this.#ask(leader, "lindex jobs 0")], ({ replies }) => replies[0] === "nil");
+      this.#cluster.network.heal();
+      this.#await(LETS_GO, "the worker's end", 10_000, () => worker.isClosed);
+      check(ANSWERS, [worker], ({ replies }) => replies[0] === "jobs job" || replies[0] === "INDETERMINATE");
+    },
+    "a node returns far behind": () => {
+      const leader = this.#leaderOf(SHARD);
+      const victim = this.#others(leader)[0] as SimHost;
+      this.#isolate(victim);
+      this.#runFor(8_000);
+      for (let key = 0; key < 20; key += 1) this.#ask(leader, `set ${key} ${"x".repeat(10 * KIB)}`);
+      const appliedOn = ({ node }: SimHost): number => node?.replicaOf(SHARD)?.applied ?? 0;
+      const due = appliedOn(leader);
+      this.#cluster.network.heal();
+      this.#cluster.network.slow(leader.info.id, victim.info.id, 100, 200);
+      this.#await(PROBE, "the return", 30_000, () => probe(victim).length === 0);
+      if (appliedOn(victim) < due) throw new Violation(PROBE, `${victim.name} passes while it catches up`);
+    },
+    "the Sentinel master loses its peers": () => this.#cutOffMaster(),
+    "the setting is off": () => {
+      const victim = this.#leaderOf(SHARD);
+      const clients = this.#waitOn([victim]);
+      this.#isolate(victim);
+      clients.push(this.#send(victim, "get key"));
+      this.#runFor(15_000);
+      check(KEEPS, clients, ({ isClosed }) => !isClosed);
+      this.#await(PROBE, "the failure", 0, () => probe(victim).includes("cut-off"));
+    },
+    "processes stall": () => {
+      const { hosts } = this.#cluster;
+      const clients = this.#waitOn(hosts);
+      for (const stalled of [...hosts.map((host) => [host]), hosts]) {
+        for (const { process } of stalled) process?.pause();
+        this.#runFor(8_000);
+        for (const { process } of stalled) process?.resume();
+        this.#runFor(5_000);
+      }
+      check(KEEPS, clients, ({ isClosed }) => !isClosed);
+    },
+    "leaders change": () => {
+      const leader = this.#leaderOf(SHARD);
+      const successor = this.#others(leader)[0]?.node?.replicaOf(SHARD);
+      leader.process?.run(() => {
+        if (successor !== undefined) leader.node?.raft.transferLeader(SHARD, successor.id);
+        leader.node?.requestIteration();
+      });
+      this.#checkForgiven(this.#cluster.hosts, 1_000);
+      const crashed = this.#leaderOf(SHARD);
+      const clients = this.#waitOn(this.#others(crashed));
+      crashed.process?.crash("power");
+      this.#checkForgiven(this.#others(crashed), 7_000);
+      check(KEEPS, clients, ({ isClosed }) => !isClosed);
+    },
+    "a shard is down for everyone": () => {
+      // These nodes have one replica of the first shard, and two of the second.
+      const lost = this.#cluster.hosts.slice(2);
+      const clients = this.#waitOn(this.#others(...lost));
+      for (const { process } of lost) process?.crash("process");
+      this.#checkForgiven(this.#others(...lost), 8_000);
+      check(KEEPS, clients, ({ isClosed }) => !isClosed);
+    },
+    "a minority keeps its own links": () => {
+      const bystander = this.#cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP) === undefined) as SimHost;
+      const minority = [this.#leaderOf(META_GROUP), bystander];
+      const clients = this.#waitOn(minority);
+      this.#isolate(...minority);
+      this.#await(LETS_GO, "the end of the connections", 12_000, () => clients.every(({ isClosed }) => isClosed));
+      this.#checkSentinels(minority);
+    },
+  };
+
+  #cutOffMaster(): void {
+    const victim = this.#leaderOf(META_GROUP);
+    const reader = this.#send(victim, "set key value", "readonly");
+    const operator = this.#send(victim, "info");
+    const clusterClient = new ScriptedClient(this.#world, victim, true);
+    const kept = [
+      reader,
+      operator,
+      clusterClient,
+      this.#send(victim, "monitor"),
+      ...this.#waitOn(this.#others(victim)),
+    ];
+    const waiting = this.#waitOn([victim]);
+    this.#isolate(victim);
+    // The last command of the pipeline waits to start, which must not keep its connection open.
+    const busy = [this.#send(victim, "incr n"), this.#send(victim, "get key", "incr n", "subscribe news")];
+    this.#runFor(12_000);
+    check(LETS_GO, [...waiting, ...busy], ({ isClosed }) => isClosed);
+    check(ANSWERS, [...waiting, ...busy], ({ replies }) => replies.length > 0);
+    this.#checkSentinels([victim]);
+
+    const late = ["subscribe news", "blpop jobs 0", "get key", "dbsize"].map((line) => this.#send(victim, line));
+    reader.send("incr n", "get key");
+    clusterClient.send("get key");
+    operator.send("info");
+    this.#runFor(5_000);
+    check(LETS_GO, late, ({ isClosed, replies }) => isClosed && replies.length === 1);
+    reader.send("get key");
+    this.#runFor(4_000);
+    check(KEEPS, [reader], ({ replies }) => replies.at(-1) === "value");
+
+    this.#cluster.network.heal();
+    this.#await(PROBE, "the return", 15_000, () => probe(victim).length === 0);
+    kept.push(...this.#waitOn([victim]));
+    this.#runFor(3_000);
+    check(KEEPS, kept, ({ isClosed }) => !isClosed);
+  }
+
+  /** Only the connected nodes name a master, which is one of them. */
+  #checkSentinels(cutOff: readonly SimHost[]): void {
+    const addresses = this.#others(...cutOff).map(({ info }) => `${info.addresses.host} ${info.addresses.respPort}`);
+    for (const host of this.#cluster.hosts) {
+      const expected = cutOff.includes(host) ? ["nil"] : addresses;
+      check(LETS_GO, [this.#ask(host, ASK_SENTINEL)], ({ replies }) => expected.includes(replies[0] ?? ""));
+    }
+  }
+
+  /** The probe must pass after every event, although a node is not ready at some point. */
+  #checkForgiven(hosts: readonly SimHost[], ms: number): void {
+    let wasUnready = false;
+    this.#world.run(this.#world.nowMs + ms, () => {
+      wasUnready ||= !hosts.every(isReady);
+      const failing = hosts.find((host) => probe(host).length > 0);
+      if (failing !== undefined) throw new Violation(PROBE, `${failing.name} fails: ${probe(failing).join(", ")}`);
+      return false;
+    });
+    if (!wasUnready) throw new Violation("readiness is strict", "all nodes stayed ready without a leader");
+  }
+
+  /** Gives each node a blocked client and a subscriber. */
+  #waitOn(hosts: readonly SimHost[]): ScriptedClient[] {
+    const clients = hosts.flatMap((host) => [this.#send(host, "blpop jobs 0"), this.#send(host, "subscribe news")]);
+    this.#runFor(200);
+    return clients;
+  }
+
+  #send(host: SimHost, ...lines: readonly string[]): ScriptedClient {
+    const client = new ScriptedClient(this.#world, host).send(...lines);
+    this.#clients.push(client);
+    return client;
+  }
+
+  #ask(host: SimHost, line: string): ScriptedClient {
+    const client = this.#send(host, line);
+    this.#await("every request gets a reply", host.name, 5_000, () => client.replies.length > 0);
+    return client;
+  }
+
+  #leaderOf(group: GroupId): SimHost {
+    const find = () => this.#cluster.hosts.find(({ node }) => node?.replicaOf(group)?.leads === true);
+    this.#await("every group gets a leader", `group ${group}`, 5_000, () => find() !== undefined);
+    return find() as SimHost;
+  }
+
+  #others(...hosts: readonly SimHost[]): SimHost[] {
+    return this.#cluster.hosts.filter((host) => !hosts.includes(host));
+  }
+
+  #isolate(...hosts: readonly SimHost[]): void {
+    for (const { info } of hosts) {
+      for (const other of this.#others(...hosts)) {
+        this.#cluster.network.block(info.id, other.info.id);
+        this.#cluster.network.block(other.info.id, info.id);
+      }
+    }
+  }
+
+  #await(invariant: string, what: string, msMax: number, isReached: () => boolean): void {
+    this.#world.run(this.#world.nowMs + msMax, isReached);
+    if (!isReached()) throw new Violation(invariant, `${what}: not within ${msMax} ms`);
+  }
+
+  #runFor(ms: number): void {
+    this.#world.run(this.#world.nowMs + ms);
+  }
+}
