@@ -7,7 +7,7 @@ import type { PubSub } from "../pubsub/index.ts";
 export const PRIMARY_NAME = "mymaster";
 const SWITCH_CHANNEL = utf8Bytes("+switch-master");
 
-type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "onTick">;
+type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "isCutOff" | "onTick">;
 
 const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addresses.respPort}`;
 
@@ -21,13 +21,15 @@ const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addr
 export class SentinelPrimary {
   readonly #node: Node;
   readonly #pubsub: Pick<PubSub, "announce">;
+  readonly #closeWhenCutOff: boolean;
   /** The primary that subscribers know of. */
   #announced: NodeInfo | undefined;
   /** This node has named itself during an election, so its clients must be told when there is a leader again. */
   #hasNamedItself = false;
   #leaderlessSinceMs: number | undefined;
 
-  constructor(node: Node, pubsub: Pick<PubSub, "announce">) {
+  constructor(node: Node, pubsub: Pick<PubSub, "announce">, closeWhenCutOff: boolean) {
+    this.#closeWhenCutOff = closeWhenCutOff;
     this.#node = node;
     this.#pubsub = pubsub;
     node.onTick(() => void this.#followLeader());
@@ -44,6 +46,7 @@ export class SentinelPrimary {
     if (leader !== undefined) return leader;
     // Without a result, SENTINEL MASTER shows this node as a primary that is down, and Lettuce connects to it anyway.
     this.#hasNamedItself = true;
+    if (this.#sendsClientsAway) return undefined;
     return nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS ? undefined : map.nodes.get(id);
   }
 
@@ -55,9 +58,14 @@ export class SentinelPrimary {
     return id === this.#node.id || this.#node.isUp(id);
   }
 
+  /** Any leader that such a node still knows is on its own side of the partition. */
+  get #sendsClientsAway(): boolean {
+    return this.#closeWhenCutOff && this.#node.isCutOff;
+  }
+
   #followLeader(): NodeInfo | undefined {
     const node = this.#node;
-    const id = node.leaderOf(META_GROUP)?.node;
+    const id = this.#sendsClientsAway ? undefined : node.leaderOf(META_GROUP)?.node;
     const leader = id !== undefined && this.isReachable(id) ? node.map.nodes.get(id) : undefined;
     this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? node.nowMs) : undefined;
     if (leader === undefined || (leader === this.#announced && !this.#hasNamedItself)) return leader;

@@ -45,8 +45,8 @@ function describePrimary(node: NodeApi, primary: SentinelPrimary): Reply[] {
 }
 
 /** Returns the handlers of SENTINEL. Every node acts as a sentinel, on both ports, and names RESP ports. */
-export function sentinelHandlers({ node, pubsub }: AdminSources): NodeHandlers<unknown> {
-  const primary = new SentinelPrimary(node, pubsub);
+export function sentinelHandlers({ node, pubsub, serverInfo }: AdminSources): NodeHandlers<unknown> {
+  const primary = new SentinelPrimary(node, pubsub, serverInfo.closeWhenCutOff === true);
   const named =
     (reply: () => Reply): NodeHandler<unknown> =>
     ([name]) =>
