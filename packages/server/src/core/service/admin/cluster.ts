@@ -27,6 +27,9 @@ function membersOf(node: NodeApi, shard: ShardInfo, master: NodeId): NodeInfo[] 
   return members.sort((left, right) => rank(left.id) - rank(right.id));
 }
 
+const zoneFields = (zone: string | undefined): [string, Reply][] =>
+  zone === undefined ? [] : [["availability-zone", bulkText(zone)]];
+
 const isReachable = (node: NodeApi, id: NodeId): boolean => id === node.id || node.isUp(id);
 
 /**
@@ -44,8 +47,13 @@ function slots(node: NodeApi): Reply {
   for (const shard of node.map.shards) {
     const members = membersOf(node, shard, masters.get(shard.group) as NodeId)
       .filter(({ id }, at) => at === 0 || !(leaders.has(id) || node.isVoteOnly(id, shard.group)))
-      .map(({ id, addresses }) =>
-        array([bulkText(addresses.host), integer(addresses.clusterPort), bulkText(id), array([])]),
+      .map(({ id, addresses, zone }) =>
+        array([
+          bulkText(addresses.host),
+          integer(addresses.clusterPort),
+          bulkText(id),
+          zone === undefined ? array([]) : mapOf(zoneFields(zone)),
+        ]),
       );
     for (const { from, to } of shard.slots) items.push(array([integer(from), integer(to), ...members]));
   }
@@ -76,7 +84,7 @@ function shards({ node, serverInfo }: AdminSources): Reply {
         [
           "nodes",
           array(
-            membersOf(node, shard, leader).map(({ id, addresses }) =>
+            membersOf(node, shard, leader).map(({ id, addresses, zone }) =>
               mapOf([
                 ["id", bulkText(id)],
                 [port, integer(addresses.clusterPort)],
@@ -86,6 +94,7 @@ function shards({ node, serverInfo }: AdminSources): Reply {
                 // A node knows the applied index only of its own replicas.
                 ["replication-offset", integer(id === node.id ? (offsets.get(shard.group) ?? 0) : 0)],
                 ["health", bulkText(isReachable(node, id) && !node.isVoteOnly(id, shard.group) ? "online" : "fail")],
+                ...zoneFields(zone),
               ]),
             ),
           ),

@@ -27,11 +27,13 @@ function get(args: readonly Uint8Array[], caller: Caller, { settings, node, serv
   const ofCluster = formatClusterSettings({ ...clusterSettingsOf(node.map), ...beforeUpgrade }).filter(([name]) =>
     patterns.some((pattern) => pattern.matches(name)),
   );
+  const actual = new Map([
+    ["cluster-enabled", isStandalone ? "no" : "yes"],
+    ["availability-zone", node.map.nodes.get(node.id)?.zone],
+  ]);
   const found = [...settings.matching(patterns), ...ofCluster]
     .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(
-      ([name, value]) => [bulkText(name), bulkText(isStandalone && name === "cluster-enabled" ? "no" : value)] as const,
-    );
+    .map(([name, value]) => [bulkText(name), bulkText(actual.get(name) ?? value)] as const);
   const addresses = node.map.nodes.get(node.id)?.addresses;
   // Report the port that this client is connected to.
   const port = caller.redirect ? addresses?.clusterPort : addresses?.respPort;

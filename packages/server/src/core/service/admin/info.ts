@@ -68,6 +68,7 @@ function serverFields({ serverInfo, node, mode }: InfoSources): Field[] {
     ["hz", 1000 / TICK_MS],
     ["configured_hz", 1000 / TICK_MS],
     ["config_file", ""],
+    ["availability_zone", node.map.nodes.get(node.id)?.zone ?? ""],
   ];
 }
 

@@ -216,3 +216,17 @@ test("CLUSTER SHARDS, NODES, INFO, MYID, KEYSLOT", () => {
   expect(client.ask("CLUSTER", "INFO")).toMatch(/^cluster_state:fail\r\n/);
   expect(client.ask("CLUSTER", "NODES")).toMatch(/myself,master .* 0-16383\n/);
 });
+
+test("the zone is reported where Valkey reports it", () => {
+  const { client, node } = connect();
+  expect(client.ask("HELLO", "3")).not.toHaveProperty("availability_zone");
+  expect(client.ask("INFO", "server")).toContain("availability_zone:\r\n");
+  const nodes = new Map([...node.map.nodes].map(([id, info]) => [id, { ...info, zone: id === node.id ? "a" : "b" }]));
+  node.map = { ...node.map, nodes };
+  expect(client.ask("HELLO")).toMatchObject({ availability_zone: "a" });
+  expect(client.ask("INFO", "server")).toContain("availability_zone:a\r\n");
+  expect(client.ask("CONFIG", "GET", "avail*")).toEqual({ "availability-zone": "a" });
+  expect(client.ask("CONFIG", "SET", "availability-zone", "b")).toContain("--zone");
+  expect(JSON.stringify(client.ask("CLUSTER", "SLOTS"))).toContain(`"${node.id}",{"availability-zone":"a"}`);
+  expect(JSON.stringify(client.ask("CLUSTER", "SHARDS"))).toContain('"health":"online","availability-zone":"b"');
+});

@@ -60,6 +60,8 @@ tls-session-cache-size tls-session-cache-timeout tls-session-caching unixsocket 
 export const fixedSettings = (directory: string, debugCommand: string): Setting[] => [
   fixed("appendfsync", "always", ALWAYS_SYNCED),
   fixed("appendonly", "yes", ALWAYS_SYNCED),
+  // CONFIG GET takes the value from the cluster map, if the node has a zone.
+  { ...hidden("availability-zone", "start the node with --zone"), get: () => "" },
   fixed("client-output-buffer-limit", OUTPUT_LIMITS, CONSTANT),
   fixed("client-query-buffer-limit", String(REQUEST_LIMITS.commandBytesMax), CONSTANT),
   fixed("cluster-enabled", "yes", "every node is part of a cluster"),

@@ -80,8 +80,10 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     ["role", bulkText("master")],
     ["modules", MODULE_LIST],
   ];
-  // The field that Redis does not have comes last, for clients that read fields by position.
+  // The fields that Redis does not have come last, for clients that read fields by position.
   fields.push(["sherd_version", bulkText(shared.serverInfo.version)]);
+  const zone = shared.node.map.nodes.get(shared.node.id)?.zone;
+  if (zone !== undefined) fields.push(["availability_zone", bulkText(zone)]);
   return mapOf(withPorts ? [...fields, ...portFields(shared)] : fields);
 }
 
