@@ -28,6 +28,7 @@ describe("on one cluster", () => {
     const page = await open(cluster, "cluster");
     await expectText(card(page, "Shards"), "MiB");
     await expectText(card(page, "Nodes"), /(\d%\s+[\d.]+ [MG]iB[^]*){3}/);
+    await expectText(card(page, "Links"), /node-1 to node-2\s+direct\s+\d/);
     await checkLayout(page, "cluster");
     await press(page, "Reshard");
     await page.getByLabel("Number of shards", { exact: true }).fill("6");

@@ -328,6 +328,15 @@ test("one alert fires for a pod that is down, for a pod that is no target, for s
   const tests = [
     scenario("SherdNodeDown", link, `up{${labels}}`, 'up{job="other"}'),
     scenario("SherdNodeMissing", link),
+    ...["relayed", "unstable"].map((state) => ({
+      interval: "1m",
+      input_series: [{ series: `sherd_peer_${state}{${labels},peer="db-sherd-1"}`, values: "1+0x7 0+0x5" }],
+      promql_expr_test: ["3m", "6m", "11m"].map((time) => ({
+        expr: 'count(ALERTS{alertname="SherdLinkDegraded",alertstate="firing"})',
+        eval_time: time,
+        exp_samples: time === "6m" ? [{ labels: "{}", value: 1 }] : [],
+      })),
+    })),
     {
       interval: "1m",
       input_series: [{ series: `sherd_expiry_suspended_databases{${labels}}`, values: "16+0x65 0+0x5" }],

@@ -143,6 +143,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.peer }}"
           description: Both nodes are running. Check the network, firewalls and the nodes' certificates.
+      - alert: SherdLinkDegraded
+        # The range bridges the moments in which a relayed link is down.
+        expr: max_over_time(sherd_peer_relayed[1m]) == 1 or max_over_time(sherd_peer_unstable[1m]) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The link from {{ $labels.instance }} to {{ $labels.peer }} is relayed or unstable
+          description: Run `sherd status` before you stop a node, because a quorum may depend on a relay (docs/guide/runbook.md#a-link-is-broken-relayed-or-unstable).
       - alert: SherdBatchStuck
         expr: sherd_batch_locks_held_seconds > 10 and on (job, instance, shard) sherd_raft_role{role="leader"} == 1
         for: 30s

@@ -196,7 +196,7 @@ test("a failover is no stall, and the new leader records it and knows that the s
   scenario.repeat(scenario.follower(), "SET b 1");
   scenario.leader().process?.crash("power");
   scenario.runFor(15_000);
-  expect(new Set(scenario.events.map(({ kind }) => kind))).toEqual(new Set(["leader"]));
+  expect(new Set(scenario.events.map(({ kind }) => kind))).toEqual(new Set(["leader", "link-down"]));
   expect(scenario.events.filter(({ text }) => /leader of shards? 1/.test(text)).at(-1)?.host.name).toBe(
     scenario.leader().name,
   );

@@ -76,7 +76,9 @@ const isFinished = ({ groups, coordinator }: ClusterStatus): boolean =>
 /** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
 async function finish(client: AdminClient, without: readonly string[]): Promise<string | undefined> {
   const { nodes } = await client.status();
-  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
+  const node = nodes.find(
+    ({ levels, askedThrough }) => askedThrough === undefined && levels !== undefined && levels.newest >= LEVEL_NEWEST,
+  );
   if (node === undefined) return "no reachable node runs this version of sherd: start it on all nodes";
   const answer = await client.call(node, ["CLUSTER", "FINISH-UPGRADE", ...without]);
   return "refusal" in answer ? answer.refusal : undefined;

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { isOlderLevel, LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import { slotCountOf } from "../core/replication/cluster/index.ts";
+import type { LinkSummary, NetworkSummary } from "../daemon/network-summary.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
@@ -14,6 +15,7 @@ import { EXIT } from "../terminal/exit-codes.ts";
 import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
+import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
@@ -108,16 +110,18 @@ export function formatStatus(status: ClusterStatus): string {
       ...groups,
     ]),
     "",
+    ...linkTable(status.network),
     verdict,
     ...describeStalls(status),
     ...status.survival.map(({ text }) => text),
     ...status.survival.flatMap(({ warning }) =>
       warning === undefined ? [] : [`WARNING: ${warning.text}`, warning.advice],
     ),
+    ...status.network.warnings.flatMap(({ text, advice }) => [`WARNING: ${text}`, advice]),
     ...divergedNodes(status).map(
       (name) => `WARNING: ${name} has committed writes that the leader lacks. Export its data before you replace it.`,
     ),
-    ...(status.ok || status.nodes.every(({ state }) => state !== "unreachable") ? [] : [RECOVERY_ADVICE]),
+    ...adviceOnUnreachable(status),
     ...(status.comparison === undefined ? [] : describeComparison(status.comparison)),
     ...describeDataSize(status),
     ...describeArchive(status),
@@ -132,6 +136,32 @@ export function formatStatus(status: ClusterStatus): string {
     ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
     "",
   ].join("\n");
+}
+
+function adviceOnUnreachable({ ok, nodes }: ClusterStatus): string[] {
+  const advice = connectedNodesAdvice(nodes);
+  if (advice !== undefined) return [`${advice}.`];
+  return ok || nodes.every(({ isRunning }) => isRunning) ? [] : [RECOVERY_ADVICE];
+}
+
+/** Five nodes have this many links. */
+const LINKS_SHOWN_MAX = 10;
+
+function linkTable({ links, counts }: NetworkSummary): string[] {
+  if (links.length === 0) return [];
+  const { all, broken, relayed, unstable } = counts;
+  const total = `These are the worst of ${all} links (${broken} broken, ${relayed} relayed, ${unstable} unstable).`;
+  return [
+    ...table([["LINK", "ROUND TRIP", "BREAKS", "STATE"], ...links.slice(0, LINKS_SHOWN_MAX).map(describeLink)]),
+    ...(all > LINKS_SHOWN_MAX ? [total] : []),
+    "",
+  ];
+}
+
+function describeLink({ nodes, state, relays, roundTripMs, breaks, isUnstable }: LinkSummary): string[] {
+  const route = relays.length === 0 ? state : `${state} through ${relays.join(" and ")}`;
+  const time = roundTripMs === undefined ? "-" : `${roundTripMs.toFixed(1)} ms`;
+  return [nodes.join(" to "), time, `${breaks}`, isUnstable ? `${route}, unstable` : route];
 }
 
 /** Describes the cluster's format level, but only if it is below the newest level. */

@@ -1,5 +1,5 @@
 import type { NodeId } from "../core/base/index.ts";
-import type { PeerQueries, QueryFailure } from "../core/node/index.ts";
+import type { NodeStatus, PeerQueries, QueryFailure } from "../core/node/index.ts";
 import { STATUS_TIMEOUT_MS } from "./limits.ts";
 
 export type NoReplyReason = QueryFailure | "late";
@@ -21,4 +21,18 @@ export function askPeer<Reply>(
       resolve("late");
     }, STATUS_TIMEOUT_MS).unref();
   });
+}
+
+type StatusResult = Promise<NodeStatus | NoReplyReason>;
+
+/** Returns a function that fetches a peer's status. Concurrent calls share a query, so one per peer is in flight at most. */
+export function peerStatusFetcher(queries: Pick<PeerQueries, "ask">): (node: NodeId) => StatusResult {
+  const inFlight = new Map<NodeId, StatusResult>();
+  return (node) => {
+    const result =
+      inFlight.get(node) ??
+      askPeer<NodeStatus>(queries, node, { topic: "status", afterMs: 0 }).finally(() => inFlight.delete(node));
+    inFlight.set(node, result);
+    return result;
+  };
 }

@@ -19,6 +19,7 @@ import {
   startResp,
 } from "../front/index.ts";
 import { AMPLE_OPEN_FILES, descriptorShares } from "../platform/descriptors.ts";
+import { peerStatusFetcher } from "./ask-peer.ts";
 import { openConsole } from "./console/index.ts";
 import { EventCollector } from "./event-log/index.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -123,16 +124,16 @@ export async function openFronts(
     open.push(await startResp(connections, { ...at(addresses.respPort), redirect: false }));
     open.push(await startResp(connections, { ...at(addresses.clusterPort), redirect: true }));
     open.push(await startGrpc(node, { ...at(addresses.grpcPort), ...grpcOptions(config, grpc), access }));
-    open.push(
-      await startHttp(node, {
-        ...at(addresses.httpPort),
-        socketLimit: httpLimit,
-        metrics,
-        access,
-        traffic: () => ({ commands: connections.commands, minutes: browserConsole.history.minutes }),
-        further: browserConsole.routes,
-      }),
-    );
+    const http = await startHttp(node, {
+      ...at(addresses.httpPort),
+      socketLimit: httpLimit,
+      metrics,
+      access,
+      traffic: () => ({ commands: connections.commands, minutes: browserConsole.history.minutes }),
+      statusOfPeer: peerStatusFetcher(node.components.queries),
+      further: browserConsole.routes,
+    });
+    open.push(http);
   } catch (error) {
     await close();
     throw error;

@@ -22,6 +22,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "./advice.ts";
+import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { pipelineAdviceFor } from "./pipeline-advice.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
@@ -52,6 +53,7 @@ export interface ClusterStatus {
   readonly dataSize?: NodeStatus["dataSize"] | undefined;
   /** The loss of a node, of a machine and, if there are zones, of a zone. */
   readonly survival: readonly LossSummary[];
+  readonly network: NetworkSummary;
   readonly advice: readonly Advice[];
   /** Undefined while a node does not reply, or the size of the data is not known. */
   readonly recommendedShards?: RecommendedShards | undefined;
@@ -88,6 +90,10 @@ export interface NodeSummary {
   /** The node has declared no machine, so `machine` is a guess from its advertised host. */
   readonly isMachineAssumed: boolean;
   readonly state: "ready" | "not ready" | "unreachable";
+  /** The name of the node that has fetched this one's report, because its own HTTP port did not answer. */
+  readonly askedThrough?: string | undefined;
+  /** True if the node has replied, or a node that has replied is connected to it. */
+  readonly isRunning: boolean;
   /** Set if the node is to host no replicas. `draining` becomes `drained` when it has none left. */
   readonly leaving: "draining" | "drained" | "removing" | "replacing" | undefined;
   /** The problems that the node reports, or the reason why it did not reply. */
@@ -146,12 +152,13 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly groups: readonly ReplicaReport[];
   readonly problems?: readonly NodeProblem[] | undefined;
   readonly levels?: LevelsStatus | undefined;
+  readonly askedThrough?: string | undefined;
   readonly commands?: number | undefined;
   readonly minutes?: readonly MinuteCounts[] | undefined;
   readonly usage?: readonly ShardUsage[] | undefined;
 };
 
-/** Combines the nodes' reports. `noReplyReasons` has the reason for each node that did not reply. */
+/** Combines the nodes' reports. `noReplyReasons` has the reason for each node that did not reply directly. */
 export function summarize(
   map: ClusterMap,
   replies: ReadonlyMap<NodeId, NodeReport>,
@@ -216,6 +223,7 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
+    network: summarizeNetwork(map, replies),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
   };
@@ -253,8 +261,10 @@ function summarizeNodes(
   replies: ReadonlyMap<NodeId, NodeReport>,
   noReplyReasons: ReadonlyMap<NodeId, string>,
 ): NodeSummary[] {
+  const running = runningNodesOf(replies);
   return [...map.nodes.values()].map((info): NodeSummary => {
     const reply = replies.get(info.id);
+    const why = noReplyReasons.get(info.id);
     const machine = machineOf(map, info.id);
     const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
     return {
@@ -265,11 +275,14 @@ function summarizeNodes(
       machine: machine.name,
       isMachineAssumed: machine.isAssumed,
       state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
+      askedThrough: reply?.askedThrough,
+      isRunning: running.has(info.id),
       leaving: leavingOf(map, info.id, replicas),
       replicas,
       leads: leads.get(info.id) ?? 0,
       levels: reply?.levels,
-      problems: reply === undefined ? [unreachable(noReplyReasons.get(info.id))] : problemsOf(reply, replies),
+      problems:
+        reply === undefined ? [unreachable(why)] : [...problemsOf(reply, replies), ...askedIndirectly(reply, why)],
     };
   });
 }
@@ -314,6 +327,9 @@ export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatu
   return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_1) < level));
 }
 
+export const answersDirectly = ({ state, askedThrough }: NodeSummary): boolean =>
+  state !== "unreachable" && askedThrough === undefined;
+
 /** The meta group, the shards and the coordinator. */
 export const allGroupsOf = ({ groups, coordinator }: ClusterStatus): readonly GroupSummary[] =>
   coordinator === undefined ? groups : [...groups, coordinator];
@@ -335,6 +351,12 @@ const unreachable = (why: string | undefined): NodeProblem => ({
   unready: true,
   text: `does not answer${why === undefined ? "" : `: ${why}`}`,
 });
+
+function askedIndirectly({ askedThrough }: NodeReport, why = "no reply"): NodeProblem[] {
+  if (askedThrough === undefined) return [];
+  const text = `asked through ${askedThrough}, because its HTTP port cannot be used from here: ${why}`;
+  return [{ kind: "asked-indirectly", unready: false, text }];
+}
 
 /**
  * An unreachable node is reported once, so other nodes' reports of it are dropped. They are kept if a node cannot reach

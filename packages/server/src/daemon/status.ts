@@ -41,6 +41,13 @@ const mapDetailsSchema = z.object({
       .optional(),
   }),
 });
+const linkSchema = z.looseObject({
+  state: z.string(),
+  relay: z.string().optional(),
+  roundTripMs: z.number().optional(),
+  breaks: integer,
+  isUnstable: z.boolean(),
+});
 /** Validates only the fields that are used, because a newer release may add others. */
 const replySchema = z.looseObject({
   id: z.string(),
@@ -58,7 +65,7 @@ const replySchema = z.looseObject({
       voterSets: z.array(z.array(integer)).optional(),
     }),
   ),
-  peers: z.array(z.looseObject({ node: z.string(), up: z.boolean() })).default([]),
+  peers: z.array(z.looseObject({ node: z.string(), up: z.boolean(), link: linkSchema.optional() })).default([]),
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
@@ -81,9 +88,15 @@ export interface AskOptions {
   readonly withUsage?: boolean;
 }
 
+interface StatusRequest extends AskOptions {
+  /** The node is to fetch this peer's status, instead of reporting its own. */
+  readonly peer?: NodeId;
+}
+
 /**
  * Fetches the status of the node at `host:httpPort`, and then of every node in its map. The summary uses the newest map
- * among the replies, because the first node may not have seen a change that another node has acknowledged.
+ * among the replies, because the first node may not have seen a change that another node has acknowledged. A node that
+ * does not answer is asked through one that is connected to it.
  */
 export async function askCluster(host: string, httpPort: number, options: AskOptions = {}): Promise<ClusterStatus> {
   const first = await askNamedNode(host, httpPort, options);
@@ -104,7 +117,28 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   await askAll(first.map);
   const newest = [...replies.values()].map(({ map }) => map).reduce(newerOf);
   await askAll(newest);
+  // The first node may be behind a tunnel, so its address in the map is not used.
+  const reached = [...replies.values()].flatMap((reply) => {
+    const address = reply === first ? { host, httpPort } : newest.nodes.get(reply.id)?.addresses;
+    return address === undefined ? [] : [{ ...address, reply }];
+  });
+  const indirect = await Promise.all([...noReplyReasons.keys()].map((id) => askThrough(reached, id, options)));
+  for (const reply of indirect) if (reply !== undefined) replies.set(reply.id, reply);
   return summarize(newest, replies, noReplyReasons);
+}
+
+/** Returns undefined if no node can fetch the status. A release that reports no links cannot. */
+async function askThrough(
+  reached: readonly { readonly host: string; readonly httpPort: number; readonly reply: StatusReply }[],
+  peer: NodeId,
+  options: AskOptions,
+): Promise<StatusReply | undefined> {
+  const through = reached.find(({ reply }) =>
+    reply.peers.some(({ node, up, link }) => node === peer && up && link !== undefined),
+  );
+  if (through === undefined) return undefined;
+  const reply = await askNode(through.host, through.httpPort, { ...options, peer }, through.reply.map);
+  return reply instanceof Error || reply.id !== peer ? undefined : { ...reply, askedThrough: through.reply.name };
 }
 
 /** Fetches the status of one node. Throws SHERD_UNREACHABLE or SHERD_NOT_ADMITTED. */
@@ -130,7 +164,7 @@ const originalIdOf = ({ firstClusterId, map }: StatusReply): string => firstClus
 export async function askNode(
   host: string,
   port: number,
-  options: AskOptions,
+  options: StatusRequest,
   known?: ClusterMap,
 ): Promise<StatusReply | Error> {
   try {
@@ -163,7 +197,7 @@ const NOT_ADMITTED: Readonly<Record<number, string>> = {
 async function get(
   host: string,
   port: number,
-  { tls, authorization, withUsage }: AskOptions,
+  { tls, authorization, withUsage, peer }: StatusRequest,
   known?: ClusterMap,
 ): Promise<string> {
   const headers = {
@@ -171,7 +205,8 @@ async function get(
     ...(known !== undefined && { [KNOWN_MAP_HEADER]: mapTagOf(known) }),
   };
   const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
-  const path = withUsage === true ? "/status?usage" : "/status";
+  const ownPath = withUsage === true ? "/status?usage" : "/status";
+  const path = peer === undefined ? ownPath : `/status?peer=${peer}`;
   const { status, text } = await sendHttpRequest({ host, port, path, headers, tls, ...limits });
   if (status === 200) return text;
   const notAdmitted = NOT_ADMITTED[status];

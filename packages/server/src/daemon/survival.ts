@@ -6,7 +6,10 @@ import {
   FailureDomains,
   type GroupStatus,
   type GroupVoters,
+  hasConnectedQuorum,
+  LinkGraph,
   listed,
+  type NodeStatus,
   type QuorumRisk,
 } from "../core/node/index.ts";
 import { type ClusterMap, machineOf, placementsOf } from "../core/replication/cluster/index.ts";
@@ -29,7 +32,7 @@ interface GroupRisk extends QuorumRisk {
 
 type ReplicaReport = Omit<GroupStatus, "level">;
 
-interface Report {
+interface Report extends Pick<NodeStatus, "peers"> {
   readonly groups: readonly ReplicaReport[];
   readonly problems?: readonly { readonly kind: string }[] | undefined;
 }
@@ -56,6 +59,10 @@ function votersByGroup(
   const byNode = new Map(
     [...reports].map(([node, { groups }]) => [node, new Map(groups.map((one) => [one.group, one]))]),
   );
+  const peersByNode = [...reports].map(([node, { peers }]) => [node, peers] as const);
+  // A release that reports no links cannot relay either.
+  const relays = peersByNode.filter(([, peers]) => peers.some(({ link }) => link !== undefined)).map(([node]) => node);
+  const links = new LinkGraph(peersByNode, relays);
   return placementsOf(map).map(({ group, replicas }) => {
     const [newest] = replicas
       .flatMap(({ node }) => byNode.get(node)?.get(group) ?? [])
@@ -64,6 +71,7 @@ function votersByGroup(
     return {
       group,
       replicas,
+      links,
       // The map does not tell voters from learners, so it serves only if no replica reports its configuration.
       voterSets: newest?.voterSets ?? [replicas.map(({ replica }) => replica)],
       isWorking: (node) => {
@@ -74,16 +82,9 @@ function votersByGroup(
   });
 }
 
-const hasWorkingQuorum = (group: GroupVoters): boolean =>
-  group.voterSets.every(
-    (set) =>
-      2 * group.replicas.filter(({ replica, node }) => set.includes(replica) && group.isWorking(node)).length >
-      set.length,
-  );
-
 export function summarizeSurvival(map: ClusterMap, reports: ReadonlyMap<NodeId, Report>): LossSummary[] {
   const voters = votersByGroup(map, reports);
-  const down = voters.filter((one) => !hasWorkingQuorum(one)).map(({ group }) => group);
+  const down = voters.filter((one) => !hasConnectedQuorum(one)).map(({ group }) => group);
   return FailureDomains.allOf(map).map((domains) => {
     const groups = voters.flatMap((one) => {
       const risk = domains.riskOf(one);
@@ -117,7 +118,8 @@ function answerOf(map: ClusterMap, { kind, count }: FailureDomains, risks: reado
   if (risks.length === 0) return isGuessed(map, kind) ? "yes, if the assumed machines are right" : "yes";
   if (count === 1) return `no, the cluster has only one ${kind}`;
   const needed = [...new Set(risks.flatMap(({ dependsOn }) => dependsOn))].sort();
-  return `no, the quorum of ${namesOf(map, risks)} depends on ${listed(needed)}`;
+  const reason = risks.every(({ cause }) => cause === "network") ? ", because links are broken or relayed" : "";
+  return `no, the quorum of ${namesOf(map, risks)} depends on ${listed(needed)}${reason}`;
 }
 
 function warningOf(

@@ -5,6 +5,7 @@ import { actionsOn } from "../../model/plans.ts";
 import { useSignedIn } from "../common/hooks.ts";
 import { Badge, Card, Table } from "../common/parts.tsx";
 import { CancelDialog, LABELS, MemberDialog, MoveDialog } from "./actions.tsx";
+import { Links } from "./links.tsx";
 import { Shards } from "./shards.tsx";
 
 interface Props {
@@ -16,6 +17,7 @@ export const Cluster = ({ cluster }: Props) => (
     <Nodes cluster={cluster} />
     <Slots cluster={cluster} />
     <Shards cluster={cluster} />
+    <Links network={cluster.network} />
   </>
 );
 

@@ -80,8 +80,8 @@ export class AdminClient {
   }
 
   #sources(): StatusSource[] {
-    const rank = ({ state, leaving }: NodeSummary): number =>
-      state === "unreachable" ? 2 : Number(leaving !== undefined);
+    const rank = ({ state, askedThrough, leaving }: NodeSummary): number =>
+      state === "unreachable" || askedThrough !== undefined ? 2 : Number(leaving !== undefined);
     const members = (this.#known?.nodes ?? [])
       .toSorted((one, other) => rank(one) - rank(other))
       .map(({ addresses: { host, httpPort: port } }) => ({
@@ -143,11 +143,11 @@ export const isConnectionFailure = (error: unknown): error is ClientError | Sher
 export const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
   groups.find(({ group }) => group === META_GROUP)?.leader;
 
-/** Prefers the leader of the meta group, because other nodes may be partitioned from it. */
+/** Of the nodes that answer this host, prefers the leader of the meta group, because others may be partitioned from it. */
 export function nodeForMapChanges(
   status: ClusterStatus,
   isAble: (node: NodeSummary) => boolean,
 ): NodeSummary | undefined {
-  const able = status.nodes.filter(isAble);
+  const able = status.nodes.filter((node) => node.askedThrough === undefined && isAble(node));
   return able.find(({ name }) => name === mapLeader(status)) ?? able[0];
 }

@@ -2,7 +2,7 @@ import { type RespConnection, RespError } from "@sherd/client";
 import type { Command } from "commander";
 import { firstLevelOf } from "../../core/base/index.ts";
 import { type FullCompactionStatus, isCompacting } from "../../core/env/index.ts";
-import { type ClusterStatus, needsUpgradeTo } from "../../daemon/status-summary.ts";
+import { answersDirectly, type ClusterStatus, needsUpgradeTo } from "../../daemon/status-summary.ts";
 import { withTimeout } from "../../daemon/timeout.ts";
 import { countOf, describeSize, formatNumber, print } from "../../terminal/output.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "../admin/client.ts";
@@ -52,8 +52,7 @@ async function compact(options: CompactOptions): Promise<Outcome> {
 }
 
 async function resultOf(client: AdminClient, node: Member, options: CompactOptions): Promise<NodeResult> {
-  if (node.state === "unreachable")
-    return { problems: ["It cannot be reached. Run this command again when it is back."] };
+  if (!answersDirectly(node)) return { problems: ["It cannot be reached. Run this command again when it is back."] };
   // A node that fails must not hide the results of the others.
   return client
     .withConnection(node, (connection) => compactNode(node.name, connection, options))

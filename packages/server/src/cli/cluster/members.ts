@@ -9,6 +9,7 @@ import {
   mapLeader,
   nodeForMapChanges,
 } from "../admin/client.ts";
+import { connectedNodesAdvice } from "../admin/connected-nodes.ts";
 import { type Outcome, Refusal, runAdminCommand } from "../admin/outcome.ts";
 import { confirm } from "../confirm.ts";
 import { listMachine } from "./machine-nodes.ts";
@@ -185,5 +186,5 @@ function noQuorum({ nodes }: ClusterStatus): string {
     silent.length === 0
       ? "Check the network between the nodes, and see `sherd status`"
       : `Start the unreachable nodes that still have their data (${silent.join(", ")}). If too many are lost for good, run \`sherd cluster recover --lost NAME,...\``;
-  return `the cluster map has no quorum, and changing it needs a majority of its replicas. ${advice}`;
+  return `the cluster map has no quorum, and changing it needs a majority of its replicas. ${connectedNodesAdvice(nodes) ?? advice}`;
 }

@@ -3,7 +3,7 @@
 import { type GroupId, type NodeId, SherdError, SLOT_COUNT } from "../../core/base/index.ts";
 import type { SlotMove } from "../../core/replication/cluster/index.ts";
 import type { ReshardSummary } from "../../daemon/reshard-summary.ts";
-import type { ClusterStatus } from "../../daemon/status-summary.ts";
+import { answersDirectly, type ClusterStatus } from "../../daemon/status-summary.ts";
 import { countOf } from "../../terminal/output.ts";
 import { type AdminClient } from "../admin/client.ts";
 import { type Outcome } from "../admin/outcome.ts";
@@ -80,7 +80,7 @@ export class MoveTracker {
     }
     const { moves, acceptedBy } = this.#order;
     if (moves.every((move) => hasHappened(move, status))) return "complete";
-    const hasAcceptorReplied = status.nodes.some(({ id, state }) => id === acceptedBy && state !== "unreachable");
+    const hasAcceptorReplied = status.nodes.some((node) => node.id === acceptedBy && answersDirectly(node));
     return isNewerThanMove || (last === undefined && hasAcceptorReplied) ? "cancelled" : "unknown";
   }
 }

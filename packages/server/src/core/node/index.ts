@@ -61,7 +61,14 @@ export { CLIENT_QUERY_MS_MAX } from "./peer-clients.ts";
 export type { PeerQueries, QueryFailure } from "./peer-queries.ts";
 export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
-export { type DomainKind, FailureDomains, type GroupVoters, type QuorumRisk } from "./status/fault-tolerance.ts";
+export {
+  type DomainKind,
+  FailureDomains,
+  type GroupVoters,
+  hasConnectedQuorum,
+  type QuorumRisk,
+} from "./status/fault-tolerance.ts";
+export { LinkGraph } from "./status/link-graph.ts";
 export type {
   CheckStatus,
   GroupStatus,

@@ -58,6 +58,7 @@ export function findingsOf(status: ClusterStatus): Finding[] {
   const findings = [...quorumFindings(status), ...nodeFindings(status), ...mismatchFindings(status)];
   for (const { warning } of status.survival)
     if (warning !== undefined) findings.push({ severity: "warning", ...warning });
+  for (const warning of status.network.warnings) findings.push({ severity: "warning", ...warning });
   if (needsUpgradeTo(LEVEL_NEWEST, status)) {
     const advice = "Start this release on every node, then run `sherd cluster upgrade --finish`.";
     findings.push({ severity: "warning", text: "The upgrade is not finished.", advice });

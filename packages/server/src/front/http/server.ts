@@ -1,8 +1,14 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { utf8Bytes } from "../../core/base/index.ts";
+import { type NodeId, utf8Bytes } from "../../core/base/index.ts";
 import type { Access } from "../../core/execution/acl/index.ts";
 import { type CommandSpec, commandByName } from "../../core/execution/commands/index.ts";
-import { type NodeApi, type ShardUsage, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
+import {
+  type NodeApi,
+  type NodeStatus,
+  type ShardUsage,
+  type StatusModel,
+  toNodeStatus,
+} from "../../core/node/index.ts";
 import { originalIdOf } from "../../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../../core/service/console/index.ts";
 import { refusalOf } from "../credentials.ts";
@@ -37,6 +43,8 @@ export interface HttpOptions extends ListenOptions {
   readonly traffic?: () => Traffic;
   /** The content that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
+  /** Fetches a member's status over its link. It resolves to a reason if there is no reply, and never rejects. */
+  readonly statusOfPeer?: (peer: NodeId) => Promise<NodeStatus | string>;
   readonly further?: ExtraRoutes | undefined;
 }
 
@@ -61,6 +69,8 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
     }
     if (path === "/metrics" && options.metrics !== undefined) serveMetrics(node, options.metrics, response);
     else if (path === "/status" && query === "usage") serveUsage(node, response, options.traffic);
+    else if (path === "/status" && query?.startsWith("peer=") === true)
+      servePeer(node, query.slice("peer=".length), options, response);
     else serve(node, path, response, options.traffic);
   });
 }
@@ -136,6 +146,17 @@ function serveUsage(node: NodeApi, response: ServerResponse, traffic: HttpOption
   };
   const timer = setTimeout(answer, USAGE_MS_MAX);
   node.inspect().measureShards(answer);
+}
+
+/** Serves another member's status, without the map, for an operator who cannot reach that node. */
+function servePeer(node: NodeApi, id: string, { statusOfPeer }: HttpOptions, response: ServerResponse): void {
+  const peer = node.map.nodes.get(id as NodeId);
+  if (peer === undefined || peer.id === node.id || statusOfPeer === undefined)
+    return send(response, 404, "text/plain", "peer must be the id of another node of this cluster\n");
+  void statusOfPeer(peer.id).then((status) => {
+    if (typeof status === "string") send(response, 502, "text/plain", `${peer.name} has not replied (${status})\n`);
+    else sendJson(response, status);
+  });
 }
 
 /** Shows only the kinds of the problems. Their texts name nodes and shards, and this path needs no authentication. */

@@ -1,6 +1,7 @@
 import { AVAILABILITY } from "./availability.ts";
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
 import { CROSS_SHARD } from "./cross-shard.ts";
+import { LINKS } from "./links.ts";
 import { MEMORY } from "./memory.ts";
 import type { MetricDefinition } from "./metric.ts";
 import { MOVES } from "./moves.ts";
@@ -18,6 +19,7 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...STORAGE,
   ...SHARDS,
   ...AVAILABILITY,
+  ...LINKS,
   ...CROSS_SHARD,
   ...MOVES,
   ...TLS,

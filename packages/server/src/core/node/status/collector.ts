@@ -37,6 +37,8 @@ import type { ReplicaReconciler } from "../replica-reconciler.ts";
 import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
 import { FailureDomains, voterSetsOf } from "./fault-tolerance.ts";
 import type { LeaderEvents } from "./leader-events.ts";
+import { LinkEvents } from "./link-events.ts";
+import { LinkGraph } from "./link-graph.ts";
 import { LockTimer } from "./lock-timer.ts";
 import type {
   AtomicReadCounts,
@@ -77,7 +79,7 @@ interface CollectorDependencies {
   readonly store: Store;
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly links: Pick<PeerLinks, "droppedMessages">;
+  readonly links: Pick<PeerLinks, "droppedMessages" | "healthOf">;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
   readonly eligibility: LeaderEligibility;
@@ -127,12 +129,14 @@ export class StatusCollector {
     };
     this.#moveTimer = new MoveTimer({ ...deps, leadsCoordinator });
     this.#stalls = new StallMonitor(deps, (nowMs) => overdueGroupsOf(deps, nowMs));
+    const linkEvents = new LinkEvents(self.name, deps);
     deps.loop.onTick((nowMs) => {
       this.serving.tick(nowMs);
       this.#moveTimer.tick(nowMs);
       this.#lockTimer.tick(nowMs);
       this.#stalls.tick(nowMs);
       deps.leaderEvents.tick(nowMs);
+      linkEvents.tick(nowMs);
       return undefined;
     });
   }
@@ -156,8 +160,7 @@ export class StatusCollector {
   }
 
   #observe(): NodeObservations {
-    const { raft, log, store, map, replicas, hints, eligibility, clock, upgrade, routing, host } = this.#deps;
-    const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
+    const { raft, log, store, map, replicas, eligibility, clock, upgrade, routing, host } = this.#deps;
     return {
       id: this.#self.id,
       name: this.#self.name,
@@ -167,12 +170,7 @@ export class StatusCollector {
       recovering: this.#deps.recovery.refusal?.text,
       shuttingDown: eligibility.shuttingDown,
       bootstrapWaitsFor: this.#deps.bootstrapBarrier.missingNodes,
-      peers: peers.map(({ id, name }) => ({
-        node: id,
-        name,
-        up: hints.isUp(id),
-        droppedMessages: this.#deps.links.droppedMessages?.(id) ?? 0,
-      })),
+      peers: this.#peers(),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
       leaderlessGroups: this.#leaderlessGroups(),
       stalledGroups: this.#stalls.stalledGroups,
@@ -212,6 +210,18 @@ export class StatusCollector {
       quorumRisks: () => this.#quorumRisks(),
       measureShards: (done) => this.#measureShards(done),
     };
+  }
+
+  #peers(): NodeObservations["peers"] {
+    const { map, hints, links } = this.#deps;
+    const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
+    return peers.map(({ id, name }) => ({
+      node: id,
+      name,
+      up: hints.isUp(id),
+      link: links.healthOf?.(id),
+      droppedMessages: links.droppedMessages?.(id) ?? 0,
+    }));
   }
 
   #replicaState(replica: Replica): ReplicaState {
@@ -276,6 +286,7 @@ export class StatusCollector {
 
   #quorumRisks(): ReturnType<NodeObservations["quorumRisks"]> {
     const { map, hints, diskMonitor } = this.#deps;
+    const links = new LinkGraph([[this.#self.id, this.#peers()]], [...map.current.nodes.keys()]);
     const allDomains = FailureDomains.allOf(map.current);
     return placementsOf(map.current).flatMap(({ group, replicas }) => {
       const leader = this.#deps.replicas.get(group);
@@ -286,7 +297,7 @@ export class StatusCollector {
       return allDomains.map((domains) => ({
         group,
         domain: domains.kind,
-        risk: domains.riskOf({ replicas, voterSets, isWorking }),
+        risk: domains.riskOf({ replicas, voterSets, isWorking, links }),
       }));
     });
   }

@@ -1,6 +1,7 @@
 import type { NodeId, ReplicaId } from "../../base/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { type ClusterMap, machineOf, type ReplicaInfo } from "../../replication/cluster/index.ts";
+import type { LinkGraph } from "./link-graph.ts";
 
 export type DomainKind = "node" | "machine" | "zone";
 
@@ -9,9 +10,10 @@ export interface QuorumRisk {
   /**
    * - `placement`: the quorum depends on several replicas in one machine or zone, although the cluster spans others.
    * - `outage`: the group would survive if all its replicas were working.
+   * - `network`: enough replicas would remain, but they could not reach each other.
    * - `size`: there are too few replicas, machines or zones, as in a cluster on one host.
    */
-  readonly cause: "placement" | "outage" | "size";
+  readonly cause: "placement" | "outage" | "network" | "size";
   /** The nodes, machines or zones that the group cannot lose. */
   readonly dependsOn: readonly string[];
 }
@@ -20,8 +22,25 @@ export interface GroupVoters {
   readonly replicas: readonly ReplicaInfo[];
   /** See `voterSetsOf`. */
   readonly voterSets: readonly (readonly ReplicaId[])[];
+  readonly links: LinkGraph;
   isWorking(node: NodeId): boolean;
 }
+
+/** True if a working voter reaches a majority of each voter set without the lost nodes. */
+export function hasConnectedQuorum(group: GroupVoters, isLost: (node: NodeId) => boolean = () => false): boolean {
+  const voters = workingVotersOf(group).filter(({ node }) => !isLost(node));
+  return voters.some((leader) => {
+    const reached = voters.filter(({ node }) => group.links.connects(leader.node, node, isLost));
+    return group.voterSets.every(
+      (set) => 2 * reached.filter(({ replica }) => set.includes(replica)).length > set.length,
+    );
+  });
+}
+
+const workingVotersOf = (group: GroupVoters): ReplicaInfo[] =>
+  group.replicas.filter(
+    ({ replica, node }) => group.voterSets.some((set) => set.includes(replica)) && group.isWorking(node),
+  );
 
 /** A group needs a majority of each set. There are two in a joint configuration. */
 export const voterSetsOf = ({ voters, votersOutgoing }: ConfState): (readonly ReplicaId[])[] =>
@@ -63,6 +82,22 @@ export class FailureDomains {
 
   /** Returns undefined if the group keeps its quorum whichever one of these domains is lost. */
   riskOf(group: GroupVoters): QuorumRisk | undefined {
+    const risk = this.#riskOfReplicas(group);
+    const needed = this.#neededForLinks(group);
+    if (needed.length === 0) return risk;
+    return { cause: risk?.cause ?? "network", dependsOn: [...new Set([...(risk?.dependsOn ?? []), ...needed])].sort() };
+  }
+
+  /** A group can depend on a relay that has none of its replicas. */
+  #neededForLinks(group: GroupVoters): string[] {
+    const nodes = workingVotersOf(group).map(({ node }) => node);
+    if (nodes.every((one) => nodes.every((other) => group.links.isDirect(one, other)))) return [];
+    const relays = nodes.flatMap((one) => nodes.flatMap((other) => group.links.relaysOf(one, other)));
+    const domains = new Set([...nodes, ...relays].flatMap((node) => this.#names.get(node) ?? []));
+    return [...domains].filter((lost) => !hasConnectedQuorum(group, (node) => this.#names.get(node) === lost));
+  }
+
+  #riskOfReplicas(group: GroupVoters): QuorumRisk | undefined {
     const nodeOf = (id: ReplicaId) => group.replicas.find(({ replica }) => replica === id)?.node;
     const sets = group.voterSets.map((voters) =>
       voters

@@ -21,6 +21,7 @@ import type { LogStats } from "../../storage/wal/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
+import type { PeerStatus } from "./link-graph.ts";
 import type { PathCounts } from "./path-counts.ts";
 
 /**
@@ -155,11 +156,8 @@ export interface AtomicReadCounts {
   conflicts: number;
 }
 
-interface PeerState {
-  readonly node: NodeId;
+interface PeerState extends PeerStatus {
   readonly name: string;
-  /** True if the link is established in both directions. */
-  readonly up: boolean;
   /** The messages to the peer that were dropped because its send queue was full. */
   readonly droppedMessages: number;
 }

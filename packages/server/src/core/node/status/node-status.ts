@@ -6,6 +6,7 @@ import {
   toMismatchStatus,
 } from "../../replication/cluster/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
+import type { PeerStatus } from "./link-graph.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**
@@ -19,7 +20,7 @@ export interface NodeStatus {
   readonly mapVersion: number;
   readonly levels: LevelsStatus;
   readonly groups: readonly GroupStatus[];
-  readonly peers: readonly { readonly node: NodeId; readonly up: boolean }[];
+  readonly peers: readonly PeerStatus[];
   /** Statistics, under the names that they have in `INFO sherd`. */
   readonly numbers: Readonly<Record<string, number>>;
   /** The reasons why the node is not ready, and any other abnormal conditions. */
@@ -55,7 +56,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     mapVersion: model.map.version,
     levels: toLevelsStatus(model.levels),
     groups: model.replicas.map(toGroupStatus),
-    peers: model.peers.map(({ node, up }) => ({ node, up })),
+    peers: model.peers.map(({ node, up, link }) => ({ node, up, link })),
     numbers: statusNumbers(model),
     problems: model.problems,
     dataSize: model.dataSize,
