@@ -24,6 +24,7 @@ function fakeCheckout(failing = "nothing") {
   program("bin/npx", record);
   program("bin/micromamba", "exit 1");
   program(".ci/install-redis", "");
+  program(".ci/install-network", "");
   const run = (...parts: string[]) => {
     writeFileSync(join(root, "calls"), "");
     const env = { PATH: `${root}/bin:${process.env["PATH"]}` };

@@ -1,3 +1,4 @@
+import type { ConnectionOptions } from "node:tls";
 import { RespConnection } from "@sherd/client";
 import type { Random } from "@sherd/sim/world";
 import type { NodeSpec } from "@sherd/testkit";
@@ -14,14 +15,16 @@ export class ForwardedCaller implements Caller {
   readonly #nodes: () => readonly NodeSpec[];
   readonly #random: Random;
   readonly #replyTimeoutMs: number;
+  readonly #tls: ConnectionOptions | undefined;
   #connection: RespConnection | undefined;
   #inflight = 0;
 
   /** `nodes` returns the nodes' current addresses. */
-  constructor(nodes: () => readonly NodeSpec[], random: Random, replyTimeoutMs: number) {
+  constructor(nodes: () => readonly NodeSpec[], random: Random, replyTimeoutMs: number, tls?: ConnectionOptions) {
     this.#nodes = nodes;
     this.#random = random;
     this.#replyTimeoutMs = replyTimeoutMs;
+    this.#tls = tls;
   }
 
   async call(_key: string, args: readonly string[]): Promise<AttemptResult> {
@@ -53,6 +56,7 @@ export class ForwardedCaller implements Caller {
       this.#connection = new RespConnection({
         host,
         port: respPort,
+        tls: this.#tls,
         replyTimeoutMs: this.#replyTimeoutMs,
         connectTimeoutMs: CONNECT_TIMEOUT_MS,
       });

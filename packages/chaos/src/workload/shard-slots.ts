@@ -1,13 +1,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ConnectionOptions } from "node:tls";
 import { RespConnection, type RespValue } from "@sherd/client";
 import type { NodeSpec } from "@sherd/testkit";
 import { BACK_OFF_MS, RECOVERY_MS_MAX } from "../limits.ts";
 import type { Slots } from "./key-pool.ts";
 
 /** Returns the slot ranges of each shard. Polls CLUSTER SHARDS until the node knows a leader for every shard. */
-export async function shardSlots(nodes: readonly NodeSpec[], shards: number): Promise<readonly Slots[][]> {
+export async function shardSlots(
+  nodes: readonly NodeSpec[],
+  shards: number,
+  tls?: ConnectionOptions,
+): Promise<readonly Slots[][]> {
   const [{ host, clusterPort }] = nodes as [NodeSpec, ...NodeSpec[]];
-  const connection = new RespConnection({ host, port: clusterPort });
+  const connection = new RespConnection({ host, port: clusterPort, tls });
   const untilMs = performance.now() + RECOVERY_MS_MAX;
   try {
     for (;;) {

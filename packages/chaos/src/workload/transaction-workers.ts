@@ -17,7 +17,7 @@ const MOVE_PROBABILITY = 0.02;
 /** This exceeds the time after which a node answers any request. */
 const REPLY_TIMEOUT_MS = 15_000;
 
-type Dependencies = Pick<Workload, "recorder" | "nodes" | "thinkMs">;
+type Dependencies = Pick<Workload, "recorder" | "nodes" | "thinkMs" | "tls">;
 
 /** Runs the simulator's workloads over several shards on connections to the RESP ports. */
 export class TransactionWorkers {
@@ -109,7 +109,7 @@ class TransactionWorker {
     while (this.#connection?.closed !== false && !this.#isClosed) {
       const { host, respPort: port } = this.#random.pick(this.#dependencies.nodes.specs);
       const timeouts = { replyTimeoutMs: REPLY_TIMEOUT_MS, connectTimeoutMs: CONNECT_TIMEOUT_MS };
-      this.#connection = new RespConnection({ host, port, ...timeouts });
+      this.#connection = new RespConnection({ host, port, tls: this.#dependencies.tls, ...timeouts });
       const commands = this.#client.setup;
       const received = (await this.#send({ commands })) ?? [];
       if (received.filter(({ reply }) => reply === "OK").length === commands.length) return;

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ConnectionOptions } from "node:tls";
 import type { Operation } from "@sherd/sim/checkers";
 import type { Random } from "@sherd/sim/world";
 import type { NodeSpec } from "@sherd/testkit";
@@ -18,6 +19,7 @@ export interface Workload {
   /** The minimum and maximum time for which a client waits between commands. */
   readonly thinkMs: readonly [number, number];
   readonly nodes: { readonly specs: readonly NodeSpec[]; readonly addressVersion: number };
+  readonly tls?: ConnectionOptions;
 }
 
 const WRITES: ReadonlySet<Operation["kind"]> = new Set(["set", "mset", "del", "incr", "append"]);

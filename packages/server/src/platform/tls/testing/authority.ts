@@ -1,5 +1,6 @@
 /** Generates certificates for tests on demand. */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
@@ -23,7 +24,7 @@ export interface IssueOptions {
   /** Default: from yesterday, for 60 days. */
   readonly notBeforeMs?: number;
   readonly notAfterMs?: number;
-  /** Names besides 127.0.0.1 and localhost. */
+  /** Names and addresses besides 127.0.0.1 and localhost. */
   readonly hosts?: readonly string[];
   /** If false, the subject is empty, and the certificate has only alternative names. */
   readonly hasSubject?: boolean;
@@ -81,7 +82,9 @@ export class TestAuthority {
           altNames: [
             { type: 7, ip: "127.0.0.1" },
             { type: 2, value: "localhost" },
-            ...hosts.map((value) => ({ type: 2 as const, value })),
+            ...hosts.map((value) =>
+              isIP(value) === 0 ? { type: 2 as const, value } : { type: 7 as const, ip: value },
+            ),
           ],
         },
       ],

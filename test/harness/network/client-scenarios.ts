@@ -1,0 +1,153 @@
+/** In these scenarios, clients, load balancers and operators must find the nodes that work. */
+import { ok, rejects, strictEqual } from "node:assert";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Redis } from "ioredis";
+import { servesEverything, withHistories } from "./checks.ts";
+import { startClients } from "./clients.ts";
+import { type Lab, measure, PORTS, type Scenario, until } from "./lab.ts";
+import { addressOf, sentBy, withPeers } from "./router.ts";
+
+/** The host stops without closing its connections. */
+async function powerOff(lab: Lab, host: string): Promise<void> {
+  lab.router.drop(sentBy(host));
+  await lab.cluster.kill(host);
+}
+
+function powerOn(lab: Lab, hosts: readonly string[]): Promise<unknown> {
+  for (const host of hosts) lab.router.reboot(host);
+  lab.router.heal();
+  return Promise.all(hosts.map((host) => lab.cluster.start(host)));
+}
+
+export const powerLoss: Scenario = {
+  run: (lab) =>
+    withHistories(lab, async () => {
+      const lost = await lab.sentinelMaster();
+      const others = lab.hostsExcept(lost);
+      const clients = [
+        ...(await startClients(lab, [lost, ...others], "lost host first")),
+        ...(await startClients(lab, [...others, lost], "lost host last")),
+      ];
+      await Promise.all(clients.map((client) => client.writesAgain()));
+      await until(
+        `all clients to depend on ${lost}`,
+        async () => (await lab.leadsShard(lost)) && (await lab.sentinelMaster()) === lost,
+      );
+      await powerOff(lab, lost);
+      await Promise.all([
+        measure("the other nodes serve everything", servesEverything(lab, others)),
+        ...clients.map((client) => measure(client.name, client.writesAgain())),
+      ]);
+      for (const client of clients) client.stop();
+      await powerOn(lab, [lost]);
+    }),
+};
+
+const isServing = async (lab: Lab, host: string): Promise<boolean> =>
+  (await lab.http(host, "/servingz")).status === 200;
+
+export const cutOffNode: Scenario = {
+  flags: ["--close-when-cut-off"],
+  run: (lab) =>
+    withHistories(lab, async () => {
+      const cutOff = await lab.sentinelMaster();
+      const [healthy] = lab.hostsExcept(cutOff) as [string];
+      const sentinels = [cutOff, healthy].map((host) => ({ host: addressOf(host), port: PORTS.respPort }));
+      // These clients have no `failoverDetector`, so they move only if the node closes their connections.
+      const options = {
+        name: "mymaster",
+        sentinels,
+        tls: lab.tls,
+        sentinelTLS: lab.tls,
+        enableTLSForSentinelMode: true,
+      };
+      const clients = [new Redis(options), new Redis(options), new Redis(options), new Redis(options)] as const;
+      const [writer, worker, reader, subscriber] = clients;
+      await writer.xgroup("CREATE", "stream", "group", "$", "MKSTREAM");
+      let hasHeard = false;
+      await subscriber.on("message", () => (hasHeard = true)).subscribe("news");
+      const popped = until("BLPOP", async () => (await worker.blpop("jobs", 0))?.[1] === "job");
+      const read = until(
+        "XREADGROUP",
+        async () =>
+          (await reader.call("XREADGROUP", "GROUP", "group", "one", "BLOCK", 0, "STREAMS", "stream", ">")) !== null,
+      );
+      await until("both clients to block", async () => {
+        const list = (await writer.client("LIST")) as string;
+        return list.includes("cmd=blpop") && list.includes("cmd=xreadgroup");
+      });
+      for (const { stream } of clients) strictEqual(lab.hostAt(stream.remoteAddress), cutOff);
+
+      lab.router.drop(...withPeers(cutOff));
+      await Promise.all([
+        until("RPUSH", async () => (await lab.call(healthy, "RPUSH", "jobs", "job")) !== null),
+        until("XADD", async () => (await lab.call(healthy, "XADD", "stream", "*", "job", "1")) !== null),
+        measure("BLPOP", popped),
+        measure("XREADGROUP", read),
+        measure(
+          "SET",
+          until("SET", async () => (await writer.set("key", "1")) === "OK"),
+        ),
+        measure(
+          "SUBSCRIBE",
+          until("a message", () => lab.call(healthy, "PUBLISH", "news", "1").then(() => hasHeard)),
+        ),
+        measure(
+          "/servingz fails",
+          until("/servingz to fail", async () => !(await isServing(lab, cutOff))),
+        ),
+      ]);
+      ok(await isServing(lab, healthy), `${healthy} fails /servingz.`);
+      for (const client of clients) client.disconnect();
+    }),
+};
+
+/** This exceeds the times for which a node waits for a silent peer, and then for a leader. */
+const SHARD_DOWN_MS = 15_000;
+
+export const shardDown: Scenario = {
+  nodes: 6,
+  shards: 2,
+  flags: ["--close-when-cut-off"],
+  run: (lab) =>
+    withHistories(lab, async () => {
+      // The second shard is on the last three nodes, and node-4 leads it at first.
+      const lost = ["node-4", "node-6"];
+      const [healthyKey, lostKey] = lab.tags as [string, string];
+      await Promise.all(lost.map((host) => powerOff(lab, host)));
+      const staysReachable = async (host: string): Promise<void> => {
+        for (const endMs = performance.now() + SHARD_DOWN_MS; performance.now() < endMs; await sleep(250)) {
+          ok(await isServing(lab, host), `${host} fails /servingz.`);
+        }
+        strictEqual((await lab.http(host, "/readyz")).status, 503);
+        await rejects(lab.call(host, "GET", lostKey), /CLUSTERDOWN|TRYAGAIN/);
+        strictEqual(await lab.call(host, "SET", healthyKey, "1"), "OK");
+      };
+      await Promise.all(lab.hostsExcept(...lost).map(staysReachable));
+      await powerOn(lab, lost);
+    }),
+};
+
+/** The rules are those of docs/guide/install.md. */
+export const operatorFirewall: Scenario = {
+  async run(lab) {
+    const openOnly = (...ports: number[]): void =>
+      lab.router.drop(`ip daddr != { ${lab.hosts.map(addressOf).join(",")} } tcp sport != { ${ports.join(",")} }`);
+    await servesEverything(lab);
+    openOnly(PORTS.respPort, PORTS.clusterPort, PORTS.httpPort);
+    const backup = `${lab.cluster.directory}/backup`;
+    for (const args of [
+      ["put", "key", "1"],
+      ["get", "key"],
+      ["events"],
+      ["cluster", "verify"],
+      ["backup", backup],
+      ["status"],
+    ]) {
+      await lab.sherd("sherds", ...args);
+    }
+    openOnly(PORTS.httpPort);
+    await lab.sherd("https", "status");
+    await rejects(lab.sherd("sherds", "status"), /7379/);
+  },
+};
