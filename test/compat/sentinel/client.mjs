@@ -6,7 +6,7 @@ const sentinels = process.argv.slice(2).map((address) => {
   const [host, port] = address.split(":");
   return { host, port: Number(port) };
 });
-const redis = new Redis({ sentinels, name: "mymaster" });
+const redis = new Redis({ sentinels, name: "mymaster", failoverDetector: true, connectTimeout: 1000 });
 redis.on("error", (error) => console.error(error.message));
 
 for (let number = 1; ; number += 1) {
