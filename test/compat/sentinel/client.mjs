@@ -6,7 +6,13 @@ const sentinels = process.argv.slice(2).map((address) => {
   const [host, port] = address.split(":");
   return { host, port: Number(port) };
 });
-const redis = new Redis({ sentinels, name: "mymaster", failoverDetector: true, connectTimeout: 1000 });
+const redis = new Redis({
+  sentinels,
+  name: "mymaster",
+  socketTimeout: 4000,
+  connectTimeout: 1000,
+  sentinelCommandTimeout: 1000,
+});
 redis.on("error", (error) => console.error(error.message));
 
 for (let number = 1; ; number += 1) {

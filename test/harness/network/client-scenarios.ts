@@ -53,7 +53,7 @@ export const cutOffNode: Scenario = {
       const cutOff = await lab.sentinelMaster();
       const [healthy] = lab.hostsExcept(cutOff) as [string];
       const sentinels = [cutOff, healthy].map((host) => ({ host: addressOf(host), port: PORTS.respPort }));
-      // These clients have no `failoverDetector`, so they move only if the node closes their connections.
+      // These clients have no timeouts, so they move only if the node closes their connections.
       const options = {
         name: "mymaster",
         sentinels,

@@ -71,8 +71,9 @@ export async function startClients(lab: Lab, hosts: readonly string[], label: st
   const ioSentinel = new Redis({
     name: "mymaster",
     sentinels: [...sentinels],
-    failoverDetector: true,
+    socketTimeout: 4000,
     connectTimeout: 1000,
+    sentinelCommandTimeout: 1000,
     ...sentinelTls,
   }).on("error", ignore);
   const ioCluster = new Cluster(seeds, { redisOptions: { tls, socketTimeout: 4000, connectTimeout: 1000 } }).on(
