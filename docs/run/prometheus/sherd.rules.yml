@@ -76,6 +76,13 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is slow
           description: Other nodes lead where they can. Check the disk for errors, throttling and other programs' work.
+      - alert: SherdNetworkUnstable
+        expr: max_over_time(sherd_network_unstable[2m]) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The links from {{ $labels.instance }} to a quorum are unstable
+          description: Other nodes lead where they can. Check the node's network for outages, packet loss and a wrong MTU.
       - alert: SherdDiskFull
         expr: sherd_disk_full == 1
         for: 1m

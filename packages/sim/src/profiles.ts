@@ -393,6 +393,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  "poor-links": {
+    what: "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

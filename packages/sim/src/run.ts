@@ -28,6 +28,7 @@ import { COPIES, Members } from "./members.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
+import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
 import { Resharding } from "./resharding.ts";
@@ -126,6 +127,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
     if (options.profile === BROKEN_LINKS) return runScripted(options, playBrokenLinks);
+    if (options.profile === POOR_LINKS) return runScripted(options, playPoorLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === EVICTION) return runScripted(options, playEviction);

@@ -36,6 +36,7 @@ import { machineBugs } from "./machine-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
 import { modelBugs } from "./model-bugs.ts";
 import { moveBugs } from "./move-bugs.ts";
+import { networkHealthBugs } from "./network-health-bugs.ts";
 import { overlapBugs } from "./overlap-bugs.ts";
 import { pipelineBugs } from "./pipeline-bugs.ts";
 import {
@@ -470,6 +471,7 @@ export const bugs: readonly Bug[] = [
   ...clockBugs,
   ...machineBugs,
   ...diskHealthBugs,
+  ...networkHealthBugs,
   ...leaderReturnBugs,
   ...linkBugs,
   ...throwingRequestBugs,

@@ -20,6 +20,8 @@ export const INVARIANTS = [
   "a new leader applies nothing while its predecessor may have a lease",
   "a node that reaches a quorum within one relay serves requests",
   "a node with a faulty disk does not lead",
+  "a node with poor links does not lead",
+  "only a node with worse links than the others gives way",
   "a notification reports a write",
   "a read waits until the leadership is confirmed",
   "a recovery loses only what no survivor has",

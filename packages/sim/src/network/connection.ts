@@ -7,6 +7,8 @@ import type { Link } from "./link.ts";
 /** The send buffer: how many bytes a connection accepts before the peer has read them. */
 const BUFFER_BYTES = 256 * 1024;
 const WHOLE_PROBABILITY = 0.8;
+/** The timeout doubles with each further loss of the same packet. */
+const RETRANSMISSION_MS = 200;
 
 /** An item in flight to the peer: bytes, or the end of the stream. */
 type Parcel = { readonly bytes: Uint8Array } | { readonly end: CloseReason };
@@ -30,6 +32,8 @@ export class SimConnection implements Connection {
   /** The items in flight. The first one arrives next. */
   readonly #parcels: Parcel[] = [];
   #inFlightBytes = 0;
+  /** The stream waits for a retransmission until this time. */
+  #heldUntilMs = 0;
   #full = false;
   /** The events that wait while the process does not read. */
   readonly #unread: (() => void)[] = [];
@@ -146,7 +150,19 @@ export class SimConnection implements Connection {
   /** Schedules one arrival per item. Each arrival delivers the oldest item, which keeps the stream in order. */
   #send(parcel: Parcel): void {
     this.#parcels.push(parcel);
-    this.link.carry("bytes" in parcel ? parcel.bytes.length : 0, () => {
+    const bytes = "bytes" in parcel ? parcel.bytes.length : 0;
+    const { nowMs } = this.#world;
+    const { packetLoss, packetBytesMax } = this.link;
+    let waitMs = bytes > packetBytesMax ? Number.POSITIVE_INFINITY : 0;
+    if (packetLoss > 0 && nowMs >= this.#heldUntilMs)
+      while (this.#random.chance(packetLoss)) waitMs = 2 * waitMs + RETRANSMISSION_MS;
+    this.#heldUntilMs = Math.max(this.#heldUntilMs, nowMs + waitMs);
+    if (this.#heldUntilMs === nowMs) this.#carry(bytes);
+    else if (Number.isFinite(this.#heldUntilMs)) this.#world.after(this.#heldUntilMs - nowMs, () => this.#carry(bytes));
+  }
+
+  #carry(bytes: number): void {
+    this.link.carry(bytes, () => {
       const first = this.#parcels.shift();
       if (first !== undefined) this.#arrive(first);
     });

@@ -5,6 +5,10 @@ import type { Random, World } from "../world/index.ts";
 export class Link {
   readonly from: NodeId;
   readonly to: NodeId;
+  /** The probability that a write needs a retransmission, which also holds up the later writes of its connection. */
+  packetLoss = 0;
+  /** A larger write never arrives, as on a path whose MTU is too small. */
+  packetBytesMax: number = Number.POSITIVE_INFINITY;
   readonly #world: World;
   readonly #random: Random;
   readonly #latencyMs: readonly [number, number];

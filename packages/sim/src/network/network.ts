@@ -128,6 +128,14 @@ export class SimNetwork {
     this.#link(from, to).slow(addedMs, bytesPerMs);
   }
 
+  losePackets(from: NodeId, to: NodeId, probability: number): void {
+    this.#link(from, to).packetLoss = probability;
+  }
+
+  limitPackets(from: NodeId, to: NodeId, bytesMax: number): void {
+    this.#link(from, to).packetBytesMax = bytesMax;
+  }
+
   /** Ends all network faults. */
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
@@ -136,6 +144,8 @@ export class SimNetwork {
     this.lostInGroup.clear();
     for (const link of this.#links.values()) {
       link.slow(0, Number.POSITIVE_INFINITY);
+      link.packetLoss = 0;
+      link.packetBytesMax = Number.POSITIVE_INFINITY;
       link.unblock();
     }
   }

@@ -8,6 +8,8 @@ import type { SimProcess } from "./process.ts";
 
 /** A host's clocks. The monotonic ("steady") clock may drift. The wall clock drifts equally, and may also jump. */
 export interface Clocks {
+  /** Turns `PassingTime` off. It runs ahead of the network, so a measured round trip can be shorter than the real one. */
+  isExact?: boolean;
   steadyRate: number;
   steadyOffsetMs: number;
   wallOffsetMs: number;
@@ -40,6 +42,7 @@ export class SimEnv implements Env {
   }
 
   monotonicMs(): number {
+    if (this.#clocks.isExact === true) this.#passing.stop();
     return this.#passing.look(this.#world.nowMs, this.timerMs());
   }
 

@@ -11,7 +11,7 @@ const STALL_MS_MAX = 150;
 export class PassingTime {
   readonly #random: Random;
   /** The maximum advance between two reads, apart from stalls. 0 disables the simulation for this process. */
-  readonly #lookMs: number;
+  #lookMs: number;
   #eventMs = -1;
   #spentMs = 0;
   #lastMs = 0;
@@ -21,9 +21,13 @@ export class PassingTime {
     this.#lookMs = random.chance(0.5) ? random.between(0.1, 12) : 0;
   }
 
+  stop(): void {
+    this.#lookMs = 0;
+  }
+
   /** Returns the monotonic clock's reading, given its base value `clockMs`, in the event at virtual time `eventMs`. */
   look(eventMs: number, clockMs: number): number {
-    if (this.#lookMs === 0) return clockMs;
+    if (this.#lookMs === 0) return this.#lastMs === 0 ? clockMs : Math.max(this.#lastMs, clockMs);
     if (eventMs !== this.#eventMs) this.#spentMs = 0;
     this.#eventMs = eventMs;
     if (this.#random.chance(0.2)) this.#spentMs += this.#random.between(0, this.#lookMs);

@@ -32,6 +32,7 @@ import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { type MovedSlotRouter } from "./moved-slot-router.ts";
+import type { NetworkMonitor } from "./network-health/index.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
@@ -71,6 +72,7 @@ interface EventLoopDependencies {
   readonly listingScope: ListingScope;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
+  readonly networkMonitor: NetworkMonitor;
   readonly eligibility: LeaderEligibility;
   readonly clock: ClusterClock;
   readonly executionLoad: ExecutionLoad;
@@ -221,6 +223,7 @@ export class EventLoop {
     this.#deps.busyNodes.tick(nowMs);
     hints.tick(nowMs);
     this.#deps.diskMonitor.tick(nowMs, this.iterations);
+    this.#deps.networkMonitor.tick(ticksSinceStart, nowMs);
     // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
     if (clock.tick(nowMs)) hints.send();
     if (clock.isDisputed) leadership.transferAll();

@@ -55,6 +55,7 @@ export {
 export { ListingScope } from "./listing-scope/listing-scope.ts";
 export { mapOfWholeLog } from "./lost-quorum/recovery-survey.ts";
 export { movedTo } from "./moved.ts";
+export { LinkRecord, NetworkMonitor, ProcessStalls } from "./network-health/index.ts";
 export { Node } from "./node.ts";
 export { openNode } from "./open.ts";
 export { CLIENT_QUERY_MS_MAX } from "./peer-clients.ts";

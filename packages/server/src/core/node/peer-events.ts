@@ -20,6 +20,7 @@ import { type StoppedReplicas, type StopReports } from "./failed-commands/index.
 import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
+import type { NetworkMonitor } from "./network-health/index.ts";
 import type { PeerClients } from "./peer-clients.ts";
 import type { PeerQueries } from "./peer-queries.ts";
 
@@ -31,6 +32,7 @@ export interface PeerEventsDependencies {
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
+  readonly networkMonitor: NetworkMonitor;
   readonly saturation: CoordinatorSaturation;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
@@ -72,13 +74,19 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
+    this.#deps.networkMonitor.countBytes(from, bytes.length);
+    this.#receive(from, bytes);
+  }
+
+  #receive(from: NodeId, bytes: Uint8Array): void {
     const message = this.#decode(from, bytes);
     // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.
     if (message !== undefined && !this.#deps.recovery.intercepts(from, message)) this.#dispatch(from, message);
     const { routing, links, env } = this.#deps;
     // Leader hints arrive twice a second from every peer, and an iteration for each would keep an idle node awake.
     // Unless requests are pending, any response to hints is therefore written without an iteration.
-    const isPeriodic = message?.tag === MessageTag.hints || message?.tag === MessageTag.diskReport;
+    const tag = message?.tag;
+    const isPeriodic = tag === MessageTag.hints || tag === MessageTag.diskReport || tag === MessageTag.linkReport;
     if (isPeriodic && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
@@ -87,6 +95,7 @@ export class PeerEvents implements PeerLinksHandler {
     if (this.#deps.recovery.isHalted) return;
     const { env, bootstrapBarrier, hints, leadership, replicas, routing, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
+    this.#deps.networkMonitor.sendReport(node);
     hints.linkUp(node);
     this.#deps.dataSize.linkUp();
     leadership.campaignWherePreferred();
@@ -149,7 +158,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.history:
         if (message.message.length === 0) return deps.history.onReply(message.history);
         deps.history.onAttached(message.history);
-        return this.onMessage(from, message.message);
+        return this.#receive(from, message.message);
       case MessageTag.historyRequest:
         return deps.history.onRequest(from, message.group);
       case MessageTag.forward:
@@ -178,6 +187,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.dataSize.receive(message.sizes);
       case MessageTag.diskReport:
         return deps.diskMonitor.receive(from, message.report);
+      case MessageTag.linkReport:
+        return deps.networkMonitor.receive(from, message.report);
       case MessageTag.returnNotice:
         return deps.leadership.onReturnNotice(from, message.notice, deps.env.monotonicMs());
       case MessageTag.coordinatorSaturated:
@@ -191,7 +202,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.part: {
         // A large message arrives in parts. `receive` returns the whole message when it gets the last part.
         const whole = deps.routing.largeMessages.receive(from, message.part);
-        return whole && this.onMessage(from, whole);
+        return whole && this.#receive(from, whole);
       }
       default:
         return this.#dispatchForClients(from, message);

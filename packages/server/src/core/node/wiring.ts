@@ -50,6 +50,7 @@ import { ListingScope } from "./listing-scope/listing-scope.ts";
 import { LogEvents } from "./log-events.ts";
 import { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { MovedSlotRouter } from "./moved-slot-router.ts";
+import { NetworkMonitor } from "./network-health/index.ts";
 import type { NodeOptions } from "./options.ts";
 import { PeerClients } from "./peer-clients.ts";
 import { PeerEvents } from "./peer-events.ts";
@@ -85,6 +86,7 @@ export interface NodeComponents {
   readonly hints: LeaderHints;
   readonly listingScope: ListingScope;
   readonly diskMonitor: DiskMonitor;
+  readonly networkMonitor: NetworkMonitor;
   readonly eligibility: LeaderEligibility;
   readonly leadership: Leadership;
   readonly busyNodes: BusyNodes;
@@ -179,6 +181,14 @@ function wireLeadership(
   return new Leadership({ ...deps, leaderReturn: isReturning ? new LeaderReturn(deps) : undefined });
 }
 
+const wireHealthMonitors = (
+  { self, diskOperations }: NodeOptions,
+  deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "leadership">,
+): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> => ({
+  diskMonitor: new DiskMonitor(deps, diskOperations),
+  networkMonitor: new NetworkMonitor(deps, self.bootCounter),
+});
+
 /**
  * The nodes that miss the bootstrap are recorded as dead, so that the others raise the format level without them. Such a
  * node must run this release or a newer one when it connects.
@@ -237,7 +247,6 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
-  const membership = new MembershipController({ ...base, hints, upgrade, propose });
   const cluster = {
     ...base,
     bootstrapBarrier,
@@ -245,13 +254,13 @@ export function wireNode(options: NodeOptions): NodeComponents {
     hints,
     leadership,
     listingScope: new ListingScope({ ...base, disk: options.disk, hints }, self.bootCounter > 1),
-    diskMonitor: new DiskMonitor({ ...base, hints, upgrade, leadership }, options.diskOperations),
+    ...wireHealthMonitors(options, { ...base, hints, upgrade, leadership }),
     saturation,
     coordinator,
     routing,
     movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
-    membership,
+    membership: new MembershipController({ ...base, hints, upgrade, propose }),
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     archiveLeases: new ArchiveLeases({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),

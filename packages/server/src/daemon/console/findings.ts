@@ -49,6 +49,8 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "disk-stuck": ["critical", "Check the node's disk and the kernel's log. If the disk has failed, replace the node."],
   "disk-slow": ["warning", "Check the disk for errors, throttling and other programs' work."],
   "peer-disk": ["warning", "Check that node's disk."],
+  "network-unstable": ["warning", "Check the node's network for outages, packet loss and a wrong MTU."],
+  "network-slow": ["notice", "Check the node's network, unless the node is meant to be far from the others."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };

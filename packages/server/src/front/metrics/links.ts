@@ -1,6 +1,8 @@
 import type { LinkHealth } from "../../core/env/index.ts";
-import type { MetricDefinition } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { one } from "./samples.ts";
+
+const { gauge } = metricsUnder("Links");
 
 const perLink = (
   type: MetricDefinition["type"],
@@ -38,5 +40,20 @@ export const LINKS: readonly MetricDefinition[] = [
     "sherd_peer_link_breaks_total",
     "How often the link to the peer has failed and returned while both nodes kept running.",
     ({ breaks }) => breaks,
+  ),
+  gauge(
+    "sherd_network_unstable",
+    "1 if the node gives up its leaderships because its links to a quorum are unstable; otherwise 0.",
+    ({ node }) => Number(node.networkHealth.state === "unstable"),
+  ),
+  gauge(
+    "sherd_network_slow",
+    "1 if the node gives up its leaderships because its links to a quorum are slow; otherwise 0.",
+    ({ node }) => Number(node.networkHealth.state === "slow"),
+  ),
+  gauge(
+    "sherd_network_leadership_backoff_seconds",
+    "Time for which the links must stay healthy before the node takes leaderships back.",
+    ({ node }) => node.networkHealth.backoffMs / 1_000,
   ),
 ];

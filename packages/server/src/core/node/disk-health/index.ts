@@ -11,3 +11,4 @@ export { ElectionGuard } from "./election-guard.ts";
 export { LeadershipBackoff } from "./leadership-backoff.ts";
 export { type DiskHealth, DiskMonitor, type DiskReports, diskFindingOf } from "./monitor.ts";
 export { OperationAges } from "./operation-ages.ts";
+export { upperMedian } from "./sync-latency.ts";

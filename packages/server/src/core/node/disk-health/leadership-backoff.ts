@@ -3,7 +3,7 @@ const DELAY_MS_MAX = 16 * 60_000;
 /** After this long without a fault, the delay is the shortest again. */
 const RESET_MS = 60 * 60_000;
 
-/** The delay after a fault of the disk until the node takes leaderships again. It doubles with each relapse. */
+/** The delay after a fault until the node takes leaderships again. It doubles with each relapse. */
 export class LeadershipBackoff {
   remainingMs = 0;
   #delayMs = 0;

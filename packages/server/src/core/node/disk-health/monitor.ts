@@ -165,7 +165,14 @@ export class DiskMonitor {
   }
 
   sendReport(): void {
-    if (this.#state !== "ok" || this.#latency.ms !== undefined || this.#backoff.isProlonged) this.#broadcast();
+    const mayBeFallback = this.#backoff.isProlonged || this.#deps.eligibility.linksUnhealthy;
+    if (this.#state !== "ok" || this.#latency.ms !== undefined || mayBeFallback) this.#broadcast();
+  }
+
+  /** Whether this node is ineligible, but still better than a leader that must give way. */
+  isFallback(): boolean {
+    const { diskUnhealthy, linksUnhealthy, hasOtherObstacle } = this.#deps.eligibility;
+    return !hasOtherObstacle && (diskUnhealthy ? this.#backoff.isProlonged : linksUnhealthy);
   }
 
   receive(from: NodeId, report: DiskReport): void {
@@ -181,9 +188,8 @@ export class DiskMonitor {
 
   #broadcast(): void {
     if (!this.#exchangesReports) return;
-    const { self, map, links, eligibility } = this.#deps;
-    const isFallback = this.#backoff.isProlonged && !eligibility.hasOtherObstacle;
-    const report = { state: this.#state, syncMs: this.#latency.ms, isFallback };
+    const { self, map, links } = this.#deps;
+    const report = { state: this.#state, syncMs: this.#latency.ms, isFallback: this.isFallback() };
     for (const node of map.current.nodes.keys())
       if (node !== self && links.isUp(node)) links.send(node, encodeDiskReport(report));
   }

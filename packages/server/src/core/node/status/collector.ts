@@ -32,6 +32,7 @@ import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskMonitor } from "../disk-health/index.ts";
 import type { EventLoop } from "../event-loop.ts";
+import type { NetworkMonitor } from "../network-health/index.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
 import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
@@ -82,6 +83,7 @@ interface CollectorDependencies {
   readonly links: Pick<PeerLinks, "droppedMessages" | "healthOf">;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
+  readonly networkMonitor: NetworkMonitor;
   readonly eligibility: LeaderEligibility;
   readonly clock: ClusterClock;
   readonly catchUp: CatchUp;
@@ -181,6 +183,7 @@ export class StatusCollector {
         upgrade.obstacleTo(firstLevelOf("hasCoordinator")) === undefined,
       disk: { full: eligibility.diskFull, freeBytes: this.diskFreeBytes },
       diskHealth: this.#deps.diskMonitor.health,
+      networkHealth: this.#deps.networkMonitor.health,
       dataSize: this.#deps.dataSize.status,
       clock: clock.state,
       logTimesAhead: this.#logTimesAhead(),

@@ -20,6 +20,7 @@ import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
+import type { NetworkHealth } from "../network-health/index.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { PathCounts } from "./path-counts.ts";
@@ -71,6 +72,7 @@ export interface NodeObservations {
   /** `freeBytes` is undefined until the disk has been checked for the first time. */
   readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
   readonly diskHealth: DiskHealth;
+  readonly networkHealth: NetworkHealth;
   readonly dataSize: DataSizeStatus;
   readonly clock: ClockState;
   /** The groups that this node leads whose log time is far ahead of the cluster's time. */
@@ -265,6 +267,8 @@ export interface Problem {
     | "disk-stuck"
     | "disk-slow"
     | "peer-disk"
+    | "network-unstable"
+    | "network-slow"
     | "setting-ignored";
   /** True if the node is not ready while the problem lasts. */
   readonly unready: boolean;

@@ -5,6 +5,7 @@ import { mismatchProblems } from "./checks.ts";
 import { diskHealthProblems } from "./disk-health.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 import { describeGroups, listed } from "./names.ts";
+import { networkHealthProblems } from "./network-health.ts";
 
 const MIB = 1024 * 1024;
 
@@ -42,7 +43,7 @@ export function findProblems(node: NodeObservations): Problem[] {
       "the current cluster map is not known yet: a majority of the nodes that replicate it must be reachable",
     );
   }
-  problems.push(...diskHealthProblems(node), ...failedCommandProblems(node));
+  problems.push(...diskHealthProblems(node), ...networkHealthProblems(node), ...failedCommandProblems(node));
   const leaderless = node.leaderlessGroups.filter((group) => node.stoppedShards?.has(group) !== true);
   if (leaderless.length > 0) {
     const unready = leaderless.some((group) => affectsReadiness(node.map, group));

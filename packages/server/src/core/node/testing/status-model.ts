@@ -23,6 +23,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     stalledGroups: [],
     awaitsCoordinator: false,
     dataSize: { bytes: 0, isComplete: true, maxBytes: 0, policy: "noeviction", isFull: false, delayedWrites: 0 },
+    networkHealth: { state: "ok", backoffMs: 0 },
     diskHealth: {
       state: "ok",
       oldest: undefined,

@@ -11,6 +11,8 @@ export class LeaderEligibility {
   diskFull = false;
   /** True while the disk is stalled or much slower than the others, and during the backoff afterwards. */
   diskUnhealthy = false;
+  /** True while the links to a quorum are unstable or much slower than the others, and during the backoff afterwards. */
+  linksUnhealthy = false;
   /** True while a disk operation does not complete. Even stale reads then go to the leaders. */
   diskStalled = false;
   /** True if syncs are so slow that a change of leader takes seconds. Leaders then do not move for balance or traffic. */
@@ -38,10 +40,10 @@ export class LeaderEligibility {
 
   /** True if other nodes should lead instead of this one. */
   get isIneligible(): boolean {
-    return this.diskUnhealthy || this.hasOtherObstacle;
+    return this.diskUnhealthy || this.linksUnhealthy || this.hasOtherObstacle;
   }
 
-  /** True if the node would be ineligible even without `diskUnhealthy`. */
+  /** True if the node would be ineligible even without `diskUnhealthy` and `linksUnhealthy`. */
   get hasOtherObstacle(): boolean {
     return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.isDisputed;
   }

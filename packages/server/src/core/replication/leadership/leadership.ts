@@ -59,7 +59,7 @@ interface Failover {
  *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
  * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
  *   replica that the cluster map prefers. A restarted node gets only the one that it invites (see `LeaderReturn`).
- * - It transfers leaderships away before a shutdown, or when the disk is slow.
+ * - It transfers leaderships away before a shutdown, or when the disk or the links are unhealthy.
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
@@ -233,10 +233,20 @@ export class Leadership {
   #balance(replica: Replica): void {
     const { self, map } = this.#deps;
     if (!replica.leads || this.#hasLongWork(replica)) return;
+    if (this.#deps.eligibility.linksUnhealthy) return this.#giveWay(replica);
     if (this.#keepsForOwnClients(replica) || this.#memberWithTraffic(replica) !== undefined) return;
     const preferred = preferredLeader(map.current, replica.group);
     if (preferred === undefined || preferred.node === self || !this.#tryTransfer(replica, preferred)) return;
     coverageProbe("leadership: given to the preferred replica");
+  }
+
+  /** Unlike `transferAll`, this accepts no fallback, because two nodes with unhealthy links would take turns. */
+  #giveWay(leader: Replica): void {
+    const { self, map } = this.#deps;
+    for (const { node } of membersOf(map.current, leader.group)) {
+      const member = node === self ? undefined : this.#stayingMemberOn(node, leader.group);
+      if (member !== undefined && this.#tryTransfer(leader, member)) return;
+    }
   }
 
   /** Starts a transfer if the member is ready for it. A leader that must go does not wait for an invitation. */

@@ -16,7 +16,7 @@ export interface DiskReport {
   readonly state: DiskState;
   /** The recent latency of WAL writes. It is undefined if there were too few. */
   readonly syncMs: number | undefined;
-  /** The disk has recovered, and only its backoff makes the node ineligible. It may lead if no eligible node can. */
+  /** Only its links, or the backoff of a recovered disk, make the node ineligible. It may lead if no eligible node can. */
   readonly isFallback: boolean;
 }
 

@@ -28,6 +28,7 @@ import { type DiskReport, decodeDiskReport } from "./disk-report.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeHistory, type HistoryReport } from "./history.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
+import { decodeLinkReport, type LinkReport } from "./link-report.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
@@ -119,6 +120,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.history; readonly history: HistoryReport; readonly message: Uint8Array }
   | { readonly tag: typeof MessageTag.historyRequest; readonly group: GroupId }
   | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
+  | { readonly tag: typeof MessageTag.linkReport; readonly report: LinkReport }
   | { readonly tag: typeof MessageTag.returnNotice; readonly notice: ReturnNotice }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.coordinatorSaturated }
@@ -174,6 +176,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, group: groupId(input.u32()) };
     case MessageTag.diskReport:
       return { tag, report: decodeDiskReport(input) };
+    case MessageTag.linkReport:
+      return { tag, report: decodeLinkReport(input) };
     case MessageTag.returnNotice:
       return { tag, notice: decodeReturnNotice(input) };
     case MessageTag.mapRequest:

@@ -31,6 +31,7 @@ export const MessageTag = {
   comparison: 78,
   dataSizes: 79,
   diskReport: 83,
+  linkReport: 84,
   coordinatorSaturated: 86,
   returnNotice: 88,
 } as const;

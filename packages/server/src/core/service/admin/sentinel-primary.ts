@@ -16,7 +16,8 @@ const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addr
  * subscribers.
  *
  * Any node could serve those clients, but some clients listen to all sentinels at once, so the nodes have to agree.
- * They all name the leader of the meta group, because that node is also known to reach a quorum.
+ * They all name the leader of the meta group, because that node is also known to reach a quorum. Like any
+ * leadership, that one moves away from a node whose disk or links are unhealthy.
  */
 export class SentinelPrimary {
   readonly #node: Node;

@@ -1,0 +1,95 @@
+import { META_GROUP } from "sherd/core/base";
+import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
+import { expect, test } from "vitest";
+import type { SimHost } from "../node/index.ts";
+import { runSeed } from "../run.ts";
+import { ask } from "../testing/ask.ts";
+import { Scenario } from "../testing/scenario.ts";
+import { POOR_LINKS, SITUATIONS } from "./index.ts";
+
+const stateOf = ({ node }: SimHost) => node!.inspect().networkHealth.state;
+
+function newScenario(spares = 0): Scenario {
+  const scenario = new Scenario(2_000n, undefined, {}, spares);
+  for (const { clocks } of scenario.cluster.hosts) clocks.isExact = true;
+  return scenario;
+}
+
+function slowDown(
+  { cluster }: Scenario,
+  { info }: SimHost,
+  addedMs: number,
+  bytesPerMs = Number.POSITIVE_INFINITY,
+): void {
+  for (const other of [...cluster.hosts, ...cluster.spares]) {
+    cluster.network.slow(info.id, other.info.id, addedMs, bytesPerMs);
+    cluster.network.slow(other.info.id, info.id, addedMs, bytesPerMs);
+  }
+}
+
+// The first seven situations are the control runs of the deliberate bugs.
+test.each(SITUATIONS.slice(7))("%s", (situation) => {
+  const seed = BigInt(SITUATIONS.indexOf(situation) + 1);
+  expect(runSeed({ seed, steps: 0, nodes: 3, shards: 2, profile: POOR_LINKS }).violation).toBeUndefined();
+});
+
+test("all sentinels of an idle cluster stop naming a distant node", () => {
+  const scenario = newScenario();
+  const { hosts } = scenario.cluster;
+  const named = () => new Set(hosts.map((_, at) => ask(scenario, at, "sentinel get-master-addr-by-name mymaster")));
+  scenario.runFor(5_000);
+  const before = named();
+  slowDown(scenario, hosts.find(({ node }) => node!.replicaOf(META_GROUP)!.leads)!, 30);
+  scenario.runFor(20_000);
+  expect(named().size).toBe(1);
+  expect(named()).not.toEqual(before);
+});
+
+test("the clients of a distant node attract no leader, and still wait for only one round trip", () => {
+  const scenario = newScenario();
+  const distant = scenario.leader();
+  slowDown(scenario, distant, 30);
+  const before = scenario.cluster.elections.length;
+  for (let round = 0; round < 300; round += 1) {
+    const writes = Array.from({ length: 8 }, (_, at) => scenario.send(distant, "set", `key:${at}`));
+    scenario.runFor(100);
+    if (round < 200) continue;
+    expect(scenario.leader().name).not.toBe(distant.name);
+    expect(writes.filter(({ outcome }) => outcome !== "done")).toEqual([]);
+  }
+  expect(scenario.cluster.elections.length - before).toBeLessThanOrEqual([...distant.node!.replicas()].length);
+});
+
+test("a leader whose own writes fill its links does not blame them", () => {
+  const scenario = newScenario();
+  const leader = scenario.leader();
+  scenario.runFor(5_000);
+  slowDown(scenario, leader, 0, 300);
+  // The first write fills the queues, and the others keep them full.
+  scenario.send(leader, "set", "key", false, 30_000);
+  for (let round = 0; round < 1_000; round += 1) {
+    scenario.runFor(20);
+    scenario.send(leader, "set", "key", false, 5_900);
+  }
+  expect(Math.min(...leader.node!.inspect().peers.map(({ link }) => link?.roundTripMs ?? 0))).toBeGreaterThan(30);
+  expect(stateOf(leader)).toBe("ok");
+});
+
+test("a leader can be drained while the preferred replica is distant", () => {
+  const scenario = newScenario(1);
+  const distant = scenario.leader();
+  slowDown(scenario, distant, 30);
+  scenario.runFor(20_000);
+  expect(stateOf(distant)).toBe("slow");
+  const leader = scenario.leader();
+  const [joining] = scenario.cluster.spares as [SimHost];
+  scenario.changeMembers(leader, (draft) =>
+    admitNode(draft, joining.info, { certified: true, tokenHash: undefined, nowMs: 0 }),
+  );
+  scenario.waitUntil("the new node is in the map", () => leader.node!.map.nodes.has(joining.info.id));
+  joining.plan = emptyMap(leader.node!.map.clusterId);
+  joining.start();
+  scenario.changeMembers(leader, (draft) => drainNode(draft, leader.name, "removed"));
+  scenario.runFor(30_000);
+  expect(joining.node!.map.nodes.has(leader.info.id)).toBe(false);
+});
