@@ -43,6 +43,10 @@ test("load balancers keep all live nodes while one of two shards is down", async
   await runScenario(context, "shardDown");
 });
 
+test("a flapping node stops leading", async (context) => {
+  expectWithin(10, await runScenario(context, "flappingNode"));
+});
+
 test("the command line works behind the guide's firewall rules", async (context) => {
   await runScenario(context, "operatorFirewall");
 });

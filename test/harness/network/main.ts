@@ -2,9 +2,9 @@
 
 import { cutOffNode, operatorFirewall, powerLoss, shardDown } from "./client-scenarios.ts";
 import { Lab, type Scenario } from "./lab.ts";
-import { brokenLink, closedPeerPort } from "./peer-scenarios.ts";
+import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
 
-const SCENARIOS = { closedPeerPort, brokenLink, powerLoss, cutOffNode, shardDown, operatorFirewall };
+const SCENARIOS = { closedPeerPort, brokenLink, flappingNode, powerLoss, cutOffNode, shardDown, operatorFirewall };
 export type ScenarioName = keyof typeof SCENARIOS;
 
 /** The program must end itself, because `unshare` ignores SIGTERM. */
