@@ -7,6 +7,7 @@ import {
   checkHistories,
   Gaps,
   KeyPool,
+  Random,
   Recorder,
   readKeys,
   shardSlots,
@@ -14,7 +15,6 @@ import {
   Worker,
   type Workload,
 } from "../../../packages/chaos/src/workload/index.ts";
-import { Random } from "../../../packages/sim/src/world/index.ts";
 import { type Lab, PORTS, until, WAIT_MS_MAX } from "./lab.ts";
 import { addressOf } from "./router.ts";
 

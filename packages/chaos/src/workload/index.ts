@@ -10,6 +10,7 @@
  *
  * This folder does not open connections for the workload or inject faults.
  */
+export { Random } from "@sherd/sim/world";
 export { type Gap, Gaps } from "./gaps.ts";
 export { KeyPool } from "./key-pool.ts";
 export { readKeys } from "./read-keys.ts";
