@@ -66,11 +66,18 @@ export function playBrokenLinks(world: World, options: Options): number {
   return loads.reduce((sum, { timings }) => sum + timings.length, 0);
 }
 
-/** True if some set of nodes that all reach each other has this node and a quorum of every group. */
+/**
+ * True if some set of nodes that all reach each other has this node and a quorum of every group. A group has only one
+ * leader, so one of its members must also reach every node of this part of the cluster. With three nodes, one always does.
+ */
 function mustServe({ hosts }: Cluster, pattern: readonly BrokenPath[], node: number): boolean {
   const areLinked = reachability(hosts.length, pattern);
   const map = hosts[node]?.node?.map;
   if (map === undefined) throw new Violation(SERVED, "a node has exited");
+  const part = new Set([node]);
+  for (const member of part) for (const other of hosts.keys()) if (areLinked(member, other)) part.add(other);
+  const hubs = hosts.filter((_, at) => [...part].every((other) => areLinked(at, other))).map(({ info }) => info.id);
+  if (!placementsOf(map).every(({ replicas }) => replicas.some((one) => hubs.includes(one.node)))) return false;
   const cliques = [[node]];
   for (const other of hosts.keys()) {
     const open = cliques.filter((clique) => clique.every((member) => member !== other && areLinked(member, other)));

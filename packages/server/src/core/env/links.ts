@@ -35,6 +35,8 @@ export interface PeerLinks {
   isUp(node: NodeId): boolean;
   /** Returns undefined for a node to which this one keeps no link. */
   healthOf?(node: NodeId): LinkHealth | undefined;
+  /** True if a connected peer has links to more members than this node has, counting relayed ones. */
+  hasBetterConnectedPeer?(): boolean;
 }
 
 export interface LinkHealth {

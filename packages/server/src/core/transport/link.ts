@@ -179,7 +179,8 @@ export class Link {
   }
 
   get route(): Route {
-    if (this.isOutgoingReady) return this.outgoingRelay ?? "direct";
+    if (this.up) return this.outgoingRelay ?? "direct";
+    if (this.isOutgoingReady) return this.outgoingRelay === undefined ? "one-way" : "unreachable";
     return this.isPortClosed && this.incoming === undefined ? "exited" : "unreachable";
   }
 

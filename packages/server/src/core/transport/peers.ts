@@ -154,6 +154,10 @@ class PeerNetwork implements Peers, StreamOwner {
     return this.#links.get(node)?.health(this.#nowMs);
   }
 
+  hasBetterConnectedPeer(): boolean {
+    return this.#links.routes.hasBetterConnectedPeer();
+  }
+
   known(): NodeAddressBook {
     return this.#registry.nodes;
   }

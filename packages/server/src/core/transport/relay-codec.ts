@@ -1,18 +1,19 @@
 import { type ByteWriter, type DirectoryId, directoryId, NODES_MAX, type NodeId, nodeId } from "../base/index.ts";
 import { FRAME_RELAY_REQUEST, FRAME_ROUTES, MalformedPeerBytes, readId, readWhole, writeId } from "./codec.ts";
 
+/** The routes of a link that is down, in the order of their codes. With `one-way`, only the direct outgoing stream works. */
+const DOWN = ["unreachable", "exited", "one-way"] as const;
+const RELAYED = DOWN.length;
+
 /** How a node's outgoing stream reaches a peer. A node id names the relay. */
-export type Route = "direct" | "unreachable" | "exited" | NodeId;
+export type Route = "direct" | "unreachable" | "exited" | "one-way" | NodeId;
 
 /** A node's routes that are not direct. In a healthy cluster, there are none. */
 export type Routes = ReadonlyMap<NodeId, Exclude<Route, "direct">>;
 
-const UNREACHABLE = 0;
-const EXITED = 1;
-const RELAYED = 2;
+export const isRelay = (route: Route): route is NodeId => route !== "direct" && !DOWN.some((down) => down === route);
 
-export const isRelay = (route: Route | undefined): route is NodeId =>
-  route !== undefined && route !== "direct" && route !== "unreachable" && route !== "exited";
+export const isDialedDirectly = (route: Route = "direct"): boolean => route === "direct" || route === "one-way";
 
 export function writeRoutes(out: ByteWriter, routes: Routes): void {
   out.u8(FRAME_ROUTES);
@@ -22,7 +23,7 @@ export function writeRoutes(out: ByteWriter, routes: Routes): void {
     if (isRelay(route)) {
       out.u8(RELAYED);
       writeId(out, route);
-    } else out.u8(route === "exited" ? EXITED : UNREACHABLE);
+    } else out.u8(DOWN.indexOf(route));
   }
 }
 
@@ -35,8 +36,7 @@ export function readRoutes(body: Uint8Array): Routes {
       const node = nodeId(readId(input));
       const kind = input.u8();
       if (kind > RELAYED) throw new MalformedPeerBytes(`a route of the unknown kind ${kind}`);
-      if (kind === RELAYED) routes.set(node, nodeId(readId(input)));
-      else routes.set(node, kind === EXITED ? "exited" : "unreachable");
+      routes.set(node, DOWN[kind] ?? nodeId(readId(input)));
     }
     return routes;
   });

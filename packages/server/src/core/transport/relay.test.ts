@@ -149,7 +149,7 @@ test("routes have the documented bytes, and every truncation is malformed", () =
   const routes: Routes = new Map().set(id("a"), "unreachable").set(id("b"), "exited").set(id("c"), id("d"));
   const out = new ByteWriter();
   writeRoutes(out, routes);
-  expect(Buffer.from(out.view()).toString("hex")).toBe(`0a0300${id("a")}00${id("b")}01${id("c")}02${id("d")}`);
+  expect(Buffer.from(out.view()).toString("hex")).toBe(`0a0300${id("a")}00${id("b")}01${id("c")}03${id("d")}`);
   const body = out.view(1);
   expect(readRoutes(body)).toEqual(routes);
   for (const length of body.keys()) expect(() => readRoutes(body.subarray(0, length))).toThrow(MalformedPeerBytes);

@@ -1,6 +1,6 @@
 import { NODES_MAX, type NodeId } from "../base/index.ts";
 import type { Link } from "./link.ts";
-import type { RelayRequest, Routes } from "./relay-codec.ts";
+import { isDialedDirectly, isRelay, type RelayRequest, type Routes } from "./relay-codec.ts";
 import type { PeerAddress } from "./stream.ts";
 
 /** Tells the peers which nodes this one cannot dial, and finds relays from what they tell in turn. */
@@ -34,13 +34,27 @@ export class RouteTable {
   /** Returns the links to the nodes that can relay to `target`. A node whose event loop is blocked cannot. */
   relaysTo(target: NodeId): Link[] {
     return [...this.#links.values()].filter(
-      ({ node, up, route, controlStream }) =>
-        up &&
+      ({ node, route, controlStream }) =>
         route === "direct" &&
-        controlStream?.peerRoutes?.has(target) === false &&
+        controlStream?.peerRoutes !== undefined &&
+        isDialedDirectly(controlStream.peerRoutes.get(target)) &&
         controlStream.blockedNotices === 0 &&
         this.#isMember(node),
     );
+  }
+
+  /** See `PeerLinks.hasBetterConnectedPeer`. */
+  hasBetterConnectedPeer(): boolean {
+    if (this.#own.size === 0) return false;
+    const missing = this.#countMissing(this.#own);
+    return [...this.#links.values()].some(({ node, up, controlStream }) => {
+      const routes = controlStream?.peerRoutes;
+      return up && routes !== undefined && this.#isMember(node) && this.#countMissing(routes) < missing;
+    });
+  }
+
+  #countMissing(routes: Routes): number {
+    return [...routes].filter(([node, route]) => !isRelay(route) && this.#isMember(node)).length;
   }
 
   /** Returns the address at which this node reaches the request's target, or undefined if it must not relay. */
@@ -48,6 +62,6 @@ export class RouteTable {
     const isFromPeer = this.#links.get(from)?.incoming?.peer?.directory === directory;
     if (!isFromPeer || !this.#isMember(from) || !this.#isMember(to) || from === to) return undefined;
     const link = this.#links.get(to);
-    return link?.route === "direct" ? link.outgoing?.target : undefined;
+    return link !== undefined && isDialedDirectly(link.route) ? link.outgoing?.target : undefined;
   }
 }

@@ -17,6 +17,8 @@ const SLOW_INTERVALS = 16;
 const STALLS_PER_ROUND_TRIP = 2;
 /** A link that drops large packets may deliver only one report for each connection. */
 const REPORT_AGE_MS_MAX = 10_000;
+/** A node must lack a link that a peer has for this many intervals, which is longer than it takes to find a relay. */
+const MISSING_LINK_INTERVALS = 5;
 const NO_QUORUM = Number.POSITIVE_INFINITY;
 
 type NetworkState = "ok" | "slow" | "unstable";
@@ -31,7 +33,7 @@ export interface NetworkHealth {
 interface NetworkMonitorDependencies {
   readonly self: NodeId;
   readonly env: Env;
-  readonly links: Pick<PeerLinks, "send" | "isUp" | "healthOf">;
+  readonly links: Pick<PeerLinks, "send" | "isUp" | "healthOf" | "hasBetterConnectedPeer">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, unknown>;
   readonly upgrade: Pick<Upgrade, "levels">;
@@ -58,6 +60,7 @@ export class NetworkMonitor {
   #state: NetworkState = "ok";
   #quorumMs: number = NO_QUORUM;
   #slowIntervals = 0;
+  #missingLinkIntervals = 0;
   /** The time of the last tick. */
   #nowMs = 0;
 
@@ -84,8 +87,11 @@ export class NetworkMonitor {
     });
     const found = this.#findState();
     this.#backoff.tick(nowMs, found !== "ok");
-    eligibility.linksUnhealthy = this.#backoff.remainingMs > 0;
-    if (found !== this.#state && (found !== "ok" || !eligibility.linksUnhealthy)) {
+    const isBackingOff = this.#backoff.remainingMs > 0;
+    // A leader must be reached by every node that forwards to it. This needs no backoff, because the comparison is exact.
+    this.#missingLinkIntervals = links.hasBetterConnectedPeer?.() === true ? this.#missingLinkIntervals + 1 : 0;
+    eligibility.linksUnhealthy = isBackingOff || this.#missingLinkIntervals >= MISSING_LINK_INTERVALS;
+    if (found !== this.#state && (found !== "ok" || !isBackingOff)) {
       this.#state = found;
       recordEvent(env, {
         kind: found === "ok" ? "network-recovered" : `network-${found}`,

@@ -11,7 +11,7 @@ export class LeaderEligibility {
   diskFull = false;
   /** True while the disk is stalled or much slower than the others, and during the backoff afterwards. */
   diskUnhealthy = false;
-  /** True while the links to a quorum are unstable or much slower than the others, and during the backoff afterwards. */
+  /** True while the links are unstable, much slower or fewer than those of other nodes, and during a backoff. */
   linksUnhealthy = false;
   /** True while a disk operation does not complete. Even stale reads then go to the leaders. */
   diskStalled = false;
