@@ -318,13 +318,16 @@ export class BlockedClients implements ReadyKeyTracker {
   tick(nowMs: number, clockMs = 0): void {
     this.#clockMs = clockMs;
     if (this.#keys.size === 0) return;
+    // This comes first, because a client whose poll ends is out of the queue until it polls again.
+    for (const key of this.#keys.values())
+      if (key.condition !== undefined && dependsOnTime(key.condition)) this.#toRecheck.add(key);
+    this.#recheckKeys(nowMs);
     for (const waiter of this.#waiters) {
       if (nowMs < waiter.untilMs) continue;
       this.#endPoll(waiter, NOT_YET);
       if (waiter.assignedKey !== undefined) this.#toRecheck.add(waiter.assignedKey);
     }
     for (const key of this.#keys.values()) {
-      if (key.condition !== undefined && dependsOnTime(key.condition)) this.#toRecheck.add(key);
       for (
         let [first] = key.offers;
         first !== undefined && nowMs - first.offeredMs >= OFFER_TIMEOUT_MS;
