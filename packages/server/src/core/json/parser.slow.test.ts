@@ -6,6 +6,19 @@ import { randomText } from "./testing/random-text.ts";
 const free = (): void => undefined;
 const canonical = (text: string): string => utf8(canonicalJson(utf8Bytes(text), free));
 
+/**
+ * Once the JSON.parse of Node 26 has seen a key of one backslash, it can take an escaped key such as "\u0061" for that
+ * key. Strings are therefore decoded one by one, and the parser gets them without escapes.
+ */
+function parseJson(text: string): unknown {
+  const plain = text.replace(/"(?:[^"\\]|\\.)*"/g, (literal) => `"${encodeURIComponent(JSON.parse(literal))}"`);
+  return JSON.parse(plain, (_, value: unknown) => {
+    if (typeof value === "string") return decodeURIComponent(value);
+    if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+    return Object.fromEntries(Object.entries(value).map(([key, member]) => [decodeURIComponent(key), member]));
+  });
+}
+
 test.each([
   ["[1,1.0,1.00,1e0,-0,0e5,1e-400]", "[1,1.0,1.0,1.0,-0.0,0.0,0.0]"],
   ["[18446744073709551615,18446744073709551616]", "[18446744073709551615,1.8446744073709552e19]"],
@@ -57,7 +70,7 @@ test("random texts become what JavaScript prints, and that is not copied again",
   for (let seed = 0; seed < 3_000; seed += 1) {
     const text = randomText(new SeededRandom(seed));
     const result = canonicalJson(utf8Bytes(text), free);
-    expect(utf8(result), `seed ${seed}`).toBe(JSON.stringify(JSON.parse(text)));
+    expect(utf8(result), `seed ${seed}`).toBe(JSON.stringify(parseJson(text)));
     expect(canonicalJson(result, free) === result, `seed ${seed}`).toBe(true);
   }
 });
@@ -81,7 +94,7 @@ function parsedByJavaScript(bytes: Uint8Array): unknown {
     const text = strictDecoder.decode(bytes);
     const tokens = (text.match(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g) ?? []).map((one): unknown => JSON.parse(one));
     const isRefused = tokens.some((one) => (typeof one === "string" ? /\p{Cs}/u.test(one) : !Number.isFinite(one)));
-    return isRefused ? undefined : JSON.parse(text);
+    return isRefused ? undefined : parseJson(text);
   } catch {
     return undefined;
   }
@@ -90,7 +103,7 @@ function parsedByJavaScript(bytes: Uint8Array): unknown {
 function expectAgreement(bytes: Uint8Array, name: string): void {
   const expected = parsedByJavaScript(bytes);
   if (expected === undefined) expect(() => canonicalJson(bytes, free), name).toThrow(/ at line \d+ column \d+$/);
-  else expect(JSON.parse(utf8(canonicalJson(bytes, free))), name).toEqual(expected);
+  else expect(parseJson(utf8(canonicalJson(bytes, free))), name).toEqual(expected);
 }
 
 test("corrupted texts are accepted exactly if JSON.parse accepts them", () => {
