@@ -15,9 +15,11 @@ type Replies = Record<string, string>;
 /** The seed redirects to the announced server. Both are nodes of one cluster, unless their replies are replaced. */
 async function redirecting(kind: string, ofSeed: Replies, ofAnnounced: Replies) {
   const usual = (name: string): string => (name === "CLUSTER" ? slotsReply([0, 16_383, announced.port]) : OK);
-  const announced: FakeServer = await FakeServer.start(([name = ""], connection) =>
-    name === "QUIT" ? void connection.close() : (ofAnnounced[name] ?? usual(name)),
-  );
+  const announced: FakeServer = await FakeServer.start(([name = ""], connection) => {
+    if (name !== "QUIT") return ofAnnounced[name] ?? usual(name);
+    connection.close();
+    return undefined;
+  });
   const seed = await FakeServer.start(([name = ""]) =>
     name === "SET" ? `-${kind} ${keySlot(KEY)} 127.0.0.1:${announced.port}\r\n` : (ofSeed[name] ?? usual(name)),
   );

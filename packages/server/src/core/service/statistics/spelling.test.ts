@@ -12,7 +12,7 @@ test("SLOWLOG and MONITOR show each command of a pipeline as it was spelled", ()
   node.answerAll();
   iterate(1);
   client.take();
-  expect(monitor.take().map((line) => String(line).replace(/^.*\] |"/g, ""))).toEqual(commands);
+  expect(monitor.take().map((line) => (line as string).replace(/^.*\] |"/g, ""))).toEqual(commands);
   const entries = client.ask("SLOWLOG", "GET", "4") as Shown[][];
   expect(entries.map((entry) => (entry[3] as string[]).join(" ")).reverse()).toEqual(commands);
 });
