@@ -31,6 +31,7 @@ beforeEach(() => {
     warnings: { log: () => (warned += 1) },
     raft: { step: take },
     stoppedReplicas: { ignores: () => false },
+    networkMonitor: { countBytes: () => {} },
     recovery: { intercepts: () => false },
     routing: { onForward: take, onReply: take },
     map: { receive: take, sendTo: take },
