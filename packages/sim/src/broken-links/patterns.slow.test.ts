@@ -8,6 +8,7 @@ test.each([
   ["the first node's port is closed", 3, 20n],
   ["the second node's port is closed", 3, 33n],
   ["the third node's port is closed", 3, 10n],
+  ["each node can dial only the next", 3, 25n],
   ["two nodes cannot talk", 3, 69n],
   ["a preferred leader and the coordinator are three hops apart", 5, 2n],
   ["seven paths are broken", 5, 3n],

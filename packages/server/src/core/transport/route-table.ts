@@ -23,7 +23,8 @@ export class RouteTable {
       );
       this.#own = new Map(routes.slice(0, NODES_MAX));
     }
-    for (const link of this.#links.values()) link.controlStream?.sendRoutes(this.#own);
+    // A peer that can dial this node can use it as a relay, even if no link of the cluster is up yet.
+    for (const link of this.#links.values()) (link.up ? link.controlStream : link.incoming)?.sendRoutes(this.#own);
   }
 
   #hasChanged(): boolean {
@@ -33,14 +34,11 @@ export class RouteTable {
 
   /** Returns the links to the nodes that can relay to `target`. A node whose event loop is blocked cannot. */
   relaysTo(target: NodeId): Link[] {
-    return [...this.#links.values()].filter(
-      ({ node, route, controlStream }) =>
-        route === "direct" &&
-        controlStream?.peerRoutes !== undefined &&
-        isDialedDirectly(controlStream.peerRoutes.get(target)) &&
-        controlStream.blockedNotices === 0 &&
-        this.#isMember(node),
-    );
+    return [...this.#links.values()].filter(({ node, up, route, controlStream, outgoing }) => {
+      const stream = up ? controlStream : outgoing;
+      if (node === target || stream?.peerRoutes === undefined || stream.blockedNotices > 0) return false;
+      return isDialedDirectly(route) && isDialedDirectly(stream.peerRoutes.get(target)) && this.#isMember(node);
+    });
   }
 
   /** See `PeerLinks.hasBetterConnectedPeer`. */
