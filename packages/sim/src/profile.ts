@@ -291,7 +291,6 @@ function tighten(random: Random, profile: Profile): Profile {
       log: {
         directory: "log",
         segmentBytes: 60 * KIB,
-        // This exceeds the largest entry that all clients together can produce.
         frameBytesMax: 56 * KIB,
         retainedBytesMax: 60 * KIB,
         pinnedBytesMax: 60 * KIB,

@@ -28,6 +28,15 @@ test("small commands share an entry", () => {
   expect(builder.bytes).toBeLessThan(100);
 });
 
+test("a backlog of small commands is split into entries that fit into the WAL's records", () => {
+  const recordBytesMax = 56_000;
+  const builder = new ProposalBuilder(() => 0, undefined, recordBytesMax);
+  for (let n = 0; n < 23; n += 1) add(builder, `set k ${"x".repeat(3_000)}`);
+  const proposals = builder.take(1);
+  expect(proposals.flatMap(({ requests }) => requests)).toHaveLength(23);
+  for (const { data } of proposals) expect(data.length).toBeLessThan(recordBytesMax);
+});
+
 test("an entry's size includes the large values that its short commands create, because it is applied at once", () => {
   const offsets = ["setrange k 8000000 x", "setbit k 64000000 1", "bitfield k set u8 64000000 1"];
   for (const line of offsets) {

@@ -153,6 +153,7 @@ export type CostEstimator = (request: Request, args: readonly Uint8Array[], leve
 export class ProposalBuilder {
   readonly #estimateCost: CostEstimator;
   readonly #costMax: number;
+  readonly #bytesTarget: number;
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
   /**
@@ -170,9 +171,11 @@ export class ProposalBuilder {
   #finishedCommands = 0;
   #cumulativeBytes = 0;
 
-  constructor(estimateCost: CostEstimator, costMax: number = ENTRY_COST_MAX) {
+  /** `recordBytesMax` is the limit of the WAL. At least half of it is left for the last command of an entry. */
+  constructor(estimateCost: CostEstimator, costMax: number = ENTRY_COST_MAX, recordBytesMax: number = Infinity) {
     this.#estimateCost = estimateCost;
     this.#costMax = costMax;
+    this.#bytesTarget = Math.min(ENTRY_BYTES_TARGET, recordBytesMax / 2);
   }
 
   get empty(): boolean {
@@ -221,7 +224,7 @@ export class ProposalBuilder {
     if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args, level);
-    if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
+    if (this.#encoder.bytes + this.#growth >= this.#bytesTarget || this.#requests.length >= ENTRY_COMMANDS_MAX) {
       this.#finishProposal(clocks.timeMs());
     }
   }

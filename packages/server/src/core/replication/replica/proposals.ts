@@ -71,6 +71,7 @@ export class Proposals {
     entryCostMax?: number,
     inFlightCostMax: number = INFLIGHT_COST_MAX,
     largeLimits: LargeRequestLimits = LARGE_REQUEST_LIMITS,
+    recordBytesMax?: number,
   ) {
     this.#largeLimits = largeLimits;
     this.#largeWrites = new LargeWrites(largeLimits);
@@ -80,6 +81,7 @@ export class Proposals {
     this.#builder = new ProposalBuilder(
       ({ spec, slot }, args, level) => estimatedCostOf(spec, slot, args, lengths, level),
       entryCostMax,
+      recordBytesMax,
     );
   }
 

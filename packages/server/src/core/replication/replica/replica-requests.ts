@@ -57,7 +57,13 @@ export class ReplicaRequests {
     // `largeRequests` sets the size from which a write counts as large and is split into parts. The simulator lowers
     // that size. The meta group cannot stage parts, so it keeps the default size, which its writes never reach.
     const largeLimits = replica.group === META_GROUP ? undefined : node.largeRequests;
-    this.proposals = new Proposals(appliedLengthsIn(replica), undefined, undefined, largeLimits);
+    this.proposals = new Proposals(
+      appliedLengthsIn(replica),
+      undefined,
+      undefined,
+      largeLimits,
+      node.log.recordBytesMax,
+    );
   }
 
   get leads(): boolean {

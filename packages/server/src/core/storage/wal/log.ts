@@ -226,6 +226,10 @@ class WriteAheadLog implements Log {
     return this.#writeWatch.extraMs;
   }
 
+  get recordBytesMax(): number {
+    return this.#frames.recordBytesMax;
+  }
+
   get retainedBytes(): number {
     return this.#retention.retainedBytes;
   }

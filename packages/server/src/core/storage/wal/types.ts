@@ -124,6 +124,8 @@ export interface Log {
   readonly writingMs: number;
   /** The extra time that a healthy disk may need for an operation, because of the recent writes. At most 5 s. */
   readonly loadAllowanceMs: number;
+  /** The maximum size of a record, which holds whole entries. Appending an entry that does not fit is fatal. */
+  readonly recordBytesMax: number;
   /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;
