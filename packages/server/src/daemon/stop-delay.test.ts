@@ -5,7 +5,7 @@ import type { ReplicaInfo } from "../core/replication/cluster/index.ts";
 import type { NoReplyReason } from "./ask-peer.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { ANNOUNCED, nextStopStep } from "./stop-delay.ts";
-import { fileWith, statusOf } from "./testing/status-replies.ts";
+import { fileWith, peersWithRelay, statusOf } from "./testing/status-replies.ts";
 
 /** Every node has a replica of every group. */
 function clusterOf(count: number) {
@@ -177,4 +177,30 @@ test("two machines that reboot at once take turns, in any order of their nodes' 
   for (const id of [first!, waiting!])
     peers.set(id, { ...statusOf(map, id), problems: [{ ...ANNOUNCED, kind: "stop-delayed" }] });
   expect(nextStopStep(self, ANNOUNCED, map, peers)).toMatchObject({ kind: "stop-delayed" });
+});
+
+test("the only relay of a quorum waits, and an end of the relayed link does not", () => {
+  const { ids, map } = clusterOf(3);
+  const [relay, ...ends] = ids as [NodeId, NodeId, NodeId];
+  const replies = ids.map((id) => [id, { ...statusOf(map, id), peers: peersWithRelay(map, id, ends, relay) }] as const);
+  const stepOf = (self: NodeId) => nextStopStep(self, ANNOUNCED, map, new Map(replies.filter(([id]) => id !== self)));
+  expect(stepOf(relay)).toMatchObject({ text: expect.stringContaining("to reach each other without it") as string });
+  expect(stepOf(ends[0])).toBe("stop");
+});
+
+test.for([
+  ["stop-delayed", true],
+  ["stop-announced", false],
+  ["stopping", false],
+] as const)("a relay without replicas may stop while the other possible relay is %s: %s", ([kind, mayStop]) => {
+  const { ids, map: whole } = clusterOf(5);
+  const [one, other, dead, spare, relay] = ids as [NodeId, NodeId, NodeId, NodeId, NodeId];
+  const replicas = whole.metaReplicas.filter(({ node }) => node !== spare && node !== relay);
+  const map = { ...whole, metaReplicas: replicas, shards: whole.shards.map((shard) => ({ ...shard, replicas })) };
+  const peers = new Map<NodeId, NodeStatus | NoReplyReason>([[dead, "down"]]);
+  for (const id of [one, other, spare]) {
+    const problems = id === spare ? [{ ...ANNOUNCED, kind }] : [];
+    peers.set(id, { ...statusOf(map, id), problems, peers: peersWithRelay(map, id, [one, other], relay) });
+  }
+  expect(nextStopStep(relay, ANNOUNCED, map, peers) === "stop").toBe(mayStop);
 });

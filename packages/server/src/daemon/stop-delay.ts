@@ -9,8 +9,8 @@
  * as a whole, in the order of their names. Otherwise two could each stop half of their nodes, and wait for each other.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { META_GROUP, type NodeId } from "../core/base/index.ts";
-import type { Node, NodeStatus, Problem } from "../core/node/index.ts";
+import { type GroupId, META_GROUP, type NodeId } from "../core/base/index.ts";
+import { describeGroups, type Node, type NodeStatus, type Problem } from "../core/node/index.ts";
 import {
   type ClusterMap,
   failureDomainOf,
@@ -21,6 +21,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import { askPeer, type NoReplyReason } from "./ask-peer.ts";
 import { STOP_POLL_MS } from "./limits.ts";
+import { splitGroupsAmong } from "./survival.ts";
 
 /** The replies of all other nodes. */
 export type PeerStatuses = ReadonlyMap<NodeId, NodeStatus | NoReplyReason>;
@@ -64,6 +65,16 @@ function awaitedNodes(
     });
     return missing.length < failuresMax ? [] : missing;
   });
+}
+
+/** Returns the groups whose quorums are connected only through this node, which need not have a replica of them. */
+function relayedGroups(map: ClusterMap, peers: PeerStatuses, goesFirst: (node: NodeId) => boolean): GroupId[] {
+  const staying = [...peers].flatMap(([node, status]) =>
+    typeof status === "string" || reports(status, "stopping") || (reports(status, "stop-announced") && goesFirst(node))
+      ? []
+      : [[node, status] as const],
+  );
+  return splitGroupsAmong(map, new Map(staying));
 }
 
 /** Returns the nodes of other machines that must stop before those of this machine do. */
@@ -112,12 +123,17 @@ export function nextStopStep(
   const awaitedIf = (goesFirst: (node: NodeId) => boolean): NodeId[] => [
     ...new Set([...awaitedNodes(self, map, peers, goesFirst), ...nodesWithTurn(self, map, peers, goesFirst, isReady)]),
   ];
-  if (shown === ANNOUNCED && awaitedIf(() => true).length === 0) return "stop";
+  const isNeeded = awaitedIf(() => true).length > 0 || relayedGroups(map, peers, () => true).length > 0;
+  if (shown === ANNOUNCED && !isNeeded) return "stop";
   const rankOf = (node: NodeId): string => `${failureDomainOf(map, node)} ${node}`;
-  const awaited = awaitedIf((node) => rankOf(node) < rankOf(self));
-  if (awaited.length === 0) return ANNOUNCED;
-  const names = awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ");
-  const text = `the node was told to stop, but waits for ${names} to be ready, because a quorum would be lost`;
+  const goesFirst = (node: NodeId): boolean => rankOf(node) < rankOf(self);
+  const [awaited, relayed] = [awaitedIf(goesFirst), relayedGroups(map, peers, goesFirst)];
+  if (awaited.length === 0 && relayed.length === 0) return ANNOUNCED;
+  const what =
+    awaited.length > 0
+      ? `${awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ")} to be ready`
+      : `the replicas of ${describeGroups(map, relayed)} to reach each other without it`;
+  const text = `the node was told to stop, but waits for ${what}, because a quorum would be lost`;
   return { kind: "stop-delayed", unready: false, text };
 }
 

@@ -82,6 +82,18 @@ function votersByGroup(
   });
 }
 
+/** Returns the groups that have enough replicas on the reporting nodes, but need other nodes to connect them. */
+export function splitGroupsAmong(map: ClusterMap, reports: ReadonlyMap<NodeId, Report>): GroupId[] {
+  const isLost = (node: NodeId): boolean => !reports.has(node);
+  const directLinks = new LinkGraph([], []);
+  const isSplit = (voters: GroupVoters): boolean =>
+    hasConnectedQuorum({ ...voters, links: directLinks }, isLost) && !hasConnectedQuorum(voters, isLost);
+  // During an election no replica counts as working, but the group needs its links all the same.
+  return votersByGroup(map, reports)
+    .filter((voters) => isSplit(voters) || isSplit({ ...voters, isWorking: () => true }))
+    .map(({ group }) => group);
+}
+
 export function summarizeSurvival(map: ClusterMap, reports: ReadonlyMap<NodeId, Report>): LossSummary[] {
   const voters = votersByGroup(map, reports);
   const down = voters.filter((one) => !hasConnectedQuorum(one)).map(({ group }) => group);

@@ -1,12 +1,13 @@
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { NodeId } from "../../core/base/index.ts";
 import type { NodeState } from "../../daemon/agent/index.ts";
 import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { bootstrapPlan } from "../../daemon/plan.ts";
 import { clusterMapToJson } from "../../daemon/plan-json.ts";
-import { fileWith, statusOf } from "../../daemon/testing/status-replies.ts";
+import { fileWith, peersWithRelay, statusOf } from "../../daemon/testing/status-replies.ts";
+import { Poll } from "../admin/poll.ts";
 import { register } from "../machine.ts";
 import { runCli } from "../testing/run-cli.ts";
 import { type FoundNode, findNodes } from "./nodes.ts";
@@ -25,10 +26,12 @@ interface Scene {
   readonly nodes: readonly ("up" | "down" | "late" | "removed")[];
   readonly hasPassword?: boolean;
   readonly first?: NodeState;
+  /** The index of the node that relays the link between the two others. */
+  readonly relay?: number;
 }
 
 /** Starts a fake cluster, and an agent that has the first node and the removed ones. */
-async function start({ nodes, hasPassword = false, first = "ready" }: Scene) {
+async function start({ nodes, hasPassword = false, first = "ready", relay }: Scene) {
   const events: string[] = [];
   const ports: number[] = await Promise.all(
     nodes.map((state, at) =>
@@ -37,7 +40,9 @@ async function start({ nodes, hasPassword = false, first = "ready" }: Scene) {
         if (url === "/status" && hasPassword && headers.authorization === undefined) response.statusCode = 401;
         const ready = state === "up" || events.push("polled") >= 3;
         const status = statusOf(map, [...map.nodes.keys()][at] as NodeId);
-        response.end(JSON.stringify({ ...status, ready, map: clusterMapToJson(map) }));
+        const ids = [...map.nodes.keys()];
+        const peers = relay === undefined ? [] : peersWithRelay(map, status.id, ids.toSpliced(relay, 1), ids[relay]!);
+        response.end(JSON.stringify({ ...status, ready, peers, map: clusterMapToJson(map) }));
       }),
     ),
   );
@@ -73,6 +78,14 @@ test("a node on an unlisted host prevents a restart only if a quorum depends on 
   expect(await restartFirst({ nodes: ["up", "up", "up", "up", "down"] })).toMatchObject(RESTARTED);
   expect(await restartFirst({ nodes: ["down", "up", "down"], first: "hangs" })).toMatchObject(RESTARTED);
   expect(await restartFirst({ nodes: ["up"] })).toMatchObject(RESTARTED);
+});
+
+test("the only relay of a quorum is not restarted, but an end of the relayed link is", async () => {
+  const timeIsUp = vi.spyOn(Poll.prototype, "next").mockResolvedValue(false);
+  onTestFinished(() => timeIsUp.mockRestore());
+  const nodes = ["up", "up", "up"] as const;
+  expect(await restartFirst({ nodes, relay: 0 })).toMatchObject(refused("connected only through this node"));
+  expect(await restartFirst({ nodes, relay: 1 })).toMatchObject(RESTARTED);
 });
 
 test("--machine is refused as a typo of --machines", async () => {

@@ -17,6 +17,7 @@ import { agentOf, describe, type FoundNode, labelOf } from "./nodes.ts";
 const SETTLE_MS_MAX = 30_000;
 
 const OVERRIDE = "To restart the node regardless, use `sherd machine stop` and `sherd machine start`.";
+const REPAIR_LINKS = "Repair the links that `sherd status` shows as broken or relayed.";
 const ACCESS = "Give this command the same password and certificates as `sherd status`.";
 
 /**
@@ -48,8 +49,9 @@ export async function checkRestart(
   const poll = new Poll({ timeoutMs: SETTLE_MS_MAX });
   for (let { status } = cluster; ; status = await cluster.client.status()) {
     const needed = neededNodes(status, name);
-    if (needed.length === 0) return;
+    if (needed.length === 0 && !connectsQuorum(status, name)) return;
     if (needed.some((one) => one.state === "unreachable") || !(await poll.next())) {
+      if (needed.length === 0) throw refusal(node, "a quorum is connected only through this node.", REPAIR_LINKS);
       throw refusal(node, `the cluster could lose a quorum: ${needed.map(describeNeeded).join("; ")}.`);
     }
   }
@@ -85,6 +87,16 @@ function neededNodes(status: ClusterStatus, name: string): NodeSummary[] {
     return missing.length < failuresMax ? [] : missing.map(({ node }) => node);
   });
   return status.nodes.filter((node) => needed.includes(node.name));
+}
+
+/** True if the replicas of some group need the node `name` to reach each other. It may have no replica of that group. */
+function connectsQuorum(status: ClusterStatus, name: string): boolean {
+  const own = allGroupsOf(status).filter(({ replicas }) => replicas.some(({ node }) => node === name));
+  const risks = status.survival.find(({ domain }) => domain === "node")?.groups ?? [];
+  return risks.some(
+    ({ group, cause, dependsOn }) =>
+      dependsOn.includes(name) && (cause === "network" || !own.some((one) => one.group === group)),
+  );
 }
 
 const describeNeeded = ({ name, addresses, state }: NodeSummary): string =>

@@ -47,3 +47,20 @@ export function statusOf(
   const levels = { newest: LEVEL_NEWEST, marked: LEVEL_NEWEST, least: LEVEL_1, without: [], inForce: LEVEL_NEWEST };
   return { id: node, name, ready: true, mapVersion: 0, levels, groups, peers: [], numbers: {}, problems: [] };
 }
+
+/** Returns the links of `node` if the two `ends` reach each other through `relay`, and all other links are direct. */
+export function peersWithRelay(
+  map: ClusterMap,
+  node: NodeId,
+  ends: readonly NodeId[],
+  relay: NodeId,
+): NodeStatus["peers"] {
+  const direct = { state: "direct", relay: undefined, roundTripMs: 1, breaks: 0, isUnstable: false } as const;
+  return [...map.nodes.keys()]
+    .filter((other) => other !== node)
+    .map((other) => ({
+      node: other,
+      up: true,
+      link: ends.includes(node) && ends.includes(other) ? { ...direct, state: "relayed", relay } : direct,
+    }));
+}
