@@ -192,7 +192,12 @@ class Run {
       this.#send(victim, "monitor"),
       ...this.#waitOn(this.#others(victim)),
     ];
-    const waiting = this.#waitOn([victim]);
+    const waiting = [
+      new ScriptedClient(this.#world, victim, true).send("subscribe news"),
+      this.#send(victim, "hello 2 withports", "subscribe news"),
+      this.#send(victim, "hello 2 withports", "blpop jobs 0"),
+      ...this.#waitOn([victim]),
+    ];
     this.#isolate(victim);
     // The last command of the pipeline waits to start, which must not keep its connection open.
     const busy = [this.#send(victim, "incr n"), this.#send(victim, "get key", "incr n", "subscribe news")];

@@ -201,7 +201,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   closeWhenCutOff: {
     type: "boolean",
     group: "Cluster",
-    help: "while the node reaches no shard's leader, close the plain connections that need one, so that their clients reconnect to another node",
+    help: "while the node reaches no shard's leader, close the connections that need one, so that their clients reconnect to another node",
     commands: NODES_AND_SUPERVISORS,
     default: false,
   },

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { ServingMonitor } from "./serving-monitor.ts";
 
 /** A node with one replica, which has been healthy for a while. */
-function start() {
+function start(shards = [{ group: 1 }]) {
   const state = { hasLeader: true, isCaughtUp: true, stoppedShards: new Map<number, string>() };
   const monitor = new ServingMonitor({
-    map: { current: { shards: [{ group: 1 }] } },
+    map: { current: { shards } },
     replicas: new Map([[1, { group: 1, stateMachine: { applied: { confState: { learners: [] } } } }]]),
     hints: { hasActiveLeader: () => state.hasLeader },
     catchUp: { isCaughtUp: () => state.isCaughtUp },
@@ -35,6 +35,14 @@ test("a shard that has stopped at a command cuts no node off", () => {
   state.stoppedShards.set(1, "stopped");
   run(10_000);
   expect(monitor.isCutOff).toBe(false);
+});
+
+test("a stopped shard does not hide that a node is cut off from the others", () => {
+  const { state, monitor, run } = start([{ group: 1 }, { group: 2 }]);
+  state.hasLeader = false;
+  state.stoppedShards.set(1, "stopped");
+  run(4_000);
+  expect(monitor.isCutOff).toBe(true);
 });
 
 test("catching up is forgiven briefly, and a shutdown never", () => {

@@ -69,10 +69,10 @@ export class ServingMonitor {
   #sample(elapsedMs: number): void {
     const { map, replicas, hints, catchUp, stoppedShards } = this.#deps;
     const { shards } = map.current;
-    // A shard that has stopped at a failed command is the same through every node.
-    const isReached = ({ group }: { readonly group: GroupId }): boolean =>
-      hints.hasActiveLeader(group) || stoppedShards.has(group);
-    const reachesAny = shards.some(isReached);
+    // A shard that has stopped at a failed command is the same through every node, so only the others are evidence.
+    const running = shards.filter(({ group }) => !stoppedShards.has(group));
+    const reachesAny =
+      running.length === 0 ? shards.length > 0 : running.some(({ group }) => hints.hasActiveLeader(group));
     this.#unreachedMs = reachesAny ? 0 : this.#unreachedMs + elapsedMs;
     this.#reachedMs = reachesAny ? this.#reachedMs + elapsedMs : 0;
 

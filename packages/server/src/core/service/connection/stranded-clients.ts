@@ -8,9 +8,10 @@ const CHECK_MS = 1_000;
 const CUT_OFF = noEffectError("CLUSTERDOWN", "This node reaches no shard's leader; connect to another node");
 
 function isStranded(client: Client): boolean {
-  // Cluster clients choose their nodes themselves, and the operator's tools mean this very node.
-  if (client.redirect || client.knowsSherd) return false;
+  // No client can tell a node that is cut off from a quiet channel or an empty queue.
   if (client.blockedBy !== undefined || (client.subscriber?.total ?? 0) > 0) return true;
+  // Cluster clients look for another node after an error, and the operator's tools mean this very node.
+  if (client.redirect || client.knowsSherd) return false;
   const { wasRefused, first } = client.replies;
   return !client.allowStale && (wasRefused || first instanceof InFlightRequest);
 }
