@@ -143,7 +143,7 @@ export const isConnectionFailure = (error: unknown): error is ClientError | Sher
 export const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
   groups.find(({ group }) => group === META_GROUP)?.leader;
 
-/** Of the nodes that answer this host, prefers the leader of the meta group, because others may be partitioned from it. */
+/** Returns a node that answers this host. The meta group's leader is preferred, because others may be cut off from it. */
 export function nodeForMapChanges(
   status: ClusterStatus,
   isAble: (node: NodeSummary) => boolean,
