@@ -1,7 +1,8 @@
-import { RespError, type RespValue } from "@sherd/client";
+import { ClientError, RespError, type RespValue } from "@sherd/client";
 import { type Command, Option } from "commander";
 import { META_GROUP, SherdError, utf8 } from "../core/base/index.ts";
 import { EVENT_KINDS, EVENTS_READ_DEFAULT, EVENTS_READ_MAX } from "../core/service/event-log/index.ts";
+import type { RespAddress } from "../remote/address.ts";
 import { errorReplyText } from "../remote/types.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { table } from "../terminal/text-table.ts";
@@ -19,6 +20,11 @@ interface Options extends ConnectionOptions, ReportOptions {
 /** The fields of one event in the reply of SHERD.EVENTS. */
 type Fields = Readonly<Partial<Record<string, string | number>>>;
 
+interface Listing {
+  readonly events: readonly Fields[];
+  readonly missing: readonly string[];
+}
+
 export function register(program: Command): void {
   addJsonOption(addConnectionOptions(program.command("events"), "resp"), "print one JSON object per event")
     .description("show the cluster's event log, newest first; exits with 1 if a node's events are missing")
@@ -27,9 +33,9 @@ export function register(program: Command): void {
     .action((options: Options) => runSubcommand(() => show(options)));
 }
 
-async function show(options: Options): Promise<ExitCode> {
+async function ask(address: RespAddress, options: Options): Promise<Listing> {
   const { openConnection } = await import("../remote/resp.ts");
-  const connection = await openConnection(await resolveCluster(options, "reads").resp());
+  const connection = await openConnection(address);
   const filter = options.kind === undefined ? [] : ["KIND", options.kind];
   const reply = await connection
     .call(["SHERD.EVENTS", "COUNT", `${options.count}`, ...filter])
@@ -37,12 +43,37 @@ async function show(options: Options): Promise<ExitCode> {
   if (reply instanceof RespError)
     throw new SherdError("SHERD_OPERATION_FAILED", `The event log cannot be read: ${errorReplyText(reply)}.`);
   const [, items, , missing] = reply as [RespValue, RespValue[][], RespValue, Uint8Array[]];
-  const events = items.map(fieldsOf);
+  return { events: items.map(fieldsOf), missing: missing.map(utf8) };
+}
+
+/** A node collects only from its side of a partition, so the other named nodes are asked for what it lacks. */
+async function collect(options: Options): Promise<Listing> {
+  const cluster = resolveCluster(options, "reads");
+  let { events, missing } = await ask(await cluster.resp(), options);
+  for (const resp of cluster.otherNodes?.() ?? []) {
+    if (missing.length === 0) break;
+    try {
+      const more = await ask(await resp(), options);
+      events = events
+        .concat(more.events.filter(({ node }) => missing.includes(`${node}`)))
+        .sort(({ time: left }, { time: right }) => Date.parse(`${right}`) - Date.parse(`${left}`))
+        .slice(0, options.count);
+      missing = missing.filter((name) => more.missing.includes(name));
+    } catch (error) {
+      if (!(error instanceof SherdError || error instanceof ClientError)) throw error;
+      process.stderr.write(`${error instanceof SherdError ? error.detail : error.message}\n`);
+    }
+  }
+  return { events, missing };
+}
+
+async function show(options: Options): Promise<ExitCode> {
+  const { events, missing } = await collect(options);
   const lines = options.json === true ? events.map((event) => JSON.stringify(event)) : textOf(events);
   process.stdout.write(lines.map((line) => `${line}\n`).join(""));
   if (missing.length === 0) return EXIT.ok;
   process.stderr.write(
-    `The events of these nodes are missing, because they are unreachable or run an older release: ${missing.map(utf8).join(", ")}.\n`,
+    `The events of these nodes are missing, because they are unreachable or run an older release: ${missing.join(", ")}.\n`,
   );
   return EXIT.no;
 }

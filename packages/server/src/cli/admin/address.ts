@@ -36,6 +36,8 @@ export interface Cluster {
   at(node: { readonly host: string; readonly port: number }): RespAddress;
   /** Returns a RESP port that replies, with the URL's database. If only one RESP port is named, it is not probed. */
   resp(): Promise<RespAddress>;
+  /** Has a function like `resp` for each named node, except for the one that has replied last. */
+  otherNodes?(): (() => Promise<RespAddress>)[];
   /** Like `resp`, for the protocol that `--protocol` selects. */
   target(): Promise<TargetAddress>;
   /** Fetches the status of every node. */
@@ -115,6 +117,7 @@ function clusterAtUrl(url: ClusterUrl, options: ConnectionOptions, side?: Side):
     ...access,
     name: nodes.map(addressText).join(",") + (database === undefined ? "" : `/${database}`),
     resp,
+    otherNodes: () => seeds.slice(1).map((seed) => async () => ({ ...(await seed.resp()), database })),
     target: async () =>
       options.protocol === "grpc" ? firstReply(seeds, (seed) => seed.grpc()) : { ...(await resp()), protocol: "resp" },
     status: (withUsage = false) => firstReply(seeds, (seed) => seed.status(withUsage)),
