@@ -12,6 +12,8 @@ import { integerIn } from "./options/options.ts";
 
 interface WaitOptions extends ConnectionOptions, ReportOptions {
   readonly ready?: boolean;
+  /** The caller restarts no node afterwards, so a quorum may depend on a relay. */
+  readonly allowsRelays?: boolean;
   readonly timeout: number;
 }
 
@@ -84,6 +86,12 @@ async function whatIsMissing(cluster: AdminClient, options: WaitOptions): Promis
   }
   if (options.ready === true && status.ok && status.rebalancing) {
     return [{ who: "the rebalancing", why: "replicas are still being moved between nodes" }];
+  }
+  const loss = status.survival.find(({ domain }) => domain === "node");
+  const relayed = loss?.groups.find(({ cause }) => cause === "network");
+  if (options.ready === true && options.allowsRelays !== true && relayed !== undefined) {
+    const why = `a quorum is connected only through ${relayed.dependsOn.join(", ")}; see \`sherd status\``;
+    return [{ who: "the links", why, needsAction: true }];
   }
   // A stopped shard must not hold up the rolling restart that installs its fix.
   return allGroupsOf(status)

@@ -126,7 +126,8 @@ async function rebalanceReplicas(options: RebalanceOptions): Promise<Outcome> {
       : `${countOf(moves, "replica")} to move. ${sets}, and will be on ${after}.`,
   );
   const plan = { replicas: moves, nodeSetsBefore: before, nodeSetsAfter: after };
-  if (wait === true) await waitForCluster(client, { ready: true, timeout: Number.POSITIVE_INFINITY });
+  if (wait === true)
+    await waitForCluster(client, { ready: true, allowsRelays: true, timeout: Number.POSITIVE_INFINITY });
   if (moves === 0) return { ok: true, state: "unchanged", ...plan };
   if (wait === true) return { ok: true, state: "complete", ...plan };
   print(dryRun ? "Nothing was changed." : "They move in the background. `sherd wait --ready` waits for that.");
