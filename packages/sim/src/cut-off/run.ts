@@ -196,6 +196,7 @@ class Run {
       new ScriptedClient(this.#world, victim, true).send("subscribe news"),
       this.#send(victim, "hello 2 withports", "subscribe news"),
       this.#send(victim, "hello 2 withports", "blpop jobs 0"),
+      this.#send(victim, "publish other message"),
       ...this.#waitOn([victim]),
     ];
     this.#isolate(victim);
