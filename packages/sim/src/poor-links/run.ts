@@ -82,7 +82,6 @@ class Run {
   play(seed: bigint): number {
     const { hosts } = this.#cluster;
     const situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1) as Situation;
-    for (const { clocks } of hosts) clocks.isExact = situation !== "all processes stall";
     this.#cluster.start();
     this.#runFor(3_000);
     this.#loads = hosts.map((host) => new Load(this.#world, host));
@@ -104,6 +103,7 @@ class Run {
   readonly #situations: Readonly<Record<Situation, (victim: SimHost) => void>> = {
     "a node is distant": (victim) => {
       this.#delay(this.#pathsOf(victim));
+      this.#pauseNowAndThen(24_000);
       this.#checkGivesWay(victim, "network-slow", 25_000);
       this.#heal();
       if (!this.#runFor(30_000, () => leads(victim)))
@@ -129,6 +129,7 @@ class Run {
     },
     "only a distant node can take over": (victim) => {
       this.#delay(this.#pathsOf(victim));
+      this.#pauseNowAndThen(24_000);
       this.#checkGivesWay(victim, "network-slow", 25_000);
       for (const load of this.#loads) load.readsOnly = true;
       const others = this.#cluster.hosts.filter((host) => host !== victim);
@@ -186,6 +187,21 @@ class Run {
     };
     fail();
     return downMs + upMs;
+  }
+
+  /**
+   * Replaces `PassingTime` with real pauses of the same lengths. Its clock runs ahead of the packets that a process
+   * sends, so a link of 60 ms would show round trips of 0 ms, which no real clock does.
+   */
+  #pauseNowAndThen(ms: number): void {
+    for (const { clocks, process } of this.#cluster.hosts) {
+      clocks.isExact = true;
+      for (let atMs = 0; atMs < ms; atMs += this.#random.between(0, 1_200)) {
+        this.#world.after(atMs, () => process?.pause());
+        atMs += this.#random.between(0, 150);
+        this.#world.after(atMs, () => process?.resume());
+      }
+    }
   }
 
   /** Pauses processes for short and long times, as a host does that lacks CPU. */

@@ -176,7 +176,7 @@ export class NetworkMonitor {
 
   /** An interval in which this process's stalls explain the round trip counts against a verdict, but does not end one. */
   #countSlowInterval(slowMs: number): void {
-    const networkMs = this.#quorumMs - STALLS_PER_ROUND_TRIP * this.#stalls.takeLongestMs();
+    const networkMs = this.#quorumMs - STALLS_PER_ROUND_TRIP * this.#stalls.takeRecurringMs();
     if (this.#quorumMs === NO_QUORUM || this.#quorumMs < slowMs) this.#slowIntervals = 0;
     else if (this.#slowIntervals < SLOW_INTERVALS)
       this.#slowIntervals = Math.max(0, this.#slowIntervals + (networkMs >= slowMs ? 1 : -1));

@@ -3,11 +3,14 @@ import { QUIESCENT_TICK_INTERVAL } from "../tick-schedule.ts";
 
 /** Timers are this late even on a host with idle cores. */
 const JITTER_MS = 10;
+const OVERLAPPING_SECONDS = 10;
 
 /** Measures by the lateness of its ticks for how long this process was busy or did not run. */
 export class ProcessStalls {
   totalMs = 0;
   #longestMs = 0;
+  #previousLongestMs = 0;
+  readonly #longestOfSecondsMs: number[] = [];
   #tickedMs: number | undefined;
   #count = 0;
 
@@ -21,10 +24,15 @@ export class ProcessStalls {
     this.#count = count;
   }
 
-  /** Returns the longest stall since the previous call. */
-  takeLongestMs(): number {
-    const longestMs = this.#longestMs;
+  /**
+   * Call this twice a second. It returns the longest stall in the calmest of the last five seconds. A link's round trip
+   * is the shortest of five pings, one in each second, so occasional stalls do not lengthen it.
+   */
+  takeRecurringMs(): number {
+    this.#longestOfSecondsMs.push(Math.max(this.#previousLongestMs, this.#longestMs));
+    if (this.#longestOfSecondsMs.length > OVERLAPPING_SECONDS) this.#longestOfSecondsMs.shift();
+    this.#previousLongestMs = this.#longestMs;
     this.#longestMs = 0;
-    return longestMs;
+    return Math.min(...this.#longestOfSecondsMs);
   }
 }
