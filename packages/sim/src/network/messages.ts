@@ -69,6 +69,7 @@ export function faultyLinks(
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),
     healthOf: (node) => links.healthOf?.(node),
+    peersWithMoreLinks: () => links.peersWithMoreLinks?.() ?? [],
     hasBetterConnectedPeer: () => links.hasBetterConnectedPeer?.() === true,
   };
 }

@@ -299,6 +299,7 @@ export function observeLinks(
     queuedBytes: (node) => links.queuedBytes(node),
     isUp: (node) => links.isUp(node),
     healthOf: (node) => links.healthOf?.(node),
+    peersWithMoreLinks: () => links.peersWithMoreLinks?.() ?? [],
     hasBetterConnectedPeer: () => links.hasBetterConnectedPeer?.() === true,
   };
 }

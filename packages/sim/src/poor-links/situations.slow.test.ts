@@ -1,6 +1,7 @@
 import { META_GROUP } from "sherd/core/base";
 import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
-import { expect, test } from "vitest";
+import { RouteTable } from "sherd/core/transport";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { SimHost } from "../node/index.ts";
 import { runSeed } from "../run.ts";
 import { ask } from "../testing/ask.ts";
@@ -72,6 +73,29 @@ test("a leader whose own writes fill its links does not blame them", () => {
     scenario.send(leader, "set", "key", false, 5_900);
   }
   expect(Math.min(...leader.node!.inspect().peers.map(({ link }) => link?.roundTripMs ?? 0))).toBeGreaterThan(30);
+  expect(stateOf(leader)).toBe("ok");
+});
+
+test("a leader that lacks a link says so, and gives way even to a node that is only a fallback", () => {
+  const scenario = newScenario();
+  const { hosts, network } = scenario.cluster;
+  const distant = scenario.leader();
+  slowDown(scenario, distant, 30);
+  scenario.runFor(20_000);
+  const leader = scenario.leader();
+  const other = hosts.find((host) => host !== leader && host !== distant)!;
+  // Among three nodes, the links differ only if the third cannot relay.
+  const noRelay = vi.spyOn(RouteTable.prototype, "relaysTo").mockReturnValue([]);
+  const stillSlow = vi.spyOn(distant.node!.components.networkMonitor, "peerQuorumMs").mockReturnValue(1);
+  onTestFinished(() => {
+    for (const spy of [noRelay, stillSlow]) spy.mockRestore();
+  });
+  network.block(leader.info.id, other.info.id);
+  scenario.runFor(12_000);
+  expect(leader.node!.inspect().problems).toContainEqual(expect.objectContaining({ kind: "network-partial" }));
+  expect([scenario.leader().name, stateOf(distant)]).toEqual([distant.name, "slow"]);
+  network.heal();
+  scenario.runFor(4_000);
   expect(stateOf(leader)).toBe("ok");
 });
 

@@ -34,6 +34,7 @@ export const EVENT_LEVELS = {
   "disk-recovered": "info",
   "network-unstable": "warn",
   "network-slow": "warn",
+  "network-partial": "warn",
   "network-recovered": "info",
   "command-skipped": "warn",
   exception: "error",

@@ -35,8 +35,10 @@ export interface PeerLinks {
   isUp(node: NodeId): boolean;
   /** Returns undefined for a node to which this one keeps no link. */
   healthOf?(node: NodeId): LinkHealth | undefined;
-  /** True if a connected peer has links to more members than this node has, counting relayed ones. */
+  /** True if a connected peer has links to more members than this node, or to better connected ones. Relays count. */
   hasBetterConnectedPeer?(): boolean;
+  /** Returns the connected peers that have links to more members than this node. */
+  peersWithMoreLinks?(): readonly NodeId[];
 }
 
 export interface LinkHealth {

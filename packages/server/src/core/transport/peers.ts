@@ -158,6 +158,10 @@ class PeerNetwork implements Peers, StreamOwner {
     return this.#links.routes.hasBetterConnectedPeer();
   }
 
+  peersWithMoreLinks(): NodeId[] {
+    return this.#links.routes.peersWithMoreLinks();
+  }
+
   known(): NodeAddressBook {
     return this.#registry.nodes;
   }

@@ -1,4 +1,5 @@
 import { NODES_MAX, type NodeId } from "../base/index.ts";
+import { isWorseConnected } from "./connectivity.ts";
 import type { Link } from "./link.ts";
 import { isDialedDirectly, isRelay, type RelayRequest, type Routes } from "./relay-codec.ts";
 import type { PeerAddress } from "./stream.ts";
@@ -43,16 +44,23 @@ export class RouteTable {
 
   /** See `PeerLinks.hasBetterConnectedPeer`. */
   hasBetterConnectedPeer(): boolean {
-    if (this.#own.size === 0) return false;
-    const missing = this.#countMissing(this.#own);
-    return [...this.#links.values()].some(({ node, up, controlStream }) => {
+    return this.#own.size > 0 && isWorseConnected(this.#missingOf(this.#own), new Map(this.#missingOfPeers()));
+  }
+
+  peersWithMoreLinks(): NodeId[] {
+    const own = this.#missingOf(this.#own);
+    return this.#missingOfPeers().flatMap(([node, missing]) => (missing.length < own.length ? [node] : []));
+  }
+
+  #missingOfPeers(): (readonly [NodeId, NodeId[]])[] {
+    return [...this.#links.values()].flatMap(({ node, up, controlStream }) => {
       const routes = controlStream?.peerRoutes;
-      return up && routes !== undefined && this.#isMember(node) && this.#countMissing(routes) < missing;
+      return up && routes !== undefined && this.#isMember(node) ? [[node, this.#missingOf(routes)] as const] : [];
     });
   }
 
-  #countMissing(routes: Routes): number {
-    return [...routes].filter(([node, route]) => !isRelay(route) && this.#isMember(node)).length;
+  #missingOf(routes: Routes): NodeId[] {
+    return [...routes].filter(([node, route]) => !isRelay(route) && this.#isMember(node)).map(([node]) => node);
   }
 
   /** Returns the address at which this node reaches the request's target, or undefined if it must not relay. */

@@ -51,6 +51,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "peer-disk": ["warning", "Check that node's disk."],
   "network-unstable": ["warning", "Check the node's network for outages, packet loss and a wrong MTU."],
   "network-slow": ["notice", "Check the node's network, unless the node is meant to be far from the others."],
+  "network-partial": ["warning", "Check the routes and firewalls of the node's broken links."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };

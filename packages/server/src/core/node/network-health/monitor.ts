@@ -21,7 +21,7 @@ const REPORT_AGE_MS_MAX = 10_000;
 const MISSING_LINK_INTERVALS = 5;
 const NO_QUORUM = Number.POSITIVE_INFINITY;
 
-type NetworkState = "ok" | "slow" | "unstable";
+type NetworkState = "ok" | "slow" | "unstable" | "partial";
 
 export interface NetworkHealth {
   /** The reason why the node is ineligible. It lasts until the end of the backoff. */
@@ -33,7 +33,7 @@ export interface NetworkHealth {
 interface NetworkMonitorDependencies {
   readonly self: NodeId;
   readonly env: Env;
-  readonly links: Pick<PeerLinks, "send" | "isUp" | "healthOf" | "hasBetterConnectedPeer">;
+  readonly links: Pick<PeerLinks, "send" | "isUp" | "healthOf" | "hasBetterConnectedPeer" | "peersWithMoreLinks">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, unknown>;
   readonly upgrade: Pick<Upgrade, "levels">;
@@ -43,6 +43,7 @@ interface NetworkMonitorDependencies {
 /** Describes a node's verdict on its own links, for the status and the event log. */
 export function networkFindingOf(state: NetworkState): string {
   if (state === "ok") return "the links to a quorum no longer keep this node from leading";
+  if (state === "partial") return "a peer reaches members that this node does not, so other nodes lead where they can";
   const finding = state === "slow" ? "been much slower than those of other nodes" : "stalled or broken repeatedly";
   return `the links to a quorum have ${finding}, so other nodes lead where they can`;
 }
@@ -75,7 +76,7 @@ export class NetworkMonitor {
 
   /** `count` is the running number of the tick. */
   tick(count: number, nowMs: number): void {
-    const { env, links, upgrade, eligibility } = this.#deps;
+    const { links, upgrade, eligibility } = this.#deps;
     this.#nowMs = nowMs;
     this.#stalls.tick(count, nowMs);
     if ((count * TICK_MS) % REPORT_INTERVAL_MS !== 0 || !rulesAt(upgrade.levels.inForce).reportsLinkHealth) return;
@@ -90,14 +91,11 @@ export class NetworkMonitor {
     const isBackingOff = this.#backoff.remainingMs > 0;
     // A leader must be reached by every node that forwards to it. This needs no backoff, because the comparison is exact.
     this.#missingLinkIntervals = links.hasBetterConnectedPeer?.() === true ? this.#missingLinkIntervals + 1 : 0;
-    eligibility.linksUnhealthy = isBackingOff || this.#missingLinkIntervals >= MISSING_LINK_INTERVALS;
-    if (found !== this.#state && (found !== "ok" || !isBackingOff)) {
-      this.#state = found;
-      recordEvent(env, {
-        kind: found === "ok" ? "network-recovered" : `network-${found}`,
-        text: networkFindingOf(found),
-      });
-    }
+    const lacksLinks = this.#missingLinkIntervals >= MISSING_LINK_INTERVALS;
+    if (found !== "ok") this.#setState(found);
+    else if (!isBackingOff) this.#setState(lacksLinks ? "partial" : "ok");
+    eligibility.linksUnhealthy = this.#state !== "ok";
+    eligibility.peersWithMoreLinks = lacksLinks ? (links.peersWithMoreLinks?.() ?? []) : [];
     for (const node of this.#peers) this.sendReport(node);
   }
 
@@ -144,6 +142,13 @@ export class NetworkMonitor {
   peerQuorumMs(): number {
     const reported = [...this.#peers].map((node) => this.#recentRecordOf(node)?.report.quorumMs ?? NO_QUORUM);
     return upperMedian(reported) ?? NO_QUORUM;
+  }
+
+  #setState(state: NetworkState): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    const kind = state === "ok" ? "network-recovered" : (`network-${state}` as const);
+    recordEvent(this.#deps.env, { kind, text: networkFindingOf(state) });
   }
 
   #recentRecordOf(node: NodeId): LinkRecord | undefined {

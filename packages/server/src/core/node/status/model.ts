@@ -269,6 +269,7 @@ export interface Problem {
     | "peer-disk"
     | "network-unstable"
     | "network-slow"
+    | "network-partial"
     | "setting-ignored";
   /** True if the node is not ready while the problem lasts. */
   readonly unready: boolean;

@@ -1,3 +1,4 @@
+import type { NodeId } from "../../base/index.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
@@ -13,6 +14,8 @@ export class LeaderEligibility {
   diskUnhealthy = false;
   /** True while the links are unstable, much slower or fewer than those of other nodes, and during a backoff. */
   linksUnhealthy = false;
+  /** These peers should lead instead of this node even if they are only fallbacks, because more nodes reach them. */
+  peersWithMoreLinks: readonly NodeId[] = [];
   /** True while a disk operation does not complete. Even stale reads then go to the leaders. */
   diskStalled = false;
   /** True if syncs are so slow that a change of leader takes seconds. Leaders then do not move for balance or traffic. */

@@ -240,13 +240,18 @@ export class Leadership {
     coverageProbe("leadership: given to the preferred replica");
   }
 
-  /** Unlike `transferAll`, this accepts no fallback, because two nodes with unhealthy links would take turns. */
+  /** A fallback must have more links than this node, or two nodes with unhealthy links would take turns. */
   #giveWay(leader: Replica): void {
-    const { self, map } = this.#deps;
+    const { self, map, raft, eligibility, diskReports } = this.#deps;
     for (const { node } of membersOf(map.current, leader.group)) {
       const member = node === self ? undefined : this.#stayingMemberOn(node, leader.group);
       if (member !== undefined && this.#tryTransfer(leader, member)) return;
     }
+    const fallback = this.#transferTarget(
+      leader,
+      (node) => eligibility.peersWithMoreLinks.includes(node) && diskReports.get(node)?.isFallback === true,
+    );
+    if (fallback !== undefined) raft.transferLeader(leader.group, fallback);
   }
 
   /** Starts a transfer if the member is ready for it. A leader that must go does not wait for an invitation. */
