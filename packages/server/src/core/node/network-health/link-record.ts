@@ -11,7 +11,7 @@ const OUTAGES = { lateMs: 1_000, count: 2, windowMs: 120_000 } as const;
 const FAULTY_MS = 20_000;
 /** A reconnection may follow a stall, so a stall excuses a delay of this many times its length. */
 const STALL_FACTOR = 3;
-/** A stall shows only as far as it overlaps a tick, so even this little may explain a delay that is no outage. */
+/** A stall shows only as far as it overlaps a tick, so even this little may explain a short delay. */
 const DOUBTFUL_STALL_MS = 25;
 /** A link that carries this much, which is 1 Mbit/s, may be full. */
 const LOADED_BYTES_PER_MS = 125;
@@ -82,11 +82,14 @@ export class LinkRecord {
     while ((this.#suspected[0]?.atMs ?? this.heardMs) < this.heardMs) {
       const delay = this.#suspected.shift() as Delay;
       const stalledMs = this.#stalledMs - delay.stalledMs;
-      if (STALL_FACTOR * stalledMs >= delay.lateMs) continue;
-      const isDoubtful = delay.lateMs < OUTAGES.lateMs && stalledMs >= DOUBTFUL_STALL_MS;
+      const unexplainedMs = delay.lateMs - STALL_FACTOR * stalledMs;
+      if (unexplainedMs <= 0) continue;
+      const isShort = delay.lateMs < OUTAGES.lateMs && unexplainedMs < DELAYS.lateMs;
+      const isDoubtful = isShort && stalledMs >= DOUBTFUL_STALL_MS;
       this.#delays = [...this.#delays.filter(({ atMs }) => nowMs - atMs < OUTAGES.windowMs), { ...delay, isDoubtful }];
-      const certain = this.#delays.filter((one) => !one.isDoubtful);
-      if ([DELAYS, OUTAGES].some((kind) => countOf(certain, kind, nowMs) >= kind.count))
+      // Doubtful delays cannot begin a fault, but they prolong one.
+      const counted = this.#delays.filter((one) => !one.isDoubtful || this.isFaultyInbound(nowMs));
+      if ([DELAYS, OUTAGES].some((kind) => countOf(counted, kind, nowMs) >= kind.count))
         this.#faultyUntilMs = nowMs + FAULTY_MS;
     }
   }

@@ -11,6 +11,8 @@ import { ProcessStalls } from "./process-stalls.ts";
 /** A node is distant if its round trip to a quorum takes this long, and this many times as long as its peers'. */
 const SLOW_MS = 20;
 const SLOW_FACTOR = 5;
+/** This factor renews a verdict at once, so that the leaders do not return whenever the peers are busy. */
+const STILL_SLOW_FACTOR = 2;
 /** That must hold for this many intervals, because the nodes notice a common slowdown at different moments. */
 const SLOW_INTERVALS = 16;
 /** A stall can delay both the sending of a ping and the reading of its reply. */
@@ -176,6 +178,8 @@ export class NetworkMonitor {
       this.#records.get(node)?.isFaultyInbound(this.#nowMs) === true ||
       this.#recentRecordOf(node)?.report.isFaulty === true;
     if (peerMs !== NO_QUORUM && this.lacksQuorumWithout(isFaulty)) return "unstable";
+    const isBehind = this.#quorumMs !== NO_QUORUM && this.#quorumMs >= Math.max(SLOW_MS, STILL_SLOW_FACTOR * peerMs);
+    if (this.#state === "slow" && isBehind) return "slow";
     return this.#slowIntervals === SLOW_INTERVALS ? "slow" : "ok";
   }
 
