@@ -177,6 +177,8 @@ export interface NodeApi {
 
   /** True if the node has reached no shard's leader for a few seconds, and no recovery from a lost quorum explains it. */
   readonly isCutOff: boolean;
+  /** True while the node leaves leading to others because of its links. */
+  readonly hasUnhealthyLinks: boolean;
   /** Collects the current state and statistics of the node. */
   inspect(): StatusModel;
   /** Like `inspect`, but returns the JSON form that `/status` shows. */

@@ -309,6 +309,10 @@ export class Node implements NodeApi {
     return this.components.collector.serving.isCutOff && this.recovery.refusal === undefined;
   }
 
+  get hasUnhealthyLinks(): boolean {
+    return this.components.eligibility.linksUnhealthy;
+  }
+
   inspect(): StatusModel {
     return this.components.collector.collect();
   }

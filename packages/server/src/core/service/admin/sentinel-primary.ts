@@ -7,7 +7,7 @@ import type { PubSub } from "../pubsub/index.ts";
 export const PRIMARY_NAME = "mymaster";
 const SWITCH_CHANNEL = utf8Bytes("+switch-master");
 
-type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "isCutOff" | "onTick">;
+type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "isCutOff" | "hasUnhealthyLinks" | "onTick">;
 
 const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addresses.respPort}`;
 
@@ -39,7 +39,8 @@ export class SentinelPrimary {
   /**
    * Returns the node to name to a client. During an election that is this node, which queues commands until the
    * election is over. If the election takes too long, this node may be cut off from the quorum. The result is then
-   * undefined, so that the client asks another sentinel.
+   * undefined, so that the client asks another sentinel. A node with unhealthy links does not wait for that, because
+   * it often loses sight of a leader that the others still have.
    */
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();
@@ -47,7 +48,7 @@ export class SentinelPrimary {
     if (leader !== undefined) return leader;
     // Without a result, SENTINEL MASTER shows this node as a primary that is down, and Lettuce connects to it anyway.
     this.#hasNamedItself = true;
-    if (this.#sendsClientsAway) return undefined;
+    if (this.#sendsClientsAway || this.#node.hasUnhealthyLinks) return undefined;
     return nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS ? undefined : map.nodes.get(id);
   }
 

@@ -88,3 +88,12 @@ test("a node that has shown itself as a primary that is down corrects that later
   after(10);
   expect(subscriber.take()).toEqual([switched(1, 2)]);
 });
+
+test("a node with unhealthy links names itself only if it has been elected", () => {
+  const { node, down, elect, address } = sentinel();
+  node.hasUnhealthyLinks = true;
+  down.add(hexId(2));
+  expect(address()).toBe(null);
+  elect(1);
+  expect(address()).toEqual([HOSTS[0], "6379"]);
+});

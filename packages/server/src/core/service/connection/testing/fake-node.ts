@@ -101,6 +101,7 @@ export class FakeNode implements NodeApi {
   readonly id: NodeId;
   map: ClusterMap;
   isCutOff = false;
+  hasUnhealthyLinks = false;
   readonly rows: Map<string, Row>;
   /** Requests that have not been run, in the order they came. */
   readonly waiting: Request[] = [];
