@@ -1,13 +1,11 @@
 /**
- * A cluster with TLS keeps serving while its network fails in part (needs root, iproute2, nftables and PyPI).
+ * A cluster with TLS keeps serving while its network fails in part (needs root, iproute2, nftables, PyPI, Go,
+ * Maven and `ruby-sidekiq`).
  *
  * Each node has a network namespace of its own. The simulator's checkers verify the histories of the clients.
  */
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { newDirectory } from "../harness/directory.ts";
-import { NO_PYPI, pythonMissing, run } from "../harness/external-programs.ts";
+import { GUIDE_PROGRAMS, pythonWithRedis } from "../harness/guide-clients.ts";
 import { runScenario } from "../harness/network/run.ts";
 
 function expectWithin(secondsMax: number, times: readonly { seconds: number }[]): void {
@@ -24,16 +22,16 @@ test("all nodes serve everything within 10 s after the link between two of them 
 });
 
 test("clients with the guide's settings write again within 10 s after their host loses power", async (context) => {
-  const why = await pythonMissing();
-  if (why !== undefined) context.skip(`not run: there is no ${why}`);
-  const venv = newDirectory();
-  expect(await run("python3", ["-m", "venv", venv])).toMatchObject({ code: 0 });
-  const requirements = fileURLToPath(new URL("../compat/python/requirements.txt", import.meta.url));
-  const installed = await run(join(venv, "bin", "pip"), ["install", "--quiet", "-r", requirements]);
-  if (installed.code !== 0 && NO_PYPI.test(installed.output)) context.skip("not run: PyPI is unreachable here");
-  expect(installed, installed.output).toMatchObject({ code: 0 });
-  expectWithin(10, await runScenario(context, "powerLoss", { PYTHON: join(venv, "bin", "python") }));
+  expectWithin(10, await runScenario(context, "powerLoss", { PYTHON: await pythonWithRedis(context.skip) }));
 });
+
+test.for(Object.entries(GUIDE_PROGRAMS))(
+  "%s writes again within 10 s after its host loses power",
+  async ([name, install], context) => {
+    const env = { PROGRAMS: JSON.stringify({ [name]: await install(context.skip) }) };
+    expectWithin(10, await runScenario(context, "powerLossUnderPrograms", env));
+  },
+);
 
 test("the clients of a node that is cut off work elsewhere within 15 s", async (context) => {
   expectWithin(15, await runScenario(context, "cutOffNode"));
@@ -45,6 +43,18 @@ test("load balancers keep all live nodes while one of two shards is down", async
 
 test("a flapping node stops leading", async (context) => {
   expectWithin(10, await runScenario(context, "flappingNode"));
+});
+
+test.for([
+  ["loses 20 % of its packets", "lostPackets"],
+  ["loses its large packets", "droppedLargePackets"],
+  ["is 60 ms away", "distantNode"],
+] as const)("a node that %s stops leading, and is not the Sentinel master", async ([, scenario], context) => {
+  const times = await runScenario(context, scenario);
+  expectWithin(
+    10,
+    times.filter(({ what }) => what.includes("gap")),
+  );
 });
 
 test("the command line works behind the guide's firewall rules", async (context) => {

@@ -1,10 +1,13 @@
+import io.lettuce.core.ClientOptions;
 import io.lettuce.core.ReadFrom;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisException;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.SocketOptions;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.masterreplica.MasterReplica;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.concurrent.CancellationException;
 
@@ -15,7 +18,7 @@ import java.util.concurrent.CancellationException;
 public class WithLettuce {
   public static void main(String[] args) throws InterruptedException {
     var sentinels = String.join(",", Arrays.copyOfRange(args, 1, args.length));
-    var commands = connect(RedisURI.create("redis-sentinel://" + sentinels + "?timeout=5s#mymaster"), args[0]).sync();
+    var commands = connect(RedisURI.create("redis-sentinel://" + sentinels + "?timeout=2s#mymaster"), args[0]).sync();
     for (int number = 1; ; number += 1) {
       var key = "written:" + number;
       try {
@@ -32,6 +35,11 @@ public class WithLettuce {
 
   static StatefulRedisConnection<String, String> connect(RedisURI uri, String readFrom) {
     var client = RedisClient.create();
+    var socket = SocketOptions.builder()
+        .connectTimeout(Duration.ofSeconds(1))
+        .tcpUserTimeout(SocketOptions.TcpUserTimeoutOptions.builder().enable().tcpUserTimeout(Duration.ofSeconds(2)).build())
+        .build();
+    client.setOptions(ClientOptions.builder().socketOptions(socket).build());
     if (readFrom.equals("unset")) return client.connect(uri);
     var connection = MasterReplica.connect(client, StringCodec.UTF8, uri);
     connection.setReadFrom(ReadFrom.valueOf(readFrom));

@@ -6,7 +6,7 @@ import org.redisson.config.Config;
 public class WithRedisson {
   public static void main(String[] args) throws InterruptedException {
     var config = new Config();
-    var servers = config.useSentinelServers().setMasterName("mymaster");
+    var servers = config.useSentinelServers().setMasterName("mymaster").setConnectTimeout(1000).setTimeout(1000).setRetryAttempts(0);
     for (String address : args) servers.addSentinelAddress("redis://" + address);
     var client = Redisson.create(config);
     for (int number = 1; ; number += 1) {

@@ -1,20 +1,28 @@
+import io.lettuce.core.ClientOptions;
 import io.lettuce.core.ReadFrom;
+import io.lettuce.core.SocketOptions;
 import java.time.Duration;
-import java.util.Set;
+import java.util.LinkedHashSet;
+import java.util.List;
 import org.springframework.dao.DataAccessException;
 import org.springframework.data.redis.connection.RedisSentinelConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.StringRedisTemplate;
 
-/** java WithSpring.java HOST:PORT... writes numbered keys, and prints the name of each one that it has read back. */
+/** java WithSpring.java READ-FROM HOST:PORT... does the same as WithLettuce.java, through Spring Data Redis. */
 public class WithSpring {
   public static void main(String[] args) throws InterruptedException {
-    var client = LettuceClientConfiguration.builder()
-        .readFrom(ReadFrom.REPLICA_PREFERRED)
-        .commandTimeout(Duration.ofSeconds(5))
+    var socket = SocketOptions.builder()
+        .connectTimeout(Duration.ofSeconds(1))
+        .tcpUserTimeout(SocketOptions.TcpUserTimeoutOptions.builder().enable().tcpUserTimeout(Duration.ofSeconds(2)).build())
         .build();
-    var factory = new LettuceConnectionFactory(new RedisSentinelConfiguration("mymaster", Set.of(args)), client);
+    var client = LettuceClientConfiguration.builder()
+        .clientOptions(ClientOptions.builder().socketOptions(socket).build())
+        .commandTimeout(Duration.ofSeconds(2));
+    if (!args[0].equals("unset")) client.readFrom(ReadFrom.valueOf(args[0]));
+    var sentinels = new LinkedHashSet<>(List.of(args).subList(1, args.length));
+    var factory = new LettuceConnectionFactory(new RedisSentinelConfiguration("mymaster", sentinels), client.build());
     factory.afterPropertiesSet();
     var values = new StringRedisTemplate(factory).opsForValue();
     for (int number = 1; ; number += 1) {

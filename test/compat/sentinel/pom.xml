@@ -16,5 +16,18 @@
       <artifactId>spring-data-redis</artifactId>
       <version>3.5.4</version>
     </dependency>
+    <!-- Lettuce's tcpUserTimeout needs the native transport. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-epoll</artifactId>
+      <version>4.1.118.Final</version>
+      <classifier>linux-x86_64</classifier>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-epoll</artifactId>
+      <version>4.1.118.Final</version>
+      <classifier>linux-aarch_64</classifier>
+    </dependency>
   </dependencies>
 </project>

@@ -80,7 +80,7 @@ export async function carriesLargeValues(lab: Lab, from: string, to: string): Pr
  * Runs `fault` under the workloads of the chaos test, and heals the network. It then checks that all keys are
  * linearizable, that the transactions are strictly serializable, and that the replicas are equal.
  */
-export async function withHistories(lab: Lab, fault: () => Promise<void>): Promise<void> {
+export async function withHistories(lab: Lab, fault: () => Promise<unknown>): Promise<void> {
   const { tls } = lab;
   const { nodes: specs, shards } = lab.cluster.file;
   const random = new Random(1n);

@@ -2,8 +2,9 @@
 import { ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
+import type { WritingProgram } from "../writing-program.ts";
 import { servesEverything, withHistories } from "./checks.ts";
-import { startClients } from "./clients.ts";
+import { startClients, startProgram, type WritingClient } from "./clients.ts";
 import { type Lab, measure, PORTS, type Scenario, until } from "./lab.ts";
 import { addressOf, sentBy, withPeers } from "./router.ts";
 
@@ -19,28 +20,51 @@ function powerOn(lab: Lab, hosts: readonly string[]): Promise<unknown> {
   return Promise.all(hosts.map((host) => lab.cluster.start(host)));
 }
 
+/** Starts clients, and turns off the host on which they all depend. */
+async function powerOffUnder(
+  lab: Lab,
+  start: (hosts: readonly string[], label: string) => WritingClient[] | Promise<WritingClient[]>,
+): Promise<{ lost: string; recovered: Promise<unknown> }> {
+  // Another node can be the master after a slow start, but that role returns to the first node.
+  const lost = "node-1";
+  const others = lab.hostsExcept(lost);
+  const clients = [
+    ...(await start([lost, ...others], "lost host first")),
+    ...(await start([...others, lost], "lost host last")),
+  ];
+  await Promise.all(clients.map((client) => client.writesAgain()));
+  await until(
+    `all clients to depend on ${lost}`,
+    async () => (await lab.leadsShard(lost)) && (await lab.sentinelMaster()) === lost,
+  );
+  await powerOff(lab, lost);
+  const recovers = async (client: WritingClient): Promise<void> => {
+    await measure(client.name, client.writesAgain());
+    client.stop();
+  };
+  return { lost, recovered: Promise.all(clients.map(recovers)) };
+}
+
 export const powerLoss: Scenario = {
   run: (lab) =>
     withHistories(lab, async () => {
-      const lost = await lab.sentinelMaster();
-      const others = lab.hostsExcept(lost);
-      const clients = [
-        ...(await startClients(lab, [lost, ...others], "lost host first")),
-        ...(await startClients(lab, [...others, lost], "lost host last")),
-      ];
-      await Promise.all(clients.map((client) => client.writesAgain()));
-      await until(
-        `all clients to depend on ${lost}`,
-        async () => (await lab.leadsShard(lost)) && (await lab.sentinelMaster()) === lost,
-      );
-      await powerOff(lab, lost);
-      await Promise.all([
-        measure("the other nodes serve everything", servesEverything(lab, others)),
-        ...clients.map((client) => measure(client.name, client.writesAgain())),
-      ]);
-      for (const client of clients) client.stop();
+      const { lost, recovered } = await powerOffUnder(lab, (hosts, label) => startClients(lab, hosts, label));
+      const served = servesEverything(lab, lab.hostsExcept(lost));
+      await Promise.all([measure("the other nodes serve everything", served), recovered]);
       await powerOn(lab, [lost]);
     }),
+};
+
+/** The variable PROGRAMS has the programs by name, in JSON. */
+export const powerLossUnderPrograms: Scenario = {
+  plaintext: true,
+  async run(lab) {
+    const programs = Object.entries(JSON.parse(process.env["PROGRAMS"] as string) as Record<string, WritingProgram>);
+    const { recovered } = await powerOffUnder(lab, (hosts, label) =>
+      programs.map(([name, program]) => startProgram(program, hosts, `${name}, ${label}`)),
+    );
+    await recovered;
+  },
 };
 
 const isServing = async (lab: Lab, host: string): Promise<boolean> =>

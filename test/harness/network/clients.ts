@@ -5,13 +5,14 @@ import { fileURLToPath } from "node:url";
 import { connect } from "@sherd/client";
 import { Cluster, Redis } from "ioredis";
 import { createSentinel } from "redis";
+import { spawnWriter, type WritingProgram } from "../writing-program.ts";
 import { type Lab, PORTS, until } from "./lab.ts";
 import { addressOf } from "./router.ts";
 
 const ROUND_INTERVAL_MS = 500;
 
 /** A client that writes in rounds, each of which has one write for each shard. */
-interface WritingClient {
+export interface WritingClient {
   readonly name: string;
   /** Resolves when a round that began after this call has succeeded, and no earlier round still hangs. */
   writesAgain(): Promise<void>;
@@ -55,6 +56,35 @@ function inPython(lab: Lab, name: string, mode: string, addresses: readonly stri
       return until(`${name} to write`, () => beganMs > nowMs);
     },
     stop: () => void child.kill(),
+  };
+}
+
+/** A series of this many keys has some in each shard. */
+const KEYS_IN_SERIES = 20;
+
+/** Starts a program, which counts as writing when a series of its numbered keys has had no failure. */
+export function startProgram(program: WritingProgram, hosts: readonly string[], name: string): WritingClient {
+  const child = spawnWriter(
+    program,
+    hosts.map((host) => ({ host: addressOf(host), ...PORTS })),
+  );
+  const written: number[] = [];
+  for (const input of [child.stdout, child.stderr]) {
+    createInterface({ input }).on("line", (line) => {
+      if (/^written:\d+$/.test(line)) written.push(Number(line.split(":")[1]));
+      else if (!line.startsWith("\t")) console.error(`[${name}] ${line}`);
+    });
+  }
+  return {
+    name,
+    writesAgain() {
+      const first = written.length;
+      return until(`${name} to write`, () => {
+        const last = written.slice(first).slice(-KEYS_IN_SERIES);
+        return last.length === KEYS_IN_SERIES && Math.max(...last) - Math.min(...last) < KEYS_IN_SERIES;
+      });
+    },
+    stop: () => void child.kill("SIGKILL"),
   };
 }
 

@@ -1,8 +1,8 @@
 import { ok } from "node:assert";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
+import { get as httpGet, type IncomingMessage } from "node:http";
+import { get as httpsGet } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { keySlot, RespConnection, RespError, type RespValue } from "@sherd/client";
@@ -20,6 +20,8 @@ export interface Scenario {
   readonly nodes?: number;
   readonly shards?: number;
   readonly flags?: readonly string[];
+  /** Turns TLS off, for programs that have no certificates. `Lab.sherd` and the history checks need TLS. */
+  readonly plaintext?: boolean;
   run(lab: Lab): Promise<void>;
 }
 
@@ -28,11 +30,16 @@ export async function until(what: string, holds: () => boolean | Promise<boolean
   await eventually(what, WAIT_MS_MAX, async () => (await holds()) || undefined);
 }
 
-/** Prints how long `work` takes from now on, in the form that `runScenario` reads. */
+/** Prints a time in the form that `runScenario` reads. */
+export function report(what: string, ms: number): void {
+  console.log(`${what}: ${(ms / 1000).toFixed(1)} s`);
+}
+
+/** Reports how long `work` takes from now on. */
 export async function measure(what: string, work: Promise<unknown>): Promise<void> {
   const startMs = performance.now();
   await work;
-  console.log(`${what}: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+  report(what, performance.now() - startMs);
 }
 
 /** A cluster with mutual TLS and the default ports, whose nodes each have a host behind a `Router`. */
@@ -43,20 +50,22 @@ export class Lab {
   readonly tls: { readonly ca: Buffer; readonly cert: Buffer; readonly key: Buffer };
   /** One hash tag for each shard, in the order of their slots. */
   readonly tags: string[] = [];
+  readonly #security: { readonly tls?: Lab["tls"] };
   readonly #connections = new Map<string, RespConnection>();
 
-  constructor(directory: string, { nodes = 3, shards = 3, flags = [] }: Scenario) {
+  constructor(directory: string, { nodes = 3, shards = 3, flags = [], plaintext = false }: Scenario) {
     this.hosts = HOSTS.slice(0, nodes);
     this.router = new Router(this.hosts);
     const read = (name: string): Buffer => readFileSync(join(directory, name));
     this.tls = { ca: read("ca.pem"), cert: read("client.pem"), key: read("client.key") };
+    this.#security = plaintext ? {} : { tls: this.tls };
     const specs = this.hosts.map((name) => ({ name, host: addressOf(name), ...PORTS }));
     this.cluster = new ProcessCluster(
       { cluster: "5".repeat(40), shards, replicas: 3, nodes: specs },
       {
         directory,
         runner: (host) => this.router.runner(host),
-        args: () => [...this.#tlsFlags("node"), "--memory-mib=1024", ...flags],
+        args: () => [...(plaintext ? ["--insecure"] : this.#tlsFlags("node")), "--memory-mib=1024", ...flags],
       },
     );
   }
@@ -64,7 +73,7 @@ export class Lab {
   async start(): Promise<void> {
     await this.cluster.startAll();
     const candidates = Array.from({ length: 100 }, (_, at) => `{${at}}`);
-    for (const ranges of await shardSlots(this.cluster.file.nodes, this.cluster.file.shards, this.tls)) {
+    for (const ranges of await shardSlots(this.cluster.file.nodes, this.cluster.file.shards, this.#security.tls)) {
       const isInShard = (slot: number): boolean => ranges.some(({ from, to }) => slot >= from && slot <= to);
       this.tags.push(candidates.find((tag) => isInShard(keySlot(Buffer.from(tag)))) as string);
     }
@@ -74,7 +83,7 @@ export class Lab {
   async call(host: string, ...command: (string | Uint8Array)[]): Promise<RespValue> {
     let connection = this.#connections.get(host);
     if (connection?.closed !== false) {
-      connection = new RespConnection({ host: addressOf(host), port: PORTS.respPort, tls: this.tls });
+      connection = new RespConnection({ host: addressOf(host), port: PORTS.respPort, ...this.#security });
       this.#connections.set(host, connection);
     }
     const reply = await connection.call(command);
@@ -83,6 +92,7 @@ export class Lab {
   }
 
   async http(host: string, path: string): Promise<{ status: number | undefined; body: string }> {
+    const get = this.#security.tls === undefined ? httpGet : httpsGet;
     const request = get({ host: addressOf(host), port: PORTS.httpPort, path, ...this.tls });
     const [response] = (await once(request, "response")) as [IncomingMessage];
     return { status: response.statusCode, body: await text(response) };

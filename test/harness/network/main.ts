@@ -1,10 +1,23 @@
 /** `main.ts SCENARIO DIRECTORY` runs one scenario for `runScenario`. The directory has the certificates. */
 
-import { cutOffNode, operatorFirewall, powerLoss, shardDown } from "./client-scenarios.ts";
+import { cutOffNode, operatorFirewall, powerLoss, powerLossUnderPrograms, shardDown } from "./client-scenarios.ts";
 import { Lab, type Scenario } from "./lab.ts";
 import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
+import { distantNode, droppedLargePackets, lostPackets } from "./poor-link-scenarios.ts";
 
-const SCENARIOS = { closedPeerPort, brokenLink, flappingNode, powerLoss, cutOffNode, shardDown, operatorFirewall };
+const SCENARIOS = {
+  closedPeerPort,
+  brokenLink,
+  flappingNode,
+  powerLoss,
+  powerLossUnderPrograms,
+  cutOffNode,
+  shardDown,
+  operatorFirewall,
+  lostPackets,
+  droppedLargePackets,
+  distantNode,
+};
 export type ScenarioName = keyof typeof SCENARIOS;
 
 /** The program must end itself, because `unshare` ignores SIGTERM. */

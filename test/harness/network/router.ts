@@ -54,7 +54,8 @@ export class Router {
 
   /** Returns the command that runs a program on a host. */
   runner(host: string): string[] {
-    return ["nsenter", `--net=/run/netns/${host}`, "--"];
+    // Linux shares the CPU between sessions, so a busy client cannot starve a node that has its own.
+    return ["setsid", "nsenter", `--net=/run/netns/${host}`, "--"];
   }
 
   /** Silently drops the matching packets that arrive from the hosts, until `heal` is called. */

@@ -1,4 +1,4 @@
-// Writes numbered keys with go-redis through the sentinels in its arguments, and prints the name of each acknowledged one.
+// client sentinel|cluster HOST:PORT... writes numbered keys with go-redis, and prints the name of each acknowledged one.
 package main
 
 import (
@@ -10,8 +10,21 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+func connect(mode string, addresses []string) redis.Cmdable {
+	if mode == "cluster" {
+		return redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: addresses, ClusterStateReloadInterval: time.Second,
+			DialTimeout: time.Second, DialerRetries: 1, ReadTimeout: 2 * time.Second,
+		})
+	}
+	return redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: "mymaster", SentinelAddrs: addresses,
+		DialTimeout: time.Second, DialerRetries: 1, ReadTimeout: 2 * time.Second, MaxRetries: -1,
+	})
+}
+
 func main() {
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: os.Args[1:]})
+	client := connect(os.Args[1], os.Args[2:])
 	for number := 1; ; number++ {
 		key := fmt.Sprintf("written:%d", number)
 		if err := client.Set(context.Background(), key, 1, 0).Err(); err != nil {

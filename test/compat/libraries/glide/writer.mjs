@@ -7,10 +7,10 @@ const addresses = process.argv
   .slice(2)
   .map((address) => address.split(":"))
   .map(([host, port]) => ({ host, port: Number(port) }));
-const options = { addresses, requestTimeout: 5_000, advancedConfiguration: { connectionTimeout: 20_000 } };
+const options = { addresses, requestTimeout: 1_000, advancedConfiguration: { connectionTimeout: 1_000 } };
 // The standalone client is no alternative, because every node calls itself a primary.
 await rejects(glide.GlideClient.createClient(options), /primary/i);
-const client = await glide.GlideClusterClient.createClient(options);
+const client = await glide.GlideClusterClient.createClient({ ...options, periodicChecks: { duration_in_sec: 1 } });
 for (let number = 1; ; number += 1) {
   await client.set(`written:${number}`, "1").then(
     () => console.log(`written:${number}`),

@@ -20,5 +20,18 @@
       <artifactId>spring-session-data-redis</artifactId>
       <version>4.2.0</version>
     </dependency>
+    <!-- Lettuce's tcpUserTimeout needs the native transport. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-epoll</artifactId>
+      <version>4.2.17.Final</version>
+      <classifier>linux-x86_64</classifier>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-native-epoll</artifactId>
+      <version>4.2.17.Final</version>
+      <classifier>linux-aarch_64</classifier>
+    </dependency>
   </dependencies>
 </project>
