@@ -17,6 +17,7 @@ import { LuaRuntimes } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
 import { type ClusterMap, type NodeInfo, OUTDATED, SavedMap } from "../core/replication/cluster/index.ts";
+import { laneOf } from "../core/replication/messages/index.ts";
 import { EventLog } from "../core/service/event-log/index.ts";
 import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
@@ -234,7 +235,7 @@ async function openNodeOn(
   const identity = { nodeId, clusterId, directoryId, bootCounter, name, addresses };
   const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
   membershipMarker.onMap(parts.map);
-  const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels };
+  const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels, laneOf };
   const peers = openPeers(envOf("peer", env), parts.network, parts.disk, options, events);
   parts.cleanup.add("the peer connections", () => peers.close());
   const applyMarker = new FileApplyMarker(config.dataDirectory, env);
@@ -310,6 +311,8 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#components?.logEvents.onSlowWrite(runningMs);
   readonly onFlushNeeded: LogHandler["onFlushNeeded"] = (groups) => this.#components?.logEvents.onFlushNeeded(groups);
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
+  readonly onFragment: Required<PeersHandler>["onFragment"] = (from, bytes) =>
+    this.#components?.peerEvents.onFragment(from, bytes);
   readonly onUp: PeersHandler["onUp"] = (peer) => this.#components?.peerEvents.onUp(peer);
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#components?.peerEvents.onDown(peer, gone);
   readonly onAddresses = (info: NodeInfo): void => this.#components?.peerEvents.onAddresses(info);

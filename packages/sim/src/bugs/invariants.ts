@@ -22,6 +22,7 @@ export const INVARIANTS = [
   "a node with a faulty disk does not lead",
   "a node with poor links does not lead",
   "only a node with worse links than the others gives way",
+  "a full link causes no election",
   "a notification reports a write",
   "a read waits until the leadership is confirmed",
   "a recovery loses only what no survivor has",

@@ -1,5 +1,6 @@
 import { DiskMonitor, LinkRecord, NetworkMonitor, ProcessStalls } from "sherd/core/node";
 import { LeaderHints } from "sherd/core/replication/leadership";
+import { SendQueue, SendWindow } from "sherd/core/transport";
 import { POOR_LINKS } from "../poor-links/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -64,5 +65,22 @@ export const networkHealthBugs: readonly Bug[] = withProfile(POOR_LINKS, [
     what: "a distant node does not take over even if no other node is eligible",
     make: () => patched(DiskMonitor, () => ({ isFallback: () => false })),
     breaks: "a shard with a healthy quorum serves in bounded time",
+  },
+  {
+    name: "heartbeats-behind-bulk-data",
+    what: "all messages of a full link wait in one lane",
+    make: () =>
+      patched(SendQueue, ({ push }) => ({
+        push(stream, _lane, ...rest) {
+          return push.call(this, stream, 1, ...rest);
+        },
+      })),
+    breaks: "a full link causes no election",
+  },
+  {
+    name: "no-send-window",
+    what: "a link writes all that its socket accepts, where no heartbeat can overtake it",
+    make: () => patched(SendWindow, () => ({ freeBytes: () => Number.POSITIVE_INFINITY })),
+    breaks: "a full link causes no election",
   },
 ]);

@@ -24,6 +24,7 @@ import {
   type RecordedLevels,
   SavedMap,
 } from "sherd/core/replication/cluster";
+import { laneOf } from "sherd/core/replication/messages";
 import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
 import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
@@ -200,7 +201,7 @@ export class Boot {
     const identity = { ...self, nodeId: self.id, clusterId: plan.clusterId, directoryId: self.directory };
     const savedMap = new SavedMap(disk);
     const map = savedMap.startFrom(plan);
-    const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels }, events);
+    const peers = openPeers(env, bound, disk, { self: identity, map, seeds, levels, laneOf }, events);
     const faulty = faultyLinks(peers, network, world, random.stream("messages"), run);
     const links = observeLinks(faulty, process, world.coverage, watcher);
     openNode(
@@ -358,6 +359,9 @@ class LateEvents implements LogHandler, PeersHandler {
   };
 
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
+
+  readonly onFragment: Required<PeersHandler>["onFragment"] = (from, bytes) =>
+    this.#components?.peerEvents.onFragment(from, bytes);
 
   readonly onUp: PeersHandler["onUp"] = (peer) => {
     this.#tell(`link to ${this.#name(peer)} up`);

@@ -297,6 +297,8 @@ export function observeLinks(
       links.writeQueued();
     },
     queuedBytes: (node) => links.queuedBytes(node),
+    sendMark: (node) => links.sendMark?.(node) ?? 0,
+    hasSent: (node, mark) => links.hasSent?.(node, mark) ?? true,
     isUp: (node) => links.isUp(node),
     healthOf: (node) => links.healthOf?.(node),
     peersWithMoreLinks: () => links.peersWithMoreLinks?.() ?? [],

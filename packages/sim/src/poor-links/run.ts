@@ -3,6 +3,8 @@ import { Cluster } from "../cluster.ts";
 import { Load } from "../faulty-disks/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import { Recovery } from "../recovery.ts";
+import type { Program } from "../transactions/index.ts";
+import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
 export const POOR_LINKS = "poor-links";
@@ -20,6 +22,7 @@ export const SITUATIONS = [
   "a node drops large packets",
   "all links lose packets",
   "all processes stall",
+  "all links are full",
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
@@ -27,6 +30,7 @@ const KIB = 1024;
 const ONE_WAY_MS = 30;
 const GIVES_WAY = "a node with poor links does not lead";
 const BLAMELESS = "only a node with worse links than the others gives way";
+const KEEPS_LEADERS = "a full link causes no election";
 const SERVES = "a shard with a healthy quorum serves in bounded time";
 
 interface Options {
@@ -150,7 +154,36 @@ class Run {
       this.#runFor(40_000);
     },
     "all processes stall": () => this.#stall(this.#cluster.hosts),
+    "all links are full": (victim) => this.#fillLinks(victim),
   };
+
+  /** The clients of one node keep as much in flight as a link carries in several election timeouts. */
+  #fillLinks(host: SimHost): void {
+    const { network, hosts, elections } = this.#cluster;
+    for (const path of pathsAmong(hosts)) network.slow(...path, 0, 600);
+    const electionsBefore = elections.length;
+    const untilMs = this.#world.nowMs + 12_000;
+    let written = 0;
+    const writers = Array.from({ length: 24 }, (_, at) => {
+      function* next(): Program {
+        if ((yield { commands: [["set", `bulk:${at}`, "x".repeat(100 * KIB)]] })?.[0]?.reply === "OK") written += 1;
+      }
+      const runner = new ProgramRunner(
+        this.#world,
+        { name: `bulk writer ${at}`, setup: [["select", "0"]], next },
+        () => [host],
+      );
+      const repeat = (): void => this.#world.after(1, () => this.#world.nowMs >= untilMs || runner.run(repeat));
+      repeat();
+      return runner;
+    });
+    if (this.#runFor(untilMs - this.#world.nowMs, () => elections.length > electionsBefore))
+      throw new Violation(KEEPS_LEADERS, `a leader was elected after ${written} large writes`);
+    if (written < writers.length) throw new Violation(SERVES, `only ${written} large writes have succeeded`);
+    this.#heal();
+    awaitRunners(this.#world, writers);
+    for (const writer of writers) writer.disconnect();
+  }
 
   /** A node that stays behind in all groups cannot lead anyway, so it needs no `finding`. */
   #checkGivesWay(victim: SimHost, finding: string | undefined, withinMs: number): void {

@@ -244,6 +244,8 @@ const FIRST_LEVELS = {
   // Level 6: links
   /** Nodes that support this level tell each other their routes and round trips, and relay each other's connections. */
   relaysConnections: 6,
+  /** Nodes that support this level acknowledge bytes and fragment messages, so that small ones overtake bulk data. */
+  interleavesMessages: 6,
   /** Nodes send link reports, and one whose links to a quorum are unstable or slow gives up its leaderships. */
   reportsLinkHealth: 6,
 } as const;

@@ -3,14 +3,14 @@ import type { NodeId } from "../base/index.ts";
 /**
  * Best-effort messaging between nodes, addressed by node id. Messages may be lost and, across a reconnection, arrive
  * late or out of order, but they are never truncated or altered. `transport/` implements this on byte streams. The
- * simulator may replace it to reorder and drop messages.
+ * simulator may replace it to reorder and drop messages. A full link keeps the order only within a lane (`laneOf`).
  */
 export interface PeerLinks {
   /**
    * Queues a copy of the message, so the caller may reuse the buffer at once. Drops the message if the link is down or
    * its queue is full. `to` must not be this node.
-   * - `queuedBytesMax` is a lower queue limit, for messages that may be lost but must not delay others. It applies only
-   *   if the queue is not empty.
+   * - `queuedBytesMax` is a lower queue limit, for messages that may be lost but must not delay others. It counts what
+   *   the message cannot overtake, and applies only if there is any.
    * - With `isImmutable`, the caller promises never to modify the bytes, so they need not be copied.
    */
   send(to: NodeId, message: Uint8Array, queuedBytesMax?: number, isImmutable?: boolean): void;
@@ -27,6 +27,10 @@ export interface PeerLinks {
   sendBusy?(message: Uint8Array, isBlocked: boolean): void;
   /** The bytes for the node that the network has not yet accepted, including those queued since `writeQueued`. */
   queuedBytes(to: NodeId): number;
+  /** Returns a mark for `hasSent`, which stands for all messages that have been queued for the node so far. */
+  sendMark?(to: NodeId): number;
+  /** True if those messages no longer wait for room on the link, because they are on their way or were dropped. */
+  hasSent?(to: NodeId, mark: number): boolean;
   /** The total number of messages for the node that were dropped because the queue was full. It is only reported. */
   droppedMessages?(to: NodeId): number;
   /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */
@@ -61,6 +65,8 @@ export interface PeerLinksHandler {
    * may arrive shortly before `onUp`, even after an `onDown`, because the two directions open separately.
    */
   onMessage(from: NodeId, message: Uint8Array): void;
+  /** This many bytes of a message have arrived, which is not complete yet. */
+  onFragment?(from: NodeId, bytes: number): void;
   /** The link is usable in both directions. A peer that restarted is reported down before it is reported up again. */
   onUp(node: NodeId): void;
   /**

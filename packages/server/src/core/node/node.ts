@@ -251,7 +251,7 @@ export class Node implements NodeApi {
     const { limitsDataSize } = clusterRules(this.components);
     if (!limitsDataSize && (maxDataSize !== 0 || maxmemoryPolicy !== "noeviction")) return complete(CANNOT_LIMIT);
     mapChanges.changeSettings(limitsDataSize ? settings : others, (reply) => {
-      // Send the new map to all nodes before the client gets its reply. A link keeps its messages in order, so a
+      // Send the new map to all nodes before the client gets its reply. No message overtakes a map, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
       complete(reply);

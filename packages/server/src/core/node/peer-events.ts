@@ -78,6 +78,11 @@ export class PeerEvents implements PeerLinksHandler {
     this.#receive(from, bytes);
   }
 
+  /** A link is loaded long before a large message is complete. */
+  onFragment(from: NodeId, bytes: number): void {
+    this.#deps.networkMonitor.countBytes(from, bytes);
+  }
+
   #receive(from: NodeId, bytes: Uint8Array): void {
     const message = this.#decode(from, bytes);
     // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.

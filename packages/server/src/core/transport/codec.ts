@@ -49,6 +49,8 @@ export const FRAME_JOIN_REPLY = 8;
 export const FRAME_BUSY = 9;
 export const FRAME_ROUTES = 10;
 export const FRAME_RELAY_REQUEST = 11;
+export const FRAME_FRAGMENT = 12;
+export const FRAME_ACK = 13;
 
 /** The first frame that each side of a connection sends. */
 export interface Hello {

@@ -29,7 +29,7 @@ export interface FrameSink {
 }
 
 /**
- * The send queue for one peer. `push` appends messages to the current frame, and `writeTo` writes the frames to the
+ * The frames for one peer. `push` appends messages to the current frame, and `writeTo` writes the frames to the
  * connection. A message is copied at most once. If the connection accepts the whole frame at once, the buffer is
  * reused, so a link that keeps up allocates no buffers.
  */
@@ -126,6 +126,17 @@ export class FrameQueue {
     for (const part of parts) this.#enqueue(part);
   }
 
+  /** Queues a complete frame behind all messages. */
+  pushFrame(frame: Uint8Array): void {
+    if (this.#current.length > FIRST_MESSAGE_OFFSET) this.#completeCurrentFrame();
+    this.#enqueue(frame);
+  }
+
+  /** Queues a complete frame ahead of the current one, whose buffer therefore stays in use. */
+  pushUnorderedFrame(frame: Uint8Array): void {
+    this.#enqueue(frame);
+  }
+
   /** Writes until the queue is empty or the stream applies backpressure. */
   writeTo(stream: FrameSink): void {
     while (this.#queued.length > 0) {
@@ -177,7 +188,7 @@ export class FrameQueue {
   }
 }
 
-function lengthOf(message: Uint8Array | readonly Uint8Array[]): number {
+export function lengthOf(message: Uint8Array | readonly Uint8Array[]): number {
   return message instanceof Uint8Array ? message.length : message.reduce((sum, part) => sum + part.length, 0);
 }
 

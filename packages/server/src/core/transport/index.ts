@@ -7,7 +7,8 @@
  * stream that the node with the lower id has dialed carries the messages of both nodes.
  *
  * A message, such as a Raft append, takes this path:
- * 1. `peers.ts` adds it to the link's send queue (`frame-queue.ts`).
+ * 1. `peers.ts` adds it to the link's send queue (`send-queue.ts`). On a full link it waits there in a *lane*, such as
+ *    that of its group's appends, and the messages of other lanes may overtake it.
  * 2. The event loop has the queue written to the stream, usually as one checksummed frame with all its messages.
  * 3. On the other node, `frame-reader.ts` splits the bytes into frames and messages, and `peers.ts` delivers each
  *    message.
@@ -40,4 +41,6 @@ export { Link } from "./link.ts";
 export { PEERS_FILE } from "./peer-registry.ts";
 export { openPeers } from "./peers.ts";
 export { RouteTable } from "./route-table.ts";
+export { SendQueue } from "./send-queue.ts";
+export { SendWindow } from "./send-window.ts";
 export type { Peers, PeersHandler } from "./types.ts";

@@ -24,6 +24,8 @@ export class LinkTable {
   readonly #links = new Map<NodeId, Link>();
   /** The other nodes in the cluster map. The set is empty while this node has no map. */
   #members: ReadonlySet<NodeId> = new Set();
+  /** The links that have been given messages since the last `writeQueued`. */
+  #dirty: Link[] = [];
   readonly routes: RouteTable = new RouteTable(this.#links, (node) => this.isMember(node));
 
   constructor(deps: LinkTableDependencies) {
@@ -43,6 +45,20 @@ export class LinkTable {
   /** A node that has no cluster map yet treats every known node as a member. */
   isMember(node: NodeId): boolean {
     return this.#members.has(node) || (this.#members.size === 0 && this.#deps.registry.nodes.has(node));
+  }
+
+  markDirty(link: Link): void {
+    if (link.dirty) return;
+    link.dirty = true;
+    this.#dirty.push(link);
+  }
+
+  writeQueued(): void {
+    for (const link of this.#dirty) {
+      link.dirty = false;
+      link.writeQueued();
+    }
+    if (this.#dirty.length > 0) this.#dirty = [];
   }
 
   get(node: NodeId): Link | undefined {
@@ -66,6 +82,7 @@ export class LinkTable {
 
   clear(): void {
     this.#links.clear();
+    this.#dirty = [];
   }
 
   /** Creates a link to every member, and reconnects to those of which the map has newer information. */
@@ -86,6 +103,7 @@ export class LinkTable {
     for (const link of this.#links.values()) {
       link.logDropped(warnings, nowMs, registry.get(link.node)?.name);
       link.tolerateBlockedPeer();
+      link.queue.window.expireAcks();
       link.sendGossipAndPing(registry, nowMs);
       this.#probeDirectPath(link, nowMs);
       if (link.needsRelay) this.#dialThroughRelay(link);

@@ -2,11 +2,11 @@ import { assert, type NodeId, type RateLimitedLog, rulesAt } from "../base/index
 import type { CloseReason, Env, LinkHealth, PeerLinksHandler } from "../env/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import { DirectProbe } from "./direct-probe.ts";
-import { FrameQueue } from "./frame-queue.ts";
 import { PEER_PING_MS } from "./limits.ts";
 import { LinkQuality } from "./link-quality.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
 import { isRelay, type Route } from "./relay-codec.ts";
+import { SendQueue } from "./send-queue.ts";
 import type { DialTarget, PeerAddress, PeerStream } from "./stream.ts";
 
 const PEER_REDIAL_MS_MIN = 50;
@@ -52,7 +52,7 @@ export class Backoff {
  */
 export class Link {
   readonly node: NodeId;
-  readonly queue: FrameQueue;
+  readonly queue: SendQueue;
   readonly backoff: Backoff;
   readonly quality: LinkQuality = new LinkQuality();
   /** True if a relay reached the peer when the last direct dial began. A failure then lies with the path, not the peer. */
@@ -96,7 +96,7 @@ export class Link {
   constructor(env: Env, self: NodeId, node: NodeId) {
     this.node = node;
     this.#isMessageStreamOutgoing = self < node;
-    this.queue = new FrameQueue(env);
+    this.queue = new SendQueue(env);
     this.backoff = new Backoff(env);
   }
 
@@ -114,6 +114,28 @@ export class Link {
   get controlStream(): PeerStream | undefined {
     const stream = this.#isMessageStreamOutgoing ? this.incoming : this.outgoing;
     return stream?.peer === undefined ? undefined : stream;
+  }
+
+  /** Writes what the message stream can take now, with an acknowledgement if one is due. */
+  writeQueued(): void {
+    const stream = this.messageStream;
+    if (stream === undefined || stream.hasBackpressure) return;
+    const bytes = stream.takeBytesToAcknowledge();
+    if (bytes > 0) this.queue.acknowledge(bytes);
+    this.queue.writeTo(stream);
+  }
+
+  /** Returns true if messages have waited for this acknowledgement. */
+  onAck(bytes: number): boolean {
+    this.queue.onAck(bytes);
+    if (this.queue.bytes === 0) return false;
+    this.writeQueued();
+    return true;
+  }
+
+  onRoundTrip(ms: number): void {
+    this.quality.onRoundTrip(ms);
+    this.queue.window.onRoundTrip(this.quality.roundTripMs ?? ms);
   }
 
   /** See `PeerLinks.sendBusy`. */

@@ -20,6 +20,7 @@ import { Relay } from "./relay.ts";
 import type { RelayRequest, Routes } from "./relay-codec.ts";
 import { dialThroughRelay } from "./relayed-connection.ts";
 import { Seeds } from "./seeds.ts";
+import { ONLY_LANE } from "./send-queue.ts";
 import { type DialTarget, type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
 
@@ -59,10 +60,9 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #links: LinkTable;
   readonly #relay: Relay;
   readonly #newestLevel: Level;
+  readonly #laneOf: (message: Uint8Array) => number;
   /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
-  /** The links that have been given messages since the last `writeQueued`. */
-  #dirty: Link[] = [];
   /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
   #closed = false;
@@ -80,6 +80,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#seeds = new Seeds(env, options.seeds);
     this.#relay = new Relay(network);
     this.#newestLevel = options.levels.newest;
+    this.#laneOf = options.laneOf ?? (() => ONLY_LANE);
     this.#warnings = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
     this.#validator = new HandshakeValidator(
@@ -112,13 +113,10 @@ class PeerNetwork implements Peers, StreamOwner {
     assert(to !== this.#self.nodeId, "a node sends nothing to itself over the network");
     const link = this.#links.get(to);
     if (link?.carriesMessages() !== true) return;
-    if (!link.queue.push(message, queuedBytesMax, isImmutable)) {
-      link.droppedMessages += 1;
-      return;
-    }
-    if (link.dirty) return;
-    link.dirty = true;
-    this.#dirty.push(link);
+    const lane = this.#laneOf(message instanceof Uint8Array ? message : (message[0] as Uint8Array));
+    const stream = link.messageStream as PeerStream;
+    if (link.queue.push(stream, lane, message, queuedBytesMax, isImmutable)) this.#links.markDirty(link);
+    else link.droppedMessages += 1;
   }
 
   sendBusy(message: Uint8Array, isBlocked: boolean): void {
@@ -134,16 +132,15 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   writeQueued(): void {
-    for (const link of this.#dirty) {
-      link.dirty = false;
-      this.#writeQueued(link);
-    }
-    if (this.#dirty.length > 0) this.#dirty = [];
+    this.#links.writeQueued();
   }
 
-  #writeQueued(link: Link): void {
-    const { messageStream } = link;
-    if (messageStream !== undefined && !messageStream.hasBackpressure) link.queue.writeTo(messageStream);
+  sendMark(to: NodeId): number {
+    return this.#links.get(to)?.queue.mark ?? 0;
+  }
+
+  hasSent(to: NodeId, mark: number): boolean {
+    return this.#links.get(to)?.queue.hasSent(mark) ?? true;
   }
 
   isUp(node: NodeId): boolean {
@@ -180,7 +177,6 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#streams.clear();
     this.#links.clear();
     this.#relay.close();
-    this.#dirty = [];
     this.#registry.save();
   }
 
@@ -269,7 +265,9 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#onLearned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
-    stream.exchangesRoutes = rulesAt(Math.min(this.#newestLevel, stream.peerLevel)).relaysConnections;
+    const rules = rulesAt(Math.min(this.#newestLevel, stream.peerLevel));
+    stream.exchangesRoutes = rules.relaysConnections;
+    stream.interleaves = rules.interleavesMessages;
     if (stream.target === undefined) this.#acceptIncoming(stream, hello);
     else if (stream.target.expected === sender.id) this.#acceptOutgoing(stream, sender);
     else this.#onReachedOtherNode(stream, stream.target, sender);
@@ -407,7 +405,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** A ping on the message stream waits behind messages, so only the control stream measures the network. */
   onRoundTrip(stream: PeerStream, ms: number): void {
     const link = this.#links.get((stream.peer as NodeInfo).id);
-    if (link?.controlStream === stream) link.quality.onRoundTrip(ms);
+    if (link?.controlStream === stream) link.onRoundTrip(ms);
   }
 
   onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {
@@ -418,11 +416,24 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#handler.onMessage((stream.peer as NodeInfo).id, message);
   }
 
+  onFragment(stream: PeerStream, bytes: number): void {
+    this.#handler.onFragment?.((stream.peer as NodeInfo).id, bytes);
+  }
+
+  onAckDue(stream: PeerStream): void {
+    this.#links.get((stream.peer as NodeInfo).id)?.writeQueued();
+  }
+
+  onAck(stream: PeerStream, bytes: number): void {
+    const link = this.#links.get((stream.peer as NodeInfo).id);
+    if (link?.messageStream === stream && link.onAck(bytes)) this.#env.requestIteration();
+  }
+
   onDrain(stream: PeerStream): void {
     const link = stream.peer === undefined ? undefined : this.#links.get(stream.peer.id);
     if (link?.messageStream !== stream) return link?.resendBusyEnd();
     link.queue.drained();
-    this.#writeQueued(link);
+    link.writeQueued();
     // Large messages and replies wait outside the queue until it has room.
     this.#env.requestIteration();
   }

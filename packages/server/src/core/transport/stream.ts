@@ -11,7 +11,9 @@ import {
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import type { JoinReply, JoinRequest, NodeInfo } from "../replication/cluster/index.ts";
 import {
+  FRAME_ACK,
   FRAME_BUSY,
+  FRAME_FRAGMENT,
   FRAME_GOSSIP,
   FRAME_HELLO,
   FRAME_JOIN_REPLY,
@@ -38,11 +40,13 @@ import {
   writePreamble,
   writeRefusal,
 } from "./codec.ts";
+import { FRAGMENT_HEADER_BYTES, FragmentAssembler } from "./fragments.ts";
 import { FrameReader, forEachMessage } from "./frame-reader.ts";
 import { beginFrame, endFrame } from "./frames.ts";
 import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
 import { PEER_BUSY_GAP_MS, PEER_BUSY_SILENCE_MS, PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 import { type RelayRequest, type Routes, readRelayRequest, readRoutes, writeRoutes } from "./relay-codec.ts";
+import { ACK_BYTES } from "./send-window.ts";
 
 const KIB = 1024;
 
@@ -89,6 +93,11 @@ export interface StreamOwner {
   onRoundTrip?(stream: PeerStream, ms: number): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
+  onFragment?(stream: PeerStream, bytes: number): void;
+  /** The peer has received this many more bytes of messages. */
+  onAck?(stream: PeerStream, bytes: number): void;
+  /** The owner must call `takeBytesToAcknowledge` as soon as it can write. */
+  onAckDue?(stream: PeerStream): void;
   onDrain(stream: PeerStream): void;
   /** The peer closed the stream, or the connection could not be established. */
   onEnd(stream: PeerStream, reason: CloseReason): void;
@@ -124,11 +133,15 @@ export class PeerStream implements ConnectionHandler {
   blockedNotices = 0;
   /** True if both nodes support the rule `relaysConnections`. */
   exchangesRoutes = false;
+  /** True if both nodes support the rule `interleavesMessages`. */
+  interleaves = false;
   peerRoutes: Routes | undefined;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
   readonly #reader: FrameReader;
+  readonly #fragments: FragmentAssembler = new FragmentAssembler();
+  #unacknowledgedBytes = 0;
   #connection: Connection | undefined;
   /** Receives the connection's events after `handOver`. */
   #successor: OpenConnectionHandler | undefined;
@@ -225,6 +238,13 @@ export class PeerStream implements ConnectionHandler {
     this.#receivedMessages = false;
     this.#sentMessages = false;
     return needsPing;
+  }
+
+  /** Returns 0 if no acknowledgement is due. */
+  takeBytesToAcknowledge(): number {
+    const bytes = this.#unacknowledgedBytes < ACK_BYTES ? 0 : Math.min(this.#unacknowledgedBytes, 0xffff_ffff);
+    this.#unacknowledgedBytes -= bytes;
+    return bytes;
   }
 
   // --- writing
@@ -353,6 +373,7 @@ export class PeerStream implements ConnectionHandler {
       if (!(error instanceof MalformedPeerBytes)) throw error;
       this.#closeAsBroken("SHERD_PEER_FRAME", `${error.message}.`);
     }
+    if (this.#unacknowledgedBytes >= ACK_BYTES && !this.closed) this.#owner.onAckDue?.(this);
   }
 
   #checkPreamble(): boolean {
@@ -387,6 +408,7 @@ export class PeerStream implements ConnectionHandler {
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {
       this.#receivedMessages = true;
+      if (this.interleaves) this.#unacknowledgedBytes += body.length - 1;
       forEachMessage(body, this.#onMessage);
       return !this.closed;
     }
@@ -418,6 +440,13 @@ export class PeerStream implements ConnectionHandler {
   #handleControlFrame(kind: number, rest: Uint8Array): void {
     if (kind === FRAME_GOSSIP) {
       this.#owner.onGossip(this, readGossip(rest));
+    } else if (kind === FRAME_FRAGMENT && this.interleaves) {
+      const message = this.#fragments.add(rest);
+      this.#unacknowledgedBytes += rest.length - FRAGMENT_HEADER_BYTES;
+      if (message === undefined) this.#owner.onFragment?.(this, rest.length);
+      else this.#owner.onMessage(this, message);
+    } else if (kind === FRAME_ACK && this.interleaves && rest.length === 4) {
+      this.#owner.onAck?.(this, u32At(rest, 0));
     } else if (kind === FRAME_BUSY && rest.length > 1) {
       this.blockedNotices = rest[0] === 0 ? 0 : this.blockedNotices + 1;
       this.#owner.onMessage(this, rest.subarray(1));

@@ -35,6 +35,8 @@ export interface PeersOptions {
   readonly seeds: readonly string[];
   /** Determines the format level that peers must support. It is raised when a peer requires a higher level. */
   readonly levels: DirectoryLevels;
+  /** Returns the lane of a message, or of its first part. By default, all messages share one lane. */
+  readonly laneOf?: (message: Uint8Array) => number;
 }
 
 /** Access to the data directory, used only for the file `peers`. */

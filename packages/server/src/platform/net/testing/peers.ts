@@ -86,7 +86,13 @@ export class RealNode {
       name,
       addresses,
     };
-    const env = { checksum: crc32, random32: () => 7, log: () => {}, requestIteration: () => {} } as unknown as Env;
+    const env = {
+      checksum: crc32,
+      monotonicMs: () => performance.now(),
+      random32: () => 7,
+      log: () => {},
+      requestIteration: () => {},
+    } as unknown as Env;
     const disk = { readFile: () => undefined, writeFile: () => undefined };
     this.peers = openPeers(
       env,
