@@ -1,7 +1,7 @@
 import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { ARCHIVE, ARCHIVE_UPGRADE, playArchive } from "./archive/index.ts";
-import { BROKEN_LINKS, playBrokenLinks } from "./broken-links/index.ts";
+import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
 import {
   checkAborts,
   checkFaultFreeLiveness,
@@ -126,7 +126,8 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
-    if (options.profile === BROKEN_LINKS) return runScripted(options, playBrokenLinks);
+    if (options.profile === BROKEN_LINKS || options.profile === SPARSE_LINKS)
+      return runScripted(options, playBrokenLinks);
     if (options.profile === POOR_LINKS) return runScripted(options, playPoorLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);

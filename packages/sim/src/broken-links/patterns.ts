@@ -28,6 +28,20 @@ export function patternOf(nodes: number, number: number, random: Random): Broken
     .map((path) => ({ kind: random.pick(["dials", "packets"] as const), ...path }));
 }
 
+export const SPARSE_NODES = 5;
+
+/** Draws one of the rare patterns in which every node has a link and a quorum is connected, but no node reaches all. */
+export function sparsePattern(random: Random): BrokenPath[] {
+  const nodes = indexesOf(SPARSE_NODES);
+  for (;;) {
+    const pattern = patternOf(SPARSE_NODES, 0, random);
+    const areLinked = reachability(SPARSE_NODES, pattern);
+    const peers = nodes.map((one) => nodes.filter((other) => other !== one && areLinked(one, other)));
+    const hasQuorum = peers.some((own) => own.some((one) => own.some((other) => one < other && areLinked(one, other))));
+    if (hasQuorum && peers.every(({ length }) => length > 0 && length < SPARSE_NODES - 1)) return pattern;
+  }
+}
+
 /** Says which nodes must have a link under a pattern. */
 export function reachability(nodes: number, pattern: readonly BrokenPath[]): (one: number, other: number) => boolean {
   const dials = (dialer: number, target: number): boolean =>

@@ -5,9 +5,17 @@ import { Load } from "../faulty-disks/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import { Recovery } from "../recovery.ts";
 import { Violation, type World } from "../world/index.ts";
-import { type BrokenPath, PATTERNS_OF_THREE, patternOf, reachability } from "./patterns.ts";
+import {
+  type BrokenPath,
+  PATTERNS_OF_THREE,
+  patternOf,
+  reachability,
+  SPARSE_NODES,
+  sparsePattern,
+} from "./patterns.ts";
 
 export const BROKEN_LINKS = "broken-links";
+export const SPARSE_LINKS = "sparse-links";
 const SERVED = "a node that reaches a quorum within one relay serves requests";
 
 const KIB = 1024;
@@ -20,6 +28,7 @@ const DIRECT_MS_MAX = 75_000;
 
 interface Options {
   readonly seed: bigint;
+  readonly profile?: string | undefined;
   readonly nodes: number;
   readonly shards: number;
   readonly sabotage?: Sabotage;
@@ -32,7 +41,9 @@ export function playBrokenLinks(world: World, options: Options): number {
     transports.push(own);
     return options.sabotage?.links?.(own, at) ?? own;
   };
-  const cluster = newCluster(world, { ...options, sabotage: { ...options.sabotage, links } });
+  const isSparse = options.profile === SPARSE_LINKS;
+  const nodes = isSparse ? SPARSE_NODES : options.nodes;
+  const cluster = newCluster(world, { ...options, nodes, sabotage: { ...options.sabotage, links } });
   const { hosts, network } = cluster;
   cluster.start();
   world.run(world.nowMs + 3_000);
@@ -40,7 +51,8 @@ export function playBrokenLinks(world: World, options: Options): number {
   world.run(world.nowMs + 1_000);
 
   const number = Number(options.seed % BigInt(2 * PATTERNS_OF_THREE));
-  const pattern = patternOf(hosts.length, number, world.random.stream(BROKEN_LINKS));
+  const random = world.random.stream(BROKEN_LINKS);
+  const pattern = isSparse ? sparsePattern(random) : patternOf(hosts.length, number, random);
   for (const path of pattern) {
     const [from, to] = [hosts[path.from] as SimHost, hosts[path.to] as SimHost];
     world.trace.event(`the ${path.kind} from ${from.name} to ${to.name} are dropped`);
@@ -66,18 +78,11 @@ export function playBrokenLinks(world: World, options: Options): number {
   return loads.reduce((sum, { timings }) => sum + timings.length, 0);
 }
 
-/**
- * True if some set of nodes that all reach each other has this node and a quorum of every group. A group has only one
- * leader, so one of its members must also reach every node of this part of the cluster. With three nodes, one always does.
- */
+/** True if some set of nodes that all reach each other has this node and a quorum of every group. */
 function mustServe({ hosts }: Cluster, pattern: readonly BrokenPath[], node: number): boolean {
   const areLinked = reachability(hosts.length, pattern);
   const map = hosts[node]?.node?.map;
   if (map === undefined) throw new Violation(SERVED, "a node has exited");
-  const part = new Set([node]);
-  for (const member of part) for (const other of hosts.keys()) if (areLinked(member, other)) part.add(other);
-  const hubs = hosts.filter((_, at) => [...part].every((other) => areLinked(at, other))).map(({ info }) => info.id);
-  if (!placementsOf(map).every(({ replicas }) => replicas.some((one) => hubs.includes(one.node)))) return false;
   const cliques = [[node]];
   for (const other of hosts.keys()) {
     const open = cliques.filter((clique) => clique.every((member) => member !== other && areLinked(member, other)));

@@ -1,11 +1,11 @@
 import { DirectProbe, Link, RouteTable } from "sherd/core/transport";
-import { BROKEN_LINKS } from "../broken-links/index.ts";
+import { BROKEN_LINKS, SPARSE_LINKS } from "../broken-links/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 const SERVED = "a node that reaches a quorum within one relay serves requests";
 
-export const linkBugs: readonly Bug[] = withProfile(BROKEN_LINKS, [
+const relayBugs = withProfile(BROKEN_LINKS, [
   {
     name: "no-relay",
     what: "a node that cannot dial a peer does not try a third node",
@@ -30,3 +30,14 @@ export const linkBugs: readonly Bug[] = withProfile(BROKEN_LINKS, [
     breaks: "links return to their direct paths",
   },
 ]);
+
+export const linkBugs: readonly Bug[] = [
+  ...relayBugs,
+  {
+    name: "poorly-connected-leader-stays",
+    what: "a node keeps leading although a peer reaches members that it does not",
+    profile: SPARSE_LINKS,
+    make: () => patched(RouteTable, () => ({ hasBetterConnectedPeer: () => false })),
+    breaks: SERVED,
+  },
+];
