@@ -407,6 +407,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  resends: {
+    what: "clients offer more than the links carry, which must cause neither a resend nor an error",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

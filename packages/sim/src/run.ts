@@ -31,6 +31,7 @@ import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
+import { playResends, RESENDS } from "./resends/index.ts";
 import { Resharding } from "./resharding.ts";
 import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
 import { RollingUpgrade } from "./upgrade.ts";
@@ -130,6 +131,7 @@ export function runSeed(options: RunOptions): RunResult {
       return runScripted(options, playBrokenLinks);
     if (options.profile === POOR_LINKS) return runScripted(options, playPoorLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
+    if (options.profile === RESENDS) return runScripted(options, playResends);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);

@@ -50,6 +50,7 @@ import {
   someAppendedEarly,
 } from "./raft-bugs.ts";
 import { readBugs } from "./read-bugs.ts";
+import { resendBugs } from "./resend-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
@@ -472,6 +473,7 @@ export const bugs: readonly Bug[] = [
   ...machineBugs,
   ...diskHealthBugs,
   ...networkHealthBugs,
+  ...resendBugs,
   ...leaderReturnBugs,
   ...linkBugs,
   ...throwingRequestBugs,

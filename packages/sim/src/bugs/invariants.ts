@@ -23,6 +23,8 @@ export const INVARIANTS = [
   "a node with poor links does not lead",
   "only a node with worse links than the others gives way",
   "a full link causes no election",
+  "nothing is resent over a connection that still has it",
+  "a full link only slows its clients down",
   "a notification reports a write",
   "a read waits until the leadership is confirmed",
   "a recovery loses only what no survivor has",

@@ -246,6 +246,8 @@ const FIRST_LEVELS = {
   relaysConnections: 6,
   /** Nodes that support this level acknowledge bytes and fragment messages, so that small ones overtake bulk data. */
   interleavesMessages: 6,
+  /** Nodes report their full links and the replies that they drop, so a late reply is not taken for a lost one. */
+  reportsFullLinks: 6,
   /** Nodes send link reports, and one whose links to a quorum are unstable or slow gives up its leaderships. */
   reportsLinkHealth: 6,
 } as const;

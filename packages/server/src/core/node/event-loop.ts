@@ -14,7 +14,7 @@ import type {
   Quiescence,
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { Routing } from "../replication/routing/index.ts";
+import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -58,6 +58,7 @@ interface EventLoopDependencies {
   readonly log: Log;
   readonly store: Store;
   readonly links: PeerLinks;
+  readonly fullLinks: FullLinks;
   readonly admission: AdmissionControl;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly scheduler: ReplicaScheduler;
@@ -221,6 +222,7 @@ export class EventLoop {
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
     this.#deps.busyNodes.tick(nowMs);
+    this.#deps.fullLinks.tick(nowMs);
     hints.tick(nowMs);
     this.#deps.diskMonitor.tick(nowMs, this.iterations);
     this.#deps.networkMonitor.tick(ticksSinceStart, nowMs);
@@ -267,7 +269,7 @@ export class EventLoop {
    * election timers. If all groups are quiescent and no request is waiting, the node sleeps through most ticks.
    */
   #tickReplicas(nowMs: number): void {
-    const { raft, replicas, routing, quiescence } = this.#deps;
+    const { raft, replicas, routing, quiescence, busyNodes, fullLinks } = this.#deps;
     let slowdown: number | undefined;
     let isQuiescent = routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive;
     for (const replica of replicas.values()) {
@@ -279,7 +281,8 @@ export class EventLoop {
       const isActive = skipsTick || raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
-      if (isActive || this.#ticks.isTurnOf(replica.group)) replica.tick(nowMs, this.#deps.busyNodes.timeoutExtensionMs);
+      if (isActive || this.#ticks.isTurnOf(replica.group))
+        replica.tick(nowMs, busyNodes.timeoutExtensionMs + fullLinks.timeoutExtensionMs(replica.group));
     }
     if (isQuiescent) this.#ticks.quiesce();
   }

@@ -7,7 +7,7 @@ import type { CoordinatorSaturation } from "../replication/coordinator/index.ts"
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
 import { decodeMessage, type KeyChangeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { Routing } from "../replication/routing/index.ts";
+import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
@@ -29,6 +29,7 @@ export interface PeerEventsDependencies {
   readonly links: Pick<PeerLinks, "writeQueued">;
   readonly raft: RaftCore;
   readonly routing: Routing;
+  readonly fullLinks: FullLinks;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
@@ -117,6 +118,7 @@ export class PeerEvents implements PeerLinksHandler {
     this.#deps.busyNodes.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
+    this.#deps.fullLinks.onLinkDown(node);
     routing.onLinkDown(node);
     this.#deps.peerClients.linkDown(node);
     this.#deps.queries.linkDown(node);
@@ -170,6 +172,10 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.routing.onForward(from, message.forward);
       case MessageTag.forwardReply:
         return deps.routing.onReply(from, message.reply);
+      case MessageTag.replyDropped:
+        return deps.routing.onReplyDropped(message.id);
+      case MessageTag.linkFull:
+        return deps.fullLinks.onReport(from);
       case MessageTag.replyPull:
         return deps.routing.replySender.onPull(from, message.pull);
       case MessageTag.replyPiece:

@@ -28,7 +28,7 @@ import {
   Traffic,
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import { Routing } from "../replication/routing/index.ts";
+import { FullLinks, Routing } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
@@ -196,6 +196,12 @@ const wireHealthMonitors = (
 const wireBootstrapBarrier = ({ self, env, levels }: NodeOptions, map: LocalMap): BootstrapBarrier =>
   new BootstrapBarrier(self.id, map, env, (excluded) => levels.raise(levels.minPeerLevel, excluded));
 
+const combineExtensions = (busyNodes: BusyNodes, fullLinks: FullLinks): { readonly timeoutExtensionMs: number } => ({
+  get timeoutExtensionMs() {
+    return busyNodes.timeoutExtensionMs + fullLinks.timeoutExtensionMs();
+  },
+});
+
 /** Constructs the parts of command handling that look at this node's replicas. */
 function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
   const { env, raft, map, replicas, admission } = base;
@@ -231,11 +237,13 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
   const leadership = wireLeadership(options, { ...base, hints, upgrade });
+  const fullLinks = new FullLinks({ ...base, hints, upgrade });
   const saturation = new CoordinatorSaturation({ ...base, upgrade });
   const coordinator: Coordinator = new Coordinator({
     ...base,
     upgrade,
     saturation,
+    busyNodes: combineExtensions(base.busyNodes, fullLinks),
     requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
@@ -244,7 +252,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     skipsFetchesEagerly: options.skipsFetchesEagerly,
     batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
   });
-  const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator }, commandOf, warnings);
+  const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator, fullLinks }, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });
   const propose: MapChanges["proposeMembers"] = (change, complete) => mapChanges.proposeMembers(change, complete);
   const cluster = {
@@ -258,6 +266,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     saturation,
     coordinator,
     routing,
+    fullLinks,
     movedSlots: new MovedSlotRouter({ ...base, routing }),
     mapChanges,
     membership: new MembershipController({ ...base, hints, upgrade, propose }),

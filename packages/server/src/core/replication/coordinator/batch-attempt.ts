@@ -78,7 +78,7 @@ export interface AttemptOptions {
   readonly fetchPolicy: FetchPolicy | undefined;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
-  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
+  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy or a link was full. */
   readonly busyNodes: { readonly timeoutExtensionMs: number } | undefined;
 }
 

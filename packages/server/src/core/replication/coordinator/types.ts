@@ -25,7 +25,7 @@ export interface CoordinatorDependencies {
   scripts(): ScriptDependencies;
   /** Asks the meta group to change the map. */
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
-  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy with a long command. */
+  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy or a link was full. */
   readonly busyNodes?: { readonly timeoutExtensionMs: number };
   readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */

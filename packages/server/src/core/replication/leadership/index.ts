@@ -19,4 +19,5 @@ export { LeaderEligibility } from "./leader-eligibility.ts";
 export { LeaderReturn } from "./leader-return.ts";
 export { Leadership } from "./leadership.ts";
 export { Quiescence } from "./quiescence.ts";
+export { TimeoutExtension } from "./timeout-extension.ts";
 export { Traffic, type TrafficLimits } from "./traffic.ts";

@@ -123,6 +123,8 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.linkReport; readonly report: LinkReport }
   | { readonly tag: typeof MessageTag.returnNotice; readonly notice: ReturnNotice }
   | { readonly tag: typeof MessageTag.mapRequest }
+  | { readonly tag: typeof MessageTag.linkFull }
+  | { readonly tag: typeof MessageTag.replyDropped; readonly id: number }
   | { readonly tag: typeof MessageTag.coordinatorSaturated }
   | { readonly tag: typeof MessageTag.stopReports; readonly reports: readonly StopReport[] }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
@@ -180,6 +182,9 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, report: decodeLinkReport(input) };
     case MessageTag.returnNotice:
       return { tag, notice: decodeReturnNotice(input) };
+    case MessageTag.replyDropped:
+      return { tag, id: input.u64() };
+    case MessageTag.linkFull:
     case MessageTag.mapRequest:
     case MessageTag.coordinatorSaturated:
       return { tag };
@@ -321,6 +326,14 @@ export function decodeHints(input: ByteReader): Hints {
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
   const clock = input.remaining > 0 ? { clockOffsetMs: (input.u8() === 1 ? -1 : 1) * input.u64() } : {};
   return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, hashSeeds, ...load, ...clock };
+}
+
+/** `id` is the attempt whose reply has been dropped. */
+export function encodeReplyDropped(id: number): Uint8Array {
+  const out = new ByteWriter(9);
+  out.u8(MessageTag.replyDropped);
+  out.u64(id);
+  return out.view();
 }
 
 export function encodeMapRequest(): Uint8Array {

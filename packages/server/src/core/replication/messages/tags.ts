@@ -15,6 +15,8 @@ export const MessageTag = {
   part: 10,
   replyPull: 40,
   replyPiece: 41,
+  replyDropped: 42,
+  linkFull: 43,
   busy: 50,
   history: 55,
   historyRequest: 56,

@@ -51,13 +51,28 @@ export interface RoutingDependencies {
     readonly canSubmit: boolean;
     submit(request: Request, args: readonly Uint8Array[], arrivedMs: number): void;
   };
+  /** See `FullLinks`. */
+  readonly fullLinks: {
+    exchangesReports(node: NodeId): boolean;
+    queuedUntilMs(node: NodeId, group?: GroupId): number;
+    timeoutExtensionMs(group?: GroupId): number;
+  };
   /** The source of request ids. It never returns the same number twice. */
   readonly numbers: { next(): number };
 }
 
 export type ForwardDependencies = Pick<
   RoutingDependencies,
-  "env" | "map" | "numbers" | "hints" | "upgrade" | "largeRequests" | "sessionIdleMs" | "busyNodes" | "replicas"
+  | "env"
+  | "map"
+  | "numbers"
+  | "hints"
+  | "upgrade"
+  | "largeRequests"
+  | "sessionIdleMs"
+  | "busyNodes"
+  | "replicas"
+  | "fullLinks"
 >;
 
 /** Sends a command to a node, which may be this one. */

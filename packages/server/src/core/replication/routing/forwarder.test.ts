@@ -85,6 +85,7 @@ class Shard {
 }
 
 let now: number;
+let queuedUntilMs: number;
 let leader: NodeId | undefined;
 let sent: { to: NodeId; forward: Forward }[];
 let replies: Map<string, Reply>;
@@ -95,6 +96,7 @@ let map: { coordinator?: GroupId };
 
 beforeEach(() => {
   now = 0;
+  queuedUntilMs = Number.NEGATIVE_INFINITY;
   leader = A;
   sent = [];
   replies = new Map();
@@ -112,9 +114,10 @@ beforeEach(() => {
     busyNodes: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader },
+    fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs, timeoutExtensionMs: () => 0 },
   };
   // No reply in these tests is large, so the receiver never uses the links.
-  const receiver = new ReplyReceiver({ env: dependencies.env, links: undefined as never }, new ReplyMemory(), () => {});
+  const receiver = new ReplyReceiver({ ...dependencies, links: undefined as never }, new ReplyMemory(), () => {});
   out = new Forwarder(
     dependencies,
     (to, forward) => void sent.push({ to, forward }),
@@ -737,3 +740,33 @@ test.each(pairsOf([DONE, UNKNOWN, LOST, refused("CONFLICT"), ...REFUSALS]))(
     else expect(admitEffect(replies.values())).toEqual([true]);
   },
 );
+
+/** Sends two writes in an open session and a read, and returns their messages. */
+function sendThree(): Forward[] {
+  write("a");
+  write("b");
+  const { forward } = sent.shift()!;
+  out.onReply({ id: forward.id, reply: shard.apply(forward) });
+  read("r");
+  return sent.splice(0).map((message) => message.forward);
+}
+
+test("the timer that resends counts from when the link was last full", () => {
+  sendThree();
+  queuedUntilMs = 2 * FORWARD_RETRY_MS;
+  now = queuedUntilMs + FORWARD_RETRY_MS - 1;
+  out.tick();
+  expect(sent).toEqual([]);
+  now += 1;
+  out.tick();
+  expect(sent).toHaveLength(3);
+});
+
+test("only a request whose reply was dropped is sent again, at once, and a write takes effect once", () => {
+  const [a, , r] = sendThree() as [Forward, Forward, Forward];
+  shard.apply(a);
+  for (const { id } of [a, a, r, r]) out.onReplyDropped(id);
+  expect(sent.map(({ forward }) => forward.args)).toEqual([a.args, r.args]);
+  out.onReply({ id: sent[0]!.forward.id, reply: shard.apply(sent[0]!.forward) });
+  expect([shard.applied, replies.get("a")]).toEqual([["a"], { type: "integer", value: 1 }]);
+});

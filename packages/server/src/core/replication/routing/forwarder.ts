@@ -71,6 +71,12 @@ export class Forwarder {
     if (!this.#idempotent.onReply(response, offer)) this.#sessions.onReply(response, offer);
   }
 
+  /** The leader has dropped its reply to this attempt, which may have taken effect. */
+  onReplyDropped(id: number): void {
+    this.#idempotent.onReplyDropped(id);
+    this.#sessions.onReplyDropped(id);
+  }
+
   /** See `IdempotentForwarder.rerouteReturned`. */
   rerouteReturned(): void {
     this.#idempotent.rerouteReturned();

@@ -185,6 +185,11 @@ export class IdempotentForwarder {
     return true;
   }
 
+  onReplyDropped(id: number): void {
+    const item = this.#byId.get(id);
+    if (item?.attempts.at(-1) === id) this.#sendAttempt(item);
+  }
+
   #completeWith(item: InFlight, reply: Reply): void {
     if (item.group !== META_GROUP || reply.type !== "error" || reply.kind !== MAP_CONFLICT) return item.complete(reply);
     // A conflict does not end a change of the map. Its sender tries again, and takes over the doubt with `retried`.
@@ -240,6 +245,7 @@ export class IdempotentForwarder {
 
   /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
   tick(timeoutExtensionMs = 0): void {
+    const { fullLinks } = this.#dependencies;
     // Setting the clock back extends all the timeouts below.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
@@ -247,10 +253,14 @@ export class IdempotentForwarder {
     this.#groups = new Map(this.#groups);
     for (const [group, inGroup] of this.#groups) {
       inGroup.items = new Set(inGroup.items);
-      this.#expire(inGroup, delayedNowMs - REQUEST_MS_MAX - (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0));
+      const extraMs = fullLinks.timeoutExtensionMs() + (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0);
+      this.#expire(inGroup, delayedNowMs - REQUEST_MS_MAX - extraMs);
       this.retarget(group);
+      // All remaining requests have the same target.
+      let queuedUntilMs: number | undefined;
       for (const item of inGroup.items) {
-        if (!isLost(item, inGroup, delayedNowMs)) continue;
+        queuedUntilMs ??= fullLinks.queuedUntilMs(item.target, group);
+        if (!isLost(item, inGroup, queuedUntilMs, delayedNowMs)) continue;
         this.#sendAttempt(item);
       }
     }
@@ -288,8 +298,13 @@ export class IdempotentForwarder {
  * Whether the request's message seems lost: no reply has come at all, or requests that were sent much later have been
  * answered. A false alarm is harmless, because the reply to the first attempt still counts.
  */
-function isLost(item: InFlight, { heardMs, completedSentMs }: GroupInFlight, nowMs: number): boolean {
-  const sentMs = item.sentMs + item.extraMs;
+function isLost(
+  item: InFlight,
+  { heardMs, completedSentMs }: GroupInFlight,
+  queuedUntilMs: number,
+  nowMs: number,
+): boolean {
+  const sentMs = Math.max(item.sentMs + item.extraMs, queuedUntilMs);
   const silentMs = nowMs - Math.max(sentMs, heardMs);
   return silentMs >= FORWARD_RETRY_MS || completedSentMs - sentMs >= FORWARD_OVERTAKEN_MS;
 }

@@ -14,12 +14,14 @@
  *   large write (`isLargeRequest`), which later writes may overtake.
  * - A forwarded write takes effect at most once (`session-forwarder.ts`). A retryable error means that the write had no
  *   effect.
+ * - A request is not sent again while it or its reply may be waiting for a full link (`full-links.ts`).
  * - The requests that wait for a route are limited in number and size, and they fail when they have waited too long.
  *
  * This folder does not track leaders (`leadership/` does) or run commands (`replica/` does).
  */
 export { FINISH_DELAY_MS_MAX, FinishDeferral } from "./finish-deferral.ts";
 export { REFUSAL_NOT_LOGGED } from "./forward-receiver.ts";
+export { FullLinks } from "./full-links.ts";
 export { type LocalReadCompletion, LocalReads, type ReadPart } from "./local-read.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";
 export { TimeGuard } from "./time-guard.ts";

@@ -5,15 +5,22 @@ import {
   encodedBytesOf,
   isLargeRequest,
   type LargeRequestLimits,
+  PEER_QUEUE_BYTES_MAX,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
+
+/**
+ * The limit of a link's queue for forwarded requests and reports. It leaves room for all requests in flight when Raft's
+ * messages have filled the queue, so that none is dropped.
+ */
+export const ROUTING_QUEUE_BYTES_MAX: number = 2 * PEER_QUEUE_BYTES_MAX;
 
 /** A request to the coordinator may wait in the coordinator's queue, so its timeout is longer by this much. */
 export const COORDINATOR_QUEUE_MS: number = COORDINATED_MS_MAX - REQUEST_MS_MAX;
 
 /**
  * If no forwarded command of a shard has been answered for this long, all are sent again, because a message may have
- * been lost.
+ * been lost. This timer and the next are the last resort, and do not run while a link is full (`FullLinks`).
  */
 export const FORWARD_RETRY_MS = 2_000;
 /**

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { ByteReader, LEVEL_2_VALUE_BYTES_MAX, type NodeId, nodeId } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
-import { decodeForwardReply } from "../messages/index.ts";
+import { decodeForwardReply, decodeMessage, MessageTag } from "../messages/index.ts";
 import {
   REPLIES_HELD_BYTES_MAX,
   REPLIES_OVERTAKING_BYTES_MAX,
@@ -53,7 +53,7 @@ let links: Links;
 let answers: ReplyFlowControl;
 beforeEach(() => {
   links = new Links();
-  answers = new ReplyFlowControl(links);
+  answers = new ReplyFlowControl(links, () => false);
 });
 
 const answer = (to: NodeId, id: number, size: number, repeatable = true): void =>
@@ -145,4 +145,15 @@ test("closing a link drops its queued replies", () => {
   links.take(SLOW);
   answer(SLOW, 99, MIB);
   expect(links.take(SLOW)).toEqual([99]);
+});
+
+test("a node that reads such notices is told of a dropped reply, behind the waiting ones", () => {
+  answers = new ReplyFlowControl(links, () => true);
+  let id = 0;
+  while (answers.dropped === 0) answer(SLOW, ++id, LEVEL_2_VALUE_BYTES_MAX, false);
+  while (answers.heldBytes > 0) {
+    links.take(SLOW);
+    answers.pump();
+  }
+  expect(decodeMessage(links.queues.get(SLOW)!.at(-1)!)).toEqual({ tag: MessageTag.replyDropped, id });
 });

@@ -1,7 +1,7 @@
 import { LEVEL_2_VALUE_BYTES_MAX, type NodeId } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { replyBytes } from "../../execution/commands/index.ts";
-import { encodeForwardReply, type ForwardReply } from "../messages/index.ts";
+import { encodeForwardReply, encodeReplyDropped, type ForwardReply } from "../messages/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -28,6 +28,8 @@ interface Held {
   readonly reply: ForwardReply;
   /** The approximate size in memory and on the link. */
   readonly bytes: number;
+  /** Only the id is left of the reply. */
+  readonly isDropped?: true;
 }
 
 /** The replies that wait for one node, oldest first. */
@@ -46,18 +48,20 @@ interface Waiting {
  *
  * If too many bytes are waiting, a further reply is discarded:
  * - For a read, the other node is told so, and sends the read again when its client can take the reply.
- * - Any other reply is dropped like a lost message. The write is sent again, and is answered with its session's stored
- *   reply.
+ * - For a write, the other node is told that the reply was dropped. It sends the write again, and gets its session's
+ *   stored reply. A node below format level 6 is not told, and relies on its timer.
  */
 export class ReplyFlowControl {
   /** Counters since the start of the process. */
   dropped = 0;
   postponed = 0;
   readonly #links: PeerLinks;
+  readonly #readsDropNotices: (node: NodeId) => boolean;
   readonly #waiting: Map<NodeId, Waiting> = new Map();
   #heldBytes = 0;
 
-  constructor(links: PeerLinks) {
+  constructor(links: PeerLinks, readsDropNotices: (node: NodeId) => boolean) {
+    this.#readsDropNotices = readsDropNotices;
     this.#links = links;
   }
 
@@ -123,6 +127,8 @@ export class ReplyFlowControl {
       waiting.large.push({ reply: { id: held.reply.id, reply: undefined, declinedReplyBytes: bytes }, bytes: 0 });
     } else {
       this.dropped += 1;
+      if (this.#readsDropNotices(to))
+        waiting.large.push({ reply: { id: held.reply.id, reply: undefined }, bytes: 0, isDropped: true });
     }
   }
 
@@ -135,7 +141,8 @@ export class ReplyFlowControl {
         nextSmall === undefined || (nextLarge !== undefined && waiting.overtakenBytes >= REPLIES_OVERTAKING_BYTES_MAX);
       const next = isLargeNext ? nextLarge : nextSmall;
       if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
-      this.#links.send(to, encodeForwardReply(next.reply), undefined, true);
+      const message = next.isDropped === true ? encodeReplyDropped(next.reply.id) : encodeForwardReply(next.reply);
+      this.#links.send(to, message, undefined, true);
       this.#heldBytes -= next.bytes;
       if (isLargeNext) largeSent += 1;
       else smallSent += 1;

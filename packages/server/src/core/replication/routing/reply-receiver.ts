@@ -40,14 +40,14 @@ interface Transfer extends ReplyOffer {
  * start in the order of their offers, while the node has memory for them.
  */
 export class ReplyReceiver {
-  readonly #dependencies: Pick<RoutingDependencies, "env" | "links">;
+  readonly #dependencies: Pick<RoutingDependencies, "env" | "links" | "fullLinks">;
   readonly #memory: ReplyMemory;
   readonly #onMalformed: (from: NodeId, error: Error) => void;
   /** The transfers by the id of their attempt, which this node has chosen. */
   readonly #transfers: Map<number, Transfer> = new Map();
 
   constructor(
-    dependencies: Pick<RoutingDependencies, "env" | "links">,
+    dependencies: Pick<RoutingDependencies, "env" | "links" | "fullLinks">,
     memory: ReplyMemory,
     onMalformed: (from: NodeId, error: Error) => void,
   ) {
@@ -109,12 +109,18 @@ export class ReplyReceiver {
   }
 
   tick(nowMs: number): void {
+    const { fullLinks } = this.#dependencies;
+    const silenceMsMax = REPLY_TRANSFER_SILENCE_MS + fullLinks.timeoutExtensionMs();
     for (const transfer of this.#transfers.values()) {
       const isWaiting = transfer.assembler === undefined;
       if (isWaiting && this.#memory.isStuck && transfer.owner === "read") this.#end(transfer, REPLY_MEMORY_FULL);
-      else if (!isWaiting && nowMs - transfer.progressMs >= REPLY_TRANSFER_SILENCE_MS) this.#end(transfer, undefined);
+      else if (!isWaiting && nowMs - transfer.progressMs >= silenceMsMax) this.#end(transfer, undefined);
       else if (nowMs - transfer.askedMs < REPLY_PULL_AGAIN_MS) continue;
-      else this.#pull(transfer, isWaiting ? PullKind.keep : PullKind.again);
+      else if (isWaiting) this.#pull(transfer, PullKind.keep);
+      else {
+        const mayBeQueued = nowMs - fullLinks.queuedUntilMs(transfer.from) < REPLY_PULL_AGAIN_MS;
+        this.#pull(transfer, mayBeQueued ? PullKind.more : PullKind.again);
+      }
     }
   }
 

@@ -110,6 +110,7 @@ beforeEach(() => {
     map,
     replicas,
     hints,
+    fullLinks: { timeoutExtensionMs: () => 0 },
     eligibility,
     clock: { isKnown: true, noteLowerings() {}, mayStepAhead: () => false, isFarAhead: () => false },
     coordinator: { handles: () => false },

@@ -187,7 +187,7 @@ export class Router {
    * timeouts. It makes up for the time for which long commands have blocked this node or a peer.
    */
   tick(timeoutExtensionMs = 0): void {
-    const { hints, map, replicas } = this.#dependencies;
+    const { hints, map, replicas, fullLinks } = this.#dependencies;
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
       // A leader that steps down puts its requests back into this queue, and they may already be older than their
@@ -197,7 +197,8 @@ export class Router {
       const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
       const waitMsMax = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
-      const arrivedBeforeMs = this.#arrivals.nowMs() - timeoutExtensionMs - waitMsMax;
+      const arrivedBeforeMs =
+        this.#arrivals.nowMs() - timeoutExtensionMs - fullLinks.timeoutExtensionMs(group) - waitMsMax;
       const timedOut = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
       if (timedOut.length === 0) continue;
       const kept = queue.filter((item) => item.arrivedMs > arrivedBeforeMs);

@@ -27,6 +27,7 @@ import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardReceiver } from "./forward-receiver.ts";
 import { Forwarder } from "./forwarder.ts";
 import { LargeMessages } from "./large-messages.ts";
+import { ROUTING_QUEUE_BYTES_MAX } from "./limits.ts";
 import { LocalReads } from "./local-read.ts";
 import { ReplyFlowControl } from "./reply-flow-control.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";
@@ -105,7 +106,7 @@ export class Routing {
   ) {
     this.#dependencies = dependencies;
     this.largeMessages = new LargeMessages(dependencies);
-    this.#replyFlow = new ReplyFlowControl(dependencies.links);
+    this.#replyFlow = new ReplyFlowControl(dependencies.links, (node) => dependencies.fullLinks.exchangesReports(node));
     const { env, admission } = dependencies;
     this.replySender = new ReplySender(dependencies, admission.replies);
     this.replyReceiver = new ReplyReceiver(dependencies, admission.replies, (from, error) => {
@@ -211,6 +212,10 @@ export class Routing {
     this.replyReceiver.declineUnlessFetched(offer);
   }
 
+  onReplyDropped(id: number): void {
+    this.#forwarder.onReplyDropped(id);
+  }
+
   onLinkDown(node: NodeId): void {
     this.#replyFlow.onLinkDown(node);
     this.largeMessages.onLinkDown(node);
@@ -250,9 +255,10 @@ export class Routing {
     this.#router.tick(timeoutExtensionMs);
     this.#forwarder.tick(timeoutExtensionMs);
     const nowMs = this.#dependencies.env.monotonicMs();
-    this.replySender.tick(nowMs);
+    const fullLinksMs = this.#dependencies.fullLinks.timeoutExtensionMs();
+    this.replySender.tick(nowMs - fullLinksMs);
     this.replyReceiver.tick(nowMs);
-    this.largeMessages.tick();
+    this.largeMessages.tick(fullLinksMs);
   }
 
   #deliver(to: NodeId, forward: Forward): void {
@@ -261,7 +267,7 @@ export class Routing {
       this.#dependencies.busyNodes.meter.add(handlingWorkOf(encodedBytesOf(forward.args)));
       this.largeMessages.send(to, encodeForward(forward));
     } else {
-      this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+      this.#dependencies.links.send(to, encodeForward(forward), ROUTING_QUEUE_BYTES_MAX, true);
       if (this.#willWriteLinks) return;
     }
     this.#dependencies.env.requestIteration();

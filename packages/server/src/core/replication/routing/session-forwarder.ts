@@ -154,6 +154,17 @@ export class SessionForwarder {
     else this.#onLargeReply(attempt.session, attempt.write, response, offer);
   }
 
+  /** Sends only this write again, to get its stored reply. The leader still has the later ones. */
+  onReplyDropped(id: number): void {
+    const attempt = this.#attempts.get(id);
+    if (attempt?.kind === "open") return this.#rewind(attempt.session);
+    if (attempt === undefined || attempt.write.attempts.at(-1) !== id) return;
+    const { session, write } = attempt;
+    // After a rewind, the write is sent again in its turn.
+    if (session.target !== undefined && session.writes.indexOf(write) < session.sentCount)
+      this.#sendAttempt(session, write, session.target, this.#ackedBelow(session));
+  }
+
   /** Sends the group's writes again if the node that they were sent to no longer leads or cannot be reached. */
   retarget(group: GroupId): void {
     this.#retarget(this.#sessions.get(group));
@@ -179,6 +190,7 @@ export class SessionForwarder {
   tick(timeoutExtensionMs: number): void {
     // The timeouts below are checked against this earlier time, which extends them all.
     const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
+    const { fullLinks } = this.#dependencies;
     for (const session of this.#allSessions()) {
       if (session.writes.length > 0) this.#failTimedOutWrites(session, delayedNowMs);
       // The shard expires a session that has been idle for `sessionIdleMs`, and a write that is retried in an expired
@@ -186,7 +198,9 @@ export class SessionForwarder {
       if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
         session.id = 0;
       // Sending writes again is harmless, because the session deduplicates them.
-      if (seemsLost(session, delayedNowMs)) this.#rewind(session);
+      const { target, group } = session;
+      if (target !== undefined && seemsLost(session, fullLinks.queuedUntilMs(target, group), delayedNowMs))
+        this.#rewind(session);
       // A node has a session with every shard, and most are idle. Their next write looks up the leader.
       if (session.writes.length === 0 && !session.isOpening) session.target = undefined;
       else this.retarget(session.group);
@@ -402,7 +416,10 @@ export class SessionForwarder {
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
-    const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map));
+    // An election must not take away the time that the write has been given for full links.
+    const hasLostLeader = leaderless && delayedNowMs - session.leaderSeenMs >= LEADER_WAIT_MS;
+    const fullLinksMs = hasLostLeader ? 0 : this.#dependencies.fullLinks.timeoutExtensionMs();
+    const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map)) + fullLinksMs;
     if (oldest.mayHaveTakenEffect) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
       return;
@@ -434,12 +451,13 @@ export class SessionForwarder {
  */
 function seemsLost(
   { sentCount, isOpening, writes, activeMs, completedSentMs, extraMs }: ForwardSession,
+  queuedUntilMs: number,
   nowMs: number,
 ): boolean {
   const oldest = sentCount > 0 ? writes[0] : undefined;
   if (oldest === undefined && !isOpening) return false;
-  if (nowMs - activeMs >= FORWARD_RETRY_MS + (isOpening ? 0 : extraMs)) return true;
-  return oldest !== undefined && completedSentMs - oldest.sentMs >= FORWARD_OVERTAKEN_MS;
+  if (nowMs - Math.max(activeMs, queuedUntilMs) >= FORWARD_RETRY_MS + (isOpening ? 0 : extraMs)) return true;
+  return oldest !== undefined && completedSentMs - Math.max(oldest.sentMs, queuedUntilMs) >= FORWARD_OVERTAKEN_MS;
 }
 
 /**

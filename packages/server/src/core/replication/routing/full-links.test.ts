@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { groupId, type NodeId, nodeId, REQUEST_MS_MAX, TICK_MS } from "../../base/index.ts";
+import type { RoutingDependencies } from "./dependencies.ts";
+import { FullLinks } from "./full-links.ts";
+
+const [SELF, NEW, OLD] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId, NodeId];
+const [LED, LEADERLESS] = [groupId(1), groupId(2)];
+
+test("full links delay timers and timeouts, but not for an old node, without a leader, or for ever", () => {
+  let [nowMs, isFull] = [0, true];
+  const told = new Set<NodeId>();
+  const fullLinks = new FullLinks({
+    self: SELF,
+    env: { monotonicMs: () => nowMs },
+    links: { sendMark: () => 1, hasSent: () => !isFull, send: (to: NodeId) => told.add(to) },
+    map: { current: { nodes: new Set([SELF, NEW, OLD]) } },
+    hints: { reachableLeader: (group: number) => (group === LED ? NEW : undefined) },
+    upgrade: { levelOf: (node: NodeId) => (node === OLD ? 5 : 6) },
+  } as unknown as RoutingDependencies);
+  const runUntil = (untilMs: number): void => {
+    for (; nowMs <= untilMs; nowMs += TICK_MS) fullLinks.tick(nowMs);
+  };
+  runUntil(5_000);
+  expect([...told]).toEqual([NEW]);
+  expect(fullLinks.queuedUntilMs(OLD)).toBeLessThan(0);
+  expect(fullLinks.timeoutExtensionMs(LED)).toBeGreaterThan(4_500);
+  expect(fullLinks.timeoutExtensionMs(LEADERLESS)).toBe(0);
+  isFull = false;
+  runUntil(7_000 + REQUEST_MS_MAX);
+  expect([fullLinks.queuedUntilMs(NEW), fullLinks.timeoutExtensionMs(LED)]).toEqual([5_000, 0]);
+});

@@ -1,0 +1,28 @@
+import { FullLinks } from "sherd/core/replication/routing";
+import { RESENDS } from "../resends/index.ts";
+import { type Bug, withProfile } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const NO_RESEND = "nothing is resent over a connection that still has it";
+const NO_ERROR = "a full link only slows its clients down";
+
+export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
+  {
+    name: "resend-timer-ignores-queue",
+    what: "the timer that resends a request runs while the request waits for a link",
+    make: () => patched(FullLinks, () => ({ queuedUntilMs: () => 0 })),
+    breaks: NO_RESEND,
+  },
+  {
+    name: "full-link-report-ignored",
+    what: "a node allows for its own full links, but not for those of the leader",
+    make: () => patched(FullLinks, () => ({ onReport() {} })),
+    breaks: [NO_RESEND, NO_ERROR],
+  },
+  {
+    name: "full-link-times-out",
+    what: "the wait for a full link counts against a request's timeout",
+    make: () => patched(FullLinks, () => ({ timeoutExtensionMs: () => 0 })),
+    breaks: NO_ERROR,
+  },
+]);

@@ -1,0 +1,94 @@
+import { assert, groupId, REQUEST_MS_MAX } from "sherd/core/base";
+import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
+import type { Argv } from "../checkers/model/index.ts";
+import { Cluster } from "../cluster.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import type { Program } from "../transactions/index.ts";
+import { ProgramRunner } from "../workload/program-runner.ts";
+import { Violation, type World } from "../world/index.ts";
+import { ResendCounter } from "./counter.ts";
+
+export const RESENDS = "resends";
+
+/** Consecutive seeds, from 1 on, play these in turn. */
+export const SITUATIONS = ["requests wait", "appends wait", "replies wait", "cross-shard writes wait"] as const;
+
+const KIB = 1024;
+const CLIENTS = 100;
+const VALUE_BYTES = 40 * KIB;
+const NO_RESEND = "nothing is resent over a connection that still has it";
+const NO_ERROR = "a full link only slows its clients down";
+
+const valueFor = (key: string): string => key.padEnd(VALUE_BYTES);
+
+function startCluster(world: World, sabotage: Sabotage): Cluster {
+  const cluster = new Cluster(world, {
+    nodes: 3,
+    shards: 2,
+    sabotage,
+    network: {
+      latencyMs: [0.1, 2],
+      lossProbability: 0,
+      reorderProbability: 0,
+      duplicateProbability: 0,
+      lateProbability: 0,
+    },
+    sizes: { log: { directory: "log", segmentBytes: 32 * KIB * KIB }, store: { cacheBytesMax: 64 * KIB * KIB } },
+    diskWriteMs: [0.1, 2],
+    engineMs: [0.02, 1],
+    newDirectoryLevels: NEW_DIRECTORY,
+  });
+  for (const { clocks } of cluster.hosts) clocks.isExact = true;
+  cluster.start();
+  world.run(world.nowMs + 6_000);
+  return cluster;
+}
+
+/** Sends each command on a connection of its own, all at once, and checks the replies. */
+function runAll(world: World, host: SimHost, commands: readonly Argv[]): void {
+  const setup = [["sherd.option", "atomic-multi-key-commands", "yes"]];
+  let left = commands.length;
+  for (const command of commands) {
+    const name = command.slice(0, 2).join(" ");
+    function* next(): Program {
+      const reply = (yield { commands: [command] })?.[0]?.reply;
+      if (reply !== (command[0] === "get" ? valueFor(command[1] as string) : "OK"))
+        throw new Violation(NO_ERROR, `${name}: ${JSON.stringify(reply ?? "no reply").slice(0, 200)}`);
+      left -= 1;
+    }
+    new ProgramRunner(world, { name, setup, next }, () => [host]).run(() => {});
+  }
+  world.run(world.nowMs + 6 * REQUEST_MS_MAX, () => left === 0);
+  if (left > 0) throw new Violation(NO_ERROR, `${left} requests have no reply`);
+}
+
+/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
+export function playResends(world: World, { seed, sabotage }: { seed: bigint; sabotage?: Sabotage }): number {
+  const situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1);
+  const counter = new ResendCounter();
+  const { hosts, network } = startCluster(world, { ...sabotage, links: (links) => counter.observe(links) });
+  // The hash tag "b" is in the first shard, and "a" in the second.
+  const keys = Array.from({ length: CLIENTS }, (_, at) => `{b}${at}`);
+  const random = world.random.stream(RESENDS);
+  const entry = random.pick(hosts.filter(({ node }) => node?.replicaOf(groupId(1))?.leads !== true));
+  let commands: Argv[] = keys.map((key) => ["set", key, valueFor(key)]);
+  if (situation === "replies wait") {
+    runAll(world, entry, commands);
+    commands = keys.map((key) => ["get", key]);
+  } else if (situation === "cross-shard writes wait") {
+    commands = keys.map((key) => ["mset", key, valueFor(key), `{a}${key}`, "v"]);
+  }
+  // One pass of the values over a link takes longer than the timeout of a request.
+  const bytesPerMs = (CLIENTS * VALUE_BYTES) / (random.between(1.1, 1.3) * REQUEST_MS_MAX);
+  const senders = situation === "requests wait" ? [entry] : hosts.filter((host) => host !== entry);
+  for (const from of senders)
+    for (const to of hosts) if (to !== from) network.slow(from.info.id, to.info.id, 0, bytesPerMs);
+  world.trace.event(`fault: ${situation} (${entry.name})`);
+  world.coverage.count(`fault: ${situation}`);
+  const startMs = world.nowMs;
+  runAll(world, entry, commands);
+  if (Object.values(counter.resent).some((count) => count > 0))
+    throw new Violation(NO_RESEND, JSON.stringify(counter.resent));
+  assert(world.nowMs - startMs > REQUEST_MS_MAX && counter.compared > 0, "the values have waited for a link");
+  return commands.length;
+}

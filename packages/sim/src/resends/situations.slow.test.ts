@@ -1,0 +1,8 @@
+import { expect, test } from "vitest";
+import { runSeed } from "../run.ts";
+import { RESENDS, SITUATIONS } from "./index.ts";
+
+test.each(SITUATIONS)("%s for a full link, and nothing fails or is sent twice", (situation) => {
+  const seed = BigInt(SITUATIONS.indexOf(situation) + 1);
+  expect(runSeed({ seed, steps: 0, nodes: 3, shards: 2, profile: RESENDS }).violation).toBeUndefined();
+});
