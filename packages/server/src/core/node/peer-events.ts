@@ -23,6 +23,7 @@ import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NetworkMonitor } from "./network-health/index.ts";
 import type { PeerClients } from "./peer-clients.ts";
 import type { PeerQueries } from "./peer-queries.ts";
+import type { RepeatedAppends } from "./repeated-appends.ts";
 
 export interface PeerEventsDependencies {
   readonly env: Env;
@@ -30,6 +31,7 @@ export interface PeerEventsDependencies {
   readonly raft: RaftCore;
   readonly routing: Routing;
   readonly fullLinks: FullLinks;
+  readonly repeatedAppends: RepeatedAppends;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly diskMonitor: DiskMonitor;
@@ -118,6 +120,7 @@ export class PeerEvents implements PeerLinksHandler {
     this.#deps.busyNodes.linkDown(node);
     this.#deps.keyChanges.receiver.onLinkDown(node);
     upgrade.linkDown(node);
+    this.#deps.repeatedAppends.onLinkDown(node);
     this.#deps.fullLinks.onLinkDown(node);
     routing.onLinkDown(node);
     this.#deps.peerClients.linkDown(node);

@@ -17,6 +17,7 @@ import type { Replica } from "../replication/replica/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { HistoryGuard } from "./history-guard.ts";
 import type { PersistQueue } from "./persist-queue.ts";
+import type { RepeatedAppends } from "./repeated-appends.ts";
 
 /**
  * `MessageType::MsgSnapshot` in raft-rs. This message does not contain the snapshot's rows. `replica.transfers` sends
@@ -30,6 +31,7 @@ export interface RaftEventsDependencies {
   readonly log: Log;
   readonly links: PeerLinks;
   readonly map: CurrentMap;
+  readonly repeatedAppends: RepeatedAppends;
   readonly history: HistoryGuard;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Has the same keys as `replicas`. */
@@ -64,7 +66,7 @@ export class RaftEventRouter implements RaftEvents {
       return;
     }
     const node = nodeOf(map.current, group, message.to);
-    if (node === undefined) return;
+    if (node === undefined || this.#deps.repeatedAppends.isStillQueued(node, group, replica.term, message)) return;
     const { parts } = message;
     // The message's bytes are never modified, so the link need not copy them.
     const isImmutable = true;
@@ -76,6 +78,7 @@ export class RaftEventRouter implements RaftEvents {
     );
     if (parts === undefined) links.send(node, head, undefined, isImmutable);
     else links.sendParts(node, [head, ...parts]);
+    this.#deps.repeatedAppends.onSent(node, group, replica.term, message);
   }
 
   onReady(ready: Ready): void {

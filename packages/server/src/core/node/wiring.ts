@@ -57,6 +57,7 @@ import { PeerEvents } from "./peer-events.ts";
 import { PeerQueries } from "./peer-queries.ts";
 import type { PersistQueue } from "./persist-queue.ts";
 import { RaftEventRouter } from "./raft-events.ts";
+import { RepeatedAppends } from "./repeated-appends.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
@@ -163,6 +164,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     eligibility: new LeaderEligibility(clock),
     diskReports: new Map() as DiskReports,
     executionLoad: new ExecutionLoad(),
+    repeatedAppends: new RepeatedAppends(links),
     catchUp: new CatchUp(),
     quiescence: new Quiescence(),
     traffic: new Traffic(options.trafficLimits),
