@@ -251,6 +251,11 @@ export const PEER_FRAME_BYTES_TARGET: number = 1 * MIB;
 export const UNSHARED_MESSAGE_BYTES_MIN: number = 2 * PEER_FRAME_BYTES_TARGET;
 /** The maximum number of bytes queued for one peer. Above it, Raft messages are dropped, and Raft retransmits them. */
 export const PEER_QUEUE_BYTES_MAX: number = 64 * MIB;
+/**
+ * The limit of a link's queue for forwarded requests and reports. It leaves room for all requests in flight when Raft's
+ * messages have filled the queue, so that none is dropped.
+ */
+export const ROUTING_QUEUE_BYTES_MAX: number = 2 * PEER_QUEUE_BYTES_MAX;
 /** The maximum number of seeds: the configured addresses at which a node looks for other nodes. */
 export const SEEDS_MAX = 64;
 export const NODE_HOST_BYTES_MAX = 255;

@@ -1,6 +1,6 @@
 /** The frames with which a link interleaves large messages, and acknowledges what it has received. */
 
-import { ByteWriter, PEER_QUEUE_BYTES_MAX, u32At } from "../base/index.ts";
+import { ByteWriter, ROUTING_QUEUE_BYTES_MAX, u32At } from "../base/index.ts";
 import { FRAME_ACK, FRAME_FRAGMENT, MalformedPeerBytes } from "./codec.ts";
 import { beginFrame, type Checksummer, endFrame, FIRST_MESSAGE_OFFSET } from "./frames.ts";
 import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
@@ -55,7 +55,7 @@ export class FragmentAssembler {
     const bytes = fragment.subarray(FRAGMENT_HEADER_BYTES);
     let message = this.#messages.get(id);
     if (message === undefined) {
-      const lengthMax = Math.min(PEER_FRAME_BYTES_MAX, PEER_QUEUE_BYTES_MAX - this.#heldBytes);
+      const lengthMax = Math.min(PEER_FRAME_BYTES_MAX, ROUTING_QUEUE_BYTES_MAX - this.#heldBytes);
       if (length <= FRAGMENT_BYTES_MIN || length > lengthMax)
         throw new MalformedPeerBytes(`a fragmented message of ${length} bytes, with room for ${lengthMax}`);
       message = { bytes: new Uint8Array(length), filled: 0 };

@@ -80,7 +80,7 @@ export class SendQueue {
     const lane = this.#lanes.get(id);
     const aheadBytes = this.#frames.bytes + (lane?.bytes ?? 0);
     if (aheadBytes > 0 && aheadBytes + size > queuedBytesMax) return false;
-    if (id !== URGENT_LANE && this.bytes + size > PEER_QUEUE_BYTES_MAX) return false;
+    if (id !== URGENT_LANE && this.bytes + size > Math.max(queuedBytesMax, PEER_QUEUE_BYTES_MAX)) return false;
     if (id === URGENT_LANE || (lane === undefined && this.#takeRoom(stream, size))) {
       this.#addToFrame(message, length, isImmutable);
       return true;

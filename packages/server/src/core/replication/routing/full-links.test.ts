@@ -20,6 +20,8 @@ test("full links delay timers and timeouts, but not for an old node, without a l
   const runUntil = (untilMs: number): void => {
     for (; nowMs <= untilMs; nowMs += TICK_MS) fullLinks.tick(nowMs);
   };
+  runUntil(1_000);
+  expect(fullLinks.timeoutExtensionMs(LEADERLESS)).toBeGreaterThan(0);
   runUntil(5_000);
   expect([...told]).toEqual([NEW]);
   expect(fullLinks.queuedUntilMs(OLD)).toBeLessThan(0);

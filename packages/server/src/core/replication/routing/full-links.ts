@@ -1,9 +1,15 @@
-import { type GroupId, LEVEL_1, type NodeId, rulesAt } from "../../base/index.ts";
+import {
+  type GroupId,
+  LEADER_WAIT_MS,
+  LEVEL_1,
+  type NodeId,
+  ROUTING_QUEUE_BYTES_MAX,
+  rulesAt,
+} from "../../base/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
 import { TimeoutExtension } from "../leadership/index.ts";
 import { MessageTag } from "../messages/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
-import { ROUTING_QUEUE_BYTES_MAX } from "./limits.ts";
 
 /** A link is full when a message has waited in its queue for this long. */
 const FULL_WAIT_MS = 100;
@@ -27,6 +33,7 @@ export class FullLinks {
   readonly #fullMs: Map<NodeId, number> = new Map();
   /** For each link with queued messages, a position in its queue whose wait is being measured. */
   readonly #samples: Map<NodeId, { readonly mark: number; readonly takenMs: number }> = new Map();
+  readonly #leaderlessSinceMs: Map<GroupId, number> = new Map();
   #anyFullMs = NEVER;
   #reportedMs = NEVER;
   #tickMs: number;
@@ -56,7 +63,11 @@ export class FullLinks {
   /** Returns the time that is added to timeouts. A request to a group without a leader does not wait for a link. */
   timeoutExtensionMs(group?: GroupId): number {
     const { ms } = this.#extension;
-    return ms > 0 && group !== undefined && this.#deps.hints.reachableLeader(group) === undefined ? 0 : ms;
+    if (ms === 0 || group === undefined || this.#deps.hints.reachableLeader(group) !== undefined) return ms;
+    // A change of leader must not fail the requests that have already waited for a link.
+    const sinceMs = this.#leaderlessSinceMs.get(group) ?? this.#tickMs;
+    this.#leaderlessSinceMs.set(group, sinceMs);
+    return this.#tickMs - sinceMs < LEADER_WAIT_MS ? ms : 0;
   }
 
   onReport(from: NodeId): void {
@@ -69,7 +80,7 @@ export class FullLinks {
   }
 
   tick(nowMs: number): void {
-    const { self, map } = this.#deps;
+    const { self, map, hints } = this.#deps;
     for (const node of map.current.nodes.keys()) {
       if (node === self || !this.#isFull(node, nowMs)) continue;
       this.#noteFull(node, nowMs);
@@ -78,6 +89,8 @@ export class FullLinks {
     }
     this.#extension.advance(nowMs - this.#tickMs, nowMs - this.#anyFullMs < REPORT_VALID_MS);
     this.#tickMs = nowMs;
+    for (const group of this.#leaderlessSinceMs.keys())
+      if (this.#extension.ms === 0 || hints.reachableLeader(group) !== undefined) this.#leaderlessSinceMs.delete(group);
   }
 
   /** A link whose peer has vanished also counts as full, until the transport closes it for its silence. */

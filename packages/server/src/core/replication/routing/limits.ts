@@ -5,15 +5,8 @@ import {
   encodedBytesOf,
   isLargeRequest,
   type LargeRequestLimits,
-  PEER_QUEUE_BYTES_MAX,
   REQUEST_MS_MAX,
 } from "../../base/index.ts";
-
-/**
- * The limit of a link's queue for forwarded requests and reports. It leaves room for all requests in flight when Raft's
- * messages have filled the queue, so that none is dropped.
- */
-export const ROUTING_QUEUE_BYTES_MAX: number = 2 * PEER_QUEUE_BYTES_MAX;
 
 /** A request to the coordinator may wait in the coordinator's queue, so its timeout is longer by this much. */
 export const COORDINATOR_QUEUE_MS: number = COORDINATED_MS_MAX - REQUEST_MS_MAX;

@@ -9,6 +9,7 @@ import {
   type NodeId,
   type RateLimitedLog,
   REQUEST_MS_MAX,
+  ROUTING_QUEUE_BYTES_MAX,
   rulesAt,
 } from "../../base/index.ts";
 import {
@@ -27,7 +28,6 @@ import type { RoutingDependencies } from "./dependencies.ts";
 import { ForwardReceiver } from "./forward-receiver.ts";
 import { Forwarder } from "./forwarder.ts";
 import { LargeMessages } from "./large-messages.ts";
-import { ROUTING_QUEUE_BYTES_MAX } from "./limits.ts";
 import { LocalReads } from "./local-read.ts";
 import { ReplyFlowControl } from "./reply-flow-control.ts";
 import { ReplyReceiver } from "./reply-receiver.ts";

@@ -416,9 +416,7 @@ export class SessionForwarder {
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
     if (!leaderless) session.leaderSeenMs = delayedNowMs;
     const map = this.#dependencies.map.current;
-    // An election must not take away the time that the write has been given for full links.
-    const hasLostLeader = leaderless && delayedNowMs - session.leaderSeenMs >= LEADER_WAIT_MS;
-    const fullLinksMs = hasLostLeader ? 0 : this.#dependencies.fullLinks.timeoutExtensionMs();
+    const fullLinksMs = this.#dependencies.fullLinks.timeoutExtensionMs(session.group);
     const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map)) + fullLinksMs;
     if (oldest.mayHaveTakenEffect) {
       if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
