@@ -14,8 +14,9 @@ export const RESENDS = "resends";
 export const SITUATIONS = ["requests wait", "appends wait", "replies wait", "cross-shard writes wait"] as const;
 
 const KIB = 1024;
-const CLIENTS = 100;
-const VALUE_BYTES = 40 * KIB;
+/** With so few values, each takes longer to cross a link than the timer that resends. */
+const CLIENTS = 6;
+const VALUE_BYTES = 900 * KIB;
 const NO_RESEND = "nothing is resent over a connection that still has it";
 const NO_ERROR = "a full link only slows its clients down";
 
@@ -74,12 +75,14 @@ export function playResends(world: World, { seed, sabotage }: { seed: bigint; sa
   let commands: Argv[] = keys.map((key) => ["set", key, valueFor(key)]);
   if (situation === "replies wait") {
     runAll(world, entry, commands);
+    // The send windows have grown on the unlimited links, and shrink in a pause.
+    world.run(world.nowMs + 1_000);
     commands = keys.map((key) => ["get", key]);
   } else if (situation === "cross-shard writes wait") {
     commands = keys.map((key) => ["mset", key, valueFor(key), `{a}${key}`, "v"]);
   }
   // One pass of the values over a link takes longer than the timeout of a request.
-  const bytesPerMs = (CLIENTS * VALUE_BYTES) / (random.between(1.1, 1.3) * REQUEST_MS_MAX);
+  const bytesPerMs = (CLIENTS * VALUE_BYTES) / (random.between(1.5, 1.8) * REQUEST_MS_MAX);
   const senders = situation === "requests wait" ? [entry] : hosts.filter((host) => host !== entry);
   for (const from of senders)
     for (const to of hosts) if (to !== from) network.slow(from.info.id, to.info.id, 0, bytesPerMs);
