@@ -37,6 +37,14 @@ test("the clients of a node that is cut off work elsewhere within 15 s", async (
   expectWithin(15, await runScenario(context, "cutOffNode"));
 });
 
+test("a full link causes no election or error, and other shards answer within 2 s", async (context) => {
+  expectWithin(2, await runScenario(context, "fullLink"));
+});
+
+test("a snapshot uses most of a full link with a round trip of 60 ms", async (context) => {
+  await runScenario(context, "distantSnapshot");
+});
+
 test("load balancers keep all live nodes while one of two shards is down", async (context) => {
   await runScenario(context, "shardDown");
 });

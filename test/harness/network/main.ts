@@ -1,11 +1,14 @@
 /** `main.ts SCENARIO DIRECTORY` runs one scenario for `runScenario`. The directory has the certificates. */
 
+import { distantSnapshot, fullLink } from "./bandwidth-scenarios.ts";
 import { cutOffNode, operatorFirewall, powerLoss, powerLossUnderPrograms, shardDown } from "./client-scenarios.ts";
 import { Lab, type Scenario } from "./lab.ts";
 import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
 import { distantNode, droppedLargePackets, lostPackets } from "./poor-link-scenarios.ts";
 
 const SCENARIOS = {
+  fullLink,
+  distantSnapshot,
   closedPeerPort,
   brokenLink,
   flappingNode,
