@@ -2,6 +2,7 @@ import { assert, NODES_MAX, type NodeId, type RateLimitedLog } from "../base/ind
 import type { Env } from "../env/index.ts";
 import { Link, peerAddress } from "./link.ts";
 import type { PeerRegistry } from "./peer-registry.ts";
+import type { Routes } from "./relay-codec.ts";
 import { RouteTable } from "./route-table.ts";
 import type { Seeds } from "./seeds.ts";
 import type { PeerAddress, PeerStream } from "./stream.ts";
@@ -45,6 +46,18 @@ export class LinkTable {
   /** A node that has no cluster map yet treats every known node as a member. */
   isMember(node: NodeId): boolean {
     return this.#members.has(node) || (this.#members.size === 0 && this.#deps.registry.nodes.has(node));
+  }
+
+  /** Applies the routes of a peer, and calls `onExit` for each link whose process has exited according to them. */
+  onRoutes(sender: NodeId, routes: Routes, onExit: (link: Link) => void): void {
+    this.#links.get(sender)?.onPeerRoute(routes.get(this.#deps.self) ?? "direct");
+    // Only its relay can see that the port of a relayed peer is closed.
+    for (const [node, route] of routes) {
+      const link = this.#links.get(node);
+      if (route !== "exited" || link?.outgoingRelay !== sender) continue;
+      link.isPortClosed = true;
+      onExit(link);
+    }
   }
 
   markDirty(link: Link): void {

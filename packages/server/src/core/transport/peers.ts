@@ -392,14 +392,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onRoutes(stream: PeerStream, routes: Routes): void {
     const sender = (stream.peer as NodeInfo).id;
-    this.#links.get(sender)?.onPeerRoute(routes.get(this.#self.nodeId) ?? "direct");
-    // Only its relay can see that the port of a relayed peer is closed.
-    for (const [node, route] of routes) {
-      const link = this.#links.get(node);
-      if (route !== "exited" || link?.outgoingRelay !== sender) continue;
-      link.isPortClosed = true;
-      link.reportChanges(this.#handler, this.#nowMs);
-    }
+    this.#links.onRoutes(sender, routes, (link) => link.reportChanges(this.#handler, this.#nowMs));
   }
 
   /** A ping on the message stream waits behind messages, so only the control stream measures the network. */
