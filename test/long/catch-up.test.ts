@@ -1,7 +1,7 @@
 /** A node that has missed more than the WAL keeps catches up from a snapshot. */
 import { expect, test } from "vitest";
 import { LEVEL_2_VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
-import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/storage/wal/log.ts";
+import { LOG_RETAINED_BYTES_MAX } from "../../packages/server/src/core/storage/wal/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
 import { eventually } from "../harness/wait.ts";

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
-import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/log.ts";
+import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { bytesIn } from "../harness/directory.ts";
 import { runClusterCommand } from "../harness/members.ts";

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { RespError } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { DISK_RESERVE_BYTES } from "../../packages/server/src/core/base/index.ts";
-import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/log.ts";
+import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/storage/wal/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { eventually } from "../harness/wait.ts";
 

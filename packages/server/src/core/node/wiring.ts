@@ -204,6 +204,13 @@ const combineExtensions = (busyNodes: BusyNodes, fullLinks: FullLinks): { readon
   },
 });
 
+const coordinatorOptionsOf = (options: NodeOptions) => ({
+  commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
+  moveLimits: options.moveLimits,
+  skipsFetchesEagerly: options.skipsFetchesEagerly,
+  batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
+});
+
 /** Constructs the parts of command handling that look at this node's replicas. */
 function wireCommands(options: NodeOptions, base: ReturnType<typeof sharedState>) {
   const { env, raft, map, replicas, admission } = base;
@@ -249,10 +256,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
-    commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
-    moveLimits: options.moveLimits,
-    skipsFetchesEagerly: options.skipsFetchesEagerly,
-    batchBytesMax: options.batchBytesMax ?? BATCH_BYTES_DEFAULT,
+    ...coordinatorOptionsOf(options),
   });
   const routing: Routing = new Routing({ ...base, hints, upgrade, coordinator, fullLinks }, commandOf, warnings);
   const mapChanges: MapChanges = new MapChanges(self, { ...base, levels, hints, routing });

@@ -144,10 +144,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
   switch (tag) {
     case MessageTag.raft:
       return { tag, group: groupId(input.u32()), message: input.take(input.remaining) };
-    case MessageTag.transfer: {
-      const group = groupId(input.u32());
-      return { tag, group, from: replicaId(input.u64()), to: replicaId(input.u64()), part: input.block() };
-    }
+    case MessageTag.transfer:
+      return decodeTransfer(input);
     case MessageTag.stopReports:
       return { tag, reports: decodeStopReports(input.take(input.remaining)) };
     case MessageTag.forward:
@@ -208,6 +206,12 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     default:
       throw new RangeError(`message of kind ${tag}`);
   }
+}
+
+function decodeTransfer(input: ByteReader): PeerMessage {
+  const group = groupId(input.u32());
+  const [from, to] = [replicaId(input.u64()), replicaId(input.u64())];
+  return { tag: MessageTag.transfer, group, from, to, part: input.block() };
 }
 
 export function encodeRaft(group: GroupId, message: Uint8Array): Uint8Array {
