@@ -66,7 +66,7 @@ export function faultyLinks(
       else links.sendParts(to, parts);
     },
     writeQueued: () => links.writeQueued(),
-    queuedBytes: (node) => links.queuedBytes(node),
+    queuedBytes: (node, lane) => links.queuedBytes(node, lane),
     sendMark: (node) => links.sendMark?.(node) ?? 0,
     hasSent: (node, mark) => links.hasSent?.(node, mark) ?? true,
     isUp: (node) => links.isUp(node),

@@ -296,7 +296,7 @@ export function observeLinks(
       process.request("links flush");
       links.writeQueued();
     },
-    queuedBytes: (node) => links.queuedBytes(node),
+    queuedBytes: (node, lane) => links.queuedBytes(node, lane),
     sendMark: (node) => links.sendMark?.(node) ?? 0,
     hasSent: (node, mark) => links.hasSent?.(node, mark) ?? true,
     isUp: (node) => links.isUp(node),

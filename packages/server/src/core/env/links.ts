@@ -25,8 +25,11 @@ export interface PeerLinks {
    * `isBlocked` may be lost. The last one without it arrives unless the link goes down.
    */
   sendBusy?(message: Uint8Array, isBlocked: boolean): void;
-  /** The bytes for the node that the network has not yet accepted, including those queued since `writeQueued`. */
-  queuedBytes(to: NodeId): number;
+  /**
+   * The bytes for the node that the network has not yet accepted, including those queued since `writeQueued`. With
+   * `lane`, it counts only what a message of that lane cannot overtake.
+   */
+  queuedBytes(to: NodeId, lane?: number): number;
   /** Returns a mark for `hasSent`, which stands for all messages that have been queued for the node so far. */
   sendMark?(to: NodeId): number;
   /** True if those messages no longer wait for room on the link, because they are on their way or were dropped. */

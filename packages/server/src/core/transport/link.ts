@@ -116,6 +116,13 @@ export class Link {
     return stream?.peer === undefined ? undefined : stream;
   }
 
+  /** See `PeerLinks.queuedBytes`. */
+  queuedBytes(lane: number | undefined): number {
+    return lane !== undefined && this.messageStream?.interleaves === true
+      ? this.queue.bytesAhead(lane)
+      : this.queue.bytes;
+  }
+
   /** Writes what the message stream can take now, with an acknowledgement if one is due. */
   writeQueued(): void {
     const stream = this.messageStream;

@@ -123,8 +123,8 @@ class PeerNetwork implements Peers, StreamOwner {
     for (const link of this.#links.values()) link.sendBusy(message, isBlocked);
   }
 
-  queuedBytes(to: NodeId): number {
-    return this.#links.get(to)?.queue.bytes ?? 0;
+  queuedBytes(to: NodeId, lane?: number): number {
+    return this.#links.get(to)?.queuedBytes(lane) ?? 0;
   }
 
   droppedMessages(to: NodeId): number {

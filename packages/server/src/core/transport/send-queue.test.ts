@@ -61,6 +61,12 @@ test("other lanes overtake a large message, but its own lane does not", () => {
   expect(arrivalOrder(true, MIXED)).toEqual([3, 4, 2, 0, 1]);
 });
 
+test("a backlog in one lane leaves room for the parts of a large message in another", () => {
+  const queue = new SendQueue(env);
+  queue.push({ interleaves: true, hasBackpressure: false, writeFrame: () => true }, 1, new Uint8Array(5_000_000));
+  expect([queue.bytesAhead(1), queue.bytesAhead(2)]).toEqual([queue.bytes, 0]);
+});
+
 test("an old peer gets whole messages in order, and need not acknowledge them", () => {
   expect(arrivalOrder(false, MIXED)).toEqual([0, 1, 2, 3, 4]);
 });

@@ -55,6 +55,11 @@ export class SendQueue {
     return this.#waitingBytes + this.#frames.bytes;
   }
 
+  /** Returns the bytes that a new message of this lane cannot overtake. */
+  bytesAhead(laneId: number): number {
+    return this.#frames.bytes + (this.#lanes.get(laneId)?.bytes ?? 0);
+  }
+
   /** See `PeerLinks.sendMark`. */
   get mark(): number {
     return this.#lastId;
@@ -78,7 +83,7 @@ export class SendQueue {
     assert(size < PEER_FRAME_BYTES_MAX, "a message fits into a frame");
     const id = stream.interleaves ? laneId : ONLY_LANE;
     const lane = this.#lanes.get(id);
-    const aheadBytes = this.#frames.bytes + (lane?.bytes ?? 0);
+    const aheadBytes = this.bytesAhead(id);
     if (aheadBytes > 0 && aheadBytes + size > queuedBytesMax) return false;
     if (id !== URGENT_LANE && this.bytes + size > Math.max(queuedBytesMax, PEER_QUEUE_BYTES_MAX)) return false;
     if (id === URGENT_LANE || (lane === undefined && this.#takeRoom(stream, size))) {

@@ -1,6 +1,6 @@
 import { coverageProbe, handlingWorkOf, type NodeId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
-import { encodeMessagePart, type MessagePart } from "../messages/index.ts";
+import { encodeMessagePart, type MessagePart, MessageTag } from "../messages/index.ts";
 
 /** The parts that one iteration sends to a node. Copying them takes a few milliseconds. */
 const PARTS_PER_ITERATION_MAX = 4;
@@ -60,7 +60,7 @@ export class LargeMessages {
     for (let left = PARTS_PER_ITERATION_MAX; left > 0; left -= 1) {
       const transfer = queue[0];
       // No iteration is requested here, because the link requests one when its queue has drained.
-      if (transfer === undefined || links.queuedBytes(to) >= largeRequests.partBytes) return;
+      if (transfer === undefined || links.queuedBytes(to, MessageTag.part) >= largeRequests.partBytes) return;
       const { id, bytes, offset } = transfer;
       const part = bytes.subarray(offset, offset + largeRequests.partBytes);
       transfer.offset += part.length;

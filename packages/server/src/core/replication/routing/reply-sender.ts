@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type NodeId } from "../../base/index.ts";
 import type { ReplyMemory } from "../../execution/admission/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import { piecesOf } from "../../execution/state-machine/index.ts";
-import { encodeReplyPiece, PullKind, type ReplyPull } from "../messages/index.ts";
+import { encodeReplyPiece, MessageTag, PullKind, type ReplyPull } from "../messages/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { REPLY_TRANSFER_SILENCE_MS } from "./limits.ts";
 
@@ -74,7 +74,7 @@ export class ReplySender {
     if (this.#offered.size === 0) return;
     const { env, links } = this.#dependencies;
     for (const [to, offered] of this.#offered) {
-      if (links.queuedBytes(to) < this.#memory.limits.pieceBytes && this.#sendPiece(to, offered))
+      if (links.queuedBytes(to, MessageTag.replyPiece) < this.#memory.limits.pieceBytes && this.#sendPiece(to, offered))
         env.requestIteration();
     }
     links.writeQueued();
