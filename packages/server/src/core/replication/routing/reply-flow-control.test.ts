@@ -157,3 +157,18 @@ test("a node that reads such notices is told of a dropped reply, behind the wait
   }
   expect(decodeMessage(links.queues.get(SLOW)!.at(-1)!)).toEqual({ tag: MessageTag.replyDropped, id });
 });
+
+test("a backlog in other lanes holds no reply back", () => {
+  let sent = 0;
+  const links: PeerLinks = {
+    queuedBytes: (_, lane) => (lane === undefined ? 2 ** 26 : 0),
+    send: () => {
+      sent += 1;
+    },
+    sendParts: () => {},
+    writeQueued: () => {},
+    isUp: () => true,
+  };
+  new ReplyFlowControl(links).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
+  expect(sent).toBe(1);
+});

@@ -1,7 +1,7 @@
 import { LEVEL_2_VALUE_BYTES_MAX, type NodeId } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { replyBytes } from "../../execution/commands/index.ts";
-import { encodeForwardReply, encodeReplyDropped, type ForwardReply } from "../messages/index.ts";
+import { encodeForwardReply, encodeReplyDropped, type ForwardReply, MessageTag } from "../messages/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -105,7 +105,12 @@ export class ReplyFlowControl {
   }
 
   #hasRoom(to: NodeId, bytes: number): boolean {
-    const queued = this.#links.queuedBytes(to);
+    const links = this.#links;
+    // Replies use two lanes. Other lanes may have a backlog for as long as a load lasts, so they must not count.
+    const queued = Math.max(
+      links.queuedBytes(to, MessageTag.forwardReply),
+      links.queuedBytes(to, MessageTag.replyPiece),
+    );
     if (bytes < REPLY_LARGE_BYTES_MIN) return queued + bytes <= REPLIES_SMALL_QUEUE_BYTES_MAX;
     return queued === 0 || queued + bytes <= REPLIES_QUEUE_BYTES_MAX;
   }
