@@ -82,7 +82,7 @@ const mayImport = {
     "leadership",
     "routing",
   ],
-  transport: ["env", "cluster", "node"],
+  transport: ["env", "cluster", "messages", "node"],
   resp: ["commands"],
   statistics: ["commands"],
   "event-log": ["env", "commands", "node"],
