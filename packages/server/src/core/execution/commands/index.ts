@@ -58,8 +58,6 @@ export {
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
 export { dependsOnTime, entriesReady, servesAllWaiters } from "./families/streams/blocking.ts";
-export { CostAccumulator, costsIn, growthOf, workAtMost } from "./families/transactions/transaction-costs.ts";
-export { TransactionEncoder, type Watched } from "./families/transactions/transaction-format.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
 export { hasOtherShards, ONE_SHARD } from "./machinery/arguments/derived-keys.ts";
@@ -67,6 +65,7 @@ export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./machinery/arguments/integer-
 export { word } from "./machinery/arguments/keywords.ts";
 export { isDivisible, selectedDatabase, slotFor, slotOfKey } from "./machinery/arguments/slots.ts";
 export { parseTimeoutMs } from "./machinery/arguments/timeouts.ts";
+export { TransactionEncoder, type Watched } from "./machinery/arguments/transaction-format.ts";
 export {
   arityFits,
   channelsOf,
@@ -95,6 +94,7 @@ export {
   sizeRefusalOf,
   tooManyArguments,
 } from "./machinery/limits/request-size.ts";
+export { CostAccumulator, costsIn, growthOf, workAtMost } from "./machinery/limits/transaction-costs.ts";
 export { estimatedCostOf, type FutureLengths } from "./machinery/limits/write-estimate.ts";
 export {
   CONFLICT,

@@ -8,7 +8,7 @@ import { HASH } from "../families/collections/types.ts";
 import { shortHeaderBytesOf } from "../families/hashes/hash-field.ts";
 import { ORDERED_FIELDS_MAX } from "../families/hashes/hash-order.ts";
 import { Hash } from "../families/hashes/hash-slow-path.ts";
-import { ELEMENT_WORK_BYTES } from "../families/serialization/limits.ts";
+import { ELEMENT_WORK_BYTES } from "../machinery/limits/restore-limits.ts";
 import { badFormat, type Restoration } from "./restoration.ts";
 import type { StoredType, StoredValue, ValueBuilder } from "./stored-type.ts";
 import { isShort, openForDump, rehashing, treesBytes } from "./trees.ts";

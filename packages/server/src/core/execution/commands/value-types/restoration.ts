@@ -2,7 +2,7 @@ import { coverageProbe, type Slot } from "../../../base/index.ts";
 import { abortCommand } from "../../../storage/btree/index.ts";
 import { Collection } from "../families/collections/collection.ts";
 import type { CollectionType } from "../families/collections/types.ts";
-import { ELEMENT_WORK_BYTES, RESTORED_BYTES_MAX, RESTORED_ELEMENTS_MAX } from "../families/serialization/limits.ts";
+import { ELEMENT_WORK_BYTES, RESTORED_BYTES_MAX, RESTORED_ELEMENTS_MAX } from "../machinery/limits/restore-limits.ts";
 import { err } from "../machinery/replies/errors.ts";
 import { ReplyError } from "../machinery/runtime/abort.ts";
 import type { CommandContext } from "../types.ts";

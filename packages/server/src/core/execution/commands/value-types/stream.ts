@@ -7,11 +7,11 @@ import {
   type ValueSource,
 } from "../../../rdb/index.ts";
 import { chargeOrAbort } from "../families/collections/budget.ts";
-import { ELEMENT_WORK_BYTES } from "../families/serialization/limits.ts";
 import { decodeFields, encodeFields } from "../families/streams/entry.ts";
 import { Group } from "../families/streams/groups.ts";
 import { ID_ZERO } from "../families/streams/id.ts";
 import { STREAM, Stream } from "../families/streams/stream.ts";
+import { ELEMENT_WORK_BYTES } from "../machinery/limits/restore-limits.ts";
 import type { Restoration } from "./restoration.ts";
 import type { StoredType, ValueBuilder } from "./stored-type.ts";
 import { each, openAs, openForDump, treesBytes } from "./trees.ts";

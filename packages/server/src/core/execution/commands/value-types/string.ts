@@ -1,10 +1,10 @@
 import { concatBytes } from "../../../base/index.ts";
 import { RowKind } from "../../../storage/store/index.ts";
 import { chargeOrAbort } from "../families/collections/budget.ts";
-import { openPaged, readString } from "../families/strings/string-pages.ts";
 import { putString } from "../families/strings/string-row.ts";
 import { parseInt64 } from "../machinery/arguments/integer-text.ts";
 import { orAbort } from "../machinery/runtime/abort.ts";
+import { openPaged, readString } from "../machinery/runtime/string-pages.ts";
 import type { Restoration } from "./restoration.ts";
 import {
   DUMP_WORK_PER_BYTE,

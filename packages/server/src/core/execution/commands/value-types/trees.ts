@@ -4,8 +4,8 @@ import { Collection } from "../families/collections/collection.ts";
 import { allPages } from "../families/collections/copy.ts";
 import { pagesBytes } from "../families/collections/memory.ts";
 import type { CollectionType } from "../families/collections/types.ts";
-import { ELEMENT_WORK_BYTES } from "../families/serialization/limits.ts";
 import { slotFor } from "../machinery/arguments/slots.ts";
+import { ELEMENT_WORK_BYTES } from "../machinery/limits/restore-limits.ts";
 import { DUMP_WORK_PER_BYTE, ROW_OVERHEAD_BYTES, type StoredType, type StoredValue } from "./stored-type.ts";
 
 /* What the types that are stored in B+trees have in common. */

@@ -1,12 +1,7 @@
 /**
  * Reads and writes big-endian integers of 1 to 64 bits at any bit offset. Bits past the end of the string read as 0.
  */
-export interface FieldType {
-  readonly signed: boolean;
-  readonly bits: number;
-}
-
-export type Overflow = "wrap" | "sat" | "fail";
+import type { FieldType, Overflow } from "../../machinery/arguments/bit-operations.ts";
 
 /** Reads the bytes that contain a field as one number. `shift` is the number of bits that follow the field in it. */
 function windowOf(

@@ -1,16 +1,22 @@
-import { EMPTY_BYTES, type Slot, STRING_BYTES_MAX } from "../../../../base/index.ts";
+import { EMPTY_BYTES, type Slot } from "../../../../base/index.ts";
 import { abortCommand, type PagedString } from "../../../../storage/btree/index.ts";
 import { RowKind } from "../../../../storage/store/index.ts";
-import { parseAnyInteger, parseShortInteger, toNumberIfSafe } from "../../machinery/arguments/integer-text.ts";
-import { isWord, word } from "../../machinery/arguments/keywords.ts";
+import {
+  bytesSetBy,
+  bytesWritten,
+  endOf,
+  type Operation,
+  operationsOf,
+} from "../../machinery/arguments/bit-operations.ts";
+import { toNumberIfSafe } from "../../machinery/arguments/integer-text.ts";
 import { BITFIELD } from "../../machinery/events/key-rules.ts";
 import { NO_SCAN_OR_COPY } from "../../machinery/limits/costs.ts";
-import { err, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from "../../machinery/replies/errors.ts";
+import { err, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { mustUsePages, openForUpdate, saveChanges } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, NIL, ONE_KEY, type Reply } from "../../types.ts";
-import { mustUsePages, openForUpdate, saveChanges } from "../strings/string-pages.ts";
 import {
   checksWithLimit,
   growsTooLong,
@@ -18,101 +24,9 @@ import {
   putWritablePayload,
   writablePayload,
 } from "../strings/string-row.ts";
-import {
-  type FieldType,
-  fit,
-  fitNarrow,
-  NARROW_BITS_MAX,
-  type Overflow,
-  readField,
-  readNarrow,
-  writeField,
-  writeNarrow,
-} from "./bitfield-value.ts";
-import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
+import { fit, fitNarrow, NARROW_BITS_MAX, readField, readNarrow, writeField, writeNarrow } from "./bitfield-value.ts";
 
-const INVALID_TYPE = err(
-  "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
-);
-const INVALID_OVERFLOW = err("Invalid OVERFLOW type specified");
 const ONLY_GET = err("BITFIELD_RO only supports the GET subcommand");
-
-const HASH = 0x23;
-const SMALL_I = 0x69;
-const SMALL_U = 0x75;
-
-type Kind = "get" | "set" | "incrby";
-
-interface Operation {
-  readonly kind: Kind;
-  readonly type: FieldType;
-  readonly offset: number;
-  /** The operand of SET or INCRBY. */
-  readonly value: number | bigint;
-  readonly overflow: Overflow;
-}
-
-function kindOf(name: Uint8Array): Kind | undefined {
-  if (isWord(name, "get")) return "get";
-  if (isWord(name, "set")) return "set";
-  return isWord(name, "incrby") ? "incrby" : undefined;
-}
-
-function typeOf(text: Uint8Array): FieldType | undefined {
-  const signed = text[0] === SMALL_I;
-  if (!signed && text[0] !== SMALL_U) return undefined;
-  const bits = parseShortInteger(text, 1);
-  return bits >= 1 && bits <= (signed ? 64 : 63) ? { signed, bits } : undefined;
-}
-
-/** Parses an offset in bits or, after `#`, in multiples of the field's width. */
-const offsetOf = (text: Uint8Array, { bits }: FieldType, bytesMax: number): number | undefined =>
-  text[0] === HASH ? parseBitOffset(text, bytesMax, bits, 1) : parseBitOffset(text, bytesMax);
-
-/** Parses the operations that follow the key, or returns an error. */
-function operationsOf(args: readonly Uint8Array[], bytesMax = STRING_BYTES_MAX): Operation[] | Reply {
-  const operations: Operation[] = [];
-  let overflow: Overflow = "wrap";
-  let at = 1;
-  while (at < args.length) {
-    const name = args[at] as Uint8Array;
-    const remaining = args.length - at - 1;
-    if (remaining >= 1 && isWord(name, "overflow")) {
-      const mode = word(args[at + 1] as Uint8Array);
-      if (mode !== "wrap" && mode !== "sat" && mode !== "fail") return INVALID_OVERFLOW;
-      overflow = mode;
-      at += 2;
-      continue;
-    }
-    const kind = kindOf(name);
-    if (kind === undefined || remaining < (kind === "get" ? 2 : 3)) return SYNTAX_ERROR;
-    const type = typeOf(args[at + 1] as Uint8Array);
-    if (type === undefined) return INVALID_TYPE;
-    const offset = offsetOf(args[at + 2] as Uint8Array, type, bytesMax);
-    if (offset === undefined) return BIT_OFFSET_OUT_OF_RANGE;
-    const value = kind === "get" ? 0 : parseAnyInteger(args[at + 3] as Uint8Array);
-    if (value === undefined) return NOT_AN_INTEGER;
-    operations.push({ kind, type, offset, value, overflow });
-    at += kind === "get" ? 3 : 4;
-  }
-  return operations;
-}
-
-/** Returns the offset after the last byte of an operation's field. */
-const endOf = ({ offset, type }: Operation): number => Math.ceil((offset + type.bits) / 8);
-
-/** Returns the length that the string needs for all writes, or 0 if there are no writes. */
-function bytesWritten(operations: readonly Operation[]): number {
-  let bytes = 0;
-  for (const operation of operations) if (operation.kind !== "get") bytes = Math.max(bytes, endOf(operation));
-  return bytes;
-}
-
-/** Works like `bytesWritten`, but takes the command's arguments. */
-export function bytesSetBy(args: readonly Uint8Array[]): number {
-  const operations = operationsOf(args);
-  return Array.isArray(operations) ? bytesWritten(operations) : 0;
-}
 
 /**
  * Executes one operation. As in Redis, GET and SET return the old value, INCRBY returns the new one, and an overflow in

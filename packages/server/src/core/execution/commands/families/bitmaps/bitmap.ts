@@ -5,19 +5,17 @@ import {
   type Rules,
   rulesAt,
   type Slot,
-  STRING_BYTES_MAX,
 } from "../../../../base/index.ts";
 import { abortCommand, type Extent } from "../../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../../storage/store/index.ts";
-import { parseInt64, parseShortInteger } from "../../machinery/arguments/integer-text.ts";
+import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "../../machinery/arguments/bit-operations.ts";
+import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits, stores } from "../../machinery/events/rules.ts";
 import { NO_SCAN_OR_COPY } from "../../machinery/limits/costs.ts";
 import { err, SYNTAX_ERROR, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
-import { defineCommands } from "../../machinery/spec/define.ts";
-import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import {
   extentsOf,
   mustUsePages,
@@ -25,7 +23,9 @@ import {
   openPaged,
   saveChanges,
   stringLength,
-} from "../strings/string-pages.ts";
+} from "../../machinery/runtime/string-pages.ts";
+import { defineCommands } from "../../machinery/spec/define.ts";
+import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import {
   checksWithLimit,
   isStringOrMissing,
@@ -34,25 +34,9 @@ import {
   writablePayload,
 } from "../strings/string-row.ts";
 
-export const BIT_OFFSET_OUT_OF_RANGE: Reply = err("bit offset is not an integer or out of range");
 const NOT_A_BIT = err("bit is not an integer or out of range");
 const NOT_OF_ONE = err("BITOP NOT must be called with a single source key.");
 const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${LEVEL_2_BITOP_BYTES_MAX} bytes together`);
-
-/**
- * Parses a bit offset that starts at index `begin` of the text. Bit 0 is the most significant bit of the first byte.
- * Returns undefined if the offset is invalid or beyond a string of `bytesMax` bytes.
- */
-export function parseBitOffset(
-  text: Uint8Array,
-  bytesMax: number = STRING_BYTES_MAX,
-  unitBits = 1,
-  begin = 0,
-): number | undefined {
-  // A number with more than 15 digits is out of range anyway.
-  const bit = parseShortInteger(text, begin) * unitBits;
-  return bit >= 0 && bit < bytesMax * 8 ? bit : undefined;
-}
 
 const bitAt = (bytes: Uint8Array, offset: number): number => ((bytes[offset >>> 3] ?? 0) >> (7 - (offset & 7))) & 1;
 

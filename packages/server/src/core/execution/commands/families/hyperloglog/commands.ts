@@ -5,12 +5,12 @@ import { toNumberIfSafe } from "../../machinery/arguments/integer-text.ts";
 import { emits, readsFirstKey } from "../../machinery/events/rules.ts";
 import { errorReply, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
+import { readRange, stringLength } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { ALL_KEYS, type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { rowsOf } from "../collections/collection.ts";
-import { readRange, stringLength } from "../strings/string-pages.ts";
 import { isStringOrMissing, putString } from "../strings/string-row.ts";
 import { estimate, REGISTERS } from "./estimate.ts";
 import {

@@ -26,9 +26,9 @@ import {
 import { newRow, type Row, RowKind } from "../../../../storage/store/index.ts";
 import { slotFor } from "../../machinery/arguments/slots.ts";
 import { BLOB_BYTES_MAX, blobLength, prefetchBlobs, putBlob, readBlob } from "../../machinery/runtime/blob.ts";
+import { storePages } from "../../machinery/runtime/string-pages.ts";
 import type { CommandContext } from "../../types.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
-import { storePages } from "../strings/string-pages.ts";
 
 /** A command that misses a chunk after this many loads fetches all of them, which bounds its restarts. */
 const READ_AHEAD_FROM_LOADS = 6;

@@ -6,10 +6,10 @@ import { slotFor } from "../../machinery/arguments/slots.ts";
 import { moves } from "../../machinery/events/key-rules.ts";
 import { err, NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandSpec, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import { copyValue } from "../collections/copy.ts";
-import { pagedIfLarge } from "../strings/string-pages.ts";
 
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");

@@ -15,10 +15,10 @@ import { emits, expires } from "../../machinery/events/rules.ts";
 import { READS_NO_VALUE } from "../../machinery/limits/costs.ts";
 import { err, NOT_AN_INTEGER, quoted } from "../../machinery/replies/errors.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands, type ShardCommand } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import { type CommandContext, type CommandSpec, type Handler, ONE, ONE_KEY, type Reply, ZERO } from "../../types.ts";
-import { pagedIfLarge } from "../strings/string-pages.ts";
 
 /** The replies of TTL and related commands for a missing key, and for a key without a TTL. */
 const NO_KEY: Reply = { type: "integer", value: -2 };

@@ -9,6 +9,7 @@ import { READS_NO_VALUE } from "../../machinery/limits/costs.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { MULTI_SHARD, SUM } from "../../machinery/spec/tips.ts";
 import {
@@ -27,7 +28,6 @@ import { storedTypeOf } from "../../value-types/table.ts";
 import { copyValue } from "../collections/copy.ts";
 import { haveSameSeeds } from "../collections/rehash.ts";
 import { moveValue } from "../collections/unshared-id.ts";
-import { pagedIfLarge } from "../strings/string-pages.ts";
 import { databaseNamed, SAME_OBJECTS } from "./databases.ts";
 
 const NO_SUCH_KEY: Reply = err("no such key");

@@ -5,6 +5,7 @@ import { invalidExpireTime, PX, PXAT, toExpiryMs } from "../../machinery/argumen
 import { word } from "../../machinery/arguments/keywords.ts";
 import { replaces } from "../../machinery/events/key-rules.ts";
 import { READS_NO_VALUE } from "../../machinery/limits/costs.ts";
+import { RESTORE_OPCODE } from "../../machinery/limits/restore-limits.ts";
 import { err, errorReply, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { bulk } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
@@ -16,7 +17,6 @@ import { arg } from "../collections/arguments.ts";
 import { parseInteger } from "../collections/members.ts";
 import { dumpValue } from "./dump.ts";
 import { dumpMany } from "./dump-many.ts";
-import { RESTORE_OPCODE } from "./limits.ts";
 import { migratedKeys } from "./migrate.ts";
 import { restoreValue } from "./restore.ts";
 import { checkRestoreMany, RESTORES_MANY, restoreMany, TOO_MANY_KEYS } from "./restore-many.ts";

@@ -4,9 +4,9 @@ import { latin1, latin1Bytes } from "../../../../base/index.ts";
 import { scaled } from "../../../../base/testing/scale.ts";
 import { bytesFrom, listpack, mutated, rdbString, withTrailer } from "../../../../rdb/testing/payloads.ts";
 import { ABORTED, type Reply } from "../../index.ts";
+import { estimatedRestoredBytes } from "../../machinery/limits/restore-limits.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../../testing/redis.ts";
 import { Rows, shown } from "../../testing/rows.ts";
-import { estimatedRestoredBytes } from "./limits.ts";
 import { parseMigrate } from "./migrate.ts";
 
 const many = (count: number, make: (n: number) => string): string =>

@@ -1,10 +1,10 @@
 import { concatBytes, KEY_BYTES_MAX, type Slot, withMultiSlotFlag } from "../../../../base/index.ts";
 import { CommandAborted } from "../../../../storage/btree/index.ts";
 import { type Row, RowKind } from "../../../../storage/store/index.ts";
+import { readString } from "../../machinery/runtime/string-pages.ts";
 import type { CommandContext } from "../../types.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
 import { Hash } from "../hashes/hash-slow-path.ts";
-import { readString } from "../strings/string-pages.ts";
 import { isStringOrMissing } from "../strings/string-row.ts";
 
 const STAR = 0x2a;

@@ -20,9 +20,9 @@ import { emits } from "../../machinery/events/rules.ts";
 import { err, NOT_AN_INTEGER, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { bulk } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { readRange, stringLength } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../../types.ts";
-import { readRange, stringLength } from "./string-pages.ts";
 import { isStringOrMissing, putString } from "./string-row.ts";
 
 const WOULD_OVERFLOW = err("increment or decrement would overflow");

@@ -4,10 +4,10 @@ import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { bulk, integer } from "../../machinery/replies/replies.ts";
+import { readString, stringLength } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, type Reply, TWO_KEYS } from "../../types.ts";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
-import { readString, stringLength } from "./string-pages.ts";
 import { isStringOrMissing } from "./string-row.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");

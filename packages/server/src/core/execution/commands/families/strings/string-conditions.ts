@@ -1,12 +1,14 @@
 import { bytesEqual, latin1, type Slot } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import type { Row } from "../../../../storage/store/index.ts";
+import { type Condition, conditionOf } from "../../machinery/arguments/string-options.ts";
 import { DELETES } from "../../machinery/events/rules.ts";
 import { xxh3 } from "../../machinery/hashing/xxh3.ts";
 import { longWithOption } from "../../machinery/limits/duration.ts";
 import { err, WRONG_TYPE, wrongArity } from "../../machinery/replies/errors.ts";
 import { bulkText } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { readString, stringLength } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import {
   type CommandContext,
@@ -19,8 +21,6 @@ import {
   type Reply,
   ZERO,
 } from "../../types.ts";
-import { type Condition, conditionOf } from "./string-options.ts";
-import { readString, stringLength } from "./string-pages.ts";
 import { isStringOrMissing } from "./string-row.ts";
 
 const DIGEST_DIGITS = 16;

@@ -1,6 +1,7 @@
 import { type Rules, rulesAt, type Slot, STRING_BYTES_MAX } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { parseShortInteger } from "../../machinery/arguments/integer-text.ts";
+import { parseExpiry, parseStringOptions, type StringOptions } from "../../machinery/arguments/string-options.ts";
 import { emitExpiredAtOnce, SET_WITH_TTL, SET_WITHOUT_TTL } from "../../machinery/events/key-rules.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import type { EventRule } from "../../machinery/events/types.ts";
@@ -8,6 +9,7 @@ import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "../../machinery/limits/costs.ts
 import { err, SYNTAX_ERROR, wrongArity } from "../../machinery/replies/errors.ts";
 import { valuesTooLong } from "../../machinery/replies/reply-errors.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { readString, stringLength } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "../../machinery/spec/tips.ts";
 import {
@@ -21,8 +23,6 @@ import {
   type Reply,
   ZERO,
 } from "../../types.ts";
-import { parseExpiry, parseStringOptions, type StringOptions } from "./string-options.ts";
-import { readString, stringLength } from "./string-pages.ts";
 import { checksWithLimit, isStringOrMissing, putString, valueTooLong } from "./string-row.ts";
 
 function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply {

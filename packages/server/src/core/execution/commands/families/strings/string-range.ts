@@ -7,9 +7,9 @@ import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "../../machinery/limits/costs.ts
 import { err, NOT_AN_INTEGER, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { bulk, integer } from "../../machinery/replies/replies.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { mustUsePages, readRange, stringLength, writeRange } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../../types.ts";
-import { mustUsePages, readRange, stringLength, writeRange } from "./string-pages.ts";
 import {
   CHECK_VALUE,
   checksWithLimit,

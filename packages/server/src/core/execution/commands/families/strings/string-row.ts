@@ -14,8 +14,8 @@ import {
 import { newRow, type Row, RowKind, type RowMetadata } from "../../../../storage/store/index.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { pagedIfLarge, readString } from "../../machinery/runtime/string-pages.ts";
 import { type CommandContext, type CommandSpec, NIL, type Reply } from "../../types.ts";
-import { pagedIfLarge, readString } from "./string-pages.ts";
 
 /** Returns true if a string command can use the row. A missing key counts as an empty string. */
 export const isStringOrMissing = (row: RowMetadata | null): boolean =>

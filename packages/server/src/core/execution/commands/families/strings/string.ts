@@ -16,12 +16,14 @@ import { abortCommand } from "../../../../storage/btree/index.ts";
 import { newRow, RowKind } from "../../../../storage/store/index.ts";
 import { EX, type ExpireForm, NO_TTL, PX } from "../../machinery/arguments/expire-time.ts";
 import { isWord } from "../../machinery/arguments/keywords.ts";
+import { conditionOf, parseExpiry, parseStringOptions } from "../../machinery/arguments/string-options.ts";
 import { GETEX, SET, SET_WITH_TTL } from "../../machinery/events/key-rules.ts";
 import { DELETES, emits, readsFirstKey } from "../../machinery/events/rules.ts";
 import { NO_SCAN_OR_COPY, READS_NO_VALUE } from "../../machinery/limits/costs.ts";
 import { longWithOption } from "../../machinery/limits/duration.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../machinery/replies/errors.ts";
 import { orAbort } from "../../machinery/runtime/abort.ts";
+import { pagedIfLarge } from "../../machinery/runtime/string-pages.ts";
 import { defineCommands, type ShardCommand } from "../../machinery/spec/define.ts";
 import {
   type CommandContext,
@@ -35,8 +37,6 @@ import {
   ZERO,
 } from "../../types.ts";
 import { meetsCondition } from "./string-conditions.ts";
-import { conditionOf, parseExpiry, parseStringOptions } from "./string-options.ts";
-import { pagedIfLarge } from "./string-pages.ts";
 import { bulkOf, CHECK_VALUE, isStringOrMissing, putString, stringBytesMaxOf, valueTooLong } from "./string-row.ts";
 
 /** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */

@@ -1,10 +1,12 @@
 import { assert, type Level, rulesAt, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { selectedDatabase } from "../../machinery/arguments/slots.ts";
+import { decodeTransaction, type Transaction } from "../../machinery/arguments/transaction-format.ts";
 import { arityFits, checkArguments } from "../../machinery/arguments/validate.ts";
 import { runCommand } from "../../machinery/events/recorder.ts";
 import { runAtLevel1 } from "../../machinery/level-1/transaction.ts";
 import { mayBeLong } from "../../machinery/limits/duration.ts";
+import { CostAccumulator } from "../../machinery/limits/transaction-costs.ts";
 import { err, wrongArity } from "../../machinery/replies/errors.ts";
 import { objectCountOf, replyBytes, replyBytesBelowLevel3, replyObjectsMax } from "../../machinery/replies/replies.ts";
 import { replyLimitText, tooManyElements } from "../../machinery/replies/reply-errors.ts";
@@ -19,8 +21,6 @@ import {
   NO_KEYS,
   type Reply,
 } from "../../types.ts";
-import { CostAccumulator } from "./transaction-costs.ts";
-import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
 /**

@@ -2,10 +2,10 @@ import { rulesAt, type Slot } from "../../../../base/index.ts";
 import { abortCommand, CommandAborted, nextExpiryOf } from "../../../../storage/btree/index.ts";
 import { RowKind, type RowMetadata } from "../../../../storage/store/index.ts";
 import { slotFor } from "../../machinery/arguments/slots.ts";
+import type { Transaction } from "../../machinery/arguments/transaction-format.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { type CommandContext, type Reply } from "../../types.ts";
 import { Hash } from "../hashes/hash-slow-path.ts";
-import type { Transaction } from "./transaction-format.ts";
 
 /**
  * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two

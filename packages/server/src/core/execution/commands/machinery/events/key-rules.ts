@@ -3,7 +3,7 @@
  */
 
 import { latin1, mapKeyOf } from "../../../../base/index.ts";
-import { parseStringOptions } from "../../families/strings/string-options.ts";
+import { parseStringOptions } from "../arguments/string-options.ts";
 import type { EventName } from "./classes.ts";
 import { emitChange, expires, firstKeyOf, hasWord, NOTED } from "./rules.ts";
 import type { EventRule, RanCommand } from "./types.ts";

@@ -1,7 +1,6 @@
 import { LCS_CELL_WORK_BYTES, LEVEL_2_VALUE_BYTES_MAX } from "../../../../base/index.ts";
-import { bytesSetBy } from "../../families/bitmaps/bitfield.ts";
-import { parseBitOffset } from "../../families/bitmaps/bitmap.ts";
 import { type CommandSpec, type KeyPositions, NO_KEYS, ONE_KEY } from "../../types.ts";
+import { bytesSetBy, parseBitOffset } from "../arguments/bit-operations.ts";
 import { parseInt64 } from "../arguments/integer-text.ts";
 import { word } from "../arguments/keywords.ts";
 

@@ -7,8 +7,8 @@ import {
   type Slot,
 } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
-import type { Transaction } from "../../families/transactions/transaction-format.ts";
 import { ABORTED, type CommandContext, NIL_ARRAY, type Reply } from "../../types.ts";
+import type { Transaction } from "../arguments/transaction-format.ts";
 import { err, TOO_MUCH_WORK } from "../replies/errors.ts";
 import { replyBytesBelowLevel3 } from "../replies/replies.ts";
 import { orAbort, runHandler } from "../runtime/abort.ts";

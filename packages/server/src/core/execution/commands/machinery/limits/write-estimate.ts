@@ -5,11 +5,11 @@ import {
   type Level,
   type Slot,
 } from "../../../../base/index.ts";
-import { estimatedRestoredBytes, RESTORE_OPCODE } from "../../families/serialization/limits.ts";
-import { costsIn, movesValues, workAtMost } from "../../families/transactions/transaction-costs.ts";
 import type { CommandSpec, TransactionBody } from "../../types.ts";
 import { lastKeyIndex } from "../arguments/validate.ts";
 import { valueKeyPositions } from "./costs.ts";
+import { estimatedRestoredBytes, RESTORE_OPCODE } from "./restore-limits.ts";
+import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 
 /** Predicts the lengths of values in the future state to which a pending write will be applied. */
 export interface FutureLengths {

@@ -20,9 +20,9 @@ import {
   type PagedString,
 } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, type RowKind } from "../../../../storage/store/index.ts";
-import { encodeChanges, newPaged, openPaged, saveChanges, storePages } from "../../families/strings/string-pages.ts";
 import type { CommandContext } from "../../types.ts";
 import { orAbort } from "./abort.ts";
+import { encodeChanges, newPaged, openPaged, saveChanges, storePages } from "./string-pages.ts";
 
 export type BlobKind = typeof RowKind.json | typeof RowKind.bloom;
 

@@ -11,8 +11,8 @@ import {
   rulesAt,
   type Slot,
 } from "../../../../base/index.ts";
-import { watchedCountOf } from "../../families/transactions/transaction-format.ts";
 import type { CommandSpec } from "../../types.ts";
+import { watchedCountOf } from "../arguments/transaction-format.ts";
 import { keysOf } from "../arguments/validate.ts";
 
 const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || keysIn !== undefined;

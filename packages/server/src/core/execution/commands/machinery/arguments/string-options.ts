@@ -1,17 +1,9 @@
 import { type Rules } from "../../../../base/index.ts";
-import {
-  EX,
-  EXAT,
-  type ExpireForm,
-  invalidExpireTime,
-  PX,
-  PXAT,
-  toExpiryMs,
-} from "../../machinery/arguments/expire-time.ts";
-import { parseAnyInteger } from "../../machinery/arguments/integer-text.ts";
-import { isWord } from "../../machinery/arguments/keywords.ts";
-import { NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
 import type { Reply } from "../../types.ts";
+import { NOT_AN_INTEGER } from "../replies/errors.ts";
+import { EX, EXAT, type ExpireForm, invalidExpireTime, PX, PXAT, toExpiryMs } from "./expire-time.ts";
+import { parseAnyInteger } from "./integer-text.ts";
+import { isWord } from "./keywords.ts";
 
 /** A comparison of a key's string with a value or a digest: IFEQ, IFNE, IFDEQ or IFDNE. */
 export interface Condition {

@@ -16,8 +16,8 @@ import {
   type StringPages,
 } from "../../../../storage/btree/index.ts";
 import { newRow, type Row, RowKind } from "../../../../storage/store/index.ts";
-import { slotFor } from "../../machinery/arguments/slots.ts";
 import type { CommandContext } from "../../types.ts";
+import { slotFor } from "../arguments/slots.ts";
 
 /** The pages of one slot, charged to a command. */
 class ChargedPages implements StringPages {

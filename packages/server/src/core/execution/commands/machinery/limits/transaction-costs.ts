@@ -6,9 +6,9 @@ import {
   rulesAt,
   WORK_PER_ARGUMENT_BYTES,
 } from "../../../../base/index.ts";
-import { lastKeyIndex } from "../../machinery/arguments/validate.ts";
-import { NO_WORK, readsValues, valueKeysOf } from "../../machinery/limits/costs.ts";
 import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "../../types.ts";
+import { lastKeyIndex } from "../arguments/validate.ts";
+import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 
 /**
  * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key

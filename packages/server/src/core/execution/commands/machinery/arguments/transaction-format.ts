@@ -18,8 +18,8 @@ import {
   ShortInput,
   u32At,
 } from "../../../../base/index.ts";
-import { lastKeyIndex } from "../../machinery/arguments/validate.ts";
 import type { CommandSpec, QueuedCommand, TransactionBody, TransactionCosts } from "../../types.ts";
+import { lastKeyIndex } from "./validate.ts";
 
 const VERSION = 1;
 /** The transaction uses more than one database. */
