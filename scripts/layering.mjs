@@ -189,11 +189,14 @@ const mayImport = {
 const outer = {
   platform: ["core"],
   front: ["core", "platform"],
-  daemon: ["core", "platform", "front"],
+  planning: ["core", "platform"],
+  advice: ["core"],
+  status: ["core", "advice"],
+  daemon: ["core", "platform", "front", "planning", "status"],
   terminal: ["core"],
   remote: ["core", "platform"],
   transfer: ["core", "platform", "daemon", "terminal", "remote"],
-  cli: ["core", "platform", "front", "daemon", "terminal", "remote", "transfer"],
+  cli: ["core", "platform", "front", "planning", "advice", "status", "daemon", "terminal", "remote", "transfer"],
 };
 
 function* sources(folder) {
@@ -223,6 +226,8 @@ function problemInCore(file, target) {
   if (side !== "core") return "core may not import from outside core";
   const from = moduleOf(relative(join(server, "core"), file).split("/"));
   const into = moduleOf(to);
+  if (from.file.startsWith("machinery/") && into.file.startsWith("families/"))
+    return "machinery may not import families";
   if (from.name === into.name) return undefined;
   if (into.name !== "base" && !mayImport[from.name]?.includes(into.name))
     return `${from.name} may not import ${into.name}`;
@@ -268,7 +273,7 @@ const MAY_COMPARE_LEVELS = new Set([
   "core/transport/codec.ts",
   "core/transport/levels.ts",
   "daemon/identity.ts",
-  "daemon/status-summary.ts",
+  "status/status-summary.ts",
 ]);
 const FIXED_LEVEL = String.raw`(?:\bLEVEL_(?:\d+|NEWEST)\b|firstLevelOf\([^)]*\))`;
 const ANY_LEVEL = String.raw`(?:[lL]evel(?:Of\([^)]*\)|\.current)?|\binForce|levels\??\.\w+)`;

@@ -9,8 +9,9 @@ import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { CONNECTIONS_MAX } from "../../packages/server/src/core/service/admin/settings/settings.ts";
-import { EXIT_REFUSED, parseClusterFile } from "../../packages/server/src/daemon/index.ts";
+import { EXIT_REFUSED } from "../../packages/server/src/daemon/index.ts";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { eventually } from "../harness/wait.ts";
 

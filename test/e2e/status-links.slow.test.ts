@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { askCluster } from "../../packages/server/src/cli/admin/ask-status.ts";
 import { nodeForMapChanges } from "../../packages/server/src/cli/admin/client.ts";
-import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import { TestCluster } from "../harness/cluster.ts";
 
 const POLLING = { timeout: 30_000, interval: 200 };

@@ -3,7 +3,7 @@ import { RespConnection } from "@sherd/client";
 import { Cluster, Redis } from "ioredis";
 import { createClient, createCluster } from "redis";
 import { expect, onTestFinished, test } from "vitest";
-import { askCluster } from "../../packages/server/src/daemon/status.ts";
+import { askCluster } from "../../packages/server/src/cli/admin/ask-status.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ADMIN, ALICE, AUTHORIZATION, admitting, ask, dial, see, startWithUsers } from "../harness/users.ts";
 import { eventually } from "../harness/wait.ts";

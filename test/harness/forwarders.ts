@@ -1,6 +1,6 @@
 import type { SecureContextOptions } from "node:tls";
 import { RespConnection, type RespValue } from "@sherd/client";
-import type { ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
+import type { ClusterFileNode } from "../../packages/server/src/planning/index.ts";
 
 /** Overrides how long a connection waits for a reply. */
 export interface ReplyTimeout {

@@ -1,7 +1,7 @@
 import { sherd } from "@sherd/testkit";
 import { expect } from "vitest";
-import type { ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
-import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import type { ClusterFileNode } from "../../packages/server/src/planning/index.ts";
+import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/status/status-summary.ts";
 
 const flagsFor = ({ host, httpPort }: ClusterFileNode): string[] => ["--host", host, "--http-port", `${httpPort}`];
 

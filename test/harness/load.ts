@@ -1,6 +1,6 @@
 import { ClientError, type ClusterConnections, keySlot, RespError } from "@sherd/client";
-import type { ClusterFile } from "../../packages/server/src/daemon/index.ts";
-import { bootstrapPlan } from "../../packages/server/src/daemon/plan.ts";
+import type { ClusterFile } from "../../packages/server/src/planning/index.ts";
+import { bootstrapPlan } from "../../packages/server/src/planning/plan.ts";
 import type { TestCluster } from "./cluster.ts";
 import type { Forwarders } from "./forwarders.ts";
 

@@ -1,5 +1,5 @@
 import { SHERD_CLI } from "@sherd/testkit";
-import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/status/status-summary.ts";
 import type { TestCluster } from "./cluster.ts";
 import { run } from "./external-programs.ts";
 import { eventually } from "./wait.ts";

@@ -5,7 +5,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
-import { parseClusterFile } from "../../packages/server/src/daemon/index.ts";
+import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { eventually } from "../harness/wait.ts";
 

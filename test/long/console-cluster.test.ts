@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { allGroupsOf } from "../../packages/server/src/daemon/status-summary.ts";
+import { allGroupsOf } from "../../packages/server/src/status/status-summary.ts";
 import { checkLayout, expectText } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { card, confirm, enter, go, open, press, shareCluster, useBrowser } from "../harness/console.ts";

@@ -7,9 +7,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuSecondsOf, memoryMib, sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
-import { PORT_NAMES } from "../../packages/server/src/daemon/cluster-file.ts";
-import { type ClusterFile, parseClusterFile } from "../../packages/server/src/daemon/index.ts";
-import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
+import { PORT_NAMES } from "../../packages/server/src/planning/cluster-file.ts";
+import { type ClusterFile, parseClusterFile } from "../../packages/server/src/planning/index.ts";
+import { allGroupsOf, type ClusterStatus } from "../../packages/server/src/status/status-summary.ts";
 import { checkLayout, expectText } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { card, go, openUrl, useBrowser } from "../harness/console.ts";

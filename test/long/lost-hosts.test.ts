@@ -9,13 +9,13 @@ import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
 import { freePortRange, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { PORT_NAMES } from "../../packages/server/src/daemon/cluster-file.ts";
+import { PORT_NAMES } from "../../packages/server/src/planning/cluster-file.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
   DEFAULT_PORTS,
   parseClusterFile,
-} from "../../packages/server/src/daemon/index.ts";
+} from "../../packages/server/src/planning/index.ts";
 import { Forwarders } from "../harness/forwarders.ts";
 import { replaceMachine, waitUntilSpread } from "../harness/hosts.ts";
 import { Load } from "../harness/load.ts";

@@ -10,7 +10,7 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { isInRange } from "../../packages/server/src/core/base/index.ts";
 import { slotOfKey } from "../../packages/server/src/core/execution/commands/index.ts";
-import { allGroupsOf } from "../../packages/server/src/daemon/status-summary.ts";
+import { allGroupsOf } from "../../packages/server/src/status/status-summary.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { waitUntilHealthy } from "../harness/members.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";

@@ -10,7 +10,7 @@ import { ClusterConnections } from "@sherd/client";
 import { freePortRange, freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { HostReport, NodeReport } from "../../packages/server/src/daemon/agent/index.ts";
-import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
+import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/planning/index.ts";
 import { lockHolder } from "../../packages/server/src/platform/disk/index.ts";
 import { Forwarders } from "../harness/forwarders.ts";
 import { replaceMachine, waitUntilSpread } from "../harness/hosts.ts";

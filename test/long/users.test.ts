@@ -1,6 +1,6 @@
 /** ACL users are enforced on every node, also after all nodes were killed. */
 import { expect, test } from "vitest";
-import { askCluster } from "../../packages/server/src/daemon/status.ts";
+import { askCluster } from "../../packages/server/src/cli/admin/ask-status.ts";
 import type { TestCluster } from "../harness/cluster.ts";
 import { ADMIN, ALICE, AUTHORIZATION, admitting, ask, dial, see, startWithUsers } from "../harness/users.ts";
 import { eventually } from "../harness/wait.ts";

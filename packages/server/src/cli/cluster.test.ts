@@ -4,9 +4,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
 import { Role } from "../core/raft/index.ts";
 import { type ClusterMap, editMap } from "../core/replication/cluster/index.ts";
-import { bootstrapPlan } from "../daemon/plan.ts";
-import { clusterMapToJson } from "../daemon/plan-json.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { clusterMapToJson } from "../planning/plan-json.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 import { register } from "./cluster.ts";
 import { runCli } from "./testing/run-cli.ts";
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
-import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
+import type { ClusterStatus, NodeSummary } from "../status/status-summary.ts";
 import { table } from "../terminal/text-table.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient } from "./admin/client.ts";
 import { type Outcome, runAdminCommand } from "./admin/outcome.ts";

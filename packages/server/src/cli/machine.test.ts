@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { HostReport, NodeState } from "../daemon/agent/index.ts";
-import { DEFAULT_PORTS } from "../daemon/cluster-file.ts";
+import { DEFAULT_PORTS } from "../planning/cluster-file.ts";
 import { register } from "./machine.ts";
 import { runCli } from "./testing/run-cli.ts";
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { type ClusterFile, checkClusterFile, parseClusterFile } from "../daemon/index.ts";
-import { bootstrapPlan } from "../daemon/plan.ts";
+import { type ClusterFile, checkClusterFile, parseClusterFile } from "../planning/index.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
 import { register } from "./plan.ts";
 import { runCli } from "./testing/run-cli.ts";
 

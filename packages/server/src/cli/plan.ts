@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { REPLICAS_PER_GROUP_MAX, SherdError } from "../core/base/index.ts";
-import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile } from "../daemon/cluster-file.ts";
-import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../daemon/host-layout.ts";
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
+import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile } from "../planning/cluster-file.ts";
+import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../planning/host-layout.ts";
 import { userPath } from "../platform/user-path.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { runSubcommand } from "./exit.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { checkClusterFile } from "../daemon/index.ts";
+import { checkClusterFile } from "../planning/index.ts";
 import { describeReady, selfCommand } from "./start.ts";
 
 const file = checkClusterFile(

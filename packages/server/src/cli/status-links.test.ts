@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { replicaId } from "../core/base/index.ts";
 import type { LinkHealth } from "../core/env/index.ts";
 import { findingsOf } from "../daemon/console/findings.ts";
-import { bootstrapPlan } from "../daemon/plan.ts";
-import { summarize } from "../daemon/status-summary.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { summarize } from "../status/status-summary.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 import { formatStatus } from "./status.ts";
 
 /** Nodes are numbered from 1, and the first three have the replicas of all groups. */

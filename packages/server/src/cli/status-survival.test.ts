@@ -3,9 +3,9 @@ import { groupId, LEVEL_NEWEST, replicaId } from "../core/base/index.ts";
 import type { GroupStatus } from "../core/node/index.ts";
 import type { NodeInfo } from "../core/replication/cluster/index.ts";
 import { findingsOf } from "../daemon/console/findings.ts";
-import { bootstrapPlan } from "../daemon/plan.ts";
-import { summarize } from "../daemon/status-summary.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { summarize } from "../status/status-summary.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 import { formatStatus } from "./status.ts";
 
 interface Layout {

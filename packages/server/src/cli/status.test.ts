@@ -3,9 +3,9 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
 import { LEVEL_NEWEST, type Level } from "../core/base/index.ts";
 import { editMap } from "../core/replication/cluster/index.ts";
-import { bootstrapPlan } from "../daemon/plan.ts";
-import { summarize } from "../daemon/status-summary.ts";
-import { fileWith, statusOf } from "../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { summarize } from "../status/status-summary.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 import { resolveCluster } from "./admin/address.ts";
 import { formatStatus } from "./status.ts";
 

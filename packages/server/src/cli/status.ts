@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { isOlderLevel, LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import { slotCountOf } from "../core/replication/cluster/index.ts";
-import type { LinkSummary, NetworkSummary } from "../daemon/network-summary.ts";
+import type { LinkSummary, NetworkSummary } from "../status/network-summary.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
@@ -10,7 +10,7 @@ import {
   type GroupSummary,
   needsUpgradeTo,
   type ReplicaSummary,
-} from "../daemon/status-summary.ts";
+} from "../status/status-summary.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";

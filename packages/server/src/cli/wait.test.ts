@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { bootstrapPlan } from "../daemon/plan.ts";
-import { summarize } from "../daemon/status-summary.ts";
-import { fileWith, peersWithRelay, statusOf } from "../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { summarize } from "../status/status-summary.ts";
+import { fileWith, peersWithRelay, statusOf } from "../status/testing/status-replies.ts";
 import type { AdminClient } from "./admin/client.ts";
 import { waitForCluster } from "./wait.ts";
 

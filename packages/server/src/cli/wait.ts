@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../daemon/status-summary.ts";
 import { CertificateFailure } from "../remote/diagnosis.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../status/status-summary.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { type AdminClient, adminClient } from "./admin/client.ts";
 import { Poll } from "./admin/poll.ts";

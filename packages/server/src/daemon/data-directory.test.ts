@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { clusterId } from "../core/base/index.ts";
-import { parseClusterFile } from "./cluster-file.ts";
+import { parseClusterFile } from "../planning/cluster-file.ts";
 import { openDataDirectory } from "./data-directory.ts";
 
 const FILE = parseClusterFile(

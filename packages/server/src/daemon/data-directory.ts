@@ -3,9 +3,9 @@ import { dirname, join, resolve } from "node:path";
 import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
 import { PEERS_FILE } from "../core/transport/index.ts";
+import type { ClusterFile } from "../planning/cluster-file.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
-import type { ClusterFile } from "./cluster-file.ts";
 import { ensureDirectory, syncDirectory, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LEVEL_NEWEST, nodeId, SherdError } from "../core/base/index.ts";
 import { LEVEL_1_DIRECTORY, NEW_DIRECTORY } from "../core/replication/cluster/index.ts";
-import { type ClusterFile, checkClusterFile } from "./cluster-file.ts";
+import { type ClusterFile, checkClusterFile } from "../planning/cluster-file.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
 import type { FileSystem } from "./durable-file.ts";
 import { checkForeign, type Identity, openIdentity, writeIdentity } from "./identity.ts";
-import { bootstrapPlan } from "./plan.ts";
 
 const file = checkClusterFile(
   {

@@ -23,11 +23,11 @@ import {
   OUTDATED,
   type RecordedLevels,
 } from "../core/replication/cluster/index.ts";
+import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "../planning/cluster-file.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { clusterMapSchema, clusterMapToJson } from "../planning/plan-json.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
-import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
-import { bootstrapPlan } from "./plan.ts";
-import { clusterMapSchema, clusterMapToJson } from "./plan-json.ts";
 
 /** The subdirectory that holds the lock (see `platform/disk`). */
 export const LOCK_DIRECTORY = "lock";

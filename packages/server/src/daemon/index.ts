@@ -1,13 +1,11 @@
 /**
  * daemon: the lifecycle of processes.
  *
- * This module contains the cluster file and its bootstrap plan, the identity of a data directory, the process of one
- * node from start to exit, and the launcher that supervises the nodes of a local cluster. `compose.ts` assembles a node
- * from core, platform and front. No other file here knows the internals of a node.
+ * This module contains the identity of a data directory, the process of one node from start to exit, and the launcher
+ * that supervises the nodes of a local cluster. `compose.ts` assembles a node from core, platform and front. No other
+ * file here knows the internals of a node.
  *
  * Invariants
- * - The bootstrap plan is a function of the cluster file without its addresses and labels. Nodes whose files would give
- *   different plans have different cluster ids, so they never form a group together.
  * - A data directory is used by one process at a time, and only by the node and cluster that it was created for. Its
  *   boot counter is durable before the node contacts any peer, and no value is used twice.
  * - Nothing is written to a directory that is rejected.
@@ -16,13 +14,6 @@
  *
  * This module does not choose leaders, move replicas, or change a cluster after its bootstrap.
  */
-export {
-  type ClusterFile,
-  type ClusterFileNode,
-  checkClusterFile,
-  DEFAULT_PORTS,
-  parseClusterFile,
-} from "./cluster-file.ts";
 export { Launcher } from "./launcher.ts";
 export { type LocalCluster, openLocalCluster } from "./local-cluster.ts";
 export { runNode } from "./node-process.ts";

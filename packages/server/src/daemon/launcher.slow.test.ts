@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { checkClusterFile } from "./cluster-file.ts";
+import { checkClusterFile } from "../planning/cluster-file.ts";
 import { Launcher } from "./launcher.ts";
 
 const file = checkClusterFile(

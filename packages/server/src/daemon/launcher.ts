@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import type { ClusterFile } from "./cluster-file.ts";
+import type { ClusterFile } from "../planning/cluster-file.ts";
 import { mainThreadCpuTicks } from "./cpu-time.ts";
 import { wasRemoved } from "./identity.ts";
 import { STOP_MS_MAX, WATCH_MS } from "./limits.ts";

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { decodeMap, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
 import type { RespPortMode } from "../core/service/admin/index.ts";
-import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
@@ -14,13 +13,15 @@ import {
   formatClusterFile,
   PORT_NAMES,
   type PortName,
+  portsFrom,
   readClusterFile,
-} from "./cluster-file.ts";
+} from "../planning/cluster-file.ts";
+import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { usingDirectory } from "./data-directory.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
 import { isMembershipMarker } from "./membership-marker.ts";
-import { ANY_PORT, withFreePorts } from "./ports.ts";
+import { withFreePorts } from "./ports.ts";
 
 export const LOCAL_NODES_DEFAULT = 3;
 export const SHARDS_DEFAULT = 5;
@@ -204,13 +205,3 @@ function newNode(nodes: readonly ClusterFileNode[]): ClusterFileNode {
  */
 const remainingNodesOf = ({ nodes }: ClusterFile, data: string): readonly ClusterFileNode[] =>
   nodes.filter(({ name }) => !wasRemoved(join(data, name)));
-
-/** Returns the ports of the node at index `at` on its host, given the ports of the first node. */
-export function portsFrom<Ports extends Partial<Record<PortName, number>>>(ports: Ports, at: number): Ports {
-  const moved: Partial<Record<PortName, number>> = {};
-  for (const which of PORT_NAMES) {
-    const base = ports[which];
-    if (base !== undefined) moved[which] = base === ANY_PORT ? base : base + at;
-  }
-  return moved as Ports;
-}

@@ -14,7 +14,7 @@ import {
   SherdError,
 } from "../core/base/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
-import { checkClusterFile, formatClusterFile } from "./cluster-file.ts";
+import { checkClusterFile, formatClusterFile } from "../planning/cluster-file.ts";
 import { LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
 import type { NodeConfig, RunningNode } from "./node-config.ts";
 import { type NodeLog, openNodeLog } from "./node-log.ts";

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { type MemoryBudget, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type { NodeAddresses } from "../core/replication/cluster/index.ts";
-import { threadPoolWarning } from "../platform/thread-pool.ts";
 import {
   addressesOf,
   type ClusterFile,
@@ -16,7 +15,8 @@ import {
   nodeOfFile,
   PORT_NAMES,
   readClusterFile,
-} from "./cluster-file.ts";
+} from "../planning/cluster-file.ts";
+import { threadPoolWarning } from "../platform/thread-pool.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { dataPaths } from "./identity.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { SherdError } from "../core/base/index.ts";
-import { type ClusterFile, PORT_NAMES, type PortName } from "./cluster-file.ts";
+import { ANY_PORT, type ClusterFile, PORT_NAMES, type PortName } from "../planning/cluster-file.ts";
 
 /** Formats `host:port`, with brackets around an IPv6 address. */
 export const socketText = (host: string, port: number): string =>
@@ -25,9 +25,6 @@ export async function checkPortsFree(file: Pick<ClusterFile, "nodes">): Promise<
     }
   }
 }
-
-/** The port number that lets the operating system pick a free port. */
-export const ANY_PORT = 0;
 
 type Ports = { readonly host: string } & Readonly<Partial<Record<PortName, number>>>;
 

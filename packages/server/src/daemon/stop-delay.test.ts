@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { type NodeId, SeededRandom } from "../core/base/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
 import type { ReplicaInfo } from "../core/replication/cluster/index.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { fileWith, peersWithRelay, statusOf } from "../status/testing/status-replies.ts";
 import type { NoReplyReason } from "./ask-peer.ts";
-import { bootstrapPlan } from "./plan.ts";
 import { ANNOUNCED, nextStopStep } from "./stop-delay.ts";
-import { fileWith, peersWithRelay, statusOf } from "./testing/status-replies.ts";
 
 /** Every node has a replica of every group. */
 function clusterOf(count: number) {

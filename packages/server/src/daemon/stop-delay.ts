@@ -19,9 +19,9 @@ import {
   placementsOf,
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
+import { splitGroupsAmong } from "../status/survival.ts";
 import { askPeer, type NoReplyReason } from "./ask-peer.ts";
 import { STOP_POLL_MS } from "./limits.ts";
-import { splitGroupsAmong } from "./survival.ts";
 
 /** The replies of all other nodes. */
 export type PeerStatuses = ReadonlyMap<NodeId, NodeStatus | NoReplyReason>;

@@ -1,7 +1,6 @@
 /** Turns the connection options and variables into the address of a node that replies. */
 import { SherdError } from "../../core/base/index.ts";
 import { URL_VARIABLE } from "../../daemon/client-variables.ts";
-import type { ClusterStatus } from "../../daemon/status-summary.ts";
 import {
   addressText,
   type ClientTls,
@@ -14,6 +13,7 @@ import {
   type TargetAddress,
 } from "../../remote/address.ts";
 import { CertificateFailure } from "../../remote/diagnosis.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
 import { credentialsOf, type Side, variableText } from "../options/credentials.ts";
 import { clientTls } from "../options/tls-options.ts";

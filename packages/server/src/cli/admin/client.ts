@@ -9,8 +9,8 @@ import {
 } from "@sherd/client";
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../../core/base/index.ts";
-import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
 import { addressText } from "../../remote/address.ts";
+import type { ClusterStatus, NodeSummary } from "../../status/status-summary.ts";
 import { addConnectionOptions, type ConnectionOptions } from "../options/connection.ts";
 import { type Cluster, type Effect, resolveCluster } from "./address.ts";
 import { Poll } from "./poll.ts";

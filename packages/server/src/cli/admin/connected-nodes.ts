@@ -1,5 +1,5 @@
 import { listed } from "../../core/node/index.ts";
-import type { NodeSummary } from "../../daemon/status-summary.ts";
+import type { NodeSummary } from "../../status/status-summary.ts";
 
 /** Returns advice if a node that gave no status is connected to others. The cluster may then be healthy, and need no recovery. */
 export function connectedNodesAdvice(nodes: readonly NodeSummary[]): string | undefined {

@@ -2,12 +2,12 @@
 import { checkSherdNode, type IdentityCheck } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeAddresses } from "../../core/replication/cluster/index.ts";
-import type { AskOptions } from "../../daemon/status.ts";
-import type { ClusterStatus } from "../../daemon/status-summary.ts";
 import { addressText, basicAuthorization, type RespAddress, type TargetAddress } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";
 import { openTarget } from "../../remote/index.ts";
 import { askPorts, mustReply, NAME_THE_HTTP_PORT, type NodePorts } from "../../remote/node-ports.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
+import type { AskOptions } from "./ask-status.ts";
 
 const NAME_THE_DATA_PORT =
   "Name the RESP port as --url redis://HOST:PORT, or the gRPC port with --host and --port (docs/run/connect.md).";
@@ -19,13 +19,13 @@ const askOptionsOf = ({ tls, credentials }: RespAddress): AskOptions => ({
 
 /** Fetches the cluster's status through an HTTP port. Throws what `askCluster` and `diagnosed` throw. */
 export async function statusAt(http: RespAddress, withUsage: boolean): Promise<ClusterStatus> {
-  const { askCluster } = await import("../../daemon/status.ts");
+  const { askCluster } = await import("./ask-status.ts");
   return diagnosed(http, () => askCluster(http.host, http.port, { ...askOptionsOf(http), withUsage }), "HTTP");
 }
 
 /** Returns the addresses of the node behind an HTTP port, and the ids of its cluster's nodes. */
 async function nodeAt(http: RespAddress): Promise<{ addresses: NodeAddresses; ids: readonly string[] }> {
-  const { askNamedNode } = await import("../../daemon/status.ts");
+  const { askNamedNode } = await import("./ask-status.ts");
   const { id, map } = await diagnosed(http, () => askNamedNode(http.host, http.port, askOptionsOf(http)), "HTTP");
   const addresses = map.nodes.get(id)?.addresses;
   if (addresses !== undefined) return { addresses, ids: [...map.nodes.keys()] };

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import type { NodeStatus } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
-import { bootstrapPlan } from "../../daemon/plan.ts";
-import { summarize } from "../../daemon/status-summary.ts";
-import { fileWith, statusOf } from "../../daemon/testing/status-replies.ts";
+import { bootstrapPlan } from "../../planning/plan.ts";
+import { summarize } from "../../status/status-summary.ts";
+import { fileWith, statusOf } from "../../status/testing/status-replies.ts";
 import { settledStatus } from "./settled-status.ts";
 
 const map = bootstrapPlan(fileWith([1, 2, 3]));

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { allGroupsOf, type ClusterStatus } from "../../daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus } from "../../status/status-summary.ts";
 
 /** A leadership transfer ends within an election timeout, and the new leader's next hints tell the other nodes. */
 const TRANSFER_MS_MAX = 2_000;

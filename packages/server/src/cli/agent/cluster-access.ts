@@ -1,6 +1,6 @@
 /** How the commands that work through host agents reach the cluster itself. */
 import { SherdError } from "../../core/base/index.ts";
-import type { ClusterStatus } from "../../daemon/status-summary.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 import { namesCluster } from "../admin/address.ts";
 import { type AdminClient, adminClient } from "../admin/client.ts";
 import type { ConnectionOptions } from "../options/connection.ts";

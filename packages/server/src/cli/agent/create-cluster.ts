@@ -8,8 +8,8 @@ import {
   type PlacedNode,
   placeNodes,
 } from "../../daemon/agent/index.ts";
-import { type ClusterFile, checkClusterFile, type PortName } from "../../daemon/cluster-file.ts";
-import { type HostLayout, withAssignment } from "../../daemon/host-layout.ts";
+import { type ClusterFile, checkClusterFile, type PortName } from "../../planning/cluster-file.ts";
+import { type HostLayout, withAssignment } from "../../planning/host-layout.ts";
 import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
 import { describe, type FoundNode, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";

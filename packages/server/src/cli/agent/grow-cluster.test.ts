@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { LEVEL_1, LEVEL_NEWEST } from "../../core/base/index.ts";
 import type { AgentAddress } from "../../daemon/agent/index.ts";
-import { DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
+import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { FakeAgents } from "../testing/fake-agents.ts";
 import { ClusterCreation } from "./create-cluster.ts";
 import { type GrowRequest, grow, type Member } from "./grow-cluster.ts";

@@ -1,8 +1,8 @@
 import { type Level, rulesAt, SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport, type Joining } from "../../daemon/agent/index.ts";
-import { type ClusterFileNode, nameSchema } from "../../daemon/cluster-file.ts";
-import { checkNodeCount, type HostLayout, portsOf, takePorts } from "../../daemon/host-layout.ts";
-import type { NodeSummary } from "../../daemon/status-summary.ts";
+import { type ClusterFileNode, nameSchema } from "../../planning/cluster-file.ts";
+import { checkNodeCount, type HostLayout, portsOf, takePorts } from "../../planning/host-layout.ts";
+import type { NodeSummary } from "../../status/status-summary.ts";
 import { checkHosts, checkLayout, checkSameZone, takenPorts } from "./host-checks.ts";
 import { describe, type FoundNode, labelOf, nodeRefOf, nodesOf, waitUntilReady } from "./nodes.ts";
 import type { AgentClient } from "./options.ts";

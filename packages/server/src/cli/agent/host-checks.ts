@@ -1,8 +1,8 @@
 import { SherdError } from "../../core/base/index.ts";
 import { type AgentAddress, formatAgentAddress, type HostReport } from "../../daemon/agent/index.ts";
-import { PORT_NAMES } from "../../daemon/cluster-file.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
-import { checkZoneCount, type HostLayout } from "../../daemon/host-layout.ts";
+import { PORT_NAMES } from "../../planning/cluster-file.ts";
+import { checkZoneCount, type HostLayout } from "../../planning/host-layout.ts";
 
 /** Returns the ports of all nodes on the host, including stopped nodes. */
 export const takenPorts = ({ clusters }: HostReport): Set<number> =>

@@ -6,7 +6,7 @@ import {
   type NodeReport,
   STATE_PHRASES,
 } from "../../daemon/agent/index.ts";
-import type { ClusterFile } from "../../daemon/cluster-file.ts";
+import type { ClusterFile } from "../../planning/cluster-file.ts";
 import { pollUntil } from "../admin/poll.ts";
 import type { AgentClient } from "./options.ts";
 

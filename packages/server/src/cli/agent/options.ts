@@ -8,8 +8,8 @@ import {
   formatAgentAddress,
   requestAgent,
 } from "../../daemon/agent/index.ts";
-import { hostSchema } from "../../daemon/cluster-file.ts";
 import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
+import { hostSchema } from "../../planning/cluster-file.ts";
 import { type ClientTls } from "../../remote/address.ts";
 import { diagnosed } from "../../remote/diagnosis.ts";
 import { addJsonOption, type ReportOptions } from "../admin/report.ts";

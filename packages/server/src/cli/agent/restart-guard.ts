@@ -1,10 +1,10 @@
 /** Decides whether a node may restart. The agents know only their own processes, so the cluster is asked too. */
 
 import { SherdError } from "../../core/base/index.ts";
-import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
-import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../daemon/status-summary.ts";
+import type { ClusterFileNode } from "../../planning/cluster-file.ts";
+import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { namesCluster } from "../admin/address.ts";
 import { Poll } from "../admin/poll.ts";
 import type { ConnectionOptions } from "../options/connection.ts";

@@ -1,13 +1,13 @@
 import { fileURLToPath } from "node:url";
 import { SherdError } from "../../core/base/index.ts";
 import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/agent/index.ts";
-import { checkHost, checkLabels } from "../../daemon/cluster-file.ts";
 import { defaultMemoryMib } from "../../daemon/default-budget.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
 import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
 import { checkSharedSettings } from "../../daemon/shared-settings.ts";
 import { onStopSignals } from "../../daemon/stop-signals.ts";
 import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
+import { checkHost, checkLabels } from "../../planning/cluster-file.ts";
 import type { TlsLog } from "../../platform/tls/index.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { REPLICAS_PER_GROUP_MAX } from "../../core/base/index.ts";
 import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts";
-import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../daemon/cluster-file.ts";
-import type { HostLayout } from "../../daemon/host-layout.ts";
 import { REPLICAS_DEFAULT } from "../../daemon/local-cluster.ts";
+import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../planning/cluster-file.ts";
+import type { HostLayout } from "../../planning/host-layout.ts";
 import { countOf, formatNumber, writeText } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../../core/base/index.ts";
-import type { HostLayout } from "../../daemon/host-layout.ts";
 import { socketText } from "../../daemon/ports.ts";
-import { allGroupsOf } from "../../daemon/status-summary.ts";
+import type { HostLayout } from "../../planning/host-layout.ts";
+import { allGroupsOf } from "../../status/status-summary.ts";
 import { type AdminOptions, addAdminOptions } from "../admin/client.ts";
 import { type Outcome, runAdminCommand } from "../admin/outcome.ts";
 import { clusterOf } from "../agent/cluster-access.ts";

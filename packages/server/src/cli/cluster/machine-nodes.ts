@@ -1,7 +1,7 @@
 /** Finds the nodes of the machine that a command names. */
 
 import { SherdError } from "../../core/base/index.ts";
-import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
+import type { ClusterStatus, NodeSummary } from "../../status/status-summary.ts";
 import { print } from "../../terminal/output.ts";
 
 /** A lost node stays in the map under this suffix while its successor copies the data. No command applies to it. */

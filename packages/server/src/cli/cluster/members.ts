@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { firstLevelOf, rulesAt, SherdError } from "../../core/base/index.ts";
-import { type ClusterStatus, needsUpgradeTo } from "../../daemon/status-summary.ts";
+import { type ClusterStatus, needsUpgradeTo } from "../../status/status-summary.ts";
 import {
   type AdminClient,
   type AdminOptions,

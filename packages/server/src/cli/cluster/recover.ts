@@ -4,7 +4,7 @@ import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { clusterId, SherdError } from "../../core/base/index.ts";
 import type { RecoveryOutcome, RecoveryPlan, RecoveryStep } from "../../core/replication/recovery/index.ts";
-import type { NodeSummary } from "../../daemon/status-summary.ts";
+import type { NodeSummary } from "../../status/status-summary.ts";
 import { EXIT } from "../../terminal/exit-codes.ts";
 import { writeText } from "../../terminal/output.ts";
 import { type AdminClient, type AdminOptions, addAdminOptions, adminClient, type TextAnswer } from "../admin/client.ts";

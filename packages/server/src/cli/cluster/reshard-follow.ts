@@ -2,8 +2,8 @@
 
 import { type GroupId, type NodeId, SherdError, SLOT_COUNT } from "../../core/base/index.ts";
 import type { SlotMove } from "../../core/replication/cluster/index.ts";
-import type { ReshardSummary } from "../../daemon/reshard-summary.ts";
-import { answersDirectly, type ClusterStatus } from "../../daemon/status-summary.ts";
+import type { ReshardSummary } from "../../status/reshard-summary.ts";
+import { answersDirectly, type ClusterStatus } from "../../status/status-summary.ts";
 import { countOf } from "../../terminal/output.ts";
 import { type AdminClient } from "../admin/client.ts";
 import { type Outcome } from "../admin/outcome.ts";

@@ -1,4 +1,4 @@
-import type { ReshardSummary } from "../../daemon/reshard-summary.ts";
+import type { ReshardSummary } from "../../status/reshard-summary.ts";
 import { describeRange, describeSize, formatNumber } from "../../terminal/output.ts";
 
 export function describeDuration(seconds: number): string {

@@ -2,8 +2,8 @@ import { ClientError } from "@sherd/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type GroupId, latin1, rulesAt, SherdError, SLOT_COUNT, type SlotRange } from "../../core/base/index.ts";
 import { RESHARD_BYTES_PER_SECOND, type SlotMove, slotCountOf } from "../../core/replication/cluster/index.ts";
-import { bytesOfMoves } from "../../daemon/reshard-summary.ts";
-import type { ClusterStatus, NodeSummary } from "../../daemon/status-summary.ts";
+import { bytesOfMoves } from "../../status/reshard-summary.ts";
+import type { ClusterStatus, NodeSummary } from "../../status/status-summary.ts";
 import { countOf, describeRange, describeSize, print } from "../../terminal/output.ts";
 import { table } from "../../terminal/text-table.ts";
 import {

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { type GroupId, META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { FailedCommand } from "../../core/replication/replica/index.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary, type NodeSummary } from "../../daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary, type NodeSummary } from "../../status/status-summary.ts";
 import { print } from "../../terminal/output.ts";
 import {
   type AdminClient,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { CheckStatus } from "../../core/node/index.ts";
-import type { ClusterStatus } from "../../daemon/status-summary.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 import { CheckResults } from "./verify.ts";
 
 const ENDED: CheckStatus = { isRunning: false, request: 7, rows: 10, missed: [], lastCompleteAtMs: 1 };

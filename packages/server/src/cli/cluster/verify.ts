@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { firstLevelOf, META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch, type Mismatch } from "../../core/replication/cluster/index.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../daemon/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
 import { formatNumber, print } from "../../terminal/output.ts";
 import {
   type AdminClient,

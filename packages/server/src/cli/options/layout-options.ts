@@ -2,9 +2,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { NODES_MAX, SLOT_COUNT } from "../../core/base/index.ts";
 import { recommendShards } from "../../core/replication/cluster/index.ts";
-import { nameSchema } from "../../daemon/cluster-file.ts";
-import type { HostLayout } from "../../daemon/host-layout.ts";
 import { SHARDS_DEFAULT } from "../../daemon/local-cluster.ts";
+import { nameSchema } from "../../planning/cluster-file.ts";
+import type { HostLayout } from "../../planning/host-layout.ts";
 import { integerIn } from "./options.ts";
 
 /** `order` tells the user in which order the hosts are counted. */

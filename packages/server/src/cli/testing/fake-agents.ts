@@ -7,7 +7,7 @@ import {
   type ClusterFileNode,
   DEFAULT_PORTS,
   type Labels,
-} from "../../daemon/cluster-file.ts";
+} from "../../planning/cluster-file.ts";
 import type { CreationRequest } from "../agent/create-cluster.ts";
 import type { AgentClient } from "../agent/options.ts";
 

@@ -2,9 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { type ClusterFileNode, checkClusterFile, DEFAULT_PORTS, portsFrom } from "../../planning/cluster-file.ts";
 import { bundle } from "../../platform/disk/testing/bundle.ts";
-import { type ClusterFileNode, checkClusterFile, DEFAULT_PORTS } from "../cluster-file.ts";
-import { portsFrom } from "../local-cluster.ts";
 import { HostAgent } from "./host-agent.ts";
 import { HostedNode } from "./hosted-node.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";

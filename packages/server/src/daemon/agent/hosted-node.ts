@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
+import { addressesOf, type ClusterFileNode } from "../../planning/cluster-file.ts";
 import { mainThreadCpuTicks } from "../cpu-time.ts";
 import type { RunFile } from "../data-directory.ts";
 import { isBootstrapped, readableNodeId, wasRemoved } from "../identity.ts";

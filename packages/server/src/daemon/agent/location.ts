@@ -10,7 +10,7 @@ import {
   type Labels,
   nodeSchema,
   readClusterFile,
-} from "../cluster-file.ts";
+} from "../../planning/cluster-file.ts";
 import { ensureDirectory, renameDurably, writeFileDurably } from "../durable-file.ts";
 import { socketText } from "../ports.ts";
 

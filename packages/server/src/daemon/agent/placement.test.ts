@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { checkClusterFile, DEFAULT_PORTS, PORT_NAMES } from "../cluster-file.ts";
-import { bootstrapPlan } from "../plan.ts";
+import { checkClusterFile, DEFAULT_PORTS, PORT_NAMES } from "../../planning/cluster-file.ts";
+import { bootstrapPlan } from "../../planning/plan.ts";
 import { type CandidateHost, placeNodes, shardsStoppedBy } from "./placement.ts";
 
 const candidate = (at: number, taken: readonly number[] = []): CandidateHost => ({

@@ -1,6 +1,6 @@
-import type { ClusterFile, ClusterFileNode, Labels, PortName } from "../cluster-file.ts";
-import { takePorts } from "../host-layout.ts";
-import { bootstrapPlan } from "../plan.ts";
+import type { ClusterFile, ClusterFileNode, Labels, PortName } from "../../planning/cluster-file.ts";
+import { takePorts } from "../../planning/host-layout.ts";
+import { bootstrapPlan } from "../../planning/plan.ts";
 
 /** A host that can receive nodes of a new cluster. */
 export interface CandidateHost {

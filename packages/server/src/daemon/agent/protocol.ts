@@ -8,7 +8,7 @@ import {
   type Labels,
   nameSchema,
   nodeSchema,
-} from "../cluster-file.ts";
+} from "../../planning/cluster-file.ts";
 import { socketSchema } from "../settings/index.ts";
 import type { Joining } from "./location.ts";
 

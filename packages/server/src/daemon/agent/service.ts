@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { SherdError } from "../../core/base/index.ts";
 import { type Front, type ListenOptions, openHttp } from "../../front/index.ts";
-import { describeIssues } from "../cluster-file.ts";
+import { describeIssues } from "../../planning/cluster-file.ts";
 import type { HostAgent } from "./host-agent.ts";
 import {
   type AgentCall,

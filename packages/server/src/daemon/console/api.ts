@@ -1,10 +1,10 @@
 /** The JSON that the console's routes return. The page imports these types. They are not a public interface. */
 import type { MemberAction, Reports, Topic } from "../../core/service/console/index.ts";
 import type { ClusterEvents } from "../../core/service/event-log/index.ts";
-import type { ClusterStatus } from "../status-summary.ts";
+import type { ClusterStatus } from "../../status/status-summary.ts";
 
 export type { LoadSample, MemberAction, Reports, Sample, Topic } from "../../core/service/console/index.ts";
-export type { GroupSummary, NodeSummary } from "../status-summary.ts";
+export type { GroupSummary, NodeSummary } from "../../status/status-summary.ts";
 
 /** A subcommand of CLUSTER for which the page has a button. */
 export type ClusterAction = `${MemberAction}-node` | "reshard" | "rebalance" | "cancel-reshard";

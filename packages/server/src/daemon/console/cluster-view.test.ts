@@ -6,8 +6,8 @@ import { idleStatusModel } from "../../core/node/testing/status-model.ts";
 import { Role } from "../../core/raft/index.ts";
 import { membersOf } from "../../core/replication/cluster/index.ts";
 import type { StatusReport } from "../../core/service/console/index.ts";
-import { bootstrapPlan } from "../plan.ts";
-import { fileWith, statusOf } from "../testing/status-replies.ts";
+import { bootstrapPlan } from "../../planning/plan.ts";
+import { fileWith, statusOf } from "../../status/testing/status-replies.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 import type { NoReplyReason } from "./report-collector.ts";
 

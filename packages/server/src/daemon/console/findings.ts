@@ -1,6 +1,6 @@
 import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch } from "../../core/replication/cluster/index.ts";
-import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
 import type { Finding } from "./api.ts";
 
 const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "notice"];

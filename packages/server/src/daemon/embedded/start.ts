@@ -1,20 +1,21 @@
 import type { Worker } from "node:worker_threads";
 import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/index.ts";
 import type { NodeStatus } from "../../core/node/index.ts";
-import { startThread } from "../../platform/thread.ts";
-import { joinThreadPool } from "../../platform/thread-pool.ts";
 import {
+  ANY_PORT,
   type ClusterFile,
   type ClusterFileNode,
   nodeOfFile,
   PORT_NAMES,
   type PortName,
   readClusterFile,
-} from "../cluster-file.ts";
+} from "../../planning/cluster-file.ts";
+import { startThread } from "../../platform/thread.ts";
+import { joinThreadPool } from "../../platform/thread-pool.ts";
 import { THREAD_END_MS_MAX } from "../limits.ts";
 import { type LocalCluster, openLocalCluster } from "../local-cluster.ts";
 import { nodeOptions } from "../node-options.ts";
-import { ANY_PORT, withFreePorts } from "../ports.ts";
+import { withFreePorts } from "../ports.ts";
 import { checkSettings, type SettingValues } from "../settings/index.ts";
 import { EXIT_FAILED } from "../supervision.ts";
 import { withTimeout } from "../timeout.ts";

@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
 import { type Document, isMap, isScalar, type ParsedNode } from "yaml";
+import { YamlText } from "../../planning/yaml-text.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { YamlText } from "../yaml-text.ts";
 import { nearest } from "./nearest.ts";
 import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";
 import { type CommandName, SETTINGS, type SettingName, settingNames } from "./table.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { hostSchema, listenSchema } from "../../planning/cluster-file.ts";
 import { userPath } from "../../platform/user-path.ts";
-import { hostSchema, listenSchema } from "../cluster-file.ts";
 import { SETTINGS, type Setting, type SettingName } from "./table.ts";
 
 /** The result of validation: the value, or the reason why it is invalid. */

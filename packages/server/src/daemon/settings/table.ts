@@ -6,7 +6,7 @@ import {
   SLOT_COUNT,
 } from "../../core/base/index.ts";
 import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.ts";
-import { DEFAULT_PORTS } from "../cluster-file.ts";
+import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../local-cluster.ts";
 
 /** The type of each setting's value. `SETTINGS` has a row for each property. */

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { freePortRange } from "@sherd/testkit";
 import { pino } from "pino";
 import { LARGE_MEMORY_BUDGET } from "../../core/base/index.ts";
-import { addressesOf, type ClusterFile, checkClusterFile } from "../cluster-file.ts";
+import { addressesOf, type ClusterFile, checkClusterFile } from "../../planning/cluster-file.ts";
 import { type DataDirectory, openDataDirectory } from "../data-directory.ts";
 import type { NodeConfig } from "../node-config.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { MINUTE_MS } from "../core/service/console/index.ts";
-import { bootstrapPlan } from "./plan.ts";
-import { summarize } from "./status-summary.ts";
-import { fileWith, statusOf } from "./testing/status-replies.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { summarize } from "../status/status-summary.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 
 const JOINING = { joined: 5_000 };
 

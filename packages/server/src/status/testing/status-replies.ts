@@ -3,7 +3,7 @@ import { index, LEVEL_1, LEVEL_NEWEST, type NodeId, term } from "../../core/base
 import type { GroupStatus, NodeStatus } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
 import { type ClusterMap, placementsOf } from "../../core/replication/cluster/index.ts";
-import { type ClusterFile, checkClusterFile } from "../cluster-file.ts";
+import { type ClusterFile, checkClusterFile } from "../../planning/cluster-file.ts";
 
 export function fileWith(httpPorts: readonly number[], replicas = 3): ClusterFile {
   const nodes = httpPorts.map((httpPort, at) => ({

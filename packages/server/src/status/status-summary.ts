@@ -1,3 +1,5 @@
+import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "../advice/advice.ts";
+import { pipelineAdviceFor } from "../advice/pipeline-advice.ts";
 import {
   type GroupId,
   LEVEL_1,
@@ -21,10 +23,8 @@ import {
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
-import { type Advice, adviceFor, type RecommendedShards, recommendationFor } from "./advice.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
-import { pipelineAdviceFor } from "./pipeline-advice.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
 import { type LossSummary, summarizeSurvival } from "./survival.ts";
 

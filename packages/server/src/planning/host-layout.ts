@@ -9,8 +9,8 @@ import {
   DEFAULT_PORTS,
   PORT_NAMES,
   type PortName,
+  portsFrom,
 } from "./cluster-file.ts";
-import { portsFrom } from "./local-cluster.ts";
 import { initialNodesOf } from "./plan.ts";
 
 export interface HostLayout {

@@ -1,13 +1,13 @@
 import type { SecureContextOptions } from "node:tls";
 import { z } from "zod";
-import { type NodeId, nodeId, SherdError } from "../core/base/index.ts";
-import { type ClusterMap, type Membership, membershipOf } from "../core/replication/cluster/index.ts";
-import { KNOWN_MAP_HEADER, mapTagOf } from "../front/known-map.ts";
-import { sendHttpRequest } from "./http-request.ts";
-import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
-import { clusterMapSchema } from "./plan-json.ts";
-import { socketText } from "./ports.ts";
-import { type ClusterStatus, type NodeReport, summarize } from "./status-summary.ts";
+import { type NodeId, nodeId, SherdError } from "../../core/base/index.ts";
+import { type ClusterMap, type Membership, membershipOf } from "../../core/replication/cluster/index.ts";
+import { sendHttpRequest } from "../../daemon/http-request.ts";
+import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
+import { socketText } from "../../daemon/ports.ts";
+import { KNOWN_MAP_HEADER, mapTagOf } from "../../front/known-map.ts";
+import { clusterMapSchema } from "../../planning/plan-json.ts";
+import { type ClusterStatus, type NodeReport, summarize } from "../../status/status-summary.ts";
 
 /** The body of a node's `GET /status`: its status and its copy of the cluster map. */
 type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { MINUTE_MS, type MinuteCounts } from "../core/service/console/index.ts";
-import { findingsOf } from "./console/findings.ts";
-import { bootstrapPlan } from "./plan.ts";
-import { type ClusterStatus, summarize } from "./status-summary.ts";
-import { fileWith, statusOf } from "./testing/status-replies.ts";
+import { findingsOf } from "../daemon/console/findings.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
+import { type ClusterStatus, summarize } from "../status/status-summary.ts";
+import { fileWith, statusOf } from "../status/testing/status-replies.ts";
 
 const THREE_NODES = bootstrapPlan(fileWith([1, 2, 3]));
 /** The requests of one minute, and how many of them have crossed shards. */

@@ -1,17 +1,17 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { type ClusterId, clusterId, groupId, index, type NodeId, term } from "../core/base/index.ts";
-import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
-import { Role } from "../core/raft/index.ts";
-import { type ClusterMap, type Membership, membershipOf } from "../core/replication/cluster/index.ts";
-import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
-import { startHttp } from "../front/http/index.ts";
-import { bootstrapPlan } from "./plan.ts";
-import { clusterMapToJson } from "./plan-json.ts";
-import { askCluster } from "./status.ts";
-import { type NodeReport, summarize } from "./status-summary.ts";
-import { fileWith, statusOf } from "./testing/status-replies.ts";
+import { type ClusterId, clusterId, groupId, index, type NodeId, term } from "../../core/base/index.ts";
+import type { GroupStatus, NodeStatus, Problem } from "../../core/node/index.ts";
+import { Role } from "../../core/raft/index.ts";
+import { type ClusterMap, type Membership, membershipOf } from "../../core/replication/cluster/index.ts";
+import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
+import { startHttp } from "../../front/http/index.ts";
+import { bootstrapPlan } from "../../planning/plan.ts";
+import { clusterMapToJson } from "../../planning/plan-json.ts";
+import { type NodeReport, summarize } from "../../status/status-summary.ts";
+import { fileWith, statusOf } from "../../status/testing/status-replies.ts";
+import { askCluster } from "./ask-status.ts";
 
 const all = (map: ClusterMap): Map<NodeId, NodeStatus> =>
   new Map([...map.nodes.keys()].map((node) => [node, statusOf(map, node)]));

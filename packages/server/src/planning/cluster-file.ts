@@ -311,3 +311,16 @@ export function clusterIdOf(file: ClusterFile): ClusterId {
   const assigned = file.assignment === undefined ? [] : [file.assignment.meta, file.assignment.shards];
   return clusterId(hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names, ...assigned])));
 }
+
+/** The port number that lets the operating system pick a free port. */
+export const ANY_PORT = 0;
+
+/** Returns the ports of the node at index `at` on its host, given the ports of the first node. */
+export function portsFrom<Ports extends Partial<Record<PortName, number>>>(ports: Ports, at: number): Ports {
+  const moved: Partial<Record<PortName, number>> = {};
+  for (const which of PORT_NAMES) {
+    const base = ports[which];
+    if (base !== undefined) moved[which] = base === ANY_PORT ? base : base + at;
+  }
+  return moved as Ports;
+}

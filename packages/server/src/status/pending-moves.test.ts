@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { META_GROUP, type NodeId } from "../core/base/index.ts";
 import { type ClusterMap, changeMembers, MembershipDraft } from "../core/replication/cluster/index.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
-import { bootstrapPlan } from "./plan.ts";
 import { summarize } from "./status-summary.ts";
 import { fileWith, statusOf } from "./testing/status-replies.ts";
 
