@@ -70,6 +70,18 @@ export const powerLossUnderPrograms: Scenario = {
 const isServing = async (lab: Lab, host: string): Promise<boolean> =>
   (await lab.http(host, "/servingz")).status === 200;
 
+/** A pop that is in flight at the cut may take the job. Only a client that is told so gets another one. */
+const receivesJob = (what: string, pop: () => Promise<unknown>, addJob: () => Promise<void>): Promise<void> =>
+  until(what, async () => {
+    try {
+      return (await pop()) !== null;
+    } catch (error) {
+      console.log(`${what} failed with ${String(error)}`);
+      if (String(error).includes("INDETERMINATE")) await addJob();
+      throw error;
+    }
+  });
+
 export const cutOffNode: Scenario = {
   flags: ["--close-when-cut-off"],
   run: (lab) =>
@@ -90,12 +102,12 @@ export const cutOffNode: Scenario = {
       await writer.xgroup("CREATE", "stream", "group", "$", "MKSTREAM");
       let hasHeard = false;
       await subscriber.on("message", () => (hasHeard = true)).subscribe("news");
-      const popped = until("BLPOP", async () => (await worker.blpop("jobs", 0))?.[1] === "job");
-      const read = until(
-        "XREADGROUP",
-        async () =>
-          (await reader.call("XREADGROUP", "GROUP", "group", "one", "BLOCK", 0, "STREAMS", "stream", ">")) !== null,
-      );
+      const push = () => until("RPUSH", async () => (await lab.call(healthy, "RPUSH", "jobs", "job")) !== null);
+      const add = () =>
+        until("XADD", async () => (await lab.call(healthy, "XADD", "stream", "*", "job", "1")) !== null);
+      const popped = receivesJob("BLPOP", () => worker.blpop("jobs", 0), push);
+      const readGroup = () => reader.call("XREADGROUP", "GROUP", "group", "one", "BLOCK", 0, "STREAMS", "stream", ">");
+      const read = receivesJob("XREADGROUP", readGroup, add);
       await until("both clients to block", async () => {
         const list = (await writer.client("LIST")) as string;
         return list.includes("cmd=blpop") && list.includes("cmd=xreadgroup");
@@ -104,8 +116,8 @@ export const cutOffNode: Scenario = {
 
       lab.router.drop(...withPeers(cutOff));
       await Promise.all([
-        until("RPUSH", async () => (await lab.call(healthy, "RPUSH", "jobs", "job")) !== null),
-        until("XADD", async () => (await lab.call(healthy, "XADD", "stream", "*", "job", "1")) !== null),
+        push(),
+        add(),
         measure("BLPOP", popped),
         measure("XREADGROUP", read),
         measure(
