@@ -63,7 +63,13 @@ test("three machines form a cluster, one with the systemd unit and two with the 
   const top = mkdtempSync(join(tmpdir(), "sherd-deploy-"));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   const names = ["a", "b", "c"];
-  const planned = await sherd("plan", "--nodes", names.map((name, at) => `${name}=127.0.0.${at + 1}`).join(","));
+  const planned = await sherd(
+    "plan",
+    "--shards",
+    "5",
+    "--nodes",
+    names.map((name, at) => `${name}=127.0.0.${at + 1}`).join(","),
+  );
   const plan = parseClusterFile(planned.output, "sherd plan");
   const nodes = await Promise.all(
     plan.nodes.map(async (node) => {

@@ -11,7 +11,13 @@ import { eventually } from "../harness/wait.ts";
 
 test("three machines started by hand, each with its own copy of a file that `sherd plan` printed", async () => {
   const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
-  const planned = await sherd("plan", "--nodes", hosts.map((host, at) => `node-${at + 1}=${host}`).join(","));
+  const planned = await sherd(
+    "plan",
+    "--shards",
+    "5",
+    "--nodes",
+    hosts.map((host, at) => `node-${at + 1}=${host}`).join(","),
+  );
   expect(planned.code).toBe(0);
   const file = parseClusterFile(planned.output, "sherd plan");
   expect(file).toMatchObject({ shards: 5, replicas: 3 });

@@ -9,7 +9,7 @@ import { runCli } from "./testing/run-cli.ts";
 
 test("plan gives consecutive ports to nodes on the same host", async () => {
   const { code, out, err } = await runCli(register, ["plan", "--nodes", "a=10.0.0.1,b=10.0.0.2,c=10.0.0.1,d=10.0.0.1"]);
-  expect({ code, err }).toEqual({ code: 0, err: "" });
+  expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining("recommends 2 for 4 nodes") });
   const { nodes, replicas } = parseClusterFile(out, "printed");
   expect(replicas).toBe(3);
   expect(nodes.map(({ name, host, respPort, httpPort }) => [name, host, respPort, httpPort])).toEqual([
@@ -31,7 +31,7 @@ const NINE = [1, 2, 3].flatMap((host) => [1, 2, 3].map((at) => ({ name: `h${host
 
 async function plan(...flags: string[]): Promise<ClusterFile> {
   const { code, out, err } = await runCli(register, ["plan", ...flags]);
-  expect({ code, err }).toEqual({ code: 0, err: "" });
+  expect({ code, err }).toEqual({ code: 0, err: expect.stringMatching(/^(The cluster has the default .*\n)?$/) });
   return parseClusterFile(out, "printed");
 }
 
@@ -70,6 +70,16 @@ test.for([
   [4, "--nodes-per-host", "4"],
 ] as const)("three hosts get %i shards with the flags %s %s", async ([shards, ...flags]) => {
   expect((await plan("--nodes", ABC, ...flags)).shards).toBe(shards);
+});
+
+test("plan recommends a number of shards only if the default has given another one", async () => {
+  const noteOf = async (...flags: string[]) => (await runCli(register, ["plan", "--nodes", ...flags])).err;
+  expect(await noteOf(ABC)).toBe(
+    "The cluster has the default of 5 shards, but sherd recommends 1 for 3 nodes. To get that number, add `--shards recommended`.\n",
+  );
+  expect(await noteOf(ABC, "--shards", "5")).toBe("");
+  expect(await noteOf(ABC, "--nodes-per-host", "2")).toBe("");
+  expect(await noteOf(`${ABC},d=10.0.0.4,e=10.0.0.5`, "--replicas", "1")).toBe("");
 });
 
 test("shards on separate hosts start in copysets", async () => {

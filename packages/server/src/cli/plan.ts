@@ -7,7 +7,13 @@ import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "..
 import { userPath } from "../platform/user-path.ts";
 import { EXIT } from "../terminal/exit-codes.ts";
 import { runSubcommand } from "./exit.ts";
-import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "./options/layout-options.ts";
+import {
+  addLayoutOptions,
+  initialShards,
+  noteRecommendedShards,
+  type ShardCount,
+  shardsOption,
+} from "./options/layout-options.ts";
 import { integerIn } from "./options/options.ts";
 
 interface PlanOptions extends HostLayout {
@@ -44,6 +50,7 @@ export function register(program: Command): void {
         const { extend } = options;
         const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
         process.stdout.write(formatClusterFile(file));
+        if (extend === undefined) noteRecommendedShards(options.shards, file, "add `--shards recommended`");
         return EXIT.ok;
       }),
     );

@@ -11,7 +11,13 @@ import { addJsonOption, type ReportOptions } from "../admin/report.ts";
 import { ClusterCreation } from "../agent/create-cluster.ts";
 import { type AgentClient, agentClient, announceMachines, machinesOption } from "../agent/options.ts";
 import { stoppable } from "../interrupt.ts";
-import { addLayoutOptions, initialShards, type ShardCount, shardsOption } from "../options/layout-options.ts";
+import {
+  addLayoutOptions,
+  initialShards,
+  noteRecommendedShards,
+  type ShardCount,
+  shardsOption,
+} from "../options/layout-options.ts";
 import { integerIn, parsePort } from "../options/options.ts";
 import { addTlsOptions, type TlsOptions } from "../options/tls-options.ts";
 
@@ -85,6 +91,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
     }
   });
   writeText(describeNodes(creation.file));
+  noteRecommendedShards(options.shards, creation.file, "run `sherd cluster reshard --shards recommended`");
   const hostsAtRisk = [...shardsStoppedBy(creation.file)].map(([host, shardsStopped]) => ({ host, shardsStopped }));
   return { ok: true, location, shards, replicas, nodes: creation.file.nodes, hostsAtRisk };
 }

@@ -3,8 +3,9 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { NODES_MAX, SLOT_COUNT } from "../../core/base/index.ts";
 import { recommendShards } from "../../core/replication/cluster/index.ts";
 import { SHARDS_DEFAULT } from "../../daemon/local-cluster.ts";
-import { nameSchema } from "../../planning/cluster-file.ts";
+import { type ClusterFile, nameSchema } from "../../planning/cluster-file.ts";
 import type { HostLayout } from "../../planning/host-layout.ts";
+import { countOf } from "../../terminal/output.ts";
 import { integerIn } from "./options.ts";
 
 /** `order` tells the user in which order the hosts are counted. */
@@ -48,4 +49,17 @@ export function initialShards(
 ): number {
   const count = shards ?? (nodesPerHost === 1 ? SHARDS_DEFAULT : "recommended");
   return count === "recommended" ? recommendShards({ nodes: hosts * nodesPerHost, replicas }).shards : count;
+}
+
+/** Writes a note to standard error if the default has given a new cluster another number than the recommended one. */
+export function noteRecommendedShards(
+  given: ShardCount | undefined,
+  { nodes, shards, replicas }: ClusterFile,
+  remedy: string,
+): void {
+  const recommended = recommendShards({ nodes: nodes.length, replicas }).shards;
+  if (given !== undefined || shards === recommended) return;
+  process.stderr.write(
+    `The cluster has the default of ${countOf(shards, "shard")}, but sherd recommends ${recommended} for ${countOf(nodes.length, "node")}. To get that number, ${remedy}.\n`,
+  );
 }
