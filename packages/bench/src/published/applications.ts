@@ -1,5 +1,5 @@
 import { APPLICATION_LOADS, type ApplicationLoad, fillSessions } from "./application-loads.ts";
-import type { Measurements } from "./results.ts";
+import type { LoadResult, Measurements } from "./results.ts";
 import { chosenLoads, measureLoads, type Plan } from "./rounds.ts";
 import { runnersOf, UNSHARDED, withTargets } from "./servers.ts";
 import { gatherLeaders } from "./sherd.ts";
@@ -15,8 +15,8 @@ const [MIX] = APPLICATION_LOADS;
  */
 const warmUpRoundsOf = (load: ApplicationLoad): number => (load === MIX || load.name.startsWith("BullMQ") ? 4 : 1 / 2);
 
-export const measureApplications = (plan: Plan): Promise<Measurements> =>
-  withTargets(plan, UNSHARDED, async (targets) => {
+const measureWith = (shards: number, plan: Plan): Promise<LoadResult[]> =>
+  withTargets({ ...plan, shards }, UNSHARDED, async (targets) => {
     for (const { port, cluster } of targets) {
       await fillSessions(port);
       if (cluster === undefined) continue;
@@ -30,5 +30,13 @@ export const measureApplications = (plan: Plan): Promise<Measurements> =>
         run: (seconds, seed) => load.run(port, seconds, seed),
       })),
     }));
-    return { loads: await measureLoads("applications", loads, plan) };
+    return measureLoads("applications", loads, plan);
   });
+
+/** Two builds are compared with one shard, and then with five. */
+export async function measureApplications(plan: Plan): Promise<Measurements> {
+  if (plan.beside === undefined) return { loads: await measureWith(5, plan) };
+  const labeled = async (shards: number, label: string): Promise<LoadResult[]> =>
+    (await measureWith(shards, plan)).map((load) => ({ ...load, name: `${label}: ${load.name}` }));
+  return { loads: [...(await labeled(1, "one shard")), ...(await labeled(5, "five shards"))] };
+}
