@@ -194,8 +194,8 @@ test("pipelined MGETs of large values are repeated, instead of filling the node'
 test.each([
   ["a union", [["SUNIONSTORE", "c", "{c}1", "{c}2"]]],
   ["a transaction with SORT", [["MULTI"], ["SORT", "c", "STORE", "c"], ["EXEC"]]],
-  ["an edit of a JSON document", [["JSON.NUMINCRBY", "c", "$.n", "1"]]],
-  ["JSON.SET of a member", [["JSON.SET", "c", "n", "1"]]],
+  ["an edit that searches a JSON document", [["JSON.NUMINCRBY", "c", "$..n", "1"]]],
+  ["JSON.SET of all members", [["JSON.SET", "c", "$.*", "1"]]],
   ["a transaction with a large pop", [["MULTI"], ["LPOP", "c", "5000"], ["EXEC"]]],
   ["a new script", [["EVAL", "return 1", "1", "c"]]],
 ])("%s may exceed the coordinator's limits, so it waits and runs on its shard", (_, commands) => {
@@ -206,9 +206,9 @@ test.each([
   expect(paths(node)).toEqual([expect.not.stringContaining("coordinated")]);
 });
 
-test.each(["$", "."])("JSON.SET of a whole document at %s joins a cross-shard request", (root) => {
+test.each(["$", ".", "$.a[0]"])("JSON.SET at %s joins a cross-shard request", (path) => {
   const { node, client } = cluster();
-  client.pipeline(["MSETNX", "a", "1", "b", "1"], ["JSON.SET", "c", root, "{}"]);
+  client.pipeline(["MSETNX", "a", "1", "b", "1"], ["JSON.SET", "c", path, "{}"]);
   expect(paths(node)).toEqual(["msetnx coordinated", "json.set coordinated"]);
 });
 

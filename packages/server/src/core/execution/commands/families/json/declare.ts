@@ -1,10 +1,11 @@
 /** The parts that the declarations of the JSON commands share. */
 
+import { latin1Bytes } from "../../../../base/index.ts";
 import { parseAnyInteger } from "../../machinery/arguments/integer-text.ts";
 import type { EventName } from "../../machinery/events/classes.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../../machinery/replies/errors.ts";
 import type { ShardCommand } from "../../machinery/spec/define.ts";
-import { type CommandSpec, ONE_KEY } from "../../types.ts";
+import { type CommandSpec, type IsLong, ONE_KEY } from "../../types.ts";
 import type { Args } from "./document.ts";
 
 type Shared = Pick<
@@ -22,9 +23,18 @@ export const READ: Shared = {
   keyUses: ["RO access"],
 };
 
+const [DOT] = latin1Bytes(".");
+/** These mark a wildcard, a filter, a slice and a union. In a name, they only make the command count as long. */
+const SEARCH_MARKS = latin1Bytes("*?:,");
+
+/** An edit whose path has only names and indexes changes one value, and reads only the chunks that lead to it. */
+const LONG_WITH_SEARCH: IsLong = ([, path]) =>
+  path?.some((byte, at) => SEARCH_MARKS.includes(byte) || (byte === DOT && path[at + 1] === DOT)) === true;
+
 /** A write that adds no data, and is therefore allowed while the disk is nearly full. */
 export const write = (event: EventName): Shared => ({
   ...READ,
+  duration: LONG_WITH_SEARCH,
   flags: ["write"],
   keyUses: ["RW access update"],
   // Unlike `emits`, this sends no `del` after the event of a deleted key.

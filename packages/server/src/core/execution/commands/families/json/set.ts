@@ -26,10 +26,6 @@ import { type Args, JsonKey, onKey, withJsonErrors } from "./document.ts";
 import { checkDepthAt, outermost, replacement, saveEdits, selectForWrite } from "./edits.ts";
 import { chargeOf, withDocuments } from "./stored-document.ts";
 
-/** A write to the root does not read the old document. */
-const isPlainRoot = (path: Uint8Array | undefined): boolean =>
-  path?.length === 1 && "$.".includes(String.fromCharCode(path[0] as number));
-
 const NOT_AT_ROOT = err("new objects must be created at the root");
 const NO_FPHA = err("FPHA is not supported, because numbers are always stored with 64 bits; leave the option out");
 const KEYS_OF_TRIPLES = { first: 1, last: -1, step: 3 };
@@ -153,7 +149,6 @@ export const jsonSetCommands: readonly CommandSpec[] = defineCommands("json", [
     name: "json.set",
     syntax: "JSON.SET key path value [NX | XX]",
     summary: "Replaces the matching values, adds a member to an object, or creates a document at the root path.",
-    duration: (args) => !isPlainRoot(args[1]),
     opcode: 652,
     arity: -4,
     replies: ["simple", "nil"],
@@ -166,6 +161,7 @@ export const jsonSetCommands: readonly CommandSpec[] = defineCommands("json", [
     syntax: "JSON.MSET key path value [key path value ...]",
     summary: "Sets several values in order. If one cannot be set, none is.",
     complexity: "O(N) for a document of N bytes, and that again for each path with a wildcard, a filter or `..`",
+    duration: "long",
     opcode: 653,
     arity: -4,
     keys: KEYS_OF_TRIPLES,
@@ -178,6 +174,7 @@ export const jsonSetCommands: readonly CommandSpec[] = defineCommands("json", [
     name: "json.merge",
     syntax: "JSON.MERGE key path value",
     summary: "Applies a merge patch (RFC 7396) to the matching values. Without a match, it sets the value.",
+    duration: "long",
     opcode: 654,
     arity: 4,
     replies: ["simple"],

@@ -19,6 +19,14 @@ test.each([
   ["XREADGROUP GROUP g c COUNT 1 STREAMS k >", "XREADGROUP GROUP g c COUNT 0 STREAMS k >"],
   ["XADD k MAXLEN 5 * f v", "XADD k ACKED MAXLEN 5 * f v"],
   ["SET k ifdeq", "SET k v IFDEQ 0123456789abcdef"],
+  ["JSON.SET k $.a[0].b 1", "JSON.SET k $.a[*].b 1"],
+  ["JSON.NUMINCRBY k .a.n 1", "JSON.NUMINCRBY k $..n 1"],
+  ["JSON.DEL k", "JSON.DEL k $[?(@.a)]"],
+  ["JSON.TOGGLE k $['a'][-1]", "JSON.TOGGLE k $[1:]"],
+  ["JSON.ARRAPPEND k $ [1,2]", "JSON.ARRAPPEND k $[1,2] 1"],
+  ["JSON.SET k $ {}", "JSON.MERGE k $ {}"],
+  ["JSON.SET k a 1", "JSON.MSET k a 1 k $..a 1"],
+  ["JSON.ARRPOP k a", 'JSON.STRAPPEND k a "x"'],
   ["DELEX k IFEQ v", "DELEX k IFDNE 0123456789abcdef"],
 ])("%s is short, and %s may be long", (short, long) => {
   expect([isLong(short), isLong(long)]).toEqual([false, true]);
