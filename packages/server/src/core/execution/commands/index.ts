@@ -96,6 +96,7 @@ export {
 } from "./machinery/limits/request-size.ts";
 export { CostAccumulator, costsIn, growthOf, workAtMost } from "./machinery/limits/transaction-costs.ts";
 export { estimatedCostOf, type FutureLengths } from "./machinery/limits/write-estimate.ts";
+export { bulkLength, ChunkedBulk } from "./machinery/replies/chunked-bulk.ts";
 export {
   CONFLICT,
   conflictAt,

@@ -2,7 +2,7 @@ import { RespReplyParser } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes, latin1, utf8Bytes } from "../../base/index.ts";
-import { errorReply, NIL, OK, ONE, type Reply, ZERO } from "../commands/index.ts";
+import { ChunkedBulk, errorReply, NIL, OK, ONE, type Reply, replyBytes, ZERO } from "../commands/index.ts";
 import { REPLY_UNCOPIED_BYTES_MIN, ReplyWriter, type RespVersion } from "./reply-writer.ts";
 
 function wireOf(resp: RespVersion, ...replies: Reply[]): Uint8Array {
@@ -98,4 +98,38 @@ test("a buffer that the socket keeps is not written into again", () => {
   });
   writer.reply(ONE);
   expect(latin1(kept)).toBe("+OK\r\n");
+});
+
+const chunksOf = (lengths: readonly number[]): Uint8Array[] =>
+  lengths.map((length, at) => new Uint8Array(length).fill(at));
+
+test("a bulk string in chunks arrives intact, whichever buffers the socket keeps", () => {
+  const lengths = fc.array(fc.constantFrom(1, 8_000, 131_072, 262_144, 262_145), { maxLength: 6 });
+  const property = fc.property(lengths, fc.infiniteStream(fc.boolean()), (each, keeps) => {
+    const writer = new ReplyWriter();
+    const lists = [chunksOf(each), chunksOf(each).reverse()];
+    for (const chunks of lists) writer.reply(new ChunkedBulk(chunks));
+    const parts: Uint8Array[] = [];
+    writer.sendTo((bytes) => {
+      const isKept = keeps.next().value === true;
+      parts.push(isKept ? bytes : bytes.slice());
+      return !isKept;
+    });
+    const expected = wireOf(2, ...lists.map((chunks): Reply => ({ type: "bulk", bytes: concatBytes(chunks) })));
+    expect(Buffer.compare(concatBytes(parts), expected)).toBe(0);
+  });
+  fc.assert(property, { numRuns: 30 });
+});
+
+test("a bulk string in chunks is measured and sent through one buffer, without being joined", () => {
+  const reply = new ChunkedBulk(chunksOf(Array.from({ length: 128 }, () => 8_192)));
+  expect(replyBytes(reply)).toBe(replyBytes(bulk("")) + 128 * 8_192);
+  const writer = new ReplyWriter();
+  writer.reply(reply);
+  const buffers: ArrayBufferLike[] = [];
+  writer.sendTo(({ buffer, length }) => {
+    if (length >= 8_192) buffers.push(buffer);
+    return true;
+  });
+  expect([buffers.length, new Set(buffers).size, reply.chunks.length]).toEqual([4, 1, 128]);
 });

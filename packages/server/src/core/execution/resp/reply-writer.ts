@@ -8,7 +8,8 @@ import {
   unreachable,
   utf8Bytes,
 } from "../../base/index.ts";
-import { type Aggregate, doubleText, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
+import { type Aggregate, ChunkedBulk, doubleText, NIL, OK, ONE, Packed, type Reply, ZERO } from "../commands/index.ts";
+import { sendChunks } from "./send-chunks.ts";
 
 const KIB = 1024;
 /**
@@ -56,7 +57,7 @@ export class ReplyWriter {
   /** The buffer to which new output is appended. */
   #buffer: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
   /** The output that precedes `#buffer`: views of large values, and a copy of the output that came before each. */
-  #finished: Uint8Array[] = [];
+  #finished: (Uint8Array | ChunkedBulk)[] = [];
   #finishedBytes = 0;
 
   get length(): number {
@@ -78,7 +79,10 @@ export class ReplyWriter {
       const finished = this.#finished;
       this.#finished = [];
       this.#finishedBytes = 0;
-      for (const bytes of finished) send(bytes);
+      for (const part of finished) {
+        if (part instanceof ChunkedBulk) sendChunks(part.chunks, send);
+        else send(part);
+      }
     }
     if (this.#buffer.length === 0) return;
     const isReusable = send(this.#buffer.view());
@@ -119,6 +123,7 @@ export class ReplyWriter {
   /** Appends a reply. The most frequent replies, such as the OK of SET, are tested first. */
   reply(reply: Reply): void {
     if (reply === OK) this.#buffer.bytes(WIRE_OK);
+    else if (reply instanceof ChunkedBulk) this.#largeBulk(reply);
     else if (reply.type === "bulk") this.#bulk(reply.bytes);
     else if (reply === NIL) this.#nil();
     else if (reply === ONE) this.#buffer.bytes(WIRE_ONE);
@@ -266,13 +271,13 @@ export class ReplyWriter {
     raw[at + 1] = LF;
   }
 
-  #largeBulk(bytes: Uint8Array): void {
+  #largeBulk(bytes: Uint8Array | ChunkedBulk): void {
     this.bulkHeader(bytes.length);
     this.#appendUncopied(bytes);
     this.#text("\r\n");
   }
 
-  #appendUncopied(bytes: Uint8Array): void {
+  #appendUncopied(bytes: Uint8Array | ChunkedBulk): void {
     this.#finished.push(this.#buffer.copy(), bytes);
     this.#finishedBytes += this.#buffer.length + bytes.length;
     this.#buffer.reset();

@@ -2,14 +2,14 @@
 
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { groupId, PAGING } from "../../base/index.ts";
+import { groupId, latin1, latin1Bytes, PAGING } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { RowClass } from "../../storage/store/engine-format.ts";
-import { allCommands, type Handler } from "../commands/index.ts";
+import { allCommands, ChunkedBulk, type CommandSpec, commandByName, type Handler } from "../commands/index.ts";
 import { KEYS } from "../commands/testing/random-commands.ts";
 import { json } from "../commands/testing/random-json.ts";
 import { testLua } from "../scripting/testing/lua.ts";
-import { Entries, Replica } from "./testing/replica.ts";
+import { Entries, Replica, SLOT } from "./testing/replica.ts";
 
 /** This tag has the hash slot that `Entries` gives to all commands. */
 const TAG = "{k10884}";
@@ -90,4 +90,21 @@ test.each([
   expect(shard.read(line)).toContain("399");
   expect(fetch.mock.calls.length).toBeGreaterThan(0);
   expect(fetch.mock.calls.length).toBeLessThanOrEqual(fetchesMax);
+});
+
+test.each([".", "$"])("a whole document at %s is not joined, and later writes do not change the reply", (path) => {
+  const shard = new Shard(1 << 30, 64);
+  const documentOf = (digit: number): string => `[${Array.from({ length: 5_000 }, () => digit).join()}]`;
+  shard.run(`json.set ${TAG} $ ${documentOf(0)}`);
+  const spec = commandByName(latin1Bytes("json.get")) as CommandSpec;
+  const args = [latin1Bytes(TAG), latin1Bytes(path)];
+  const reply = shard.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
+  for (let round = 1; round < 30; round += 1) {
+    shard.run(round < 4 ? `json.set ${TAG} $[7] ${round}` : `json.set ${TAG} $ ${documentOf(round)}`);
+    while (shard.machine.hasUnlinkedPages) shard.run("clear");
+    shard.flush();
+  }
+  expect(reply).toBeInstanceOf(ChunkedBulk);
+  expect((reply as ChunkedBulk).chunks.length).toBeGreaterThan(10);
+  expect(latin1((reply as ChunkedBulk).bytes)).toBe(path === "$" ? `[${documentOf(0)}]` : documentOf(0));
 });

@@ -94,6 +94,12 @@ export class ChunkList {
     return out;
   }
 
+  /** Returns the bytes of all chunks. Like `copyTo`, it charges only for loading them. */
+  loadAll(): Uint8Array[] {
+    this.source.load(this.chunks);
+    return this.chunks.map(({ bytes }) => bytes as Uint8Array);
+  }
+
   copyTo(out: Uint8Array, at: number, { start, end }: Range): void {
     if (start === end) return;
     const first = this.indexAt(start);

@@ -1,5 +1,5 @@
 import { hasMultiSlotFlag, SLOT_COUNT, type Slot, type SlotRange } from "../../base/index.ts";
-import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
+import { bulkLength, type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { isClientCommand } from "../../execution/state-machine/index.ts";
 import { type HotKey, HotKeys } from "./hot-keys.ts";
 import { SlotCounters, type SlotCounts } from "./slot-counters.ts";
@@ -49,7 +49,7 @@ export class SlotLoad {
     if (!isClientCommand(spec.opcode)) return;
     const { type } = reply;
     let bytes = FRAMING_BYTES;
-    if (type === "bulk") bytes += reply.bytes.length;
+    if (type === "bulk") bytes += bulkLength(reply);
     else if (type !== "simple" && type !== "integer" && type !== "nil") bytes = replyBytes(reply);
     this.#counters.addReply(slot, bytes);
   }

@@ -9,9 +9,18 @@ import {
   type Slot,
   smallBytes,
 } from "../../../../base/index.ts";
-import { allOf, Char, encodeString, formatJson, type JsonPath, parsePath } from "../../../../json/index.ts";
+import {
+  allOf,
+  Char,
+  ChunkedText,
+  encodeString,
+  formatJson,
+  type JsonPath,
+  parsePath,
+} from "../../../../json/index.ts";
 import { RowKind } from "../../../../storage/store/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
+import { ChunkedBulk } from "../../machinery/replies/chunked-bulk.ts";
 import { wrongArity } from "../../machinery/replies/errors.ts";
 import { array, bulk, REPLY_OVERHEAD_BYTES } from "../../machinery/replies/replies.ts";
 import { replyTooLarge } from "../../machinery/replies/reply-errors.ts";
@@ -27,6 +36,8 @@ import { EMPTY_LENGTH } from "./edits.ts";
 import { noSuchPath } from "./matches.ts";
 import { chargeOf, withDocuments } from "./stored-document.ts";
 
+const OPEN_ARRAY = latin1Bytes("[");
+const CLOSE_ARRAY = latin1Bytes("]");
 const OPEN_OBJECT = latin1Bytes("{");
 const CLOSE_OBJECT = latin1Bytes("}");
 const NAME_SEPARATOR = latin1Bytes(":");
@@ -105,14 +116,29 @@ function parseGet(args: Args) {
   return { format, sources };
 }
 
+/** Replies with a whole document without joining its chunks. The charges are those of `textOfMatches`. */
+function wholeDocument(key: JsonKey, text: ChunkedText, path: JsonPath): Reply {
+  if (!path.isLegacy) text.select(path);
+  const length = text.length + (path.isLegacy ? 0 : EMPTY_LENGTH);
+  if (!path.isLegacy) checkReplyLength(key.context, length);
+  key.charge(length);
+  const chunks = text.loadAll();
+  checkReplyLength(key.context, length);
+  return new ChunkedBulk(path.isLegacy ? chunks : [OPEN_ARRAY, ...chunks, CLOSE_ARRAY]);
+}
+
 function get(key: JsonKey, args: Args): Reply {
   if (!key.exists) return NIL;
   const { format, sources } = parseGet(args);
   const source = sources[0] ?? LEGACY_ROOT;
   const path = key.path(source);
+  const isCompact = format.indent.length + format.newline.length + format.space.length === 0;
+  // In a transaction or script, a later write could reuse the memory of the chunks.
+  const mayKeepChunks = isCompact && sources.length <= 1 && key.context.mutablePayloads === undefined;
+  if (mayKeepChunks && path.isRoot && key.text instanceof ChunkedText) return wholeDocument(key, key.text, path);
   const text = sources.length > 1 ? textOfPaths(key, sources) : requiredText(key, source, path, path.isLegacy);
   checkReplyLength(key.context, text.length);
-  if (format.indent.length + format.newline.length + format.space.length === 0) return bulk(text);
+  if (isCompact) return bulk(text);
   return bulk(formatJson(text, format, key.context.replyBytesMax - REPLY_OVERHEAD_BYTES, key.charge));
 }
 

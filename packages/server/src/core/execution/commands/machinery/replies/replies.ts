@@ -1,5 +1,6 @@
 import { type Level, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX, rulesAt, utf8Bytes } from "../../../../base/index.ts";
 import { ONE, type Reply, ZERO } from "../../types.ts";
+import { bulkLength } from "./chunked-bulk.ts";
 import { Packed } from "./packed.ts";
 
 export const integer = (value: number): Reply => (value === 0 ? ZERO : value === 1 ? ONE : { type: "integer", value });
@@ -48,7 +49,7 @@ export function replyBytes(reply: Reply): number {
   if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.decodedBytes;
   switch (reply.type) {
     case "bulk":
-      return REPLY_OVERHEAD_BYTES + reply.bytes.length;
+      return REPLY_OVERHEAD_BYTES + bulkLength(reply);
     case "array":
     case "set":
     case "push":
