@@ -54,6 +54,8 @@ test("the shards' leaders move to the coordinator if its batches are most of the
     keepingRequests: 2,
     keepingShare: 0.5,
     keepingWindows: 3,
+    attractingCrossShardRequests: 3,
+    keepingCrossShardRequests: 2,
   };
   const scenario = new SteadyScenario(undefined, { traffic });
   const client = scenario.connect(1);

@@ -79,6 +79,8 @@ const EAGER_LEADERS: TrafficLimits = {
   keepingRequests: 2,
   keepingShare: 0.4,
   keepingWindows: 3,
+  attractingCrossShardRequests: 3,
+  keepingCrossShardRequests: 2,
 };
 
 /** Draws the parameters of a run. `name` is a key of `PROFILES`. */

@@ -52,8 +52,8 @@ export const readBugs: readonly Bug[] = [
     what: "a leader counts forwarded requests as those of its own clients, so it never follows the traffic",
     make: () =>
       patched(Traffic, () => ({
-        countForwarded(group) {
-          this.countLocal(group, false);
+        countForwarded(group, _from, kind) {
+          this.countLocal(group, false, kind);
         },
       })),
     profile: "leases",

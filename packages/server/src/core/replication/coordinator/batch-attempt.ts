@@ -103,6 +103,8 @@ export class BatchAttempt {
   runningMs = 0;
   /** The highest log time that a shard has reported. */
   logTimeMs = 0;
+  /** The shards in which a row has changed between two fetches of this attempt. */
+  readonly #changedShards: Set<GroupId> = new Set();
   readonly #deps: BatchDependencies;
   readonly #shards: Participants;
   readonly #options: AttemptOptions;
@@ -265,14 +267,16 @@ export class BatchAttempt {
     return update !== undefined;
   }
 
+  /** Requests that have met another writer always lock, so that a steady writer cannot starve them. */
+  locksBeforeFetch(group: GroupId): boolean {
+    return this.#options.locksFirst || this.#changedShards.has(group) || this.#shards.needsEarlyLocks(group);
+  }
+
   /** Locks the keys that are about to be fetched, where a conflict is likely. Returns false if a shard fails. */
   *#lockKeys(fetches: readonly ShardFetch[]): Task<boolean> {
     if (this.batch.wholeKeyspace.isLocked) return true;
     const locks = fetches
-      .filter(
-        ({ group, cachedKeys }) =>
-          cachedKeys.length > 0 && (this.#options.locksFirst || this.#shards.isContended(group)),
-      )
+      .filter(({ group, cachedKeys }) => cachedKeys.length > 0 && this.locksBeforeFetch(group))
       .map(({ group, message }) => [group, keysLock(message.keys)] as const);
     if (locks.length > 0) coverageProbe("coordinator: locks before it fetches");
     return (yield* this.#lock(locks)) !== undefined;
@@ -303,7 +307,9 @@ export class BatchAttempt {
       if (bytes === undefined) return false;
       const reply = FETCH_REPLY_CODEC.decode(bytes);
       this.#noteLogTime(fetch.group, reply.logTimeMs);
-      if (!this.#fetches.acceptReply(fetch, reply)) this.#shards.markContended(fetch.group);
+      if (this.#fetches.acceptReply(fetch, reply)) continue;
+      this.#changedShards.add(fetch.group);
+      this.#shards.markContended(fetch.group);
     }
     return true;
   }

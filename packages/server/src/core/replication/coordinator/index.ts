@@ -23,6 +23,7 @@
  * This folder does not run commands (`execution/cross-shard` does), keep locks (each shard's state machine does), or
  * decide which requests need the coordinator (the client's node and the shards do).
  */
+export { BatchAttempt } from "./batch-attempt.ts";
 export { Coordinator } from "./coordinator.ts";
 export { FetchPolicy } from "./fetch-policy.ts";
 export { RecoveryRepair } from "./recovery-repair.ts";

@@ -30,7 +30,7 @@ import { SlotTable } from "./slot-table.ts";
 import type { Task } from "./tasks.ts";
 import type { CoordinatorDependencies } from "./types.ts";
 
-/** For this long after a conflict in a shard, batches lock their keys in that shard before they fetch them. */
+/** For this long after a conflict in a shard, batches expect another one there. */
 const CONTENDED_MS = 1_000;
 /** For this long after a shard has reported a nearly full disk, the requests that add data to it fail. */
 const DISK_FULL_MS = 1_000;
@@ -259,6 +259,14 @@ export class Participants implements Shards {
 
   isContended(group: GroupId): boolean {
     return this.#deps.env.monotonicMs() < this.#participantOf(group).contendedUntilMs;
+  }
+
+  /**
+   * Whether even a first attempt locks its keys before it fetches them. If this node leads the shard, the `prepare`
+   * follows the fetch so closely that a conflict is unlikely.
+   */
+  needsEarlyLocks(group: GroupId): boolean {
+    return this.isContended(group) && this.#deps.replicas.get(group)?.leads !== true;
   }
 
   /** Call this when another writer has changed a key in the shard while a batch was using that key. */

@@ -20,4 +20,4 @@ export { LeaderReturn } from "./leader-return.ts";
 export { Leadership } from "./leadership.ts";
 export { Quiescence } from "./quiescence.ts";
 export { TimeoutExtension } from "./timeout-extension.ts";
-export { Traffic, type TrafficLimits } from "./traffic.ts";
+export { Traffic, type TrafficKind, type TrafficLimits } from "./traffic.ts";

@@ -33,7 +33,14 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
     replicas: new Map(groups.map((group) => [group, { ...state, group, id, leads: self === PEER }])),
     hints: { isSteady: () => true, isOverloaded: () => false, isVoteOnly: () => false },
     eligibility: {},
-    traffic: { tick: () => true, keepsLeader: () => hasClients === self, sourceOf: () => hasClients, forget() {} },
+    traffic: {
+      tick: () => true,
+      keepsLeader: () => hasClients === self,
+      attractsToCoordinator: () => false,
+      keepsAtCoordinator: () => false,
+      sourceOf: () => hasClients,
+      forget() {},
+    },
   });
   const [own, peers] = [depsOf(RESTARTED, 1), depsOf(PEER, 2)];
   const result = { transfersMs: [] as number[], lastNoticeMs: -1 };

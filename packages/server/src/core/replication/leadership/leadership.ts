@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
+import { coverageProbe, type GroupId, META_GROUP, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
 import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
 import {
   type CurrentMap,
@@ -58,13 +58,16 @@ interface Failover {
  * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
  *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
  * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
- *   replica that the cluster map prefers. A restarted node gets only the one that it invites (see `LeaderReturn`).
+ *   coordinator's node if the shard has cross-shard requests, or else to the replica that the cluster map prefers.
+ *   A restarted node gets only the one that it invites (see `LeaderReturn`).
  * - It transfers leaderships away before a shutdown, or when the disk or the links are unhealthy.
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
   readonly #failovers: Map<GroupId, Failover> = new Map();
   readonly #returning: Map<NodeId, ReturningNode> = new Map();
+  /** For each group that this node leads, the number of `Traffic`'s windows that have ended since it began to. */
+  readonly #windowsLed: Map<GroupId, number> = new Map();
 
   constructor(deps: LeadershipDependencies) {
     this.#deps = deps;
@@ -139,7 +142,8 @@ export class Leadership {
       // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
       if (replica.role === Role.leader && !replica.serves) this.#transferToAnyMember(replica);
     }
-    const hasWindowEnded = this.#deps.traffic.tick(nowMs, this.#leads);
+    const hasWindowEnded = this.#deps.traffic.tick(nowMs, this.#leads, coordinatorOf(this.#deps.map.current));
+    this.#countWindowsLed(hasWindowEnded);
     this.#deps.leaderReturn?.tick(nowMs);
     for (const [node, returning] of this.#returning) {
       if (nowMs >= returning.expiresMs) this.#returning.delete(node);
@@ -149,6 +153,13 @@ export class Leadership {
     const { replicas } = this.#deps;
     if (hasWindowEnded) for (const replica of replicas.values()) this.#followTraffic(replica);
     if (count % LEADER_BALANCE_TICKS === 0) for (const replica of replicas.values()) this.#balance(replica);
+  }
+
+  #countWindowsLed(hasWindowEnded: boolean): void {
+    for (const group of this.#windowsLed.keys()) if (!this.#leads(group)) this.#windowsLed.delete(group);
+    if (!hasWindowEnded) return;
+    for (const { group, leads } of this.#deps.replicas.values())
+      if (leads) this.#windowsLed.set(group, (this.#windowsLed.get(group) ?? 0) + 1);
   }
 
   onReturnNotice(from: NodeId, notice: ReturnNotice, nowMs: number): void {
@@ -166,7 +177,7 @@ export class Leadership {
     const { replicas, eligibility, map } = this.#deps;
     const replica = invited === undefined ? undefined : replicas.get(invited);
     if (replica === undefined || eligibility.electionsAreSlow) return;
-    if (this.#memberWithTraffic(replica)?.node === from) this.#followTraffic(replica);
+    if (this.#destinationOf(replica)?.node === from) this.#followTraffic(replica);
     else if (preferredLeader(map.current, replica.group)?.node === from) this.#balance(replica);
   }
 
@@ -214,6 +225,37 @@ export class Leadership {
       : this.#eligibleMemberOn(source, group);
   }
 
+  /** The shard's member on the coordinator's node, if it may lead and both groups are on the same nodes. */
+  #memberAtCoordinator(group: GroupId): ReplicaInfo | undefined {
+    const { self, map, replicas, hints, eligibility } = this.#deps;
+    const coordinator = coordinatorOf(map.current);
+    if (coordinator === undefined || group === coordinator || group === META_GROUP) return undefined;
+    const [members, voters] = [membersOf(map.current, group), membersOf(map.current, coordinator)];
+    const node = voters.find(({ replica }) => replica === replicas.get(coordinator)?.leader)?.node;
+    if (node === undefined || (node === self ? eligibility.isIneligible : !hints.isSteady(node))) return undefined;
+    const hasSameNodes = members.every((member) => voters.some((voter) => voter.node === member.node));
+    return hasSameNodes ? this.#eligibleMemberOn(node, group) : undefined;
+  }
+
+  /** Whether this node goes on leading the shard because it is the coordinator. */
+  #keepsForCoordinator({ group }: Replica): boolean {
+    const { self, traffic } = this.#deps;
+    // A new leader knows the other nodes' requests only after a whole window. A restarted node does not wait for that.
+    const isUnknown = (this.#windowsLed.get(group) ?? 0) < 2 && this.#returning.size === 0;
+    return (isUnknown || traffic.keepsAtCoordinator(group)) && this.#memberAtCoordinator(group)?.node === self;
+  }
+
+  /** The other member to which the traffic draws the leadership. A node with most of the clients comes first. */
+  #destinationOf(replica: Replica): ReplicaInfo | undefined {
+    const { self, traffic } = this.#deps;
+    const { group } = replica;
+    const keeps = this.#keepsForOwnClients(replica);
+    const gathers = traffic.attractsToCoordinator(group) && !(keeps && traffic.hasClearMajority(group));
+    const member = gathers ? this.#memberAtCoordinator(group) : undefined;
+    if (member !== undefined && member.node !== self) return this.#memberWithTraffic(replica) ?? member;
+    return keeps ? undefined : this.#memberWithTraffic(replica);
+  }
+
   /** Whether a change of the group's leader would restart a snapshot transfer, a large write or a move of slots. */
   #hasLongWork({ group, transfers, requests }: Replica): boolean {
     if (transfers.running || requests.isStaging) return true;
@@ -222,8 +264,8 @@ export class Leadership {
   }
 
   #followTraffic(replica: Replica): void {
-    if (!replica.leads || this.#hasLongWork(replica) || this.#keepsForOwnClients(replica)) return;
-    const member = this.#memberWithTraffic(replica);
+    if (!replica.leads || this.#hasLongWork(replica)) return;
+    const member = this.#destinationOf(replica);
     if (member === undefined || !this.#tryTransfer(replica, member)) return;
     coverageProbe("leadership: given to the node with the traffic");
     this.#deps.traffic.forget(replica.group);
@@ -234,7 +276,8 @@ export class Leadership {
     const { self, map } = this.#deps;
     if (!replica.leads || this.#hasLongWork(replica)) return;
     if (this.#deps.eligibility.linksUnhealthy) return this.#giveWay(replica);
-    if (this.#keepsForOwnClients(replica) || this.#memberWithTraffic(replica) !== undefined) return;
+    if (this.#keepsForOwnClients(replica) || this.#keepsForCoordinator(replica)) return;
+    if (this.#destinationOf(replica) !== undefined) return;
     const preferred = preferredLeader(map.current, replica.group);
     if (preferred === undefined || preferred.node === self || !this.#tryTransfer(replica, preferred)) return;
     coverageProbe("leadership: given to the preferred replica");

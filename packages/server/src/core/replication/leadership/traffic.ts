@@ -19,6 +19,9 @@ export interface TrafficLimits {
   readonly keepingShare: number;
   /** A leader also stays for this many windows after its node has fallen below those thresholds. */
   readonly keepingWindows: number;
+  /** These lower numbers apply to cross-shard requests, each of which waits for a remote leader several times. */
+  readonly attractingCrossShardRequests: number;
+  readonly keepingCrossShardRequests: number;
 }
 
 const TRAFFIC_LIMITS: TrafficLimits = {
@@ -29,7 +32,16 @@ const TRAFFIC_LIMITS: TrafficLimits = {
   keepingRequests: 10,
   keepingShare: 0.5,
   keepingWindows: 10,
+  attractingCrossShardRequests: 5,
+  keepingCrossShardRequests: 1,
 };
+
+/** A shard's leader moves to the coordinator at the first share of cross-shard requests, and stays at the second. */
+const ATTRACTING_CROSS_SHARD_SHARE = 0.02;
+const KEEPING_CROSS_SHARD_SHARE = 0.005;
+
+/** A request for one group, a part of a client's read of several shards, or a part of a cross-shard batch. */
+export type TrafficKind = "single" | "splitRead" | "batch";
 
 /**
  * Replaces `keepingWindows` on a follower, which sees only its own clients' requests. If the follower becomes the
@@ -37,21 +49,35 @@ const TRAFFIC_LIMITS: TrafficLimits = {
  */
 const FOLLOWER_KEEPING_WINDOWS = 2;
 
+const windowsLeft = (isRenewed: boolean, left: number, windowsMax: number): number =>
+  isRenewed ? windowsMax : Math.min(windowsMax, Math.max(0, left - 1));
+
 class GroupTraffic {
   /** The requests of the current window. */
   total = 0;
   local = 0;
+  localBatches = 0;
+  redirected = 0;
+  crossShard = 0;
   readonly forwarded: Map<NodeId, number> = new Map();
   /** The other node that has reached the thresholds for a transfer in the last `sourceWindows` windows. */
   source: NodeId | undefined = undefined;
   sourceWindows = 0;
   keepingWindowsLeft = 0;
+  majorityWindowsLeft = 0;
+  /** The number of windows in a row with enough cross-shard requests for a transfer to the coordinator. */
+  crossShardWindows = 0;
+  crossShardWindowsLeft = 0;
+
+  get isIdle(): boolean {
+    return this.total === 0 && this.keepingWindowsLeft === 0 && this.crossShardWindowsLeft === 0;
+  }
 }
 
 /**
  * Counts each group's client requests by the node at which they arrived, so that the leader can move to its clients.
  * Clients that follow redirections always reach the leader directly. Their requests count toward the total, but for no
- * node.
+ * node. It also counts the cross-shard requests, for whose sake leaders gather on the coordinator's node.
  */
 export class Traffic {
   readonly #limits: TrafficLimits;
@@ -63,15 +89,19 @@ export class Traffic {
     this.#limits = limits;
   }
 
-  countLocal(group: GroupId, followsRedirections: boolean): void {
+  countLocal(group: GroupId, followsRedirections: boolean, kind: TrafficKind): void {
     const traffic = this.#of(group);
     traffic.total += 1;
-    if (!followsRedirections) traffic.local += 1;
+    if (followsRedirections) traffic.redirected += 1;
+    else traffic.local += 1;
+    if (kind !== "single") traffic.crossShard += 1;
+    if (kind === "batch") traffic.localBatches += 1;
   }
 
-  countForwarded(group: GroupId, from: NodeId): void {
+  countForwarded(group: GroupId, from: NodeId, kind: TrafficKind): void {
     const traffic = this.#of(group);
     traffic.total += 1;
+    if (kind !== "single") traffic.crossShard += 1;
     traffic.forwarded.set(from, (traffic.forwarded.get(from) ?? 0) + 1);
   }
 
@@ -85,30 +115,68 @@ export class Traffic {
   }
 
   /** Ends the current window if its time is up, and then returns true. `leads` tells which groups this node leads. */
-  tick(nowMs: number, leads: (group: GroupId) => boolean): boolean {
+  tick(nowMs: number, leads: (group: GroupId) => boolean, coordinator: GroupId | undefined): boolean {
     this.#windowStartMs ??= nowMs;
     if (nowMs - this.#windowStartMs < this.#limits.windowMs) return false;
     this.#windowStartMs = nowMs;
     for (const [group, traffic] of this.#groups) {
-      if (traffic.total === 0 && traffic.keepingWindowsLeft === 0) this.#groups.delete(group);
-      else this.#endWindow(traffic, leads(group));
+      if (traffic.isIdle) this.#groups.delete(group);
+      else this.#endWindow(traffic, leads(group), group === coordinator);
     }
     return true;
   }
 
-  #endWindow(traffic: GroupTraffic, leads: boolean): void {
+  #endWindow(traffic: GroupTraffic, leads: boolean, isCoordinator: boolean): void {
     const limits = this.#limits;
     const { total, local, forwarded } = traffic;
     const windowsMax = leads ? limits.keepingWindows : FOLLOWER_KEEPING_WINDOWS;
-    const keeps = local >= Math.max(limits.keepingRequests, limits.keepingShare * total);
-    traffic.keepingWindowsLeft = Math.min(windowsMax, keeps ? windowsMax : Math.max(0, traffic.keepingWindowsLeft - 1));
-    const needed = Math.max(limits.attractingRequests, limits.attractingShare * total);
+    const keepingRequests = isCoordinator ? limits.keepingCrossShardRequests : limits.keepingRequests;
+    const attractingRequests = isCoordinator ? limits.attractingCrossShardRequests : limits.attractingRequests;
+    const keeps = local >= Math.max(keepingRequests, limits.keepingShare * total);
+    traffic.keepingWindowsLeft = windowsLeft(keeps, traffic.keepingWindowsLeft, windowsMax);
+    this.#judgeCrossShardRequests(traffic, windowsMax);
+    const needed = Math.max(attractingRequests, limits.attractingShare * total);
     const source = [...forwarded].find(([, requests]) => requests >= needed)?.[0];
     traffic.sourceWindows = source === traffic.source ? traffic.sourceWindows + 1 : 1;
     traffic.source = source;
     traffic.total = 0;
     traffic.local = 0;
+    traffic.localBatches = 0;
+    traffic.redirected = 0;
+    traffic.crossShard = 0;
     forwarded.clear();
+  }
+
+  #judgeCrossShardRequests(traffic: GroupTraffic, windowsMax: number): void {
+    const limits = this.#limits;
+    const { total, local, localBatches, crossShard } = traffic;
+    // Clients that follow redirections would all move to one node, and `ExecutionLoad` does not see their sockets' work.
+    const plain = total - traffic.redirected;
+    const attracts =
+      plain >= limits.attractingShare * total &&
+      crossShard >= Math.max(limits.attractingCrossShardRequests, ATTRACTING_CROSS_SHARD_SHARE * total);
+    const keeps =
+      plain >= limits.keepingShare * total &&
+      crossShard >= Math.max(limits.keepingCrossShardRequests, KEEPING_CROSS_SHARD_SHARE * total);
+    traffic.crossShardWindows = attracts ? traffic.crossShardWindows + 1 : 0;
+    traffic.crossShardWindowsLeft = windowsLeft(keeps, traffic.crossShardWindowsLeft, windowsMax);
+    // With `keepingShare`, two nodes that share the clients evenly would both keep their leaders.
+    const majorityShare = (limits.attractingShare + limits.keepingShare) / 2;
+    const hasMajority = local - localBatches >= Math.max(limits.keepingRequests, majorityShare * total);
+    traffic.majorityWindowsLeft = windowsLeft(hasMajority, traffic.majorityWindowsLeft, windowsMax);
+  }
+
+  /** Whether this node's own clients send so many of the requests that they might attract the leader back. */
+  hasClearMajority(group: GroupId): boolean {
+    return (this.#groups.get(group)?.majorityWindowsLeft ?? 0) > 0;
+  }
+
+  attractsToCoordinator(group: GroupId): boolean {
+    return (this.#groups.get(group)?.crossShardWindows ?? 0) >= this.#limits.attractingWindows;
+  }
+
+  keepsAtCoordinator(group: GroupId): boolean {
+    return (this.#groups.get(group)?.crossShardWindowsLeft ?? 0) > 0;
   }
 
   /** Whether this node's own clients are reason enough for it to go on leading the group. */

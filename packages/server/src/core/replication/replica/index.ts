@@ -53,6 +53,7 @@ export { LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
 export { OverdueCheck } from "./overdue-check.ts";
 export { PendingRead } from "./pending-read.ts";
+export { ReadIndexQueue } from "./read-index-queue.ts";
 export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type HostingNode, Replica } from "./replica.ts";

@@ -55,3 +55,22 @@ test("reads that need no round leave the queue behind earlier ones, once their i
   expect(queue.takeServable(index(6))).toHaveLength(1);
   expect(queue.takeServable(index(7))).toHaveLength(2);
 });
+
+test("a confirmed read waits only for the earlier reads of its own sender", () => {
+  const { begin, queue } = newQueue();
+  const from = (sender: string): Request => ({ sender }) as Request;
+  const confirmBoth = (): void => {
+    for (const sender of ["a", "b"])
+      queue.addConfirmed({ request: from(sender), args: [], arrivedMs: 0 }, index(5), { monotonicMs: () => 0 });
+  };
+  const served = (): unknown => queue.takeServable(index(5))?.map(({ request }) => request.sender);
+  queue.add(from("a"), [], 0);
+  confirmBoth();
+  expect(served()).toEqual(["b"]);
+  begin();
+  confirmBoth();
+  expect(served()).toEqual(["b"]);
+  queue.confirm(1, index(5));
+  expect(served()).toEqual(["a", "a", "a"]);
+  expect(queue.idle).toBe(true);
+});

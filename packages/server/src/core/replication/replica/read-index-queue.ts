@@ -6,11 +6,15 @@ import type { PendingRequest, Request } from "./types.ts";
 /** The ReadIndex rounds that one group may have in flight. */
 const READ_ROUNDS_MAX = 2;
 
+/** The node that has forwarded a read, or undefined for this node. */
+type Sender = Request["sender"];
+
 /** Reads that share a read index. */
 interface Round {
   /** The id of the ReadIndex request. Undefined if a lease or a follower's term has made the request unnecessary. */
   readonly context: number | undefined;
   readonly arrivedMs: number;
+  readonly senders: readonly Sender[];
   readonly reads: PendingRequest[];
   /** The read index. It is known once a quorum has confirmed the leader after the round began. */
   index: Index | undefined;
@@ -21,11 +25,13 @@ interface Round {
  * iteration share one round. While a round is in flight, a second one starts only if it has at least as many reads.
  * Otherwise, under load, many rounds would be spent on a few reads each.
  *
- * Reads leave the queue in the order of their arrival, including those that need no round.
+ * The reads of one node leave the queue in the order of their arrival, including those that need no round. They may
+ * overtake the reads of other nodes, because a connection's reads all come from one node.
  */
 export class ReadIndexQueue {
   /** The reads that are in no round yet. */
   #waiting: PendingRequest[] = [];
+  #waitingSenders: Sender[] = [];
   #rounds: Round[] = [];
 
   get mayBeginRound(): boolean {
@@ -54,26 +60,44 @@ export class ReadIndexQueue {
 
   add(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.#waiting.push({ request, args, arrivedMs });
+    if (!this.#waitingSenders.includes(request.sender)) this.#waitingSenders.push(request.sender);
   }
 
-  /** Adds a read that may be served once `index` is applied. If earlier reads still need a round, it joins them. */
+  /** Adds a read that may be served once `index` is applied. If its sender's earlier reads need a round, it joins them. */
   addConfirmed(read: PendingRequest, index: Index, clock: Pick<Env, "monotonicMs">): void {
-    const last = this.#rounds.at(-1);
-    if (this.#waiting.length > 0) this.#waiting.push(read);
+    const { sender } = read.request;
+    const last = this.#lastRoundOf(sender);
+    if (this.#waitingSenders.includes(sender)) this.#waiting.push(read);
     else if (last?.context === undefined && last?.index === index) last.reads.push(read);
-    else this.#rounds.push({ context: undefined, arrivedMs: clock.monotonicMs(), reads: [read], index });
+    else
+      this.#rounds.push({
+        context: undefined,
+        arrivedMs: clock.monotonicMs(),
+        senders: [sender],
+        reads: [read],
+        index,
+      });
+  }
+
+  #lastRoundOf(sender: Sender): Round | undefined {
+    for (let at = this.#rounds.length - 1; at >= 0; at -= 1) {
+      const round = this.#rounds[at] as Round;
+      if (round.senders.includes(sender)) return round;
+    }
+    return undefined;
   }
 
   /** Lets all waiting reads be served once `index` is applied. */
   confirmWaiting(index: Index, nowMs: number): void {
-    this.#rounds.push({ context: undefined, arrivedMs: nowMs, reads: this.takeWaiting(), index });
+    const senders = this.#waitingSenders;
+    this.#rounds.push({ context: undefined, arrivedMs: nowMs, senders, reads: this.takeWaiting(), index });
   }
 
   /** Starts a round for all waiting reads if one may start, and returns its context. */
   beginRound(context: () => number, nowMs: number): number | undefined {
     if (!this.mayBeginRound) return undefined;
-    const round: Round = { context: context(), arrivedMs: nowMs, reads: this.#waiting, index: undefined };
-    this.#waiting = [];
+    const senders = this.#waitingSenders;
+    const round: Round = { context: context(), arrivedMs: nowMs, senders, reads: this.takeWaiting(), index: undefined };
     this.#rounds.push(round);
     return round.context;
   }
@@ -82,16 +106,21 @@ export class ReadIndexQueue {
     for (const round of this.#rounds) if (round.context === context) round.index = index;
   }
 
-  /** Removes and returns the reads of all confirmed rounds whose index has been applied. */
+  /** Removes and returns the reads of the confirmed rounds whose index is applied and whose senders have no earlier one. */
   takeServable(applied: Index): PendingRequest[] | undefined {
+    if (this.#rounds.length === 0) return undefined;
     let taken: PendingRequest[] | undefined;
-    while (this.#rounds.length > 0) {
-      const round = this.#rounds[0] as Round;
-      if (round.index === undefined || round.index > applied) break;
-      this.#rounds.shift();
-      if (taken === undefined) taken = round.reads;
+    let kept = 0;
+    const held: Sender[] = [];
+    for (const round of this.#rounds) {
+      if (round.index === undefined || round.index > applied || round.senders.some((sender) => held.includes(sender))) {
+        for (const sender of round.senders) if (!held.includes(sender)) held.push(sender);
+        this.#rounds[kept] = round;
+        kept += 1;
+      } else if (taken === undefined) taken = round.reads;
       else for (const read of round.reads) taken.push(read);
     }
+    this.#rounds.length = kept;
     return taken;
   }
 
@@ -105,10 +134,11 @@ export class ReadIndexQueue {
   takeWaiting(): PendingRequest[] {
     const waiting = this.#waiting;
     this.#waiting = [];
+    this.#waitingSenders = [];
     return waiting;
   }
 
-  /** Removes and returns all reads, oldest first. */
+  /** Removes and returns all reads, each sender's oldest first. */
   takeAll(): PendingRequest[] {
     const all = this.#rounds.flatMap((round) => [...round.reads]);
     this.#rounds = [];

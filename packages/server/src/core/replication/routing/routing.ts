@@ -16,11 +16,13 @@ import {
   type CommandSpec,
   err,
   errorReply,
+  observing,
   type Reply,
   replyBytes,
   replyMemoryBytes,
 } from "../../execution/commands/index.ts";
 import { isClientCommand, PREPARE, PREPARE_DENY_OOM, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import type { TrafficKind } from "../leadership/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
@@ -51,8 +53,13 @@ const NOT_FORWARDED = err(
 const WRITE_REPLY_NOT_FORWARDED = errorReply(SESSION_ERROR.acknowledged, NOT_FORWARDED.text);
 
 /** Leaders move to the node that sends most of these requests. A cross-shard batch counts as one of the coordinator's. */
-const attractsLeader = (opcode: number): boolean =>
-  isClientCommand(opcode) || opcode === PREPARE.opcode || opcode === PREPARE_DENY_OOM.opcode;
+function trafficKindOf(opcode: number): TrafficKind | undefined {
+  // Only a split read's last round counts, so that the counts do not depend on where the leaders are.
+  if (opcode === observing.confirm.opcode) return "splitRead";
+  if (opcode === observing.values.opcode || opcode === observing.exists.opcode) return undefined;
+  if (isClientCommand(opcode)) return "single";
+  return opcode === PREPARE.opcode || opcode === PREPARE_DENY_OOM.opcode ? "batch" : undefined;
+}
 
 export interface RoutingCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -172,8 +179,8 @@ export class Routing {
   /** Routes a request that originates on this node. */
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (request.traced === true) this.#trace();
-    if (!request.allowStale && attractsLeader(request.spec.opcode))
-      this.#dependencies.traffic.countLocal(group, request.redirect);
+    const kind = request.allowStale ? undefined : trafficKindOf(request.spec.opcode);
+    if (kind !== undefined) this.#dependencies.traffic.countLocal(group, request.redirect, kind);
     this.#router.route(group, request, args);
   }
 
@@ -201,7 +208,8 @@ export class Routing {
     if (forward.traced === true) this.#trace();
     const request = this.#forwardReceiver.receive(from, forward);
     if (from === this.#dependencies.self) return this.#router.routeSelfForwarded(forward.group, request, forward.args);
-    if (attractsLeader(forward.opcode)) this.#dependencies.traffic.countForwarded(forward.group, from);
+    const kind = trafficKindOf(forward.opcode);
+    if (kind !== undefined) this.#dependencies.traffic.countForwarded(forward.group, from, kind);
     this.#router.route(forward.group, request, forward.args);
   }
 

@@ -1,0 +1,25 @@
+/** Bugs in the rules that save round trips. They need steady loads, so `fewer-waits.slow.test.ts` finds them. */
+
+import { BatchAttempt } from "sherd/core/replication/coordinator";
+import { Traffic } from "sherd/core/replication/leadership";
+import { ReadIndexQueue } from "sherd/core/replication/replica";
+import type { Sabotage } from "../node/index.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+/** The coordinator draws leaders away from the node that has all clients. */
+export const gatheringIgnoresClients: Sabotage = patched(Traffic, () => ({ hasClearMajority: () => false }));
+
+/** The coordinator's node returns the leaders that it has drawn to their preferred replicas. */
+export const gatheredLeadersReturn: Sabotage = patched(Traffic, () => ({ keepsAtCoordinator: () => false }));
+
+/** Not even a batch that has met another writer locks its keys before it fetches them. */
+export const retryWithoutLocks: Sabotage = patched(BatchAttempt, () => ({ locksBeforeFetch: () => false }));
+
+/** The queue forgets who has sent a read that needs a round, so the sender's confirmed reads overtake it. */
+export const readOvertakesItsSender: Sabotage = patched(ReadIndexQueue, ({ add }) => ({
+  add(request, args, arrivedMs) {
+    Object.defineProperty(request, "sender", { value: undefined, configurable: true });
+    add.call(this, request, args, arrivedMs);
+    Reflect.deleteProperty(request, "sender");
+  },
+}));
