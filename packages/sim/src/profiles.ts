@@ -414,6 +414,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  "idle-workers": {
+    what: "blocking pops probe their keys while elements arrive, move and expire",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

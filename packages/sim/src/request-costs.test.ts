@@ -19,6 +19,10 @@ const REQUESTS = [
   { name: "forwarded write", node: 1, command: "set a 1", reply: "OK" },
   { name: "forwarded read", node: 1, command: "get a", reply: "1" },
   { name: "cross-shard batch", node: 0, command: "mset a 1 b 1 c 1", reply: "OK" },
+  // These time out during their probes, so the counts include no polls.
+  { name: "empty pop", node: 0, command: "brpop {a}q 0.001", reply: "nil" },
+  { name: "cross-shard empty pop", node: 0, command: "brpop {a}q {b}q {c}q 0.001", reply: "nil" },
+  { name: "the same, forwarded", node: 1, command: "brpop {a}q {b}q {c}q 0.001", reply: "nil" },
 ] as const;
 
 function repeat(scenario: SteadyScenario, { node, command, reply }: (typeof REQUESTS)[number]): void {

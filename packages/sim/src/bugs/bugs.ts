@@ -14,6 +14,7 @@ import { evictionBugs } from "./eviction-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
+import { idleWorkerBugs } from "./idle-worker-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
@@ -479,6 +480,7 @@ export const bugs: readonly Bug[] = [
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...cutOffBugs,
+  ...idleWorkerBugs,
   ...memberBugs,
   ...modelBugs,
   ...retryBugs,

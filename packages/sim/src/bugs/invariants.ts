@@ -46,6 +46,7 @@ export const INVARIANTS = [
   "an acknowledged membership change is not lost",
   "an exception fails no other request",
   "an expired key never reappears",
+  "an idle worker causes no log entry",
   "an old copy is refused",
   "at most one leader per term",
   "blocked clients get each element once",

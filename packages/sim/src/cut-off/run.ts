@@ -104,15 +104,17 @@ class Run {
     "a pop is in flight": () => {
       const leader = this.#leaderOf(SHARD);
       const victim = this.#others(leader)[0] as SimHost;
-      this.#send(victim, "rpush jobs job");
+      // A worker that has just found an element sends its next pop without a probe.
+      const worker = this.#send(victim, "rpush jobs first job", "blpop jobs 0");
       this.#runFor(200);
       for (const other of this.#others(victim)) this.#cluster.network.block(other.info.id, victim.info.id);
-      const [worker, subscriber] = [this.#send(victim, "blpop jobs 0"), this.#send(victim, "subscribe news")];
+      worker.send("blpop jobs 0");
+      const subscriber = this.#send(victim, "subscribe news");
       this.#await(LETS_GO, "the subscriber's end", 10_000, () => subscriber.isClosed);
       check("the pop has taken effect", [this.#ask(leader, "lindex jobs 0")], ({ replies }) => replies[0] === "nil");
       this.#cluster.network.heal();
       this.#await(LETS_GO, "the worker's end", 10_000, () => worker.isClosed);
-      check(ANSWERS, [worker], ({ replies }) => replies[0] === "jobs job" || replies[0] === "INDETERMINATE");
+      check(ANSWERS, [worker], ({ replies }) => replies[2] === "jobs job" || replies[2] === "INDETERMINATE");
     },
     "a node returns far behind": () => {
       const leader = this.#leaderOf(SHARD);

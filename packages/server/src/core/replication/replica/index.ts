@@ -41,6 +41,7 @@ export {
   readApplyFailures,
   stopsReplica,
 } from "./apply-failures.ts";
+export { BlockedClients } from "./blocked-clients.ts";
 export {
   ClusterSnapshotPins,
   FULL_DISK_WRITTEN_BYTES_MAX,

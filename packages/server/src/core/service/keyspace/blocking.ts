@@ -28,6 +28,7 @@ import { NO_POLL_ID } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { recordCoordinatedWrite } from "./coordination.ts";
+import { PopProbe } from "./pop-probe.ts";
 import { type Offer, type Poller, ShardPolls } from "./shard-polls.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
@@ -37,7 +38,8 @@ const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
 
 /**
  * One client in a blocking command, such as BLPOP. Blocking is implemented by long polling:
- * 1. The command is sent like any other, and runs without blocking. If it finds an element, it is done.
+ * 1. The command is sent like any other, and runs without blocking. If it finds an element, it is done. A pop
+ *    is a write, so a read first checks whether it can be left out (`PopProbe`).
  * 2. Otherwise this node polls the leader of each shard that has some of the keys (`ShardPolls`). A leader answers with
  *    an offer when one of its keys has elements (`replica/blocked-clients.ts`).
  * 3. The command is then sent again, as in step 1.
@@ -49,8 +51,8 @@ class BlockedClient implements Poller {
   readonly asyncReply: AsyncReply = new AsyncReply(
     () => this.#end(),
     (reply = NIL_ARRAY) => {
-      if (this.#isInFlight) this.#unblocked = reply;
-      else this.#finish(reply);
+      if (!this.#isInFlight) this.#finish(reply);
+      else if (this.#unblocked?.type !== "error") this.#unblocked = reply;
     },
   );
   readonly client: KeyspaceClient;
@@ -66,7 +68,7 @@ class BlockedClient implements Poller {
   #isOver = false;
   /** A first reply has shown that no key had the wrong type when the client blocked. */
   #hasCheckedTypes = false;
-  /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
+  /** A probe or a command that may find an element is in flight, so a timeout must wait for its reply. */
   #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
   #unblocked: Reply | undefined;
@@ -85,6 +87,8 @@ class BlockedClient implements Poller {
 
   begin(): void {
     const { before } = this.#blocking;
+    // XREAD is a read anyway, and XREADGROUP updates its consumer even if it finds nothing.
+    if (this.#spec.family !== "stream" && this.#all.shouldProbe(this.client)) return this.#probe();
     if (before === undefined) return this.#attempt(this.#args);
     this.#execute(before.spec, before.args, undefined, (reply) => {
       if (this.#isOver) return;
@@ -96,6 +100,18 @@ class BlockedClient implements Poller {
       this.#hasCheckedTypes = blocking !== undefined;
       this.#attempt(this.#args);
     });
+  }
+
+  #probe(): void {
+    this.#isInFlight = true;
+    new PopProbe(this.#all.node, this.client, (result) => {
+      this.#isInFlight = false;
+      if (this.#isOver) return;
+      if (result === "needsPop") return this.#attempt(this.#args);
+      if (result !== "empty") return this.#finish(result);
+      this.#hasCheckedTypes = true;
+      this.#wait();
+    }).start(this.#blocking.keys);
   }
 
   get wantsOffer(): boolean {
@@ -151,7 +167,7 @@ class BlockedClient implements Poller {
     });
   }
 
-  /** Continues after an attempt that has found nothing. */
+  /** Continues after a probe or an attempt that has found nothing. */
   #wait(): void {
     if (this.#unblocked !== undefined) return this.#finish(this.#unblocked);
     if (this.#hasTimedOut) return this.#finish(NIL_ARRAY);
@@ -175,7 +191,8 @@ class BlockedClient implements Poller {
 
   /**
    * Every command of the blocked client is sent here. None is sent, and `done` is not called, once the client has
-   * disconnected or has been unblocked, which also happens when its user loses a permission.
+   * disconnected or has been unblocked, which also happens when its user loses a permission. Only an error stops
+   * the first attempt, because nil would deny an element that was there all along, for example after a half-close.
    */
   #execute(
     spec: CommandSpec,
@@ -189,7 +206,7 @@ class BlockedClient implements Poller {
     let isCoordinated = spansShards;
     const send = (): void => {
       if (this.#isOver) return offer?.release();
-      if (this.#unblocked !== undefined) {
+      if (this.#unblocked !== undefined && (this.#hasCheckedTypes || this.#unblocked.type === "error")) {
         offer?.release();
         return this.#finish(this.#unblocked);
       }
@@ -228,13 +245,15 @@ class BlockedClient implements Poller {
 
   #finish(reply: Reply): void {
     this.#end();
+    if (this.#spec.family !== "stream") this.#all.recordPop(this.client, reply);
     this.asyncReply.complete(reply);
   }
 
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#polls?.cancel();
+    // The leaders end the polls at the client's timeout by themselves.
+    if (!this.#hasTimedOut) this.#polls?.cancel();
   }
 }
 
@@ -251,6 +270,8 @@ function locate(keys: readonly Uint8Array[], node: NodeApi): { readonly slot: Sl
 class BlockedClients {
   readonly node: NodeApi;
   readonly #clients: Set<BlockedClient> = new Set();
+  /** The clients whose last blocking pop has found an element. */
+  readonly #busy: WeakSet<KeyspaceClient> = new WeakSet();
   readonly #randomBytes: (count: number) => Uint8Array;
   #lastPollId: number = NO_POLL_ID;
 
@@ -280,6 +301,19 @@ class BlockedClients {
     }
     this.#lastPollId = (this.#lastPollId % POLL_ID_MAX) + 1;
     return this.#lastPollId;
+  }
+
+  /**
+   * A busy worker will probably find another element, so a probe would only delay it. All nodes know the probe's read
+   * once the cluster has a coordinator.
+   */
+  shouldProbe(client: KeyspaceClient): boolean {
+    return !this.#busy.has(client) && coordinatorOf(this.node.map) !== undefined;
+  }
+
+  recordPop(client: KeyspaceClient, { type }: Reply): void {
+    if (type === "array" || type === "bulk") this.#busy.add(client);
+    else this.#busy.delete(client);
   }
 
   /** The dispatcher has validated the command, and has rejected keys that this client may not use together. */

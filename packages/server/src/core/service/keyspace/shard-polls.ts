@@ -1,17 +1,14 @@
-import { type GroupId, type Slot, withMultiSlotFlag } from "../../base/index.ts";
-import { type BlockingRequest, slotOfKey } from "../../execution/commands/index.ts";
+import { type Slot, withDatabaseNumber } from "../../base/index.ts";
+import type { BlockingRequest, Reply } from "../../execution/commands/index.ts";
 import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, NO_POLL_ID } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { type KeyspaceClient, sendToShard } from "./shards.ts";
+import { keysByShard, type ShardKeys } from "./keys-by-shard.ts";
+import type { KeyspaceClient } from "./shards.ts";
 
 /** The minimum interval between polls of a shard, if its leader answers immediately without a ready key. */
 const RETRY_MS = 50;
 
-/** The keys of a blocking command that one shard has. */
-interface Part {
-  slot: Slot;
-  /** The positions of these keys in `BlockingRequest.keys`, in ascending order. */
-  readonly positions: number[];
+interface Part extends ShardKeys {
   /** The id of the poll that is in flight. */
   pollId: number | undefined;
   retryAtMs: number;
@@ -48,6 +45,7 @@ export class ShardPolls {
   readonly #nextPollId: () => number;
   readonly #poller: Poller;
   readonly #blocking: BlockingRequest;
+  readonly #database: number;
   readonly #parts: readonly Part[];
 
   constructor(node: NodeApi, nextPollId: () => number, poller: Poller, blocking: BlockingRequest) {
@@ -55,16 +53,13 @@ export class ShardPolls {
     this.#nextPollId = nextPollId;
     this.#poller = poller;
     this.#blocking = blocking;
-    const parts = new Map<GroupId | undefined, Part>();
-    for (const [position, key] of blocking.keys.entries()) {
-      const slot = slotOfKey(key);
-      const group = node.shardOf(slot);
-      const part = parts.get(group) ?? { slot, positions: [], pollId: undefined, retryAtMs: 0 };
-      parts.set(group, part);
-      if (slot !== part.slot) part.slot = withMultiSlotFlag(part.slot);
-      part.positions.push(position);
-    }
-    this.#parts = [...parts.values()];
+    this.#database = poller.client.database ?? 0;
+    this.#parts = Array.from(keysByShard(blocking.keys, node).values(), ({ slot, positions }) => ({
+      slot,
+      positions,
+      pollId: undefined,
+      retryAtMs: 0,
+    }));
   }
 
   /** Polls every shard that has no poll in flight and whose backoff has ended. */
@@ -100,7 +95,7 @@ export class ShardPolls {
     const pollId = this.#nextPollId();
     part.pollId = pollId;
     const args = encodeKeyWait(this.#restrictedTo(part.positions), waitedMs, leftMs, pollId);
-    sendToShard({ ...this.#poller.client, allowStale: false }, this.#node, KEY_WAIT, part.slot, args, (reply) => {
+    this.#send(part.slot, args, (reply) => {
       part.pollId = undefined;
       const ready = decodeKeyOffer(reply);
       const at = ready && part.positions[ready.at];
@@ -124,7 +119,12 @@ export class ShardPolls {
   #release({ slot }: Part, positions: readonly number[], pollId: number): void {
     const args = encodeKeyWait(this.#restrictedTo(positions), 0, 0, pollId);
     // If this is lost, the leader ends the poll or the offer after a while.
-    sendToShard({ ...this.#poller.client, allowStale: false }, this.#node, KEY_WAIT, slot, args, () => undefined);
+    this.#send(slot, args, () => undefined);
+  }
+
+  #send(at: Slot, args: readonly Uint8Array[], complete: (reply: Reply) => void): void {
+    const slot = withDatabaseNumber(this.#database, at);
+    this.#node.execute({ spec: KEY_WAIT, args, slot, redirect: false, allowStale: false, complete });
   }
 
   #restrictedTo(positions: readonly number[]): BlockingRequest {

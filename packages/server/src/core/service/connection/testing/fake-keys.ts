@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
-import { databaseOf, hashSlotOf, hasMultiSlotFlag, latin1Bytes } from "../../../base/index.ts";
-import { array, bulk, integer, NIL, OK, type Reply } from "../../../execution/commands/index.ts";
+import { databaseOf, hashSlotOf, hasMultiSlotFlag, latin1, latin1Bytes } from "../../../base/index.ts";
+import { array, bulk, integer, NIL, OK, observing, type Reply } from "../../../execution/commands/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../../execution/commands/testing/names.ts";
 import {
   CLEAR_KEYS,
@@ -39,6 +39,9 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
       for (const [name, row] of kept) rows.set(name, row as Row);
       return OK;
     }
+    // The fake node keeps no history, so the keys always appear unchanged.
+    case observing.confirm:
+      return array([integer(1), integer(0), integer(request.args.filter((key) => keys.includes(latin1(key))).length)]);
     case SHARD_KEYS:
       return integer(keys.length);
     case SLOT_KEYS:

@@ -1,0 +1,1 @@
+export { IDLE_WORKERS, playIdleWorkers, SITUATIONS } from "./run.ts";
