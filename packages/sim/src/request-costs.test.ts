@@ -23,11 +23,19 @@ const REQUESTS = [
   { name: "empty pop", node: 0, command: "brpop {a}q 0.001", reply: "nil" },
   { name: "cross-shard empty pop", node: 0, command: "brpop {a}q {b}q {c}q 0.001", reply: "nil" },
   { name: "the same, forwarded", node: 1, command: "brpop {a}q {b}q {c}q 0.001", reply: "nil" },
+  { name: "cross-shard read", node: 0, command: "xread streams {a}x {b}x {c}x 0 0 0", reply: "nil" },
+  { name: "MULTI of reads", node: 0, command: "multi, get a, get b, get c, exec", reply: '["1" "1" "1"]' },
 ] as const;
 
 function repeat(scenario: SteadyScenario, { node, command, reply }: (typeof REQUESTS)[number]): void {
   const client = scenario.connect(node);
-  for (let count = 0; count < REPETITIONS; count += 1) expect(client.ask(command)).toContain(reply);
+  for (let count = 0; count < REPETITIONS; count += 1)
+    expect(
+      command
+        .split(", ")
+        .map((one) => client.ask(one))
+        .at(-1),
+    ).toContain(reply);
   scenario.settle();
 }
 

@@ -50,6 +50,7 @@ import {
   refusedAfterPropose,
   someAppendedEarly,
 } from "./raft-bugs.ts";
+import { readBatchBugs } from "./read-batch-bugs.ts";
 import { readBugs } from "./read-bugs.ts";
 import { resendBugs } from "./resend-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
@@ -465,6 +466,7 @@ export const bugs: readonly Bug[] = [
   ...keyIndexBugs,
   ...crossShardBugs,
   ...overlapBugs,
+  ...readBatchBugs,
   ...fullDiskBugs,
   ...readBugs,
   ...pipelineBugs,

@@ -1,5 +1,5 @@
 import type { GroupId } from "sherd/core/base";
-import { FETCH, FINISH, LOCK, PREPARE, PREPARE_DENY_OOM } from "sherd/core/execution/state-machine";
+import { FETCH, FINISH, LOCK, PREPARE, PREPARE_DENY_OOM, VALIDATE } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { coordinatorOf } from "sherd/core/replication/cluster";
 import { replaceMethods, type SimHost } from "../node/index.ts";
@@ -135,6 +135,7 @@ function listenersOf(node: Node): StepListener[] {
   const steps = new Map([
     [LOCK, "lock"],
     [FETCH, "fetch"],
+    [VALIDATE, "fetch"],
     [PREPARE, "prepare"],
     [PREPARE_DENY_OOM, "prepare"],
     [FINISH, "finish"],

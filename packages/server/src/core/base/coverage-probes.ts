@@ -28,6 +28,8 @@ export const COVERAGE_PROBES = [
   "connection: request joins others at the coordinator",
   "coordinator: attempt aborted",
   "coordinator: batch catches up with a shard's log time",
+  "coordinator: batch of reads fails its validation",
+  "coordinator: batch of reads needs no log entry",
   "coordinator: batch should have fetched",
   "coordinator: batch skips its fetch",
   "coordinator: cached row was stale",

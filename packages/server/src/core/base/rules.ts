@@ -241,6 +241,9 @@ const FIRST_LEVELS = {
   // Level 6: the RESP port as a single server
   /** A node runs PUBSUB and CLIENT commands for its peers, and tells them how many subscribers got a message. */
   answersClientQueries: 6,
+  // Level 6: cross-shard reads
+  /** The shards validate a cross-shard batch of reads outside their logs. */
+  validatesReadBatches: 6,
   // Level 6: links
   /** Nodes that support this level tell each other their routes and round trips, and relay each other's connections. */
   relaysConnections: 6,

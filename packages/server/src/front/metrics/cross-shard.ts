@@ -26,7 +26,7 @@ export const CROSS_SHARD: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_coordinator_batches_total",
-    "Cross-shard batches that this node has committed as the coordinator. Each is one two-phase commit for several requests.",
+    "Cross-shard batches that this node has committed as the coordinator. Each is one two-phase commit for several requests, or one validation if they only read.",
     ({ node }) => node.coordinator.batches,
   ),
   gauge(

@@ -121,6 +121,7 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
     const { running } = this.#deps;
     if (isUnexpired && expiresAtMs > 0) running.validUntilMs = Math.min(running.validUntilMs, expiresAtMs);
     if (!isUnexpired) running.writer = NO_WRITER;
+    running.hasSeenExpiry ||= !isUnexpired;
     return isUnexpired;
   }
 

@@ -1,5 +1,5 @@
 import { databaseOf, EMPTY_BYTES, type Slot } from "../../base/index.ts";
-import type { UnlinkedPage } from "../../storage/btree/index.ts";
+import { nextExpiryOf, type UnlinkedPage } from "../../storage/btree/index.ts";
 import { NO_ROW, newRow, type Row, RowKind, type RowMetadata } from "../../storage/store/index.ts";
 import {
   type CommandKeyspace,
@@ -113,6 +113,19 @@ export class BatchRows implements CommandKeyspace {
   /** The memory that the keys of the first request take without their rows, which other requests may have fetched. */
   keyBytesOfFirstRequest(): number {
     return this.used.reduce((bytes, { firstUsedBy, keyBytes }) => bytes + (firstUsedBy === 0 ? keyBytes : 0), 0);
+  }
+
+  /**
+   * Returns the earliest expiry time of a field in the read set's hashes that have no expired fields at `timeMs`. Commands
+   * do not check the fields of such a hash, so their results do not record that time.
+   */
+  nextFieldExpiryAfter(timeMs: number): number {
+    let nextMs = Number.MAX_SAFE_INTEGER;
+    for (const { row } of this.used) {
+      const expiryMs = row?.kind === RowKind.hash && hasPayload(row) ? nextExpiryOf(row.payload) : 0;
+      if (expiryMs > timeMs) nextMs = Math.min(nextMs, expiryMs);
+    }
+    return nextMs;
   }
 
   ownerOf(slot: Slot, valueId: number): CachedKey | undefined {

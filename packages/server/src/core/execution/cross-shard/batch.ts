@@ -163,6 +163,11 @@ export class CrossShardBatch {
     return this.validCount === this.requests.length;
   }
 
+  /** The earliest expiry time of the unexpired keys and hash fields that the requests have seen. */
+  get validUntilMs(): number {
+    return this.results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
+  }
+
   invalidateFrom(index: number): void {
     this.validCount = Math.min(this.validCount, index);
   }
@@ -319,6 +324,7 @@ export class CrossShardBatch {
       events: events?.list,
       growingShards: running.addsData ? [...running.writtenShards] : NO_SHARDS,
       validUntilMs: running.validUntilMs,
+      hasSeenExpiry: running.hasSeenExpiry,
       isFinal: true,
     };
   }
@@ -356,9 +362,9 @@ export class CrossShardBatch {
 
   /** Undoes the running request's writes. Its reads stay recorded, because the reply still depends on them. */
   #undoAndReply(reply: Reply, isFinal: boolean): RequestResult {
-    const { index, validUntilMs } = this.#running;
+    const { index, validUntilMs, hasSeenExpiry } = this.#running;
     this.#undoWritesFrom(index);
-    return { reply, effects: NO_EFFECTS, growingShards: NO_SHARDS, validUntilMs, isFinal };
+    return { reply, effects: NO_EFFECTS, growingShards: NO_SHARDS, validUntilMs, hasSeenExpiry, isFinal };
   }
 }
 

@@ -33,6 +33,8 @@ export interface RequestResult {
    * The earliest expiry time of the keys and hash fields that the request has seen. The result is stale from then on.
    */
   readonly validUntilMs: number;
+  /** Whether the result depends on a key or hash field that has expired by the batch's time. */
+  readonly hasSeenExpiry?: boolean;
   /** False for a transient error, which the client's session must not store because the client will retry. */
   readonly isFinal: boolean;
 }
@@ -84,6 +86,7 @@ export class RunningRequest {
   /** Set if the request has needed a shard that is down. */
   downShard: GroupId | undefined;
   validUntilMs: number = Number.MAX_SAFE_INTEGER;
+  hasSeenExpiry = false;
   readonly writtenShards: Set<GroupId> = new Set();
   readonly absentKeys: AbsentKeyBudget;
   /** Whether a script has exhausted `absentKeys`, and the shards have confirmed that those keys do not exist. */
@@ -101,6 +104,7 @@ export class RunningRequest {
     this.hasTooManyAbsentKeys = false;
     this.downShard = undefined;
     this.validUntilMs = Number.MAX_SAFE_INTEGER;
+    this.hasSeenExpiry = false;
     this.writtenShards.clear();
   }
 }

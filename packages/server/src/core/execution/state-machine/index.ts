@@ -130,6 +130,7 @@ export {
   TAKE_REPLY,
   TIME,
   USERS,
+  VALIDATE,
 } from "./internal-commands.ts";
 export { readKeyEvents, writeKeyEvents } from "./key-event-format.ts";
 export { ShardKeyHistory } from "./key-history.ts";
@@ -214,6 +215,8 @@ export { tryDecode } from "./two-phase/decode-argument.ts";
 export * from "./two-phase/fetch-format.ts";
 export { LockingBatch } from "./two-phase/locking-batch.ts";
 export * from "./two-phase/operations.ts";
+export { ValidationRun } from "./two-phase/validation.ts";
+export * from "./two-phase/validation-format.ts";
 export { type BatchId, compareBatchIds, NO_BATCH, readBatchId, type SlotKey } from "./two-phase/wire.ts";
 export type { ReplySink, ShardLimits, StateMachine } from "./types.ts";
 export { putVoteOnlyRows, VoteOnlyStateMachine, walKeptAfter } from "./vote-only-state-machine.ts";

@@ -68,6 +68,7 @@ export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.
 export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 3);
 export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 3);
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
+export const VALIDATE: CommandSpec = { ...internal("batch.validate", Opcode.validate, 6), flags: ["readonly"] };
 
 /** The argument of EXPIRE_FIELDS that follows the key. */
 export function encodeFieldsMax(fields: number): Uint8Array {

@@ -44,6 +44,8 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "epochOf"> | undefined;
   #deletions: Float64Array | undefined;
+  /** This table differs from `#deletions` in that the removal of an expired row counts with its own LSN. */
+  #removals: Float64Array | undefined;
   /**
    * Deletions up to this LSN are not in the table, so any absent key is assumed to have been deleted at this LSN or
    * later.
@@ -83,6 +85,13 @@ export class ShardKeyHistory implements KeyHistory {
     return Math.max(changedAt, this.#databases.lastSwapOf(databaseOf(slot)));
   }
 
+  /** Returns an LSN after which no command has removed a row of the key, not even an expired one. */
+  lastRemovalOf(slot: Slot, key: Uint8Array): number {
+    this.#removals ??= new Float64Array(BUCKETS).fill(this.lsn - 1);
+    const removedAt = this.#removals[bucketOf(slot, key)] as number;
+    return Math.max(removedAt, this.#anyDeletedAt, this.#databases.lastSwapOf(databaseOf(slot)));
+  }
+
   absentSince(slot: Slot, key: Uint8Array): number {
     const hash = hashOf(slot, key);
     let since = this.#absent.get(hash) ?? this.#olderAbsent.get(hash);
@@ -112,6 +121,7 @@ export class ShardKeyHistory implements KeyHistory {
 
   /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
   deleting(slot: Slot, key: Uint8Array, hasExpired: boolean): void {
+    if (this.#removals !== undefined) this.#removals[bucketOf(slot, key)] = this.lsn;
     if (this.#deletions === undefined) return;
     const changedAt = (hasExpired ? this.#keyspace.metadata(slot, key)?.version : undefined) ?? this.lsn;
     const bucket = bucketOf(slot, key);

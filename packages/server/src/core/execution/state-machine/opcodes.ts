@@ -101,6 +101,8 @@ const OtherOpcode = {
   mapVersion: 0xff0d,
   /** Fetches rows, pages and scripts for the coordinator. */
   fetch: 0xff35,
+  /** Validates the rows of a cross-shard batch that only reads. */
+  validate: 0xff3b,
   // Reads about the keys of a shard (`key-reads.ts`).
   keyScan: 0xff11,
   shardKeys: 0xff12,
@@ -128,6 +130,7 @@ export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTER
  */
 export const isFromCoordinator = (opcode: number): boolean =>
   (opcode >= Opcode.lock && opcode <= Opcode.importRowsDenyOom) ||
+  opcode === Opcode.validate ||
   opcode === Opcode.exportRows ||
   opcode === Opcode.snapshot ||
   opcode === Opcode.describe ||

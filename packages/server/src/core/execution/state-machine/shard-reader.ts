@@ -12,13 +12,15 @@ import {
 } from "../commands/index.ts";
 import { LSNS_PER_ENTRY } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
-import { FETCH } from "./internal-commands.ts";
+import { FETCH, VALIDATE } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
 import type { SlicedRead } from "./sliced-transaction.ts";
 import { withDecoded } from "./two-phase/decode-argument.ts";
 import { FetchRun } from "./two-phase/fetch.ts";
 import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
+import { ValidationRun } from "./two-phase/validation.ts";
+import { VALIDATION_CODEC } from "./two-phase/validation-format.ts";
 import type { Read, StateReader } from "./types.ts";
 
 /** Runs read-only commands on a shard's current state, outside the log. `StateReader` documents its members. */
@@ -26,11 +28,13 @@ export class ShardReader implements StateReader {
   wasPreempted = false;
   isBlockedByLock = false;
   readonly #state: CommandState;
+  readonly #history: ShardKeyHistory;
 
   constructor(state: CommandState) {
     this.#state = state;
     const { keyspace, applied, databases, context, ownership } = state;
-    context.history = new ShardKeyHistory(keyspace, applied, databases, context, ownership);
+    this.#history = new ShardKeyHistory(keyspace, applied, databases, context, ownership);
+    context.history = this.#history;
   }
 
   get missingRows(): readonly RowToFetch[] {
@@ -61,6 +65,7 @@ export class ShardReader implements StateReader {
     try {
       // FETCH is the read by which the cross-shard coordinator gets rows.
       if (spec === FETCH) return this.#fetch(args[0] as Uint8Array);
+      if (spec === VALIDATE) return this.#validate(args[0] as Uint8Array, clockMs);
       if (restarts !== undefined) {
         if (slices?.hasPaused !== true) restarts.beginRun();
         keyspace.allowBlockingReads?.(restarts.policyFor(context));
@@ -136,11 +141,22 @@ export class ShardReader implements StateReader {
     return this.wasPreempted ? ABORTED : context.resultOfAbort();
   }
 
-  #fetch(bytes: Uint8Array): Reply | typeof ABORTED {
+  #beginForCoordinator(): void {
     const { context, limits, scripts } = this.#state;
     context.begin(limits);
     scripts.begin(true);
     this.wasPreempted = false;
+  }
+
+  #validate(bytes: Uint8Array, clockMs: number): Reply | typeof ABORTED {
+    const { applied, context } = this.#state;
+    context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+    this.#beginForCoordinator();
+    return withDecoded(VALIDATION_CODEC, bytes, (one) => new ValidationRun(this.#state, this.#history).run(one));
+  }
+
+  #fetch(bytes: Uint8Array): Reply | typeof ABORTED {
+    this.#beginForCoordinator();
     return withDecoded(FETCH_CODEC, bytes, (fetch) => new FetchRun(this.#state).run(fetch));
   }
 

@@ -28,6 +28,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import type { FetchPolicy } from "./fetch-policy.ts";
 import { MESSAGE_BYTES_MAX, type Participants, type ShardMessage } from "./participants.ts";
+import type { ReadValidator } from "./read-validator.ts";
 import type { Task } from "./tasks.ts";
 
 /**
@@ -58,6 +59,7 @@ const MANY_KEYS = 4_096;
 /**
  * How an attempt has ended.
  * - `prepared`: all participants have voted yes.
+ * - `validated`: the batch has only read, and all participants have confirmed its rows. It needs no commit record.
  * - `conflict`: another writer has changed something that the batch has read.
  * - `failed`: a shard has failed a message, the batch should not have skipped its fetch, the format level has risen, or a
  *   client's session already has the reply to one of the requests.
@@ -66,7 +68,15 @@ const MANY_KEYS = 4_096;
  * - `rejected`: a message of the batch can never succeed, for example because it is too large (see `rejection`).
  * - `threw`: a request has thrown an exception (see `CrossShardBatch.thrown`).
  */
-export type AttemptOutcome = "prepared" | "conflict" | "failed" | "tooLarge" | "tooSlow" | "rejected" | "threw";
+export type AttemptOutcome =
+  | "prepared"
+  | "validated"
+  | "conflict"
+  | "failed"
+  | "tooLarge"
+  | "tooSlow"
+  | "rejected"
+  | "threw";
 
 export interface AttemptOptions {
   readonly id: BatchId;
@@ -76,6 +86,8 @@ export interface AttemptOptions {
   readonly locksFirst: boolean;
   /** Undefined if the attempt must not skip its fetch. */
   readonly fetchPolicy: FetchPolicy | undefined;
+  /** Undefined if the attempt must be logged even if it changes nothing. */
+  readonly validator: ReadValidator | undefined;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
   /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy or a link was full. */
@@ -149,7 +161,10 @@ export class BatchAttempt {
       const bytesBefore = cache.bytes;
       const blockedMs = yield* this.#runPass();
       if (batch.thrown !== undefined) return "threw";
-      if (this.rounds === 0 && this.#maySkipFetch()) return yield* this.#prepare(true);
+      if (this.rounds === 0 && this.#maySkipFetch()) {
+        const outcome = yield* this.#endUnfetched();
+        if (outcome !== undefined) return outcome;
+      }
       this.rounds += 1;
       const isFetched = yield* this.#fetchRound();
       if (this.#isTooLarge) return "tooLarge";
@@ -162,7 +177,29 @@ export class BatchAttempt {
       if (!batch.isComplete && this.#isTooSlow(smallRounds)) return "tooSlow";
       if (!batch.isComplete && blockedMs >= COOLDOWN_MS) yield* this.#coolDown();
     } while (!batch.isComplete);
-    return yield* this.#prepare(false);
+    const verdict = yield* this.#validate();
+    return verdict === "needsLog" ? yield* this.#prepare(false) : verdict;
+  }
+
+  /** Returns undefined if a batch of reads has to fetch after all. It holds no locks, so the attempt can go on. */
+  *#endUnfetched(): Task<AttemptOutcome | undefined> {
+    if (this.#validator === undefined) return yield* this.#prepare(true);
+    const verdict = yield* this.#validate();
+    const isWrong =
+      verdict === "conflict" || verdict === "needsLog" || (verdict === "validated" && this.#isClockBehind);
+    return isWrong ? undefined : verdict;
+  }
+
+  get #validator(): ReadValidator | undefined {
+    const { validator } = this.#options;
+    return this.shardsToFinish.size === 0 && validator?.mayValidate(this.batch) === true ? validator : undefined;
+  }
+
+  *#validate(): Task<AttemptOutcome | "needsLog"> {
+    const validator = this.#validator;
+    if (validator === undefined || validator.needsLogTime(this.batch)) return "needsLog";
+    const verdict = yield* validator.validate(this.#options.id, this);
+    return this.rejection === undefined ? verdict : "rejected";
   }
 
   #maySkipFetch(): boolean {
@@ -183,7 +220,7 @@ export class BatchAttempt {
     );
   }
 
-  #sendAll(messages: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {
+  sendAll(messages: readonly ShardMessage[]): Task<(Uint8Array | undefined)[]> {
     return this.#shards.sendAll(messages, (error) => {
       this.rejection = error;
     });
@@ -223,7 +260,7 @@ export class BatchAttempt {
     batch.invalidateFrom(0);
   }
 
-  #noteLogTime(group: GroupId, logTimeMs: number): void {
+  noteLogTime(group: GroupId, logTimeMs: number): void {
     this.logTimeMs = Math.max(this.logTimeMs, logTimeMs);
     if (this.#shardsHeardFrom.has(group)) return;
     this.#shardsHeardFrom.add(group);
@@ -287,13 +324,13 @@ export class BatchAttempt {
       this.shardsToFinish.add(group);
       return { group, spec: LOCK, args: [LOCK_CODEC.encode({ ...lock, batch: this.#options.id })] };
     });
-    const encoded = yield* this.#sendAll(messages);
+    const encoded = yield* this.sendAll(messages);
     const replies: LockReply[] = [];
     for (const [at, { group }] of messages.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return undefined;
       const reply = LOCK_REPLY_CODEC.decode(bytes);
-      this.#noteLogTime(group, reply.logTimeMs);
+      this.noteLogTime(group, reply.logTimeMs);
       replies.push(reply);
     }
     return replies;
@@ -301,12 +338,12 @@ export class BatchAttempt {
 
   *#fetch(fetches: readonly ShardFetch[]): Task<boolean> {
     const messages = fetches.map(({ group, message }) => ({ group, spec: FETCH, args: [FETCH_CODEC.encode(message)] }));
-    const encoded = yield* this.#sendAll(messages);
+    const encoded = yield* this.sendAll(messages);
     for (const [at, fetch] of fetches.entries()) {
       const bytes = encoded[at];
       if (bytes === undefined) return false;
       const reply = FETCH_REPLY_CODEC.decode(bytes);
-      this.#noteLogTime(fetch.group, reply.logTimeMs);
+      this.noteLogTime(fetch.group, reply.logTimeMs);
       if (this.#fetches.acceptReply(fetch, reply)) continue;
       this.#changedShards.add(fetch.group);
       this.#shards.markContended(fetch.group);
@@ -326,8 +363,7 @@ export class BatchAttempt {
   /** Sends each shard its part of the batch, and collects the votes. */
   *#prepare(isUnfetched: boolean): Task<AttemptOutcome> {
     if (isUnfetched) coverageProbe("coordinator: batch skips its fetch");
-    const { timeMs, results } = this.batch;
-    const validUntilMs = results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
+    const { timeMs, validUntilMs } = this.batch;
     yield* this.yieldIfLarge();
     const parts = [...splitByShard(this.#deps, this.batch)];
     const messages: ShardMessage[] = [];
@@ -341,12 +377,12 @@ export class BatchAttempt {
       const bytes = this.#encodePrepare({ batch: this.#options.id, timeMs, validUntilMs, reads, changes, unfetched });
       messages.push({ group, spec: mayGrow ? PREPARE_DENY_OOM : PREPARE, args: [bytes] });
     }
-    const encoded = yield* this.#sendAll(messages);
+    const encoded = yield* this.sendAll(messages);
     let outcome: AttemptOutcome = "prepared";
     for (const [at, [group, { replyRequestIndexes }]] of parts.entries()) {
       const bytes = encoded[at];
       const vote = bytes && VOTE_CODEC.decode(bytes);
-      if (vote?.logTimeMs !== undefined) this.#noteLogTime(group, vote.logTimeMs);
+      if (vote?.logTimeMs !== undefined) this.noteLogTime(group, vote.logTimeMs);
       if (vote?.isYes === true && !(isUnfetched && this.#isClockBehind)) continue;
       for (const { index, reply } of vote?.answered ?? [])
         this.sessionReplies.set(replyRequestIndexes[index] as number, reply);

@@ -18,6 +18,7 @@ import { CommitProposal } from "./commit-proposal.ts";
 import { FetchPolicy } from "./fetch-policy.ts";
 import { MapUpdater } from "./map-updater.ts";
 import { Participants } from "./participants.ts";
+import { ReadValidator } from "./read-validator.ts";
 import { BATCH_REQUESTS_MAX, QueuedRequest, RequestQueue } from "./request-queue.ts";
 import { SlotMover } from "./slot-mover.ts";
 import { type Task, TaskMutex, TaskRunner } from "./tasks.ts";
@@ -67,6 +68,7 @@ export class BatchLoop {
   readonly #mutex: TaskMutex;
   readonly #tasks: readonly TaskRunner[];
   readonly #fetchPolicy: FetchPolicy;
+  readonly #validator: ReadValidator;
   #batchCounter = 0;
   /** The lower bound for the next batch's time. It is dropped when it turns out to be far ahead of the clocks. */
   #timeMs = 0;
@@ -91,6 +93,7 @@ export class BatchLoop {
     );
     this.#shards = shards;
     this.#fetchPolicy = new FetchPolicy(shards, deps.skipsFetchesEagerly);
+    this.#validator = new ReadValidator(shards);
     this.#batchDeps = {
       env,
       shards,
@@ -200,6 +203,7 @@ export class BatchLoop {
       timeMs,
       locksFirst: this.#lastOutcome === "conflict",
       fetchPolicy,
+      validator: this.#lastOutcome !== "conflict" && this.#validator.accepts(selected) ? this.#validator : undefined,
       passMs: this.#passMs,
       busyNodes,
     };
@@ -210,10 +214,12 @@ export class BatchLoop {
     const requests = selected.slice(0, attempt.batch.requests.length);
     this.#adjustRequestsMax(selected.length, requests.length);
     if (this.#lastOutcome === "prepared") yield* this.#commitPrepared(id, attempt, requests);
-    if (this.#lastOutcome !== "prepared") this.#abort(id, attempt, requests, selected.length === 1);
+    else if (this.#lastOutcome === "validated") this.#replyToReads(id, attempt, requests);
+    const hasSucceeded = this.#lastOutcome === "prepared" || this.#lastOutcome === "validated";
+    if (!hasSucceeded) this.#abort(id, attempt, requests, selected.length === 1);
     yield* attempt.yieldIfLarge();
     attempt.batch.close();
-    this.#fetchPolicy.record(attempt, this.#lastOutcome === "prepared", env.monotonicMs());
+    this.#fetchPolicy.record(attempt, hasSucceeded, env.monotonicMs());
     const waitedMs = env.monotonicMs() - startedMs - attempt.runningMs;
     this.#passMs = Math.min(Math.max(waitedMs, PASS_MS_MIN), PASS_MS_MAX);
     return attempt;
@@ -262,6 +268,19 @@ export class BatchLoop {
     }
     const mayOverlap = rulesAt(batch.context.level).overlapsBatches && !batch.wholeKeyspace.isLocked;
     this.#shards.finish(shardsToFinish, id, cacheWrites(this.#batchDeps, batch), mayOverlap);
+    this.#countBatch(requests);
+  }
+
+  #replyToReads(id: BatchId, { batch }: BatchAttempt, requests: readonly QueuedRequest[]): void {
+    coverageProbe("coordinator: batch of reads needs no log entry");
+    this.#queue.remove(requests);
+    // No shard holds locks, but the shards that are down are asked whether they are back.
+    this.#shards.finish([], id);
+    this.#countBatch(requests);
+    for (const [at, { request }] of requests.entries()) request.complete((batch.results[at] as RequestResult).reply);
+  }
+
+  #countBatch(requests: readonly QueuedRequest[]): void {
     const counts = this.#counts;
     counts.batches += 1;
     counts.requests += requests.length;

@@ -13,7 +13,8 @@
  *
  * Invariants
  * - A batch is committed exactly when its commit record is committed in the log of the coordinator's group. Clients get
- *   their results only after that record has been applied, even if the batch changes nothing.
+ *   their results only after that record has been applied. Only a batch of reads that has taken no locks needs no record
+ *   (`ReadValidator`).
  * - A batch is aborted in only three cases: its commit record has not been proposed, the record can never be applied,
  *   or a later coordinator has applied its whole log and has found no record.
  * - Every shard that was sent a `lock` or a `prepare` gets a `finish`, from this coordinator or from the next one.
@@ -26,6 +27,8 @@
 export { BatchAttempt } from "./batch-attempt.ts";
 export { Coordinator } from "./coordinator.ts";
 export { FetchPolicy } from "./fetch-policy.ts";
+export { Participants } from "./participants.ts";
+export { ReadValidator } from "./read-validator.ts";
 export { RecoveryRepair } from "./recovery-repair.ts";
 export { CoordinatorSaturation } from "./saturation.ts";
 export type { TransferProgress } from "./slot-transfer.ts";

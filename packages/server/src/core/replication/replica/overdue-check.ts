@@ -15,6 +15,7 @@ const AWAITED_OPCODES: ReadonlySet<number> = new Set([
   Opcode.slotKeys,
   Opcode.randomKey,
   Opcode.fetch,
+  Opcode.validate,
   Opcode.lock,
   Opcode.prepare,
   Opcode.prepareDenyOom,

@@ -42,6 +42,7 @@ import {
   REFUSE,
   type SessionHeader,
   USERS,
+  VALIDATE,
   type WriterId,
 } from "../../execution/state-machine/index.ts";
 import {
@@ -95,13 +96,14 @@ export function validateForward(
   }
   // A shard takes the commands of clients, log operations, and three kinds of internal reads:
   // - `replicationProgress` asks the leader how far its followers have replicated the log.
-  // - FETCH reads rows for the coordinator.
+  // - FETCH reads rows for the coordinator, and VALIDATE checks them.
   // - The reads that `keyReadOf` knows list or count the shard's keys, for example on behalf of SCAN or DBSIZE.
   if (opcode === Opcode.replicationProgress) {
     const isValid = args.length <= 1 && args.every((arg) => arg.length === 4 && u32At(arg, 0) === group);
     return (isValid ? commandOf(opcode) : undefined) ?? unknownCommand(opcode);
   }
   if (opcode === FETCH.opcode && args.length === 1) return FETCH;
+  if (opcode === VALIDATE.opcode && args.length === 1) return VALIDATE;
   const operation = operationTraits(opcode);
   if (operation !== undefined) return operation.forwarded(args) ?? unknownCommand(opcode);
   const keyRead = keyReadOf(opcode);

@@ -21,7 +21,13 @@ import {
   replyBytes,
   replyMemoryBytes,
 } from "../../execution/commands/index.ts";
-import { isClientCommand, PREPARE, PREPARE_DENY_OOM, SESSION_ERROR } from "../../execution/state-machine/index.ts";
+import {
+  isClientCommand,
+  PREPARE,
+  PREPARE_DENY_OOM,
+  SESSION_ERROR,
+  VALIDATE,
+} from "../../execution/state-machine/index.ts";
 import type { TrafficKind } from "../leadership/index.ts";
 import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { OverdueCheck, PendingRequest, Request } from "../replica/index.ts";
@@ -58,7 +64,9 @@ function trafficKindOf(opcode: number): TrafficKind | undefined {
   if (opcode === observing.confirm.opcode) return "splitRead";
   if (opcode === observing.values.opcode || opcode === observing.exists.opcode) return undefined;
   if (isClientCommand(opcode)) return "single";
-  return opcode === PREPARE.opcode || opcode === PREPARE_DENY_OOM.opcode ? "batch" : undefined;
+  return opcode === PREPARE.opcode || opcode === PREPARE_DENY_OOM.opcode || opcode === VALIDATE.opcode
+    ? "batch"
+    : undefined;
 }
 
 export interface RoutingCounts {

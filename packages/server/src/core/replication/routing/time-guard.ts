@@ -61,6 +61,7 @@ export class TimeGuard {
 /** Whether the message would pass this shard's log time on to other shards, or bring rows that delay its lowering. */
 const joinsOtherShards = (opcode: number, args: readonly Uint8Array[]): boolean =>
   opcode === Opcode.fetch ||
+  opcode === Opcode.validate ||
   opcode === Opcode.lock ||
   isPrepare(opcode) ||
   opcode === Opcode.importRows ||

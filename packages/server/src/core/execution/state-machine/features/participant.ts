@@ -1,6 +1,6 @@
 import { coverageProbe, DATABASES, handlingWorkOf, slot as toSlot, twoPhaseCommitWorkOf } from "../../../base/index.ts";
 import type { ScannedKey } from "../../../storage/store/index.ts";
-import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, type Reply, versionOf } from "../../commands/index.ts";
+import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
@@ -19,9 +19,9 @@ import {
   type Lock,
   PREPARE_CODEC,
   type Prepare,
-  UNREPORTED_VERSION,
   VOTE_CODEC,
 } from "../two-phase/operations.ts";
+import { haveVersions } from "../two-phase/read-set.ts";
 import { type BatchId, compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
@@ -195,23 +195,8 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     );
   }
 
-  /**
-   * Whether the keys still have the versions that the batch has read. Returns undefined on a cache miss. It looks up
-   * all keys even after it has found a changed one, so that the result does not depend on the cache.
-   */
   areUnchanged(reads: readonly KeyVersion[], previousVersion?: number): boolean | undefined {
-    const { context, databases, keyspace } = this.#state;
-    let isUnchanged = true;
-    for (const { slot: logicalSlot, key, version } of reads) {
-      const slot = databases.physicalSlotOf(logicalSlot);
-      const metadata = keyspace.metadata(slot, key);
-      if (metadata) context.accesses?.record(slot, key, context.nowMs);
-      const isFromPrevious = version === UNREPORTED_VERSION && previousVersion !== undefined;
-      const expected = isFromPrevious ? previousVersion + context.versionOffsetOf(slot) : version;
-      if (metadata === undefined) context.missingRows.push({ slot, key: context.latin1(key), metadataOnly: true });
-      else isUnchanged &&= versionOf(context, slot, metadata) === expected && !this.#state.ownership.excludes(slot);
-    }
-    return context.missingRows.length > 0 ? undefined : isUnchanged;
+    return haveVersions(this.#state, reads, previousVersion);
   }
 
   /**

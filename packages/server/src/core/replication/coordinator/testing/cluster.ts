@@ -30,6 +30,7 @@ import {
   Opcode,
   type SessionHeader,
   SLOT_STATS,
+  VALIDATE,
 } from "../../../execution/state-machine/index.ts";
 import { type ClusterMap, editMap, layoutOf, type MapEdit, type SlotAssignment } from "../../cluster/index.ts";
 import { MOVE_LIMITS, type MoveLimits, type PendingRequest, type Request } from "../../replica/index.ts";
@@ -209,7 +210,9 @@ export class TestCluster {
     if (spec === SLOT_STATS) return request.complete(shard.slotStats(request.slot, args));
     if (spec === EXPORT_ROWS) return request.complete(shard.exportRows(args));
     request.complete(
-      spec === FETCH ? (shard.read(spec, slot(0), args) as Reply) : shard.apply(spec.opcode, slot(0), args),
+      spec === FETCH || spec === VALIDATE
+        ? (shard.read(spec, slot(0), args) as Reply)
+        : shard.apply(spec.opcode, slot(0), args),
     );
   }
 
