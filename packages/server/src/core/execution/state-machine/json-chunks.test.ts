@@ -93,7 +93,7 @@ test.each([
 });
 
 test.each([".", "$"])("a whole document at %s is not joined, and later writes do not change the reply", (path) => {
-  const shard = new Shard(1 << 30, 64);
+  const shard = new Shard(0, 64);
   const documentOf = (digit: number): string => `[${Array.from({ length: 5_000 }, () => digit).join()}]`;
   shard.run(`json.set ${TAG} $ ${documentOf(0)}`);
   const spec = commandByName(latin1Bytes("json.get")) as CommandSpec;
