@@ -55,7 +55,6 @@ test("the shards' leaders move to the coordinator if its batches are most of the
     keepingShare: 0.5,
     keepingWindows: 3,
     attractingCrossShardRequests: 3,
-    keepingCrossShardRequests: 2,
   };
   const scenario = new SteadyScenario(undefined, { traffic });
   const client = scenario.connect(1);

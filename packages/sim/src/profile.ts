@@ -80,7 +80,6 @@ const EAGER_LEADERS: TrafficLimits = {
   keepingShare: 0.4,
   keepingWindows: 3,
   attractingCrossShardRequests: 3,
-  keepingCrossShardRequests: 2,
 };
 
 /** Draws the parameters of a run. `name` is a key of `PROFILES`. */

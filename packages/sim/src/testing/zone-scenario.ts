@@ -21,11 +21,10 @@ const SHORT_WINDOWS: TrafficLimits = {
   attractingRequests: 4,
   attractingShare: 0.8,
   attractingWindows: 2,
-  keepingRequests: 2,
+  keepingRequests: 1,
   keepingShare: 0.5,
   keepingWindows: 3,
-  attractingCrossShardRequests: 1,
-  keepingCrossShardRequests: 1,
+  attractingCrossShardRequests: 2,
 };
 
 /** Only links and disks vary. Other delays are as short as possible, and all clocks run at the same rate. */

@@ -5,10 +5,11 @@ import { Traffic } from "./traffic.ts";
 const GROUP = groupId(1);
 
 test.each([
-  { batches: 5, plain: 200, redirected: 0, attracts: true, keeps: true },
-  { batches: 4, plain: 0, redirected: 0, attracts: false, keeps: true },
-  { batches: 5, plain: 500, redirected: 0, attracts: false, keeps: true },
-  { batches: 5, plain: 2_000, redirected: 0, attracts: false, keeps: false },
+  { batches: 20, plain: 900, redirected: 0, attracts: true, keeps: true },
+  { batches: 5, plain: 0, redirected: 0, attracts: false, keeps: false },
+  { batches: 15, plain: 0, redirected: 0, attracts: false, keeps: true },
+  { batches: 20, plain: 2_000, redirected: 0, attracts: false, keeps: true },
+  { batches: 20, plain: 5_000, redirected: 0, attracts: false, keeps: false },
   { batches: 50, plain: 0, redirected: 200, attracts: false, keeps: false },
 ])(
   "whether a second's requests draw a leader to the coordinator: %o",

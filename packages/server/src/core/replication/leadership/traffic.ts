@@ -19,9 +19,8 @@ export interface TrafficLimits {
   readonly keepingShare: number;
   /** A leader also stays for this many windows after its node has fallen below those thresholds. */
   readonly keepingWindows: number;
-  /** These lower numbers apply to cross-shard requests, each of which waits for a remote leader several times. */
+  /** This replaces `attractingRequests` for cross-shard requests, each of which waits for a remote leader several times. */
   readonly attractingCrossShardRequests: number;
-  readonly keepingCrossShardRequests: number;
 }
 
 const TRAFFIC_LIMITS: TrafficLimits = {
@@ -32,8 +31,7 @@ const TRAFFIC_LIMITS: TrafficLimits = {
   keepingRequests: 10,
   keepingShare: 0.5,
   keepingWindows: 10,
-  attractingCrossShardRequests: 5,
-  keepingCrossShardRequests: 1,
+  attractingCrossShardRequests: 20,
 };
 
 /** A shard's leader moves to the coordinator at the first share of cross-shard requests, and stays at the second. */
@@ -130,9 +128,8 @@ export class Traffic {
     const limits = this.#limits;
     const { total, local, forwarded } = traffic;
     const windowsMax = leads ? limits.keepingWindows : FOLLOWER_KEEPING_WINDOWS;
-    const keepingRequests = isCoordinator ? limits.keepingCrossShardRequests : limits.keepingRequests;
     const attractingRequests = isCoordinator ? limits.attractingCrossShardRequests : limits.attractingRequests;
-    const keeps = local >= Math.max(keepingRequests, limits.keepingShare * total);
+    const keeps = local >= Math.max(limits.keepingRequests, limits.keepingShare * total);
     traffic.keepingWindowsLeft = windowsLeft(keeps, traffic.keepingWindowsLeft, windowsMax);
     this.#judgeCrossShardRequests(traffic, windowsMax);
     const needed = Math.max(attractingRequests, limits.attractingShare * total);
@@ -157,7 +154,7 @@ export class Traffic {
       crossShard >= Math.max(limits.attractingCrossShardRequests, ATTRACTING_CROSS_SHARD_SHARE * total);
     const keeps =
       plain >= limits.keepingShare * total &&
-      crossShard >= Math.max(limits.keepingCrossShardRequests, KEEPING_CROSS_SHARD_SHARE * total);
+      crossShard >= Math.max(limits.keepingRequests, KEEPING_CROSS_SHARD_SHARE * total);
     traffic.crossShardWindows = attracts ? traffic.crossShardWindows + 1 : 0;
     traffic.crossShardWindowsLeft = windowsLeft(keeps, traffic.crossShardWindowsLeft, windowsMax);
     // With `keepingShare`, two nodes that share the clients evenly would both keep their leaders.
