@@ -169,6 +169,6 @@ test("a backlog in other lanes holds no reply back", () => {
     writeQueued: () => {},
     isUp: () => true,
   };
-  new ReplyFlowControl(links).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
+  new ReplyFlowControl(links, () => true).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
   expect(sent).toBe(1);
 });
