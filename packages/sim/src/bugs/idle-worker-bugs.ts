@@ -26,7 +26,9 @@ const probes = (change: (request: Request) => Partial<Request>): Sabotage => ({
   node: (node) =>
     replaceMethods(node, {
       execute: (request) =>
-        node.execute(request.spec === observing.confirm ? { ...request, ...change(request) } : request),
+        node.execute(
+          [observing.probe, observing.confirm].includes(request.spec) ? { ...request, ...change(request) } : request,
+        ),
     }),
 });
 

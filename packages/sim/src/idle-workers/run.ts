@@ -41,6 +41,7 @@ const IDLE_COMMANDS = [
   "bzpopmax a b 0.1",
   "bzmpop 0.1 3 a b c min",
   "xread block 100 streams a $",
+  "xread block 100 streams a b c $ $ 0",
 ];
 
 interface Options {
@@ -98,6 +99,8 @@ class Run {
   play(): number {
     this.#cluster.start();
     this.#runFor(5_000);
+    // The leaders must stay where the script puts them.
+    for (const host of this.#cluster.hosts) nodeOf(host).components.leadership.tick = () => undefined;
     const [leader, follower] = this.#cluster.hosts as [SimHost, SimHost];
     for (const { group } of nodeOf(leader).replicas()) this.#transfer(group, leader);
     this.#world.coverage.count(`idle workers: ${this.#situation}`);
@@ -126,6 +129,10 @@ class Run {
       this.#expect(WAKES, worker, "b x");
     },
     "the pop follows a write in a pipeline": (leader, follower) => {
+      // The coordinator's reply reaches the follower before the shard's entry does.
+      const third = this.#cluster.hosts[2] as SimHost;
+      this.#transfer(this.#shardOf("a"), third);
+      this.#cluster.network.slow(third.info.id, follower.info.id, 50, 1024 * KIB);
       this.#specsToHold = [KEY_WAIT];
       for (const host of [leader, follower]) {
         for (const pop of ["blpop a 0.1", "blpop c a 0.1"]) {
@@ -162,7 +169,7 @@ class Run {
     },
     "an element moves between the keys": (leader, follower) => {
       this.#expect(AS_REDIS, this.#send(leader, "rpush a x"), "integer");
-      this.#specsToHold = [KEY_WAIT, observing.confirm];
+      this.#specsToHold = [KEY_WAIT, observing.probe, observing.confirm];
       const worker = this.#send(follower, "blpop a b 0.1");
       // The element leaves each key just before that key is read, in both rounds.
       for (const [from, to] of [

@@ -238,6 +238,8 @@ const FIRST_LEVELS = {
   // Level 6: commands
   /** A whole score between 2^53 and 2^62 has its exact digits, instead of the fewest that identify it and then zeros. */
   keepsDigitsOfScores: 6,
+  /** The probe of a blocking pop has its own opcode. */
+  hasPopProbe: 6,
   // Level 6: the RESP port as a single server
   /** A node runs PUBSUB and CLIENT commands for its peers, and tells them how many subscribers got a message. */
   answersClientQueries: 6,

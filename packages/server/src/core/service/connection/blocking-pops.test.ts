@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
+import { rulesAt } from "../../base/index.ts";
 import { noEffectError } from "../../execution/commands/index.ts";
 import { world } from "./testing/world.ts";
 
-const PROBE = "observe.confirm";
+const PROBE = "observe.probe";
 
 /** The list has an element, and the probe of alice's BLPOP is in flight. */
 function probing() {
@@ -31,6 +32,13 @@ test.each([
   client.ask("RPUSH", "l", "1", "2");
   for (const element of ["1", "2"]) expect(client.ask("BLPOP", "l", "0")).toEqual(["l", element]);
   expect(node.executed).toEqual(["rpush", ...sent]);
+});
+
+test("a shard below level 6 is probed with a read that it knows", () => {
+  const { node, client } = world({ coordinator: true, manual: true });
+  node.rulesOf = () => rulesAt(5);
+  client.send("BLPOP", "l", "0");
+  expect(node.executed).toEqual(["observe.confirm"]);
 });
 
 test("a timeout or a half-close during the probe does not deny an element", () => {

@@ -304,7 +304,7 @@ class BlockedClients {
   }
 
   /**
-   * A busy worker will probably find another element, so a probe would only delay it. All nodes know the probe's read
+   * A busy worker will probably find another element, so a probe would only delay it. All nodes can answer a probe
    * once the cluster has a coordinator.
    */
   shouldProbe(client: KeyspaceClient): boolean {

@@ -50,7 +50,7 @@ export class PopProbe {
       const args = positions.map((at) => keys[at] as Uint8Array);
       this.#parts.set(group, { slot: withDatabaseNumber(this.#client.database ?? 0, slot), args });
     }
-    if (this.#parts.size === 1) return this.#observe(() => this.#finish("empty"));
+    if (this.#parts.size === 1) return this.#observe("first", () => this.#finish("empty"));
     if (!this.#node.readLocally(observing.confirm, this.#parts, (replies) => this.#onLocalRead(replies)))
       this.#observeTwice();
   }
@@ -61,8 +61,8 @@ export class PopProbe {
   }
 
   #observeTwice(): void {
-    this.#observe((first) =>
-      this.#observe((second) => {
+    this.#observe("first", (first) =>
+      this.#observe("second", (second) => {
         // If slots have moved, the two rounds may have reported positions in different logs.
         const isConfirmed =
           this.#node.ownerChanges === this.#ownerChanges &&
@@ -73,7 +73,7 @@ export class PopProbe {
   }
 
   /** Calls `whenEmpty` if no shard finds a key. Any other reply ends the probe at once. */
-  #observe(whenEmpty: (observations: Observations) => void): void {
+  #observe(round: "first" | "second", whenEmpty: (observations: Observations) => void): void {
     const observations = new Map<GroupId, Observation>();
     const { redirect } = this.#client;
     for (const [group, { slot, args }] of this.#parts) {
@@ -83,7 +83,8 @@ export class PopProbe {
         observations.set(group, observation);
         if (observations.size === this.#parts.size) whenEmpty(observations);
       };
-      this.#node.execute({ spec: observing.confirm, args, slot, redirect, allowStale: false, complete });
+      const spec = round === "first" && this.#node.rulesOf(group).hasPopProbe ? observing.probe : observing.confirm;
+      this.#node.execute({ spec, args, slot, redirect, allowStale: false, complete });
     }
   }
 

@@ -40,6 +40,7 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
       return OK;
     }
     // The fake node keeps no history, so the keys always appear unchanged.
+    case observing.probe:
     case observing.confirm:
       return array([integer(1), integer(0), integer(request.args.filter((key) => keys.includes(latin1(key))).length)]);
     case SHARD_KEYS:

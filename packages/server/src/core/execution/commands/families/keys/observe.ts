@@ -30,6 +30,8 @@ export type ObservingCommands = {
   readonly values: CommandSpec;
   /** Like `exists`, but its lookups do not count as keyspace hits or misses. */
   readonly confirm: CommandSpec;
+  /** Like `confirm`, but it does not count as a read of several shards, which would draw their leaders together. */
+  readonly probe: CommandSpec;
 };
 
 const NO_HISTORY = err("only a shard can observe keys, and only outside a transaction");
@@ -62,12 +64,19 @@ const MISSED_KEYS: EventRule = (command) => {
 };
 
 export function observingCommands(mget: CommandSpec): ObservingCommands {
-  const read = (name: string, opcode: number, run: Handler, events: EventRule = MISSED_KEYS): CommandSpec =>
-    defineInternalCommand({ name, opcode, level: 3, arity: -2, flags: ["readonly"], keys: ALL_KEYS, run, events });
+  const read = (
+    name: string,
+    opcode: number,
+    run: Handler,
+    events: EventRule = MISSED_KEYS,
+    level: 3 | 6 = 3,
+  ): CommandSpec =>
+    defineInternalCommand({ name, opcode, level, arity: -2, flags: ["readonly"], keys: ALL_KEYS, run, events });
   return {
     exists: read("observe.exists", 240, observe(undefined, true)),
     values: read("observe.values", 241, observe(mget.run, false)),
     confirm: read("observe.confirm", 242, observe(undefined, false), NO_EVENTS),
+    probe: read("observe.probe", 243, observe(undefined, false), NO_EVENTS, 6),
   };
 }
 
