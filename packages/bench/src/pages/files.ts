@@ -13,9 +13,13 @@ export interface Stored {
   readonly published: Parts;
   readonly scale: Shapes;
   readonly reports: Reports;
+  /** The table that a test of the simulator records. */
+  readonly waits: string;
 }
 
-const pathOf = (file: keyof Stored): string => `packages/bench/results/${file}.json`;
+type JsonFile = Exclude<keyof Stored, "waits">;
+
+const pathOf = (file: JsonFile): string => `packages/bench/results/${file}.json`;
 
 export function write(out: string, path: string, content: string): void {
   mkdirSync(dirname(join(out, path)), { recursive: true });
@@ -23,14 +27,15 @@ export function write(out: string, path: string, content: string): void {
 }
 
 export function storedIn(out: string): Stored {
-  const read = (file: keyof Stored): unknown => {
+  const read = (file: JsonFile): unknown => {
     const path = join(out, pathOf(file));
     return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : {};
   };
-  return { published: read("published"), scale: read("scale"), reports: read("reports") } as Stored;
+  const waits = readFileSync(`${ROOT}packages/sim/src/request-waits.txt`, "utf8");
+  return { published: read("published"), scale: read("scale"), reports: read("reports"), waits } as Stored;
 }
 
 /** Replaces these results, and keeps the others in their file. */
-export function store<File extends keyof Stored>(out: string, file: File, results: Stored[File]): void {
+export function store<File extends JsonFile>(out: string, file: File, results: Stored[File]): void {
   write(out, pathOf(file), `${JSON.stringify({ ...storedIn(out)[file], ...results }, undefined, 2)}\n`);
 }

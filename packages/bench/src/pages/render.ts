@@ -20,12 +20,22 @@ function fillPage(page: string, blocks: Readonly<Record<string, string>>): strin
   );
 }
 
+/** Converts a table whose columns are aligned with spaces. */
+function markdownOf(table: string): string {
+  const [heading = [], ...rows] = table
+    .trimEnd()
+    .split("\n")
+    .map((line) => line.split(/ {2,}/));
+  return [heading, heading.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
 /** Returns the content of every file that shows the results, by its path. */
-export function pagesOf({ published = {}, scale = {}, reports = {} }: Partial<Stored>): Map<string, string> {
+export function pagesOf({ published = {}, scale = {}, reports = {}, waits }: Partial<Stored>): Map<string, string> {
   const blocks = {
     ...blocksOf(published, RATES_CHART),
     ...capacityBlocksOf(scale, CAPACITY_CHART),
     ...reportBlocksOf(reports),
+    waits: waits === undefined ? "" : markdownOf(waits),
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
   return new Map([

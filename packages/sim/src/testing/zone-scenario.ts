@@ -108,7 +108,7 @@ export class ZoneScenario extends Scenario {
     return (commands, onLastReply) => {
       waiting.push(...commands.slice(1).map(() => nothing), onLastReply);
       const bytes = new Uint8Array(Buffer.concat(commands.map((command) => encodeCommand(command))));
-      world.after(0, () => process!.run(() => served.onData(bytes)));
+      world.after(0, () => process!.run(() => served!.onData(bytes)));
     };
   }
 
