@@ -173,17 +173,19 @@ hazard(
 );
 
 /** The key b is written after a client has seen a expire, by a clock that is ahead of the coordinator's. */
-const expiringValue = (write: string, read: string) => (race: Race) => {
-  race.moveToSecondNode(race.shardOf("a"));
-  race.ask(write);
-  const release = race.hold("batch.fetch", "b");
-  const reply = race.client()("multi", read, "get b", "exec");
-  race.advanceClock(1, 400);
-  expect(race.ask(read)).toBe("(nil)");
-  race.ask("set b 2");
-  release();
-  return reply();
-};
+const expiringValue =
+  (write: string, read: string, last = "get b") =>
+  (race: Race) => {
+    race.moveToSecondNode(race.shardOf("a"));
+    race.ask(write);
+    const release = race.hold("batch.fetch", "b");
+    const reply = race.client()("multi", read, last, "exec");
+    race.advanceClock(1, 400);
+    expect(race.ask(read)).toBe("(nil)");
+    race.ask("set b 2");
+    release();
+    return reply();
+  };
 
 hazard(
   "a key expires after its fetch",
@@ -196,6 +198,12 @@ hazard(
   fieldExpiryUnchecked,
   ['[(nil) "2"]', '["1" "2"]'],
   expiringValue("hsetex a px 300 fields 1 f 1", "hget a f"),
+);
+hazard(
+  "a hash field expires after a batch with a write has fetched it",
+  fieldExpiryUnchecked,
+  ['[(nil) "2"]', '["1" "2"]'],
+  expiringValue("hsetex a px 300 fields 1 f 1", "hget a f", "getdel b"),
 );
 
 hazard("a key that has expired by the coordinator's clock stays expired", logTimeKept, ["(nil)", '"1"'], (race) => {

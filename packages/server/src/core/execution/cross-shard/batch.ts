@@ -165,7 +165,8 @@ export class CrossShardBatch {
 
   /** The earliest expiry time of the unexpired keys and hash fields that the requests have seen. */
   get validUntilMs(): number {
-    return this.results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), Number.MAX_SAFE_INTEGER);
+    const fieldExpiryMs = this.rows.nextFieldExpiryAfter(this.timeMs);
+    return this.results.reduce((untilMs, one) => Math.min(untilMs, one.validUntilMs), fieldExpiryMs);
   }
 
   invalidateFrom(index: number): void {

@@ -253,7 +253,7 @@ export class BatchAttempt {
    */
   catchUpWithLogTime(): void {
     const { batch, logTimeMs } = this;
-    if (!this.#isClockBehind && batch.results.every(({ validUntilMs }) => validUntilMs > logTimeMs)) return;
+    if (!this.#isClockBehind && batch.validUntilMs > logTimeMs) return;
     coverageProbe("coordinator: batch catches up with a shard's log time");
     this.#isClockBehind = false;
     batch.timeMs = logTimeMs;

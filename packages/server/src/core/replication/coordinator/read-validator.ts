@@ -85,8 +85,7 @@ export class ReadValidator {
 
   #messagesOf(id: BatchId, batch: CrossShardBatch): ShardMessage[] {
     const shards = this.#shards;
-    const { requests } = batch;
-    const validUntilMs = Math.min(batch.validUntilMs, batch.rows.nextFieldExpiryAfter(batch.timeMs));
+    const { requests, validUntilMs } = batch;
     const parts = splitByShard({ shards }, batch);
     // Even a request that has read no key needs a shard's word that this node has no successor.
     const groups = new Set([...parts.keys(), ...requests.map(({ slot }) => shards.shardOf(slot))]);
