@@ -63,7 +63,7 @@ export const idleWorkerBugs: readonly Bug[] = withProfile(IDLE_WORKERS, [
     name: "pop-probe-misses-own-write",
     what: "a follower answers the probe of a blocking pop before it has applied the connection's earlier write",
     make: () => probes(() => ({ allowStale: true })),
-    breaks: "collections and scripts behave as in Redis",
+    breaks: ["collections and scripts behave as in Redis", "a read waits until the leadership is confirmed"],
   },
   {
     name: "pop-probe-ignores-locks",

@@ -137,6 +137,8 @@ class Run {
       for (const host of [leader, follower]) {
         for (const pop of ["blpop a 0.1", "blpop c a 0.1"]) {
           this.#expect(AS_REDIS, this.#send(host, "rpush a x", pop), "integer", "a x");
+          // Otherwise a follower could still have the previous element.
+          this.#runFor(1_000);
           const worker = this.#send(host, "readonly", "rpush b x", "lmove b a left left", pop);
           this.#expect(AS_REDIS, worker, "simple", "integer", "x", "a x");
         }
@@ -155,10 +157,11 @@ class Run {
       const node = nodeOf(leader);
       const logTimeMs = (): number => node.replicaOf(this.#shardOf("a"))?.stateMachine.applied.logTimeMs ?? 0;
       node.activeExpiry = false;
+      this.#specsToHold = [KEY_WAIT];
       for (const pop of ["blpop a 0.01", "blpop c a 0.01"]) {
-        this.#expect(AS_REDIS, this.#send(leader, "rpush a x", "pexpire a 100"), "integer", "integer");
-        const expiresAtMs = logTimeMs() + 100;
-        this.#runFor(200);
+        this.#expect(AS_REDIS, this.#send(leader, "rpush a x", "pexpire a 3500"), "integer", "integer");
+        const expiresAtMs = logTimeMs() + 3_500;
+        this.#runFor(3_550);
         this.#expect(AS_REDIS, this.#send(leader, pop), "nil");
         if (logTimeMs() < expiresAtMs)
           throw new Violation(

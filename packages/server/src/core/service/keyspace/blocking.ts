@@ -237,7 +237,8 @@ class BlockedClient implements Poller {
   }
 
   /** Returns false if the client is no longer blocked. */
-  tick(): boolean {
+  tick(nowMs: number): boolean {
+    if (nowMs < this.nextMs) return !this.#isOver;
     if (this.wantsOffer && this.#hasTimedOut) this.#finish(NIL_ARRAY);
     else this.#polls?.renew();
     return !this.#isOver;
@@ -279,9 +280,11 @@ class BlockedClients {
     this.node = node;
     this.#randomBytes = randomBytes;
     node.onTick(() => {
+      if (this.#clients.size === 0) return Number.POSITIVE_INFINITY;
+      const { nowMs } = node;
       let nextMs = Number.POSITIVE_INFINITY;
       for (const blocked of this.#clients) {
-        if (blocked.tick()) nextMs = Math.min(nextMs, blocked.nextMs);
+        if (blocked.tick(nowMs)) nextMs = Math.min(nextMs, blocked.nextMs);
         else this.#clients.delete(blocked);
       }
       return nextMs;
