@@ -1,5 +1,6 @@
 /** The hazards of the rules that save round trips. Each scenario also runs with a deliberate bug, which it must find. */
 
+import type { ExecutionLoad } from "sherd/core/replication/leadership";
 import { ReplicaRequests } from "sherd/core/replication/replica";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { patched } from "./bugs/cross-shard-bugs.ts";
@@ -81,8 +82,9 @@ describe("leaders of shards with cross-shard requests", () => {
     const { coordinatorZone: home, leaderZones: spread } = scenario;
     for (const offset of [1, 2]) repeat(scenario, home + offset, MGET, 20);
     awaitLeadersIn(scenario, home);
+    const executionLoad = Reflect.get(scenario.cluster.hosts[home]!.node!.components, "executionLoad") as ExecutionLoad;
     for (let count = 0; count < 14; count += 1) {
-      scenario.cluster.hosts[home]!.node!.components.executionLoad.add(1_000);
+      executionLoad.add(1_000);
       scenario.runFor(500);
     }
     expect(scenario.leaderZones).toEqual(spread);
