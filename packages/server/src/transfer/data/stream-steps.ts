@@ -112,7 +112,7 @@ async function addEntries({ entries, pending }: StreamSource, add: (words: Comma
   return ids;
 }
 
-function claim(id: Word, [group = "", consumer = "", deliveredMs = "", deliveries = ""]: Command): Command {
+export function claim(id: Word, [group = "", consumer = "", deliveredMs = "", deliveries = ""]: Command): Command {
   return ["xclaim", group, consumer, "0", id, "time", deliveredMs, "retrycount", deliveries, "justid", "force"];
 }
 

@@ -24,9 +24,9 @@ import { UnreadableKey } from "./source.ts";
 
 /** No leaf or inner page is larger. */
 const TREE_PAGE_BYTES = 4_096;
-const CORRUPT_VALUE_REASON = "its stored pages are missing or inconsistent; `sherd check --data` tells more";
+export const CORRUPT_VALUE_REASON = "its stored pages are missing or inconsistent; `sherd check --data` tells more";
 
-const pagesIn = (loaded: ReadonlyMap<number, Uint8Array>): OverflowPages => ({
+export const pagesIn = (loaded: ReadonlyMap<number, Uint8Array>): OverflowPages => ({
   has: () => true,
   read: (number) => loaded.get(number) as Uint8Array,
   chargeCopy: () => undefined,

@@ -101,10 +101,13 @@ export function rootsOf(payload: Uint8Array): Root[] {
   return roots;
 }
 
+/** Returns the number of a collection's next new page. The row must have an id. */
+export const nextPageOf = (payload: Uint8Array): number => u32At(payload, 9);
+
 /** Returns a copy of the head row in which the next page number is at least `next`. The row must have an id. */
 export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
   const copy = payload.slice();
-  new DataView(copy.buffer).setUint32(9, Math.max(next, u32At(payload, 9)), true);
+  new DataView(copy.buffer).setUint32(9, Math.max(next, nextPageOf(payload)), true);
   return copy;
 }
 

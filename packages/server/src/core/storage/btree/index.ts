@@ -50,6 +50,7 @@ export {
   hasClaimPage,
   idOf,
   nextExpiryOf,
+  nextPageOf,
   type Root,
   rootNumber,
   rootsOf,
@@ -61,15 +62,22 @@ export { InPlaceCollection } from "./in-place-collection.ts";
 export { InPlaceTree } from "./in-place-tree.ts";
 export { fitsOneLeaf, InlineCollectionBuilder } from "./inline-collection.ts";
 export { type EntrySortKey, inspectPage, mayFollow, valuePrefixesOf } from "./inspection.ts";
-export { childrenOf, type Element, elementAt, overflowOf } from "./leaves.ts";
+export { childrenOf, type Element, elementAt, isSameEntry, overflowOf, sortPrefixAt } from "./leaves.ts";
 export { hashMember } from "./member-hash.ts";
 export type { OverflowPages } from "./overflow.ts";
-export { entryCountOf, heightOf } from "./page.ts";
+export { childAt, entryCountOf, heightOf, keyBytesOf, subtreeCountAt } from "./page.ts";
 export { copyOf } from "./page-allocator.ts";
 export type { PageEdit } from "./page-edit.ts";
 export { mappedPages } from "./page-map.ts";
 export { type EditablePageStore, NO_STORE, type PageStore } from "./page-store.ts";
-export { changedStringPages, type Extent, PagedString, pagedStringLength, type StringPages } from "./paged-string.ts";
+export {
+  changedStringPages,
+  dataPageOffset,
+  type Extent,
+  PagedString,
+  pagedStringLength,
+  type StringPages,
+} from "./paged-string.ts";
 export type { Shape } from "./shape.ts";
 export { Tree } from "./tree.ts";
 export { pagesBelow, type UnlinkedPage } from "./unlinked-pages.ts";

@@ -2,9 +2,10 @@
  * Access to single pages, for tools such as `sherd export`, which load a tree's pages in bulk and walk it themselves.
  */
 
-import { overflowBytesAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
+import { latin1 } from "../../base/index.ts";
+import { INLINE_NAME_BYTES_MAX, inlineName, overflowBytesAt, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { nameAt, type OverflowPages, valueAt } from "./overflow.ts";
-import { childAt, entryCountOf, entryHeaderAt, keyBytesOf } from "./page.ts";
+import { bodyAt, childAt, entryCountOf, entryHeaderAt, keyBytesOf } from "./page.ts";
 
 export interface Element {
   readonly key: Uint8Array;
@@ -29,4 +30,33 @@ export function elementAt(leaf: Uint8Array, entry: number, overflow: OverflowPag
   const header = entryHeaderAt(leaf, entry);
   const key = leaf.subarray(header, header + keyBytesOf(leaf));
   return { key, name: nameAt(leaf, entry, overflow), value: valueAt(leaf, entry, overflow) };
+}
+
+/**
+ * Returns an entry's key and the start of its name, with one character for each byte. Entries with different prefixes
+ * are in the order of these strings.
+ */
+export function sortPrefixAt(page: Uint8Array, entry: number): string {
+  const header = entryHeaderAt(page, entry);
+  const name = inlineName(page, bodyAt(page, entry)).subarray(0, INLINE_NAME_BYTES_MAX);
+  return latin1(page.subarray(header, header + keyBytesOf(page))) + latin1(name);
+}
+
+/**
+ * True if two entries in leaves of one tree have the same bytes. They then hold the same element, even in different
+ * versions of the tree, because an overflow page never changes.
+ */
+export function isSameEntry(leaf: Uint8Array, entry: number, otherLeaf: Uint8Array, otherEntry: number): boolean {
+  const matches = (at: number, otherAt: number, length: number): boolean => {
+    for (let i = 0; i < length; i += 1) if (leaf[at + i] !== otherLeaf[otherAt + i]) return false;
+    return true;
+  };
+  const body = bodyAt(leaf, entry);
+  const otherBody = bodyAt(otherLeaf, otherEntry);
+  const length = bodyAt(leaf, entry + 1) - body;
+  return (
+    length === bodyAt(otherLeaf, otherEntry + 1) - otherBody &&
+    matches(entryHeaderAt(leaf, entry), entryHeaderAt(otherLeaf, otherEntry), keyBytesOf(leaf)) &&
+    matches(body, otherBody, length)
+  );
 }

@@ -30,6 +30,10 @@ const out = new ByteWriter(64);
 /** Returns the length of the string with this head row. */
 export const pagedStringLength = (head: Uint8Array): number => u32At(head, head.length - TYPE_DATA_BYTES);
 
+/** Returns the offset in the string at which a page starts. It is negative for a page map. */
+export const dataPageOffset = (head: Uint8Array, page: number): number =>
+  (page - FIRST_DATA_PAGE) * 2 ** (head[head.length - 1] as number);
+
 /** One command's access to the pages of the strings in one slot. */
 export interface StringPages {
   /** Returns undefined, and queues the page for fetching, if the page is not in memory. */

@@ -11,6 +11,9 @@ import { addCommand, batchesOf, scanMembers, whyMemberTooLarge } from "./members
 import { estimateByCount } from "./sizes.ts";
 import type { LeafCheck, TransferType } from "./transfer-type.ts";
 
+export const NO_FIELD_EXPIRY_REASON =
+  "the target does not support hash fields with a TTL, which need Redis 7.4 or Valkey 9";
+
 export const hashType: TransferType = {
   lineForm: "pairs",
   estimateBytes: estimateByCount("HLEN"),
@@ -48,9 +51,7 @@ export const hashType: TransferType = {
     return { type: "hash", count: hash.count, earliestExpiryMs, fields };
   },
   whyUnstorable: async (value, target, key) =>
-    value.widestItem > 2 && !target.hasFieldExpiry
-      ? "the target does not support hash fields with a TTL, which need Redis 7.4 or Valkey 9"
-      : whyMemberTooLarge(value, target, key),
+    value.widestItem > 2 && !target.hasFieldExpiry ? NO_FIELD_EXPIRY_REASON : whyMemberTooLarge(value, target, key),
   *commands(value, { cutoffMs }) {
     for (const batch of batchesOf(value)) {
       const nowMs = cutoffMs();

@@ -447,3 +447,6 @@ export function decodeGroupRecord(recordName: Uint8Array, value: Uint8Array): Gr
     return { kind: "consumer", group, name: rest, consumer: input.u32(), seenMs: input.u64(), activeMs: input.u64() };
   return recordName[5] === Part.pending ? { kind: "pending", group, id: rest, ...pendingFrom(value) } : undefined;
 }
+
+/** Returns the name of the record whose value is a consumer's name. */
+export const consumerNameRecord = (group: number, consumer: number): Uint8Array => inGroup(group, Part.names, consumer);
