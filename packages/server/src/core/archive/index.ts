@@ -3,6 +3,10 @@
 export { Cut } from "./cut.ts";
 export { type Doubt, doubtsAbout, hasOutlivedSource, isCurable, isSuspect, originOf } from "./doubts.ts";
 export { MarkerFinder } from "./markers.ts";
+export { endLsnOf, Mirror, type MirrorGoal, type MirrorPoint, type RoundLimits } from "./mirror.ts";
+export { MirrorChanges } from "./mirror-changes.ts";
+export { RoundChanges } from "./mirror-round.ts";
+export { MirrorView } from "./mirror-view.ts";
 export { hasCommands } from "./operation-reader.ts";
 export { Rehearsal, type RehearsalResult } from "./rehearsal.ts";
 export { Replay } from "./replay.ts";

@@ -21,15 +21,16 @@ export interface GroupLoader {
  */
 export class Replay {
   readonly groups: Map<GroupId, ReplayedGroup> = new Map();
-  readonly #deps: ReplayDependencies;
+  /** A replay without an end replaces the map as the log goes on. */
+  deps: ReplayDependencies;
 
   constructor(deps: ReplayDependencies) {
-    this.#deps = deps;
+    this.deps = deps;
   }
 
   *load(group: GroupId): StoreTask<GroupLoader> {
     const empty = yield* this.#createKeyspace(group, joiningSystemRows());
-    const incoming = yield* waitFor<IncomingSnapshot>((done) => this.#deps.store.receiveSnapshot(empty, "base", done));
+    const incoming = yield* waitFor<IncomingSnapshot>((done) => this.deps.store.receiveSnapshot(empty, "base", done));
     const open = (): ReplayedGroup => this.#open(incoming.keyspace);
     return {
       *add(chunk) {
@@ -44,31 +45,35 @@ export class Replay {
   }
 
   #createKeyspace(group: GroupId, rows: ReadonlyMap<string, Uint8Array>): StoreTask<Keyspace> {
-    return waitFor((done) => this.#deps.store.createKeyspace(group, replicaId(group), rows, done));
+    return waitFor((done) => this.deps.store.createKeyspace(group, replicaId(group), rows, done));
   }
 
   #open(keyspace: Keyspace): ReplayedGroup {
-    const opened = new ReplayedGroup(this.#deps, keyspace);
+    const opened = new ReplayedGroup(this.deps, keyspace);
     this.groups.set(keyspace.group, opened);
     return opened;
   }
 
+  /** Opens a shard that was created after the base. */
+  *create(group: GroupId): StoreTask<ReplayedGroup> {
+    const { map } = this.deps;
+    // A shard that is not in the map has been removed again. It was used only at the coordinator's level.
+    const coordinator = map.coordinator === undefined ? undefined : this.groups.get(map.coordinator);
+    const { voters, level } = shardInfoOf(map, group)?.creation ?? {
+      voters: [],
+      level: coordinator?.machine.level ?? firstLevelOf("hasArchive"),
+    };
+    return this.#open(yield* this.#createKeyspace(group, newShardRows(voters, level)));
+  }
+
   cutAt(point: RestorePoint): Cut {
-    return new Cut(point, new Map(this.groups), this.#deps.map.coordinator);
+    return new Cut(point, new Map(this.groups), this.deps.map.coordinator);
   }
 
   /** Applies the commands of a run that the group lacks and that the cut includes. */
-  *apply({ group, entries }: LogRun, cut: Pick<Cut, "includes">): StoreTask {
-    const { map } = this.#deps;
-    if (!this.groups.has(group) && entries[0]?.index === BOOTSTRAP.index + 1) {
-      // A shard that is not in the map has been removed again. It was used only at the coordinator's level.
-      const coordinator = map.coordinator === undefined ? undefined : this.groups.get(map.coordinator);
-      const { voters, level } = shardInfoOf(map, group)?.creation ?? {
-        voters: [],
-        level: coordinator?.machine.level ?? firstLevelOf("hasArchive"),
-      };
-      this.#open(yield* this.#createKeyspace(group, newShardRows(voters, level)));
-    }
+  *apply({ group, entries }: Pick<LogRun, "group" | "entries">, cut: Pick<Cut, "includes">): StoreTask {
+    const { map } = this.deps;
+    if (!this.groups.has(group) && entries[0]?.index === BOOTSTRAP.index + 1) yield* this.create(group);
     const replayed = this.groups.get(group);
     // An empty shard may be removed while a base is copied. If any other shard is missing, its slots have no owner.
     if (replayed === undefined) return;
@@ -92,19 +97,19 @@ export class Replay {
 
   /** Applies the included batches that are still prepared, checks the result, and flushes. Returns the shards. */
   *finish(cut: Cut): StoreTask<ReplayedGroup[]> {
-    const shards = [...this.groups.values()].filter(({ group }) => group !== this.#deps.map.coordinator);
+    const shards = [...this.groups.values()].filter(({ group }) => group !== this.deps.map.coordinator);
     for (const shard of shards) {
       const batch = cut.batchToCommit(shard);
       if (batch !== undefined) yield* shard.commit(batch);
       cut.check(shard);
     }
     checkOwners(shards);
-    yield* waitFor((done) => this.#deps.store.flush(done));
+    yield* waitFor((done) => this.deps.store.flush(done));
     return shards;
   }
 }
 
-function checkOwners(shards: readonly ReplayedGroup[]): void {
+export function checkOwners(shards: readonly ReplayedGroup[]): void {
   let next = 0;
   for (const { from, to } of shards.flatMap(({ slots }) => slots).sort((one, other) => one.from - other.from)) {
     if (from < next) throw cannotReplay(`slot ${from} has more than one owner`);

@@ -16,7 +16,7 @@ import {
 import { type Entry, EntryKind } from "../raft/index.ts";
 import { type ClusterMap, firstLayoutOf } from "../replication/cluster/index.ts";
 import { readAllKeys } from "../replication/replica/index.ts";
-import type { Keyspace, PinnedRows, Pins, RowToFetch, ScannedKey, Store } from "../storage/store/index.ts";
+import type { FetchBudget, Keyspace, PinnedRows, Pins, RowToFetch, ScannedKey, Store } from "../storage/store/index.ts";
 import { hasCommands } from "./operation-reader.ts";
 import { type StoreTask, waitFor } from "./store-task.ts";
 
@@ -100,7 +100,7 @@ export class ReplayedGroup {
     }
     this.#hasMissed = rows.length > 0;
     const budget = { bytesLeft: PREFETCH_BYTES_MAX };
-    if (rows.length > 0) (yield* this.#read<Pins>((done) => this.keyspace.fetch(rows, done, "now", budget))).release();
+    if (rows.length > 0) (yield* this.fetch(rows, budget)).release();
     return count;
   }
 
@@ -164,6 +164,10 @@ export class ReplayedGroup {
       { reply },
     );
     return result;
+  }
+
+  fetch(rows: readonly RowToFetch[], budget: FetchBudget): StoreTask<Pins> {
+    return this.#read((done) => this.keyspace.fetch(rows, done, "now", budget));
   }
 
   pinRows(): StoreTask<PinnedRows> {

@@ -144,7 +144,7 @@ async function segmentFor({ timeline, last }: Contents, base: BaseManifest, time
   return low;
 }
 
-const rowsOf = (timeline: Timeline, { id, groups }: BaseManifest): GroupRows[] =>
+export const rowsOf = (timeline: Timeline, { id, groups }: BaseManifest): GroupRows[] =>
   groups.map((group) => ({ ...group, chunks: () => timeline.chunks(id, group) }));
 
 async function inputOf(

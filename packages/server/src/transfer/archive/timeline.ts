@@ -28,6 +28,11 @@ export interface Head {
   readonly restorableToMs: number;
 }
 
+export interface Segment {
+  readonly header: SegmentHeader;
+  readonly runs: Uint8Array;
+}
+
 export interface TimelineEnd {
   /** The last segment that is known to have been written, or 0. */
   readonly number: number;
@@ -194,10 +199,16 @@ export class Timeline {
     return this.#checked((await this.#requiredJson(this.segmentName(number))) as SegmentHeader, number);
   }
 
-  async segment(number: number): Promise<{ header: SegmentHeader; runs: Uint8Array }> {
+  async segment(number: number): Promise<Segment> {
+    const segment = await this.findSegment(number);
+    if (segment === undefined) throw this.#damaged(this.segmentName(number), "is missing");
+    return segment;
+  }
+
+  async findSegment(number: number): Promise<Segment | undefined> {
     const name = this.segmentName(number);
     const bytes = await this.objects.get(name);
-    if (bytes === undefined) throw this.#damaged(name, "is missing");
+    if (bytes === undefined) return undefined;
     const frames: Buffer[] = [];
     for await (const frame of decodeFrames([bytes], this.objects.locationOf(name))) frames.push(frame);
     const [json, runs] = frames;

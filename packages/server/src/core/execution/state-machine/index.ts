@@ -191,7 +191,7 @@ export { newShardRows } from "./new-shard.ts";
 export { NodeSessions, SESSION_ERROR, SESSION_LIMITS, type SessionLimits } from "./node-sessions.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
 export { PageGarbage } from "./page-garbage.ts";
-export { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
+export { fillPageName, PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
 export { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
 export type { ReadyKeyTracker } from "./ready-keys.ts";
 export { decodeReply, encodeReply } from "./reply.ts";

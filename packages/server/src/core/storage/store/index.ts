@@ -48,6 +48,7 @@ export {
   decodeRawRow,
   listedHashOf,
   nameOfRaw,
+  rawKeyOf,
   rawSlotStart,
 } from "./raw-row.ts";
 export { newRow } from "./row.ts";

@@ -237,7 +237,7 @@ export class MemoryKeyspace implements Keyspace {
   }
 
   clear(number?: number): void {
-    this.observer?.cleared();
+    this.observer?.cleared(number);
     this.#beginWrite();
     for (const database of this.databases.all) {
       if (number !== undefined && database.number !== number) continue;

@@ -25,13 +25,16 @@ export const checksumOfRaw = ({ value }: RawRow): number =>
 /** Returns the lower bound of the `RawRow.key`s of a slot's keys, as latin1. */
 export const rawSlotStart = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff);
 
+/** Returns the `RawRow.key` of a Redis key. */
+export const rawKeyOf = (slot: Slot, key: Uint8Array): Uint8Array =>
+  concatBytes([latin1Bytes(rawSlotStart(slot) + String.fromCharCode(RowClass.primary)), key]);
+
 /** For a row of the field expiry index, returns its time and the `RawRow.key` of the hash that it lists. */
 export function listedHashOf(raw: RawRow): { readonly expiresAtMs: number; readonly key: Uint8Array } | undefined {
   if (classOfRaw(raw) !== RowClass.fieldExpiry) return undefined;
   const listed = readExpiry(concatBytes([prefixStart(0), raw.key]));
   if (listed === undefined) return undefined;
-  const key = latin1Bytes(rawSlotStart(listed.slot) + String.fromCharCode(RowClass.primary) + listed.key);
-  return { expiresAtMs: listed.expiresAtMs, key };
+  return { expiresAtMs: listed.expiresAtMs, key: rawKeyOf(listed.slot, latin1Bytes(listed.key)) };
 }
 
 /** `key` is the Redis key of a primary row or of a row of an expiry index. Only keys and pages have `row`. */

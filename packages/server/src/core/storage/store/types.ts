@@ -148,7 +148,10 @@ export interface KeyspaceOwner {
 export interface RowObserver {
   /** `name` is valid only during the call. */
   changed(slot: Slot, name: Uint8Array, isPage: boolean): void;
-  cleared(): void;
+  /** Without a number, all databases are cleared. */
+  cleared(database: number | undefined): void;
+  /** The keyspace's owner calls this after a SWAPDB, with the clients' numbers. */
+  swapped?(one: number, other: number): void;
 }
 
 /** One of the numbered Redis databases of a keyspace. */
@@ -300,7 +303,7 @@ export interface Keyspace {
   /** The index last passed to `setAppliedIndex`. At first it is the index in the engine or in the snapshot, or 0. */
   readonly appliedIndex: Index;
   setOwner(owner: KeyspaceOwner): void;
-  /** Set while slots move to another shard, so that keys which change during the move are copied again. */
+  /** Set while slots move to another shard, and in the mirror of a standby, so that changed keys are copied again. */
   observer?: RowObserver | undefined;
 }
 

@@ -18,13 +18,14 @@ export function clearDatabase(
 }
 
 export function swapDatabases(
-  { databases, context, ownership }: CommandState,
+  { keyspace, databases, context, ownership }: CommandState,
   one: number,
   other: number,
   lsn: number,
 ): void {
   ownership.cancelImport();
   databases.swap(one, other, lsn, context.level);
+  keyspace.observer?.swapped?.(one, other);
   context.readyKeys?.allWritten();
 }
 

@@ -24,6 +24,8 @@ export interface Decisions {
   /** The number of the last recovery from a lost quorum whose repair is complete. */
   readonly recoveries: number;
   readonly lastCommit: BatchId;
+  /** The highest id of a shard that has taken part in a committed batch, or 0. */
+  readonly highestParticipant: number;
   /** The last committed batch in which the shard took part. */
   lastCommitOf(group: GroupId): BatchId;
   /**
@@ -68,6 +70,10 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
 
   get lastCommit(): BatchId {
     return this.#last;
+  }
+
+  get highestParticipant(): number {
+    return Math.max(0, ...this.#lastCommits.keys());
   }
 
   lastCommitOf(group: GroupId): BatchId {

@@ -1,0 +1,113 @@
+import {
+  DATABASES,
+  databaseOf,
+  hashSlotOf,
+  isInRange,
+  SLOT_COUNT,
+  type Slot,
+  type SlotRange,
+  withDatabaseNumber,
+} from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "../execution/state-machine/index.ts";
+import type { ReplayedGroup } from "./replayed-group.ts";
+
+export const CLEARED = -1;
+export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
+
+/** What has changed in one slot of one database. */
+export interface SlotChanges {
+  /** The keys, as latin1. */
+  readonly keys: Set<string>;
+  /** The page numbers of each value id. */
+  readonly pages: Map<number, Set<number>>;
+}
+
+/**
+ * Collects the changes of one round, by slot and by the clients' database numbers. Only the owner of a slot counts, so
+ * a move of slots changes nothing.
+ */
+export class MirrorChanges {
+  /** The slots include their database. */
+  readonly slots: Map<Slot, SlotChanges> = new Map();
+  /**
+   * For each database that was flushed or swapped, and each slot, the database that had its rows when the round began,
+   * or CLEARED. On the cluster port, shards flush and swap by themselves, so the slots of a database can differ.
+   */
+  readonly origins: Map<number, Int8Array> = new Map();
+  keyCount = 0;
+  pageCount = 0;
+  readonly #env: Pick<Env, "latin1">;
+
+  constructor(env: Pick<Env, "latin1">) {
+    this.#env = env;
+  }
+
+  observe(shard: ReplayedGroup): void {
+    const source = shard.machine.slotSource;
+    let numbers = source.databaseNumbers;
+    shard.keyspace.observer = {
+      changed: (slot, name, isPage) => {
+        if (!source.ownership.owns(slot) || (isPage && name.length !== PAGE_NAME_BYTES)) return;
+        this.change(withDatabaseNumber(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot)), name, isPage);
+      },
+      cleared: (physical) => {
+        for (const database of physical === undefined ? ALL_DATABASES : [numbers.indexOf(physical)])
+          this.clear(database, shard.slots);
+      },
+      swapped: (one, other) => {
+        numbers = source.databaseNumbers;
+        this.swap(one, other, shard.slots);
+      },
+    };
+  }
+
+  change(slot: Slot, name: Uint8Array, isPage: boolean): void {
+    const changes = this.slots.get(slot) ?? { keys: new Set<string>(), pages: new Map<number, Set<number>>() };
+    this.slots.set(slot, changes);
+    if (isPage) {
+      const valueId = valueIdOfPage(name);
+      const pages = changes.pages.get(valueId) ?? new Set<number>();
+      const { size } = pages;
+      changes.pages.set(valueId, pages.add(pageNumberOf(name)));
+      this.pageCount += pages.size - size;
+    } else {
+      const { size } = changes.keys;
+      this.keyCount += changes.keys.add(this.#env.latin1(name)).size - size;
+    }
+  }
+
+  clear(database: number, ranges: readonly SlotRange[]): void {
+    for (const { from, to } of ranges) this.#originsOf(database).fill(CLEARED, from, to + 1);
+    this.#take(database, ranges);
+  }
+
+  swap(one: number, other: number, ranges: readonly SlotRange[]): void {
+    const [first, second] = [this.#originsOf(one), this.#originsOf(other)];
+    for (const { from, to } of ranges) {
+      const kept = first.slice(from, to + 1);
+      first.set(second.subarray(from, to + 1), from);
+      second.set(kept, from);
+    }
+    const [ofOne, ofOther] = [this.#take(one, ranges), this.#take(other, ranges)];
+    for (const [slot, changes] of ofOne) this.slots.set(withDatabaseNumber(other, slot), changes);
+    for (const [slot, changes] of ofOther) this.slots.set(withDatabaseNumber(one, slot), changes);
+  }
+
+  /** Removes the changes of these slots, and returns them by hash slot. */
+  #take(database: number, ranges: readonly SlotRange[]): Map<Slot, SlotChanges> {
+    const taken = new Map<Slot, SlotChanges>();
+    for (const [slot, changes] of this.slots) {
+      if (databaseOf(slot) !== database || !ranges.some((range) => isInRange(range, slot))) continue;
+      taken.set(hashSlotOf(slot), changes);
+      this.slots.delete(slot);
+    }
+    return taken;
+  }
+
+  #originsOf(database: number): Int8Array {
+    const origins = this.origins.get(database) ?? new Int8Array(SLOT_COUNT).fill(database);
+    this.origins.set(database, origins);
+    return origins;
+  }
+}

@@ -1,0 +1,149 @@
+import {
+  databaseOf,
+  hashSlotOf,
+  latin1,
+  latin1Bytes,
+  type Slot,
+  type SlotRange,
+  withDatabaseNumber,
+} from "../base/index.ts";
+import { type KeyedRow, newRow, type Pins, type Row } from "../storage/store/index.ts";
+import { ALL_DATABASES, CLEARED, type MirrorChanges, type SlotChanges } from "./mirror-changes.ts";
+import type { MirrorView, Parts } from "./mirror-view.ts";
+import type { StoreTask } from "./store-task.ts";
+
+/** A part of the changed keys ends at one of these limits. */
+const PART_KEYS_MAX = 1_000;
+const PART_BYTES: number = 4 * 1024 * 1024;
+
+interface ChangedName {
+  readonly database: number;
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  /** The changed pages of the key's slot, or undefined if the slot's old pages are those of another database. */
+  readonly pages: SlotChanges["pages"] | undefined;
+}
+
+export interface ChangedRow extends ChangedName {
+  readonly row: Row | undefined;
+}
+
+/**
+ * The difference between two states of a mirror. A target applies `swaps`, `cleared` and `keys`, in this order. It is
+ * valid until the mirror advances.
+ */
+export class RoundChanges {
+  readonly swaps: readonly (readonly [number, number])[];
+  readonly cleared: readonly number[];
+  /** The previous state, with `swaps` and `cleared` applied. */
+  readonly before: MirrorView;
+  readonly after: MirrorView;
+  readonly #changes: MirrorChanges;
+  /** The origin of each database on the target, once it has applied `swaps` and `cleared`. */
+  readonly #origins: readonly number[];
+
+  constructor(changes: MirrorChanges, before: MirrorView, after: MirrorView) {
+    const common = ALL_DATABASES.map((database) => {
+      const origins = changes.origins.get(database);
+      if (origins === undefined) return database;
+      return origins.every((origin) => origin === origins[0]) ? origins[0] : undefined;
+    });
+    const maySwap = !common.includes(undefined);
+    this.#origins = common.map((origin, database) => (maySwap || origin === CLEARED ? (origin as number) : database));
+    this.#changes = changes;
+    this.swaps = swapsFor(this.#origins);
+    this.cleared = ALL_DATABASES.filter((database) => this.#origins[database] === CLEARED);
+    this.before = before.renumbered(this.#origins);
+    this.after = after;
+  }
+
+  get isEmpty(): boolean {
+    return this.#changes.keyCount === 0 && this.#changes.origins.size === 0;
+  }
+
+  /** Yields each changed key once, with its new row. */
+  *keys(): Parts<ChangedRow> {
+    const names: ChangedName[] = [];
+    for (const [place, { keys, pages }] of this.#changes.slots) {
+      const [database, slot] = [databaseOf(place), hashSlotOf(place)];
+      if (this.#isReplaced(database, slot)) continue;
+      for (const key of keys) names.push({ database, slot, key: latin1Bytes(key), pages });
+    }
+    while (names.length > 0) yield this.#takeRows(names);
+    for (const database of this.#changes.origins.keys()) {
+      for (const range of this.replacedIn(database)) {
+        for (const part of this.before.keys(database, range)) yield this.#deleted(database, part);
+        for (const part of this.after.keys(database, range)) yield asChanged(database, part);
+      }
+    }
+  }
+
+  /** The slots whose flush or swap the target cannot repeat, because it has not affected the whole database. */
+  replacedIn(database: number): SlotRange[] {
+    const ranges: { from: number; to: number }[] = [];
+    for (const slot of this.#changes.origins.get(database)?.keys() ?? []) {
+      if (!this.#isReplaced(database, slot)) continue;
+      const last = ranges.at(-1);
+      if (last?.to === slot - 1) last.to = slot;
+      else ranges.push({ from: slot, to: slot });
+    }
+    return ranges;
+  }
+
+  #isReplaced(database: number, slot: number): boolean {
+    return (this.#changes.origins.get(database)?.[slot] ?? database) !== this.#origins[database];
+  }
+
+  *#deleted(database: number, oldKeys: StoreTask<readonly KeyedRow[]>): StoreTask<ChangedRow[]> {
+    const names = yield* asChanged(database, oldKeys);
+    const deleted: ChangedRow[] = [];
+    while (names.length > 0) deleted.push(...(yield* this.#takeRows(names)).filter(({ row }) => row === undefined));
+    return deleted;
+  }
+
+  /** Removes the last names, and returns their rows. It reads the live keyspaces, which have most of them in memory. */
+  *#takeRows(names: ChangedName[]): StoreTask<ChangedRow[]> {
+    const part = names.slice(-PART_KEYS_MAX).map((name) => {
+      const { shard, numbers } = this.after.ownerOf(name.slot);
+      return { name, shard, slot: withDatabaseNumber(numbers[name.database] as number, name.slot) };
+    });
+    const missing = part.filter(({ name, shard, slot }) => shard.keyspace.get(slot, name.key, false) === undefined);
+    const [pins, budget] = [[] as Pins[], { bytesLeft: PART_BYTES }];
+    for (const shard of new Set(missing.reverse().map((one) => one.shard))) {
+      const rows = missing.flatMap((one) => (one.shard === shard ? { slot: one.slot, key: latin1(one.name.key) } : []));
+      if (budget.bytesLeft > 0) pins.push(yield* shard.fetch(rows, budget));
+    }
+    const taken: ChangedRow[] = [];
+    let bytes = 0;
+    for (const { name, shard, slot } of part.reverse()) {
+      const cached = shard.keyspace.get(slot, name.key, false);
+      const row = cached === undefined ? yield* this.after.row(name.database, name.slot, name.key) : copyOf(cached);
+      taken.push({ ...name, row });
+      bytes += row?.payload.length ?? 0;
+      if (bytes >= PART_BYTES) break;
+    }
+    for (const one of pins) one.release();
+    names.length -= taken.length;
+    return taken;
+  }
+}
+
+const copyOf = (row: Row | null): Row | undefined =>
+  row === null ? undefined : newRow(row.kind, row.expiresAtMs, row.version, new Uint8Array(row.payload));
+
+function* asChanged(database: number, keys: StoreTask<readonly KeyedRow[]>): StoreTask<ChangedRow[]> {
+  return (yield* keys).map((keyed) => ({ ...keyed, database, pages: undefined }));
+}
+
+/** Returns swaps that give each database the rows of its origin. */
+function swapsFor(origins: readonly number[]): [number, number][] {
+  const contents = [...ALL_DATABASES];
+  const swaps: [number, number][] = [];
+  for (const [database, origin] of origins.entries()) {
+    const holder = contents.indexOf(origin);
+    if (origin === CLEARED || holder === database) continue;
+    [contents[database], contents[holder]] = [origin, contents[database] as number];
+    swaps.push([database, holder]);
+  }
+  return swaps;
+}

@@ -1,0 +1,108 @@
+/* Offers a mirror's views and rounds to code that works with promises. */
+
+import type { MirrorView, RoundChanges } from "../../core/archive/index.ts";
+import { bytesEqual, DATABASES, databasesIn, latin1Bytes, NO_DATABASES, SLOT_COUNT } from "../../core/base/index.ts";
+import type { KeyedRow } from "../../core/storage/store/index.ts";
+import { covering, type ExportSource, PageLoader, readRows, type StoredKey } from "../data/index.ts";
+import { pageName } from "../data/page-name.ts";
+import { describeExtras, extrasOf, runTask } from "../scratch/index.ts";
+import type { MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
+
+const ALL_SLOTS = { from: 0, to: SLOT_COUNT - 1 };
+const NO_PAGES: ReadonlySet<number> = new Set();
+
+const storedKeyOf = ({ slot, key, row: { kind, expiresAtMs, payload } }: KeyedRow): StoredKey => ({
+  slot,
+  key,
+  kind,
+  expiresAtMs,
+  payload,
+});
+
+function readersOf(view: MirrorView): Pick<MirrorState, "row" | "pages"> {
+  const loaders: PageLoader[] = [];
+  return {
+    async row({ database, slot, key }) {
+      const row = await runTask(view.row(database, slot, key));
+      return row && storedKeyOf({ slot, key, row });
+    },
+    pages(database) {
+      loaders[database] ??= new PageLoader(async (refs) => {
+        const names = refs.map(({ slot, valueId, page }) => ({ slot, name: latin1Bytes(pageName(valueId, page)) }));
+        return (await runTask(view.pages(database, names))).map((page) => page ?? undefined);
+      });
+      return loaders[database];
+    },
+  };
+}
+
+/** The mirror must not have advanced since it has pinned the view. */
+export function stateOf(view: MirrorView): MirrorState {
+  const { shards } = view;
+  const { scripts, functions } = extrasOf(shards, undefined);
+  const suspended = shards.reduce((set, { machine }) => set | machine.keyspace.suspended, NO_DATABASES);
+  return {
+    ...readersOf(view),
+    // A shard orders its scripts by their last use.
+    scripts: scripts.toSorted((one, other) => Buffer.compare(one, other)),
+    functions,
+    expirySuspended: databasesIn(suspended),
+  };
+}
+
+const differ = (one: readonly Uint8Array[], other: readonly Uint8Array[]): boolean =>
+  one.length !== other.length || one.some((text, at) => !bytesEqual(text, other[at] as Uint8Array));
+
+export function roundOf(changes: RoundChanges, previous: MirrorState, position: MirrorPosition): MirrorRound {
+  const after = stateOf(changes.after);
+  const hasNewScripts = differ(previous.scripts, after.scripts);
+  const hasNewFunctions = differ(previous.functions, after.functions);
+  return {
+    position,
+    hasChanges: !changes.isEmpty || hasNewScripts || hasNewFunctions,
+    swaps: changes.swaps,
+    cleared: changes.cleared,
+    before: { ...previous, ...readersOf(changes.before) },
+    after,
+    hasNewScripts,
+    hasNewFunctions,
+    async *keys() {
+      for (const part of changes.keys()) {
+        yield (await runTask(part)).map(({ database, slot, key, row, pages }) => ({
+          database,
+          slot,
+          key,
+          row: row && storedKeyOf({ slot, key, row }),
+          changedPages: pages && ((valueId: number) => pages.get(valueId) ?? NO_PAGES),
+        }));
+      }
+    },
+  };
+}
+
+export function sourceOf(
+  view: MirrorView,
+  state: MirrorState,
+  timeMs: number,
+  checkInterrupt: () => void,
+): ExportSource {
+  const { scripts, functions, expirySuspended } = state;
+  const extras = { scripts, functions, expirySuspended, users: [], snapshotAtMs: timeMs };
+  const databases = Array.from({ length: DATABASES }, (_, database) => database);
+  return {
+    total: view.shards.reduce((sum, { machine }) => sum + machine.keyspace.keys, 0) || undefined,
+    isSnapshot: true,
+    extras,
+    note: `the state at ${new Date(timeMs).toISOString()}\n${describeExtras(extras)}`,
+    async read(sink) {
+      for (const database of databases) {
+        for (const part of view.keys(database, ALL_SLOTS)) {
+          const rows = (await runTask(part, checkInterrupt)).map(storedKeyOf);
+          await readRows({ database, timeMs: 0, rows, pages: state.pages(database) }, sink);
+        }
+      }
+      return databases.flatMap((database) => covering(database, [ALL_SLOTS]));
+    },
+    close: () => Promise.resolve(),
+  };
+}

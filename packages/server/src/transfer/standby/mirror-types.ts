@@ -1,0 +1,82 @@
+import type { ClusterIdentity, MirrorPoint, RoundLimits } from "../../core/archive/index.ts";
+import type { Slot } from "../../core/base/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import type { ExportSource, PageLoader, StoredKey } from "../data/index.ts";
+
+/** A state of the source that has only whole transactions. It is plain JSON, for the checkpoint. */
+export interface MirrorPosition extends MirrorPoint {
+  readonly timeline: number;
+  /** The last segment that has been read. Its random id tells this archive from any other. */
+  readonly segment: { readonly number: number; readonly id: string };
+  readonly cluster: ClusterIdentity;
+  /** The ids of the bases from which the state's values have come, as long as the archive has them. */
+  readonly bases: readonly string[];
+  /** Why the values may be those of a wrong replica, as a clause that follows "because". Only a new load removes it. */
+  readonly doubt?: string | undefined;
+}
+
+export interface MirrorKey {
+  /** The number that clients use. */
+  readonly database: number;
+  /** The plain hash slot. */
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+}
+
+/** All shards at one position. It includes expired keys and fields until the source has deleted them. */
+export interface MirrorState {
+  /** Costs one read of the engine. */
+  row(key: MirrorKey): Promise<StoredKey | undefined>;
+  pages(database: number): PageLoader;
+  readonly scripts: readonly Uint8Array[];
+  readonly functions: readonly Uint8Array[];
+  /** The databases in which the source itself has suspended expiry. */
+  readonly expirySuspended: readonly number[];
+}
+
+export interface ChangedKey extends MirrorKey {
+  /** The key's row after the round, or undefined if it does not exist. It may equal the old row. */
+  readonly row: StoredKey | undefined;
+  /**
+   * Returns the pages of a value in the key's slot that the round has written or deleted. All other pages are the same
+   * in both states, but may have left the value's tree. Without this function, the key must be sent whole.
+   */
+  readonly changedPages: ((valueId: number) => ReadonlySet<number>) | undefined;
+}
+
+/** The net changes between two positions. A target applies `swaps`, `cleared` and `keys`, in this order. */
+export interface MirrorRound {
+  readonly position: MirrorPosition;
+  /** False if only the position has changed. */
+  readonly hasChanges: boolean;
+  readonly swaps: readonly (readonly [number, number])[];
+  readonly cleared: readonly number[];
+  /**
+   * Yields each changed key once, in parts of bounded size, and may be called again. After a flush or swap of only some
+   * shards, it yields all their keys, whatever the round's limits.
+   */
+  keys(): AsyncIterable<readonly ChangedKey[]>;
+  /** The previous state, with `swaps` and `cleared` applied. */
+  readonly before: MirrorState;
+  readonly after: MirrorState;
+  readonly hasNewScripts: boolean;
+  readonly hasNewFunctions: boolean;
+}
+
+/** One call may run at a time. A round, a state and a source are valid until the next call of `next`. */
+export interface ArchiveMirror {
+  readonly position: MirrorPosition;
+  readonly state: MirrorState;
+  /** The map of the last segment that has been read, with the settings and any users. */
+  readonly map: ClusterMap;
+  /** All keys at `position`, also expired ones, with the scripts and functions. Closing it has no effect. */
+  source(): ExportSource;
+  /**
+   * Returns undefined if the archive has nothing more at present. After an error of the object store, the call may be
+   * repeated. `SHERD_NOT_RESTORABLE` means that the archive does not continue from `position`, which is still valid.
+   */
+  next(limits?: RoundLimits): Promise<MirrorRound | undefined>;
+  /** Returns one round that ends at a later position, which another mirror of this archive has had. */
+  roundTo(position: MirrorPosition): Promise<MirrorRound>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,159 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { crc32 } from "node:zlib";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { writeRun } from "../../core/archive/index.ts";
+import { RecordedCluster } from "../../core/archive/testing/recorded-cluster.ts";
+import { ByteWriter, groupId, index, LEVEL_NEWEST, latin1, SLOT_COUNT, slot } from "../../core/base/index.ts";
+import { EntryEncoder, FINISH, Opcode } from "../../core/execution/state-machine/index.ts";
+import { EntryKind } from "../../core/raft/index.ts";
+import { parse } from "../../core/replication/coordinator/testing/cluster.ts";
+import { encodeFrame, encodeObject, SIGNATURE } from "../archive/frames.ts";
+import { newBaseId, Timeline } from "../archive/timeline.ts";
+import { mustCover } from "../data/index.ts";
+import { openObjectStore } from "../objects/index.ts";
+import { openMirror } from "./mirror.ts";
+import type { MirrorPosition, MirrorRound } from "./mirror-types.ts";
+
+/** Archives a cluster whose first segment has `a = 0`. Each call of `store` writes a further segment. */
+async function archived() {
+  const path = mkdtempSync(join(tmpdir(), "sherd-mirror-test-"));
+  const [cluster, objects] = [new RecordedCluster(), await openObjectStore(path)];
+  const [timeline, id] = [new Timeline(objects, 1), newBaseId(1)];
+  const put = async (name: string, value: object, ...more: Uint8Array[]) =>
+    objects.put(name, await encodeObject(value, ...more));
+  // The test cluster's map cannot be encoded.
+  vi.spyOn(Timeline.prototype, "mapOf").mockImplementation(() => cluster.map);
+  const now = performance.now.bind(performance);
+  let [number, skippedMs] = [0, 0];
+  vi.spyOn(performance, "now").mockImplementation(() => now() + skippedMs);
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    rmSync(path, { recursive: true });
+  });
+  const store = async () => {
+    const [runs, confirmedMs] = [new ByteWriter(), cluster.clock.nowMs];
+    for (const run of cluster.runs.splice(0)) writeRun(runs, run);
+    const positions = cluster.base.map(({ group }) => ({ group, timeMs: 0, confirmedMs }));
+    const state = { history: { cluster: "one" }, positions, lastGroup: 4, restorableToMs: confirmedMs };
+    number += 1;
+    await put(
+      timeline.segmentName(number),
+      { number, id: `${number}`, previousId: `${number - 1}`, state },
+      runs.view(),
+    );
+  };
+  const groups = [];
+  for (const { chunks, ...rows } of cluster.base) {
+    const frames = await Promise.all(chunks.map(encodeFrame));
+    await objects.put(timeline.rowsName(id, rows.group), Buffer.concat([SIGNATURE, ...frames]));
+    groups.push({ ...rows, bytes: Buffer.concat(chunks).length, checksum: crc32(Buffer.concat(chunks)) });
+  }
+  const fromMs = cluster.clock.nowMs;
+  await put(timeline.manifestName(id), { id, groups, fromMs, firstSegment: 1, previousId: "0", lastSegment: 1 });
+  cluster.direct(`set a 0 pxat ${fromMs + 1}`);
+  await store();
+  const open = async (at?: MirrorPosition) => {
+    const mirror = await openMirror(objects, { at, isInterrupted: () => false });
+    onTestFinished(() => mirror.close());
+    return mirror;
+  };
+  const wait = () => void (skippedMs += 5_000);
+  return { cluster, objects, timeline, baseId: id, put, store, open, wait, mirror: await open() };
+}
+
+async function changesOf(round: MirrorRound | undefined): Promise<string> {
+  const changes: string[] = [];
+  for await (const part of round!.keys()) {
+    for (const change of part) {
+      const values = [await round!.before.row(change), change.row].map((row) => (row ? latin1(row.payload) : "-"));
+      changes.push(`${latin1(change.key)}:${values.join(">")}`);
+    }
+  }
+  return changes.sort().join(" ");
+}
+
+test("the initial load has expired keys, and an idle archive advances only the time", async () => {
+  const { mirror, timeline, put, wait } = await archived();
+  const keys: string[] = [];
+  const add = async (records: readonly { key: Uint8Array }[]) =>
+    void keys.push(...records.map(({ key }) => latin1(key)));
+  mustCover(await mirror.source().read({ take: add, leaveOut: () => expect.unreachable() }));
+  expect(keys).toEqual(["a"]);
+  expect(await mirror.next()).toBeUndefined();
+  await put(timeline.headName(2e6), { number: 1, id: "1", restorableToMs: 2e6 });
+  wait();
+  expect(await mirror.next()).toMatchObject({ hasChanges: false, position: { timeMs: 2e6 } });
+});
+
+test("a batch and the time wait for the last finish, and a rebuilt mirror repeats the round", async () => {
+  const { cluster, mirror, store, open } = await archived();
+  cluster.submit(parse(["mset", "a", "1", "b", "1"])!, () => undefined);
+  cluster.runUntilIdle(FINISH);
+  const committedMs = cluster.clock.nowMs;
+  cluster.deliver();
+  await store();
+  expect(await changesOf(await mirror.next())).toBe("");
+  const checkpoint = mirror.position;
+  expect(checkpoint.timeMs).toBeLessThan(committedMs);
+  cluster.runUntilIdle();
+  cluster.direct("set c 1");
+  await store();
+  expect(await changesOf(await mirror.next({ keysMax: 1, logBytesMax: 1e6 }))).toBe("a:0>1 b:->1");
+  const rebuilt = await open(JSON.parse(JSON.stringify(checkpoint)) as MirrorPosition);
+  expect(rebuilt.position).toEqual(checkpoint);
+  expect(await changesOf(await rebuilt.roundTo(mirror.position))).toBe("a:0>1 b:->1");
+  expect(rebuilt.position).toEqual(mirror.position);
+  expect(await changesOf(await rebuilt.next())).toBe("c:->1");
+  await expect(open({ ...checkpoint, segment: { number: 2, id: "other" } })).rejects.toThrow("another archive");
+});
+
+test("a move of slots changes no key, and a failed read can be repeated", async () => {
+  const { cluster, mirror, store, objects } = await archived();
+  cluster.direct("set b 1");
+  cluster.reshard([{ from: 0, to: SLOT_COUNT - 1, group: groupId(2) }]);
+  cluster.finishMoves();
+  await store();
+  vi.spyOn(objects, "get").mockRejectedValueOnce(new Error("outage"));
+  await expect(mirror.next()).rejects.toThrow("outage");
+  expect(await changesOf(await mirror.next())).toBe("b:->1");
+});
+
+test("a timeline is delivered to its end, with the doubt about its base", async () => {
+  const { cluster, mirror, store, objects, timeline, baseId, put, wait } = await archived();
+  cluster.direct("set b 1");
+  await store();
+  await put(new Timeline(objects, 2).segmentName(1), {});
+  await put(timeline.doubtsName(baseId), [{ group: 1, reason: "it differed" }]);
+  wait();
+  expect(await changesOf(await mirror.next())).toBe("b:->1");
+  expect(mirror.position.doubt).toBe("it differed");
+  await expect(mirror.next()).rejects.toThrow(/timeline 1 of the archive has ended.*--start-over/s);
+});
+
+test("a lost segment is told from one that retention has removed", async () => {
+  const { mirror, timeline, put, wait } = await archived();
+  await put(timeline.headName(2e6), { number: 3, id: "3", restorableToMs: 2e6 });
+  wait();
+  await expect(mirror.next()).rejects.toThrow("000000000002.segment is missing");
+  await put(timeline.startName, { number: 3 });
+  await expect(mirror.next()).rejects.toThrow("retention has removed segment 2");
+});
+
+test("a newer format level asks for a newer follower", async () => {
+  const { cluster, mirror, store } = await archived();
+  const [encoder, { group, machine }] = [new EntryEncoder(), cluster.shards[0]!];
+  encoder.add(Opcode.level, slot(0), undefined, [Uint8Array.of(LEVEL_NEWEST + 1, 0)]);
+  const { applied } = machine;
+  const entry = {
+    index: index(applied.index + 1),
+    term: applied.term,
+    kind: EntryKind.normal,
+    data: encoder.finish(0),
+  };
+  cluster.clock.nowMs += 1;
+  cluster.runs.push({ group, entries: [entry], timesMs: [cluster.clock.nowMs] });
+  await store();
+  await expect(mirror.next()).rejects.toThrow(/does not know.*Upgrade the follower/s);
+});

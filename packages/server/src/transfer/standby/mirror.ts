@@ -1,0 +1,184 @@
+/* Feeds the segments of an archive to a `Mirror` in a scratch store. */
+
+import { setImmediate } from "node:timers/promises";
+import { Mirror, type MirrorGoal, type RoundLimits, readRuns, type SegmentHeader } from "../../core/archive/index.ts";
+import { SherdError } from "../../core/base/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import type { Store } from "../../core/storage/store/index.ts";
+import { rowsOf } from "../archive/catalog.ts";
+import type { ObjectStore } from "../objects/index.ts";
+import { type ReplayOptions, ReplayRunner } from "../restore/replay-runner.ts";
+import { newestStart, noBaseYet, startBefore } from "./mirror-start.ts";
+import { roundOf, sourceOf, stateOf } from "./mirror-state.ts";
+import { cannotContinue, TimelineTail } from "./mirror-tail.ts";
+import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
+
+const ROUND_LIMITS: RoundLimits = { keysMax: 5_000, logBytesMax: 4 * 1024 * 1024 };
+/** A round also ends after this many segments, so that the position advances while a quiet log is caught up. */
+const ROUND_SEGMENTS_MAX = 256;
+
+type MirrorOptions = ReplayOptions & { readonly at?: MirrorPosition | undefined };
+
+/** Builds a mirror at the position `at`, or at the newest restorable time. The caller must close it. */
+export async function openMirror(objects: ObjectStore, options: MirrorOptions): Promise<ArchiveMirror> {
+  const runner = new ReplayRunner(options);
+  try {
+    return await roundsOf(await build(objects, runner, options), runner, options.at);
+  } catch (error) {
+    await runner.close();
+    return rethrow(error);
+  }
+}
+
+/** The usual advice for an unknown format is meant for a node. */
+function rethrow(error: unknown): never {
+  if (!(error instanceof SherdError && ["SHERD_ENTRY_UNREADABLE", "SHERD_DATA_FORMAT"].includes(error.code)))
+    throw error;
+  const advice = "Upgrade the follower to the source's release. It then continues from the target's checkpoint.";
+  throw new SherdError(error.code, error.detail, { advice, cause: error });
+}
+
+async function build(
+  objects: ObjectStore,
+  runner: ReplayRunner,
+  { at, startProgress }: MirrorOptions,
+): Promise<Feeder> {
+  const { timeline, bases, last } = await (at === undefined ? newestStart(objects) : startBefore(objects, at));
+  const [base] = bases;
+  const header = await timeline.header(base.lastSegment);
+  const { replay, scratch } = await runner.load(timeline.mapOf(header), rowsOf(timeline, base));
+  const [mirror, tail] = [new Mirror(replay, base.firstSegment), new TimelineTail(timeline, bases, last.number)];
+  tail.doubt = at?.doubt;
+  const feeder = new Feeder(mirror, tail, runner, scratch.store, header);
+  const progress = startProgress?.("replaying the log (segments)", (at?.segment ?? last).number - tail.last.number);
+  const goesOn = (): boolean => {
+    progress?.update(tail.last.number + 1 - base.firstSegment);
+    return true;
+  };
+  try {
+    if (at !== undefined) await feeder.reach(at, goesOn);
+    else {
+      const end = await feeder.feed({ toMs: last.state.restorableToMs }, goesOn);
+      if (end instanceof SherdError) throw end;
+      if (!mirror.isWhole || mirror.point.timeMs < base.fromMs) throw noBaseYet(objects);
+    }
+  } finally {
+    progress?.stop();
+  }
+  return feeder;
+}
+
+async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition | undefined): Promise<ArchiveMirror> {
+  const { mirror } = feeder;
+  let view = await runner.run(mirror.pin());
+  let [state, position] = [stateOf(view), feeder.positionAfter(at)];
+  const endRound = async (known: MirrorPosition): Promise<MirrorRound> => {
+    const changes = await runner.run(mirror.endRound());
+    const round = roundOf(changes, state, feeder.positionAfter(known));
+    [view, state, position] = [changes.after, round.after, round.position];
+    return round;
+  };
+  return {
+    get position() {
+      return position;
+    },
+    get state() {
+      return state;
+    },
+    get map() {
+      return feeder.map;
+    },
+    source: () => sourceOf(view, state, position.timeMs, runner.checkInterrupt),
+    async next(limits = ROUND_LIMITS) {
+      const hasRound = (): boolean => mirror.isWhole && (mirror.hasApplied || mirror.point.timeMs > position.timeMs);
+      const end = await feeder
+        .feed({ limits }, (segments) => segments < ROUND_SEGMENTS_MAX || !hasRound())
+        .catch(rethrow);
+      if (hasRound()) return endRound(position);
+      if (end instanceof SherdError) throw end;
+      return undefined;
+    },
+    async roundTo(goal) {
+      await feeder.reach(goal, () => true);
+      return endRound(goal);
+    },
+    close: () => runner.close(),
+  };
+}
+
+class Feeder {
+  readonly mirror: Mirror;
+  map: ClusterMap;
+  readonly #tail: TimelineTail;
+  readonly #runner: ReplayRunner;
+  readonly #store: Store;
+  #newest: SegmentHeader;
+
+  constructor(mirror: Mirror, tail: TimelineTail, runner: ReplayRunner, store: Store, header: SegmentHeader) {
+    this.mirror = mirror;
+    this.map = tail.timeline.mapOf(header);
+    this.#tail = tail;
+    this.#runner = runner;
+    this.#store = store;
+    this.#newest = header;
+  }
+
+  /** A rebuilt mirror reads only the segments that its LSNs need, so the known position may name a later one. */
+  positionAfter(known: MirrorPosition | undefined): MirrorPosition {
+    const { timeline, last, bases, doubt } = this.#tail;
+    const { history, directories } = this.#newest.state;
+    const { segment, cluster } =
+      known !== undefined && known.segment.number >= last.number
+        ? known
+        : { segment: last, cluster: { history, directories } };
+    return {
+      ...this.mirror.point,
+      timeline: timeline.number,
+      segment,
+      cluster,
+      bases: bases.map(({ id }) => id),
+      doubt,
+    };
+  }
+
+  async reach(position: MirrorPosition, goesOn: () => boolean): Promise<void> {
+    const end = await this.feed({ point: position }, goesOn);
+    if (end !== "reached") throw end === "paused" ? cannotContinue("the archive ends before its position") : end;
+    const { number } = position.segment;
+    if (number > this.#newest.number) this.#decode(await this.#tail.timeline.header(number));
+  }
+
+  /** Advances as far as the archive allows, while `goesOn` accepts the number of segments that it has read. */
+  async feed(goal: MirrorGoal, goesOn: (segments: number) => boolean): Promise<"reached" | "paused" | SherdError> {
+    const [mirror, tail] = [this.mirror, this.#tail];
+    for (let segments = 0; ; segments += 1) {
+      const number = await this.#advance(goal);
+      if (number === undefined) return "reached";
+      if (!goesOn(segments)) return "paused";
+      const segment = await tail.read(number);
+      if (segment === undefined || segment instanceof SherdError) {
+        if (tail.head?.id === tail.last.id) mirror.extend(tail.last.number, tail.head.restorableToMs);
+        if ((await this.#advance(goal)) === number) return segment ?? "paused";
+        continue;
+      }
+      const { header, runs } = segment;
+      mirror.add({ number, state: header.state, map: this.#decode(header), runs: [...readRuns(runs)] });
+    }
+  }
+
+  /** Returns the segment's map, and keeps it if it is the newest one. */
+  #decode(header: SegmentHeader): ClusterMap {
+    const map = header.map === this.#newest.map ? this.map : this.#tail.timeline.mapOf(header);
+    if (header.number > this.#newest.number) [this.#newest, this.map] = [header, map];
+    this.#tail.review(header.number, map);
+    return map;
+  }
+
+  async #advance(goal: MirrorGoal): Promise<number | undefined> {
+    // This lets the store evict and flush, and lets signals arrive.
+    this.#store.runIteration();
+    await setImmediate();
+    this.#runner.checkInterrupt();
+    return this.#runner.run(this.mirror.advance(goal));
+  }
+}
