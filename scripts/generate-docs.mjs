@@ -136,6 +136,7 @@ export function errorsPage(catalogue) {
     "| `CLUSTERDOWN` | No leader is available for the command, because an election is in progress or too many nodes are down. The command had no effect. | Retry. If the error lasts, run [`sherd status`](watch.md). |",
     "| `INDETERMINATE` | The write may or may not take effect. | Read the key to find out, or use a client with [exactly-once writes](../use/clients.md). |",
     "| `SESSIONFULL` | A client that uses `SHERD.ONCE` for exactly-once writes has too many unacknowledged replies. Either the write's sequence number is 1,024 or more above the argument `acknowledged-below`, or the stored replies take too many bytes. The message does not say which. The command had no effect. | Wait for the replies to earlier writes, then retry with the same number and a higher [`acknowledged-below`](../use/clients.md). |",
+    "| `READONLY` | The cluster is a standby, or has the setting `read-only`. The attempt had no effect. | Write to the active cluster. |",
     "| `MISCONF` | A disk is nearly full, so writes that add data are rejected. | Free disk space, or delete keys. |",
     "| `OOM` | The data exceeds [`max-data-size`](data-size.md), so writes that add data are rejected. | Delete keys, or raise the ceiling. |",
     "",

@@ -297,6 +297,7 @@ function levelComparisonsIn(file) {
 /** In these files, a retryable error is the result of a command that has run, and its session stores it. */
 const STORES_RETRYABLE_ERRORS = new Set([
   "core/execution/commands/families/keys/expiry-suspension.ts",
+  "core/execution/commands/families/server/standby.ts",
   "core/execution/cross-shard/batch.ts",
   "core/execution/state-machine/features/staging.ts",
 ]);

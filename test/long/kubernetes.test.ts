@@ -347,6 +347,19 @@ test("one alert fires for a pod that is down, for a pod that is no target, for s
       })),
     },
     {
+      // A standby suspends expiry all the time. Its follower stops at minute 70.
+      interval: "1m",
+      input_series: [
+        { series: `sherd_expiry_suspended_databases{${labels}}`, values: "16+0x80" },
+        { series: `sherd_standby_lag_seconds{${labels}}`, values: "2+0x69 2+60x10" },
+      ],
+      promql_expr_test: [70, 80].map((minute) => ({
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: `${minute}m`,
+        exp_samples: minute === 80 ? [{ labels: '{alertname="SherdStandbyBehind"}', value: 1 }] : [],
+      })),
+    },
+    {
       // The archiver stops at minute 20, all nodes are down from minute 41 to 46, and the archiver returns at minute 52.
       interval: "1m",
       input_series: [

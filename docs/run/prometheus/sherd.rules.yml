@@ -166,7 +166,7 @@ groups:
           summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
           description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
       - alert: SherdExpirySuspended
-        expr: max by (job) (sherd_expiry_suspended_databases) > 0
+        expr: max by (job) (sherd_expiry_suspended_databases) > 0 unless min by (job) (sherd_standby_lag_seconds)
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -193,6 +193,13 @@ groups:
         annotations:
           summary: The continuous backup of {{ $labels.job }} is more than 5 minutes behind
           description: Read the output of `sherd backup --follow`. It may have stopped, or may still be copying a base. If it was ended on purpose, send SHERD.ARCHIVE FORGET.
+      - alert: SherdStandbyBehind
+        expr: min by (job) (sherd_standby_lag_seconds) > 120
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The standby {{ $labels.job }} is more than 2 minutes behind its source
+          description: Read the output of `sherd restore --follow` and of the source's `sherd backup --follow`. One of them may have stopped, or the initial load may still be running.
       - alert: SherdReplicaMismatch
         expr: max by (job) (sherd_replica_mismatches) > 0
         for: 1m

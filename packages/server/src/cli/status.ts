@@ -125,6 +125,7 @@ export function formatStatus(status: ClusterStatus): string {
     ...(status.comparison === undefined ? [] : describeComparison(status.comparison)),
     ...describeDataSize(status),
     ...describeArchive(status),
+    ...describeReadOnly(status),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
@@ -193,6 +194,14 @@ function describeArchive({ restorableToMs }: ClusterStatus): string[] {
   const newest =
     restorableToMs === 0 ? "none yet; the archiver must complete a base" : new Date(restorableToMs).toISOString();
   return [`Newest restorable time of the continuous backup: ${newest}.`];
+}
+
+function describeReadOnly({ readOnly, standby }: ClusterStatus): string[] {
+  if (readOnly === undefined) return [];
+  if (standby === undefined) return ["The cluster is read-only. CONFIG SET read-only no allows writes."];
+  const lag = `${(standby.lagMs / 1_000).toFixed(1)} s`;
+  const state = standby.isLoading ? `incomplete, and its load began ${lag} ago` : `${lag} behind its source`;
+  return [`The cluster is a read-only standby. It is ${state}.`];
 }
 
 function describeCrossShard(summary: CrossShardSummary): string {

@@ -49,6 +49,10 @@ export interface ClusterStatus {
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs?: number | undefined;
+  /** Set if the setting `read-only` is on. */
+  readonly readOnly?: true | undefined;
+  /** Undefined unless the cluster is a standby. */
+  readonly standby?: NodeStatus["standby"] | undefined;
   /** Undefined until a node knows the size or a ceiling is set. */
   readonly dataSize?: NodeStatus["dataSize"] | undefined;
   /** The loss of a node, of a machine and, if there are zones, of a zone. */
@@ -223,6 +227,7 @@ export function summarize(
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
+    ...readOnlyStateOf(map, [...replies.values()]),
     network: summarizeNetwork(map, replies),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
@@ -247,6 +252,13 @@ function dataSizeOf(reports: readonly NodeReport[]): NodeStatus["dataSize"] {
     .toSorted((left, right) => Number(right.ready) - Number(left.ready))
     .flatMap(({ dataSize }) => dataSize ?? []);
   return sizes.find(({ isComplete }) => isComplete) ?? sizes.find(({ maxBytes }) => maxBytes > 0);
+}
+
+/** The follower reports to one node, which therefore has the lowest lag and the true one. */
+function readOnlyStateOf(map: ClusterMap, reports: readonly NodeReport[]): Pick<ClusterStatus, "readOnly" | "standby"> {
+  if (map.settings?.readOnly !== true) return {};
+  const [standby] = reports.flatMap((report) => report.standby ?? []).sort((left, right) => left.lagMs - right.lagMs);
+  return { readOnly: true, standby };
 }
 
 function newestRestorableTime(reports: readonly NodeReport[]): number | undefined {

@@ -250,11 +250,12 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     speculativeWorkLeft: () => context.speculativeWorkLeft?.() ?? Number.POSITIVE_INFINITY,
     requireDiskSpace: () => context.requireDiskSpace?.() !== false,
     isOverCeiling: context.isOverCeiling,
-    scripts: context.scripts,
-    slices: context.slices,
-    history: context.history,
-    suspension: context.suspension,
+    ...unobservedPartsOf(context),
   };
+}
+
+function unobservedPartsOf({ scripts, slices, history, suspension, fencing }: CommandContext) {
+  return { scripts, slices, history, suspension, fencing };
 }
 
 /** The message kinds, by the first byte of the message (docs/formats/messages.md). */

@@ -81,6 +81,17 @@ function backupTilesOf({ lastBackupAtMs, restorableToMs, nowMs }: ClusterView): 
   return lastBackupAtMs === undefined ? [archive] : [backup, archive];
 }
 
+function readOnlyTilesOf({ readOnly, standby }: ClusterView): Tile[] {
+  if (readOnly === undefined) return [];
+  if (standby === undefined) return [["Mode", "Read-only", "writes are refused"]];
+  const lag = duration(standby.lagMs);
+  return [
+    standby.isLoading
+      ? ["Read-only standby", "Loading", `for ${lag}`]
+      : ["Read-only standby", lag, "behind its source"],
+  ];
+}
+
 function dataTileOf({ dataSize }: ClusterView): Tile | undefined {
   if (dataSize === undefined) return undefined;
   const { bytes, isComplete, maxBytes, policy } = dataSize;
@@ -107,6 +118,7 @@ function Tiles({ cluster }: { readonly cluster: ClusterView }) {
       "in one copy",
     ],
     ["Clients", count(sum(Object.values(details).map(({ clients }) => clients))), "connected"],
+    ...readOnlyTilesOf(cluster),
     ...backupTilesOf(cluster),
     ["Replica check", ...lastCheckOf(cluster)],
   ] as const;

@@ -69,6 +69,7 @@ const replySchema = z.looseObject({
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
+  standby: z.object({ lagMs: integer, isLoading: z.boolean() }).optional(),
   dataSize: z
     .looseObject({ bytes: integer, isComplete: z.boolean(), maxBytes: integer, policy: z.string() })
     .optional(),

@@ -255,6 +255,9 @@ const FIRST_LEVELS = {
   reportsFullLinks: 6,
   /** Nodes send link reports, and one whose links to a quorum are unstable or slow gives up its leaderships. */
   reportsLinkHealth: 6,
+  // Level 6: standbys
+  /** The setting `read-only` exists, shards can be fenced, and the cluster map records the time of a standby. */
+  hasReadOnly: 6,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -14,6 +14,7 @@ import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 import type { LocalReadCompletion, ReadPart } from "../replication/routing/index.ts";
+import { type ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import type { ArchiveSource } from "./archive/source.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
@@ -146,6 +147,9 @@ export interface NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
+  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby">;
+  /** Takes the time up to which a standby has the writes of its source, or 0 during a load. */
+  reportStandbyTime(timeMs: number): void;
   /** Serves the archiver of a continuous backup. */
   readonly archive: ArchiveSource;
   /** Requests a check of the replicas, or acknowledges mismatches. Completes like `changeSettings`. */

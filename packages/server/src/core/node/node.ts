@@ -35,6 +35,7 @@ import type { Replica, Request } from "../replication/replica/index.ts";
 import type { LocalReadCompletion, ReadPart } from "../replication/routing/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
+import { CANNOT_BE_READ_ONLY, ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import { ArchiveSource } from "./archive/source.ts";
 import {
   CANNOT_COMPARE,
@@ -238,8 +239,27 @@ export class Node implements NodeApi {
     this.components.mapChanges.changeMembers(change, complete);
   }
 
-  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
-    const { map, mapChanges } = this.components;
+  get readOnly(): ReadOnlySwitch {
+    const isUpgraded = (): boolean => clusterRules(this.components).hasReadOnly;
+    return new ReadOnlySwitch({ ...this.components, isUpgraded, sendMapToPeers: () => this.#sendMapToPeers() }, this);
+  }
+
+  reportStandbyTime(timeMs: number): void {
+    this.components.standbyLag.report(timeMs);
+  }
+
+  #sendMapToPeers(): void {
+    const { map } = this.components;
+    for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
+  }
+
+  changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+    const { mapChanges } = this.components;
+    const { readOnly, ...withoutReadOnly } = given;
+    const { hasReadOnly } = clusterRules(this.components);
+    if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);
+    if (readOnly === false && hasReadOnly) return this.readOnly.allowWrites(withoutReadOnly, complete);
+    const settings = hasReadOnly ? given : withoutReadOnly;
     if ("tableCompression" in settings && !clusterRules(this.components).compressesTables)
       return complete(CANNOT_COMPRESS);
     if (settings.orderedPipelines === "slot" && !clusterRules(this.components).ordersPipelinesBySlot)
@@ -253,7 +273,7 @@ export class Node implements NodeApi {
     mapChanges.changeSettings(limitsDataSize ? settings : others, (reply) => {
       // Send the new map to all nodes before the client gets its reply. No message overtakes a map, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
-      if (reply === OK) for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
+      if (reply === OK) this.#sendMapToPeers();
       complete(reply);
     });
   }

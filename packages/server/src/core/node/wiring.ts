@@ -31,6 +31,7 @@ import type { Replica } from "../replication/replica/index.ts";
 import { FullLinks, Routing } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
+import { StandbyLag } from "./archive/standby-lag.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
 import { ClusterEviction } from "./cluster-eviction.ts";
@@ -106,6 +107,7 @@ export interface NodeComponents {
   readonly comparison: ReplicaComparison;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
+  readonly standbyLag: StandbyLag;
   readonly eviction: ClusterEviction;
   readonly numbers: UniqueNumbers;
   readonly host: ReplicaHost;
@@ -277,7 +279,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     mapChanges,
     membership: new MembershipController({ ...base, hints, upgrade, propose }),
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
-    archiveLeases: new ArchiveLeases({ ...base, mapChanges }),
+    ...wireBackups({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),
     peerClients: new PeerClients({ ...base, upgrade }),
     queries: new PeerQueries({ ...base, upgrade }),
@@ -300,4 +302,8 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };
+}
+
+function wireBackups(deps: ConstructorParameters<typeof ArchiveLeases>[0]) {
+  return { archiveLeases: new ArchiveLeases(deps), standbyLag: new StandbyLag(deps) };
 }

@@ -22,6 +22,7 @@ import {
   USE_HANDLER,
   withAclRules,
 } from "../../core/service/dispatch/index.ts";
+import { checkReadOnly, isReadOnlyFor } from "../../core/service/keyspace/index.ts";
 import type { Work } from "./call.ts";
 
 /** A command, as a gRPC call requests it. */
@@ -55,7 +56,8 @@ export class CommandWork {
    */
   of(command: Command, client: string, user: () => User | undefined): Work | Reply {
     const { spec, args, check } = command;
-    const error = check?.(args) ?? this.#sizeRefusalOf(spec, args);
+    const error =
+      check?.(args) ?? this.#sizeRefusalOf(spec, args) ?? checkReadOnly(GRPC_CLIENT, this.#node, spec, args);
     if (error !== undefined) return error;
     if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
     const dispatcher = this.#dispatcher;
@@ -84,7 +86,8 @@ export class CommandWork {
     const isCoordinated = route instanceof CoordinatorRoute;
     const slot = isCoordinated ? route.slot : route;
     const scriptId = scriptIdOf(spec, args);
-    const isWrite = spec.flags.includes("write");
+    const isReadOnly = isReadOnlyFor(GRPC_CLIENT, this.#node);
+    const isWrite = spec.flags.includes("write") && !isReadOnly;
     let sessionHeader: SessionHeader | undefined;
     if (isWrite && sessionHeaderFor !== undefined) {
       const shard = this.#node.shardOf(slot);
@@ -95,7 +98,7 @@ export class CommandWork {
       sessionHeader = found;
     }
     const run: Work["run"] = (complete) => {
-      const sent = withAclRules(user(), spec, args) ?? { spec, args };
+      const sent = withAclRules(user(), spec, args, isReadOnly) ?? { spec, args };
       const request: RoutedRequest = {
         ...sent,
         slot,

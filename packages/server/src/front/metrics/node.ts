@@ -77,6 +77,14 @@ export const NODE: readonly MetricDefinition[] = [
     collect: ({ node }) => (node.restorableToMs === undefined ? [] : one(node.restorableToMs / 1_000)),
   },
   {
+    name: "sherd_standby_lag_seconds",
+    type: "gauge",
+    heading: "Node",
+    help: "Age of a standby's data, or the time since its load began. Take the minimum over the nodes. Other clusters have no sample.",
+    labels: [],
+    collect: ({ node }) => (node.standby === undefined ? [] : one(node.standby.lagMs / 1_000)),
+  },
+  {
     name: "sherd_replica_check_age_seconds",
     type: "gauge",
     heading: "Node",

@@ -57,6 +57,7 @@ export {
 } from "./families/scripting/libraries.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
+export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";
 export { dependsOnTime, entriesReady, servesAllWaiters } from "./families/streams/blocking.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
@@ -114,6 +115,7 @@ export {
   isCrossSlotError,
   NOT_AN_INTEGER,
   quoted,
+  READ_ONLY,
   SYNTAX_ERROR,
   TOO_MUCH_WORK,
   unknownCommand,
@@ -163,12 +165,14 @@ export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from 
 export { runHandler } from "./machinery/runtime/abort.ts";
 export * from "./machinery/runtime/exceptions.ts";
 export { Overlay } from "./machinery/runtime/overlay.ts";
+export type { Fencing, WriteFence } from "./machinery/runtime/row-access.ts";
 export { defineInternalCommand, type FixedLevel } from "./machinery/spec/define.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./machinery/spec/describe.ts";
 export { FAMILIES, type Family } from "./machinery/spec/families.ts";
 export { existsAt, fitsLevel, isWellFormedUpTo, levelOf } from "./machinery/spec/level.ts";
 export {
   isLoggedRead,
+  LOGGED_READ_OPCODES_FROM,
   LOGGED_READ_REPLY_BYTES_MAX,
   LOGGED_READ_WORK_BYTES_MAX,
 } from "./machinery/spec/logged-reads.ts";

@@ -40,6 +40,7 @@ import { operationsCommands } from "./families/server/operations.ts";
 import { replicationCommands } from "./families/server/replication.ts";
 import { sentinelCommand } from "./families/server/sentinel.ts";
 import { serverCommands } from "./families/server/server.ts";
+import { SET_FENCE, standbyCommands } from "./families/server/standby.ts";
 import { verifyCommands } from "./families/server/verify.ts";
 import { setCommands } from "./families/sets/set.ts";
 import { setCombineCommands } from "./families/sets/set-combine.ts";
@@ -105,6 +106,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...verifyCommands,
   ...compactCommands,
   ...suspensionCommands,
+  ...standbyCommands,
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,
@@ -137,6 +139,7 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
     streamInternals,
     wholeKeyspace,
     suspensionSteps,
+    { SET_FENCE },
     observing,
   ].flatMap((specs) => Object.values<CommandSpec>(specs));
   for (const spec of [...allCommands, ...subcommands, ...internal]) {

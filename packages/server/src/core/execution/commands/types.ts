@@ -14,6 +14,7 @@ import {
   type CollectionPages,
   type DatabaseChanges,
   type ExpirySuspension,
+  type Fencing,
   type KeyHistory,
   type RowAccess,
   type RowChange,
@@ -84,6 +85,8 @@ export interface CommandContext extends RowAccess, WorkLimits {
   expiryCutoffMs(slot: Slot): number;
   /** Suspends and resumes expiry. Only the coordinator has this, outside transactions and scripts. */
   readonly suspension?: ExpirySuspension | undefined;
+  /** Sets and lifts the write fence. It is available like `suspension`. */
+  readonly fencing?: Fencing | undefined;
   /** Converts bytes to a string with one character per byte, using the platform's fast conversion. */
   latin1(bytes: Uint8Array): string;
   /** Records the command's keyspace notifications. Undefined unless this replica sends them. */
@@ -364,6 +367,8 @@ export interface ScriptCall {
   /** The text of the script, its SHA-1 in hex, or the name of a function. */
   readonly script: Uint8Array;
   readonly source: "text" | "sha" | "function";
+  /** Replaces the usual errors for the writes of a `readOnly` script. */
+  readonly writeError?: Reply | undefined;
   /** True for the _RO commands, whose scripts must not write. */
   readonly readOnly: boolean;
   readonly keys: readonly Uint8Array[];

@@ -87,6 +87,7 @@ export function splitByShard(
       clearedDatabases: rows.clearedDatabases,
       swaps: context.swaps,
       suspended: context.newSuspended,
+      fence: context.newFence,
     };
     const assumedScripts = shards.isDown(group) ? [] : batch.scripts.searchesAt(group).map(({ sha }) => sha);
     const items = reads.length + assumedScripts.length + scripts.length + built.replies.length;

@@ -3,6 +3,7 @@ import {
   type DatabaseSet,
   databaseOf,
   databaseSetOf,
+  type GroupId,
   type Level,
   rulesAt,
   type Slot,
@@ -10,7 +11,13 @@ import {
 import type { Env } from "../../env/index.ts";
 import type { UnlinkedPage } from "../../storage/btree/index.ts";
 import type { RowMetadata, ScannedKey } from "../../storage/store/index.ts";
-import { type DatabaseChanges, type ExpirySuspension, type Scripts } from "../commands/index.ts";
+import {
+  type DatabaseChanges,
+  type ExpirySuspension,
+  type Fencing,
+  type Scripts,
+  type WriteFence,
+} from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import {
   type ChangedDatabases,
@@ -86,11 +93,14 @@ class BatchPages extends ShardPages {
  * SWAPDB is recorded in a table of database numbers that starts as the identity in each batch. `BatchRows` therefore
  * always uses the database numbers that clients saw when the batch began.
  */
-export class BatchContext extends RowContext implements DatabaseChanges, ExpirySuspension {
+export class BatchContext extends RowContext implements DatabaseChanges, ExpirySuspension, Fencing {
   override readonly databases: DatabaseChanges = this;
   readonly suspension: ExpirySuspension = this;
   /** Set if the batch suspends or resumes expiry. */
   newSuspended: DatabaseSet | undefined;
+  readonly fencing: Fencing = this;
+  /** Set if the batch sets or lifts the write fence. */
+  newFence: WriteFence | undefined;
   /** Set if the running request must be left to the next batch. The batch resets it. */
   needsNextBatch = false;
   readonly swaps: (readonly [number, number])[] = [];
@@ -213,12 +223,25 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
     });
   }
 
+  get fence(): WriteFence | undefined {
+    return this.#deps.shards.fence;
+  }
+
+  setFence(fence: WriteFence): readonly GroupId[] {
+    if (!this.#lockAllShardsForWrite()) return [];
+    this.newFence = fence;
+    this.#deps.undo.add(() => {
+      this.newFence = undefined;
+    });
+    return this.#deps.shards.all;
+  }
+
   /**
    * Whether later requests must wait for the next batch. WATCH can detect a SWAPDB only after the shards have applied
-   * it, and all requests of a batch judge expiry alike.
+   * it, and all requests of a batch judge expiry and the fence alike.
    */
   get endsBatch(): boolean {
-    return this.swaps.length > 0 || this.newSuspended !== undefined;
+    return this.swaps.length > 0 || this.newSuspended !== undefined || this.newFence !== undefined;
   }
 
   /** The flushes and swaps that the commit record names. */

@@ -10,17 +10,22 @@ import {
 import type { Env } from "../../env/index.ts";
 import {
   ABORTED,
+  type CommandSpec,
   type ErrorReply,
   err,
   errorReply,
   isExec,
   isKnownToAddData,
+  isLoggedRead,
   isWrite,
+  READ_ONLY,
   RETHROW,
   type Reply,
   recorderFor,
   replyBytes,
   runCommand,
+  SET_FENCE,
+  suspensionSteps,
 } from "../commands/index.ts";
 import { type ScriptDependencies, type ScriptEffect, ShardScripts } from "../scripting/index.ts";
 import { type CommandLimits, NO_WRITER } from "../state-machine/index.ts";
@@ -64,6 +69,8 @@ const shardDown = (group: GroupId): ErrorReply =>
     "CLUSTERDOWN",
     `The request needs ${group === META_GROUP ? "a shard" : `shard ${group}`}, which does not answer; it had no effect`,
   );
+
+const ADMINISTRATIVE: ReadonlySet<CommandSpec> = new Set([SET_FENCE, ...Object.values(suspensionSteps)]);
 
 const NO_EFFECTS: readonly ScriptEffect[] = [];
 const NO_SHARDS: readonly GroupId[] = [];
@@ -289,6 +296,7 @@ export class CrossShardBatch {
       );
     }
     if (request.fixedReply !== undefined) return this.#undoAndReply(request.fixedReply, true);
+    if (this.isFencedOff(request.spec)) return this.#undoAndReply(READ_ONLY, true);
 
     const reply = this.#execute(request);
     if (running.downShard !== undefined) {
@@ -328,6 +336,10 @@ export class CrossShardBatch {
       hasSeenExpiry: running.hasSeenExpiry,
       isFinal: true,
     };
+  }
+
+  isFencedOff(spec: CommandSpec): boolean {
+    return this.context.fence?.isFenced === true && isWrite(spec) && !isLoggedRead(spec) && !ADMINISTRATIVE.has(spec);
   }
 
   #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof ABORTED {

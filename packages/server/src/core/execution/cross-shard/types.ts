@@ -1,5 +1,5 @@
 import { type DatabaseSet, type GroupId, type Slot } from "../../base/index.ts";
-import { type CommandSpec, type ErrorReply, type KeyEvent, type Reply } from "../commands/index.ts";
+import { type CommandSpec, type ErrorReply, type KeyEvent, type Reply, type WriteFence } from "../commands/index.ts";
 import type { ScriptEffect } from "../scripting/index.ts";
 import { NO_WRITER, type SessionHeader, type WriterId } from "../state-machine/index.ts";
 import { AbsentKeyBudget } from "./absent-key-budget.ts";
@@ -45,6 +45,7 @@ export interface Shards {
   readonly all: readonly GroupId[];
   /** The databases in which expiry is suspended. */
   readonly suspended: DatabaseSet;
+  readonly fence?: WriteFence | undefined;
   /** Returns the slot's owner. If the owner is unknown, it returns META_GROUP, which always counts as down. */
   shardOf(slot: Slot): GroupId;
   /** Whether the shard has stopped answering. Requests that need it fail, so that the other requests can run. */

@@ -30,6 +30,7 @@ const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
   ["sherd.events", "hasEventLog"],
   ["sherd.mdump", "hasBatchedTransfers"],
   ["sherd.mrestore", "hasBatchedTransfers"],
+  ["sherd.standby", "hasReadOnly"],
   ["sherd.verify", "comparesReplicas"],
   ...allCommands
     .filter(({ family }) => family === "json" || family === "bloom")

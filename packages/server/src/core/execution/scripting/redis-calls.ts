@@ -94,6 +94,7 @@ export interface ScriptRun {
   readonly shardOf: ShardOf;
   /** True if the script may not write, because of EVAL_RO or the flag `no-writes`. */
   readonly readOnly: boolean;
+  readonly writeError?: Reply | undefined;
   /** The data exceeds `max-data-size`, and the script has no flags that would have decided whether it may run. */
   readonly refusesGrowth: boolean;
   /** True if the script runs on one replica, outside the log. A read-only script in a transaction can be in the log. */
@@ -229,7 +230,7 @@ export class RedisCalls implements CallHandler {
     if (isForbidden || !existsAt(context.level, spec)) return NOT_FROM_SCRIPT;
     const denied = user === undefined ? undefined : denialIn(user, spec, args, this.#run.context.level);
     if (denied !== undefined) return denied;
-    if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
+    if (readOnly && (isWrite(spec) || isPublish(spec))) return this.#run.writeError ?? NO_WRITES;
     const reply = spec.opcode === 0 ? this.#executeLocalCommand(spec, args) : this.#executeOnShard(spec, request, args);
     if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL)
       trace?.called(selectedDatabase(context, this.#slot), [nameOf(request), ...args]);
@@ -239,7 +240,7 @@ export class RedisCalls implements CallHandler {
   /** Runs a command on all keys, such as KEYS or FLUSHALL. */
   #executeOnKeyspace(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
     const { context, isRead, readOnly } = this.#run;
-    if (readOnly && isWrite(spec)) return NO_WRITES;
+    if (readOnly && isWrite(spec)) return this.#run.writeError ?? NO_WRITES;
     const needsCoordinator = isWrite(spec) ? context.databases === undefined : isRead || !this.#isOnlyShard;
     if (needsCoordinator) this.#escalate(undefined);
     if (isWrite(spec)) this.#refusesGrowth = false;

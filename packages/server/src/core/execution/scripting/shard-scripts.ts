@@ -196,7 +196,7 @@ export class ShardScripts implements Scripts {
     if (isElsewhere && context.escalate?.() === true) abortCommand();
     if ("type" in script) return script;
     const { declared, noWrites, allowsOom } = script.shebang;
-    if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
+    if (call.readOnly && declared && !noWrites) return call.writeError ?? DECLARES_WRITES;
     if (context.isOverCeiling === true && declared && !noWrites && !allowsOom) return OOM;
     const reply = this.#runTraced(script, context, slot, call, call.readOnly || noWrites);
     const text = bySha ? undefined : call.script;
@@ -218,7 +218,7 @@ export class ShardScripts implements Scripts {
     const { library, index } = location;
     const { flags } = library.functions[index] as LibraryFunction;
     const noWrites = (flags & NO_WRITES_FLAG) !== 0;
-    if (call.readOnly && !noWrites) return DECLARES_WRITES;
+    if (call.readOnly && !noWrites) return call.writeError ?? DECLARES_WRITES;
     if (context.isOverCeiling === true && !noWrites && (flags & ALLOW_OOM_FLAG) === 0) return OOM;
     const { lua, meter } = this.#requireDependencies();
     const image = lua.at(context.level).imageOf(library, libraries, meter);
@@ -265,6 +265,7 @@ export class ShardScripts implements Scripts {
         slot,
         shardOf: this.#requireDependencies().shardOf,
         readOnly,
+        writeError: call.writeError,
         refusesGrowth: overlay.isOverCeiling && "shebang" in program && !program.shebang.declared,
         isRead: this.#isRead,
         missesMax: this.#missesMax,

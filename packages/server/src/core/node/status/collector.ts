@@ -27,6 +27,7 @@ import type { Routing } from "../../replication/routing/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
+import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
@@ -62,18 +63,19 @@ import { StallMonitor } from "./stall-monitor.ts";
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
 export type LatencySource = readonly [event: string, durations: DurationHistogram];
 
-function backupTimesOf({ map, archiveLeases: { restorableTimesMs }, env }: CollectorDependencies) {
+function backupTimesOf({ map, archiveLeases: { restorableTimesMs }, standbyLag, env }: CollectorDependencies) {
   const { lastBackupAtMs } = map.current;
   const newestMs = Math.max(lastBackupAtMs ?? 0, ...restorableTimesMs);
   // The archive that is furthest behind is reported, so that another one does not hide it.
   const restorableToMs = restorableTimesMs.length === 0 ? undefined : Math.min(...restorableTimesMs);
   const lastBackupAgeMs = newestMs === 0 ? undefined : Math.max(0, env.wallMs() - newestMs);
-  return { lastBackupAtMs, restorableToMs, lastBackupAgeMs };
+  return { lastBackupAtMs, restorableToMs, lastBackupAgeMs, standby: standbyLag.status };
 }
 
 interface CollectorDependencies {
   readonly exceptions: { readonly count: number };
   readonly archiveLeases: { readonly restorableTimesMs: readonly number[] };
+  readonly standbyLag: { readonly status: StandbyStatus | undefined };
   readonly dataSize: { readonly status: DataSizeStatus };
   readonly raft: RaftCore;
   readonly log: Log;

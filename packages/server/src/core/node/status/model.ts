@@ -18,6 +18,7 @@ import { type FailedCommand } from "../../replication/replica/index.ts";
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
+import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
 import type { NetworkHealth } from "../network-health/index.ts";
@@ -90,6 +91,8 @@ export interface NodeObservations {
   readonly restorableToMs: number | undefined;
   /** The age of the later of those two times. */
   readonly lastBackupAgeMs: number | undefined;
+  /** Undefined unless the cluster is a standby. */
+  readonly standby?: StandbyStatus | undefined;
   /** The age of the oldest last complete check among this node's shards. Undefined until each has had one. */
   readonly lastCheckAgeMs: number | undefined;
   /** The rows that this node has read in order to compare replicas. */

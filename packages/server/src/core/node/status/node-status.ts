@@ -5,6 +5,7 @@ import {
   type NodeLevels,
   toMismatchStatus,
 } from "../../replication/cluster/index.ts";
+import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
@@ -33,6 +34,8 @@ export interface NodeStatus {
   readonly lastBackupAtMs?: number;
   /** The newest restorable time of the continuous backup, or 0 if there is none yet. */
   readonly restorableToMs?: number;
+  /** Only the nodes of a standby have this. */
+  readonly standby?: StandbyStatus;
   /** The differences between replicas that no operator has acknowledged, if there are any. */
   readonly mismatches?: readonly MismatchStatus[];
 }
@@ -62,6 +65,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     dataSize: model.dataSize,
     ...(model.move !== undefined && { move: model.move }),
     ...(model.restorableToMs !== undefined && { restorableToMs: model.restorableToMs }),
+    ...(model.standby !== undefined && { standby: model.standby }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };

@@ -186,8 +186,8 @@ function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: Rep
   return "is being rebuilt from the other replicas, or is queued behind other rebuilds";
 }
 
-function expiryProblems({ expirySuspended }: NodeObservations): Problem[] {
-  if (expirySuspended === NO_DATABASES) return [];
+function expiryProblems({ expirySuspended, standby }: NodeObservations): Problem[] {
+  if (expirySuspended === NO_DATABASES || standby !== undefined) return [];
   const text = `expiry is suspended in ${describeDatabases(expirySuspended)} for a migration, so no key expires there until \`sherd copy --finish\`, the end of \`sherd import\`, or SHERD.EXPIRY RESUME`;
   return [{ kind: "expiry-suspended", unready: false, text }];
 }

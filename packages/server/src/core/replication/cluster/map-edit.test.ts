@@ -85,6 +85,7 @@ test("an edit of settings keeps the other settings", () => {
     readLeases: false,
     notifyKeyspaceEvents: "",
     tableCompression: true,
+    readOnly: false,
     replicaCheckInterval: 86_400,
     replicaCheckRate: 4 * 1024 * 1024,
     maxDataSize: 0,

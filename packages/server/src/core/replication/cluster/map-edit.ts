@@ -67,6 +67,8 @@ export interface MapEdit {
   readonly archives?: NonNullable<ClusterMap["archives"]> | null;
   /** Replaces the record of the comparison of replicas. It needs format level 4. */
   readonly comparison?: ComparisonRecord;
+  /** Replaces the state of the standby, or removes it if it is null. It needs format level 6. */
+  readonly standby?: NonNullable<ClusterMap["standby"]> | null;
 }
 
 interface NewShard {
@@ -123,6 +125,7 @@ export function editMap(
     ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
     ...(archives !== undefined && rulesAt(level).hasArchive && { archives: archives ?? undefined }),
     ...(edit.comparison !== undefined && { comparison: edit.comparison }),
+    ...(edit.standby !== undefined && { standby: edit.standby ?? undefined }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
@@ -186,6 +189,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     const areValid = areAssignments(moved) && (moved as OwnedSlots[]).every(({ epoch }) => Number.isSafeInteger(epoch));
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
+  if ("standby" in plain && plain.standby !== null && !isStandby(Object(plain.standby))) return undefined;
   if ("skips" in plain && !areSkips(plain.skips)) return undefined;
   if ("comparison" in plain && !isComparisonRecord(plain.comparison)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs) || !areArchives(archives ?? [])) return undefined;
@@ -206,6 +210,9 @@ function isNewShard(plain: unknown): boolean {
   if (typeof isCoordinator !== "boolean" || !Array.isArray(nodes)) return false;
   return nodes.length > 0 && new Set(nodes).size === nodes.length;
 }
+
+const isStandby = ({ timeMs, isLoading }: Record<string, unknown>): boolean =>
+  Number.isSafeInteger(timeMs) && typeof isLoading === "boolean";
 
 const areArchives = (value: unknown): boolean =>
   Array.isArray(value) &&

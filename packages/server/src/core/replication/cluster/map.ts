@@ -51,6 +51,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       lastBackupAtMs: map.lastBackupAtMs,
       archives: map.archives,
       comparison: map.comparison,
+      standby: map.standby,
     }),
   );
 }
@@ -97,6 +98,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       lastBackupAtMs: plain.lastBackupAtMs,
       archives: plain.archives,
       comparison: plain.comparison,
+      standby: plain.standby,
       recovery: plain.recovery,
       skips: plain.skips,
     }),

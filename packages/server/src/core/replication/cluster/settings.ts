@@ -40,6 +40,8 @@ export interface ClusterSettings {
   readonly maxDataSize: number;
   /** What happens above that ceiling. It needs format level 4. */
   readonly maxmemoryPolicy: MaxmemoryPolicy;
+  /** Nodes refuse their clients' writes. It needs format level 6. */
+  readonly readOnly: boolean;
 }
 
 /** At a lower `replicaCheckRate`, rows would stay pinned for too long. */
@@ -60,6 +62,7 @@ const DEFAULTS: ClusterSettings = {
   replicaCheckRate: 4 * 1024 * 1024,
   maxDataSize: 0,
   maxmemoryPolicy: "noeviction",
+  readOnly: false,
 };
 
 /** The settings in which a new cluster differs from an upgraded one. */

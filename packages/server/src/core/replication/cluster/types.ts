@@ -227,6 +227,11 @@ export interface ClusterMap {
   /** The Unix time of the data in the latest backup. Undefined until one is recorded, which needs format level 3. */
   readonly lastBackupAtMs?: number | undefined;
   /**
+   * Present while the cluster is a standby, from format level 6 on. It has the source's writes up to the Unix time
+   * `timeMs`. During the initial load, that is the time at which the load began.
+   */
+  readonly standby?: { readonly timeMs: number; readonly isLoading: boolean } | undefined;
+  /**
    * The destinations of continuous backups, each with a recent value of its newest restorable time, or 0 if there is none
    * yet. Undefined unless the cluster is archived, which needs format level 4.
    */

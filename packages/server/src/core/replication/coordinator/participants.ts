@@ -9,7 +9,7 @@ import {
   type Slot,
   slot as toSlot,
 } from "../../base/index.ts";
-import { type CommandSpec, type ErrorReply, err, type Reply } from "../../execution/commands/index.ts";
+import { type CommandSpec, type ErrorReply, err, type Reply, type WriteFence } from "../../execution/commands/index.ts";
 import { type CachedKey, type Shards, setVersions } from "../../execution/cross-shard/index.ts";
 import {
   type BatchId,
@@ -71,6 +71,8 @@ class Participant {
   needsReport = false;
   /** The databases in which the shard had suspended expiry at its last `finish`. Only a `finish` changes them. */
   suspended: DatabaseSet = NO_DATABASES;
+  /** The write fence, also as of the last `finish`. */
+  fence: WriteFence | undefined;
   contendedUntilMs: number = Number.NEGATIVE_INFINITY;
   diskFull: { readonly error: ErrorReply; readonly untilMs: number } | undefined;
 }
@@ -85,10 +87,11 @@ class Participant {
  * so it starts with a `finish` to every shard.
  */
 export class Participants implements Shards {
-  /** `all`, `table` and `suspended` change only in `refresh`, so they are stable during a batch. */
+  /** `all`, `table`, `suspended` and `fence` change only in `refresh`, so they are stable during a batch. */
   all: readonly GroupId[] = [];
   table: SlotTable = new SlotTable([]);
   suspended: DatabaseSet = NO_DATABASES;
+  fence: WriteFence | undefined;
   /** Each shard's latest report of the slots that it owns. */
   readonly reports: Map<GroupId, SlotReport> = new Map();
   /** Increases whenever a report or the table changes, or a shard goes down or comes back. */
@@ -144,6 +147,8 @@ export class Participants implements Shards {
     // A shard that is down may not have applied the latest change. The others agree, except after a lost quorum.
     this.suspended = NO_DATABASES;
     for (const group of this.all) if (!this.isDown(group)) this.suspended |= this.suspendedIn(group);
+    for (const { fence } of this.#byGroup.values())
+      if (fence !== undefined && fence.version > (this.fence?.version ?? -1)) this.fence = fence;
   }
 
   /** Waits until every shard that is up has finished the previous batch. Returns false if one has gone down instead. */
@@ -168,6 +173,10 @@ export class Participants implements Shards {
 
   lastCommitOf(group: GroupId): BatchId {
     return this.#decisions.lastCommitOf(group);
+  }
+
+  fenceOf(group: GroupId): WriteFence | undefined {
+    return this.#participantOf(group).fence;
   }
 
   suspendedIn(group: GroupId): DatabaseSet {
@@ -404,7 +413,7 @@ export class Participants implements Shards {
   }
 
   #onFinished(group: GroupId, participant: Participant, upTo: BatchId, bytes: Uint8Array): void {
-    const { applied, version, slots, suspended = NO_DATABASES } = FINISH_REPLY_CODEC.decode(bytes);
+    const { applied, version, slots, suspended = NO_DATABASES, fence } = FINISH_REPLY_CODEC.decode(bytes);
     const versionOf = (slot: Slot): number => version + versionOffsetOfEpoch(this.table.claimOf(slot)?.epoch ?? 1);
     const { written } = participant;
     if (written !== undefined && compareBatchIds(applied, written.batch) === 0) {
@@ -412,6 +421,7 @@ export class Participants implements Shards {
       participant.written = undefined;
     }
     participant.suspended = suspended;
+    participant.fence = fence;
     if (participant.pendingFinish === upTo) participant.pendingFinish = undefined;
     if (participant.isDown) this.changeCount += 1;
     participant.isReachableAgain = participant.isDown;

@@ -197,9 +197,10 @@ export class SlotTransfer implements TransferProgress {
       const prepare = { batch, timeMs, validUntilMs: Number.MAX_SAFE_INTEGER, reads: [], changes };
       return { group, spec: PREPARE, args: [PREPARE_CODEC.encode(prepare)] };
     };
-    // A shard without slots takes no part in suspending or resuming expiry, so it adopts the source's state.
+    // A shard without slots takes no part in suspending expiry or in fencing, so it adopts the source's state.
     const suspended = shards.suspendedIn(from) === shards.suspendedIn(this.to) ? undefined : shards.suspendedIn(from);
-    const toDestination = prepareFor(this.to, { ...destination, suspended });
+    const fence = shards.fenceOf(from)?.version === shards.fenceOf(this.to)?.version ? undefined : shards.fenceOf(from);
+    const toDestination = prepareFor(this.to, { ...destination, suspended, fence });
     const [sourceVote, destinationVote] = yield* shards.sendAll([prepareFor(from, source), toDestination]);
     const isImported = yield* this.#copier.awaitImport();
     if (!isYes(sourceVote) || destinationVote === undefined) return false;

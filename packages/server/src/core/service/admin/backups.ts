@@ -16,6 +16,7 @@ import {
 import { clusterSnapshotHandlers } from "../keyspace/index.ts";
 import { archiveHandlers } from "./archive.ts";
 import type { AdminSources, Caller } from "./sources.ts";
+import { standbyHandlers } from "./standby.ts";
 
 /** The time of a backup may be at most this far ahead of the node's clock. A later time would hide missing backups. */
 const CLOCK_AHEAD_MS_MAX = 60_000;
@@ -47,12 +48,13 @@ const forAllKeys =
     return user?.keys === undefined || user.rules.split(" ").includes("%R~*") ? handler(args, client) : NEEDS_ALL_KEYS;
   };
 
-/** The commands with which `sherd export` and `sherd backup` read all data, and report a finished backup. */
+/** The commands with which `sherd export` and `sherd backup` read all data, and report a finished backup, and those of a standby. */
 export function backupHandlers(sources: AdminSources): NodeHandlers<Caller> {
   const snapshots = clusterSnapshotHandlers(sources.node, (count) => sources.serverInfo.secrets.randomBytes(count));
   const readers: NodeHandlers<Caller> = { ...snapshots, ...archiveHandlers(sources.node) };
   return {
     ...Object.fromEntries(Object.entries(readers).map(([name, handler]) => [name, forAllKeys(handler)])),
+    ...standbyHandlers(sources.node),
     "sherd.lastbackup": (args) => lastBackup(sources, args),
   };
 }

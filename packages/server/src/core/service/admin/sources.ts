@@ -126,5 +126,6 @@ export interface Caller {
   readonly isOnClusterPort: boolean;
   /** True if the command is part of a transaction, so that its handler must reply at once. */
   readonly isInExec?: boolean;
+  isStandbyWriter?: boolean;
   readonly socket: { readonly remoteAddress: string; readonly isRemote?: boolean };
 }

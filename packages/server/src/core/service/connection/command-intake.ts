@@ -17,6 +17,7 @@ import { Parsed, type RequestParser } from "../../execution/resp/index.ts";
 import type { SessionHeader } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { CoordinatorRoute, type Dispatcher, scriptIdOf, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
+import { checkReadOnly, isReadOnlyFor } from "../keyspace/index.ts";
 import { spellingOf } from "../statistics/index.ts";
 import {
   checkPermission,
@@ -264,8 +265,9 @@ export class CommandIntake {
       client.spelling = spellingOf(parser.source, parser.argStart(nameAt), parser.argEnd(nameAt));
       if (this.#shared.monitors.size > 0) this.#feedMonitors(spec, args);
     }
-    const notWhileSubscribed = client.subscriber?.checkCommand(spec, args);
-    if (notWhileSubscribed !== undefined) return this.#reject(spec, args, notWhileSubscribed);
+    const error =
+      client.subscriber?.checkCommand(spec, args) ?? (spec && checkReadOnly(client, this.#node, spec, args));
+    if (error !== undefined) return this.#reject(spec, args, error);
     if (client.selectFailed && spec !== undefined && concernsKeys(spec, args))
       return this.#reject(spec, args, NO_DATABASE_SELECTED);
     // After MULTI, most commands are only queued. `queue` returns undefined for a command that must run now.
@@ -297,7 +299,7 @@ export class CommandIntake {
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
     // If ACL rules restrict the user, a script is sent with those rules, so that every replica can check its calls.
-    const wrappedScript = withAclRules(client.user, spec, args);
+    const wrappedScript = withAclRules(client.user, spec, args, isReadOnlyFor(client, this.#node));
     const request =
       wrappedScript === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)
@@ -333,14 +335,11 @@ export class CommandIntake {
   }
 
   /** Returns an error if a held local command that was allowed when it arrived is no longer allowed. */
-  #recheckHeld(held: LocalCall): ErrorReply | undefined {
+  #recheckHeld({ spec, args }: LocalCall): ErrorReply | undefined {
     const client = this.#client;
-    if (client.user !== this.#userOfHeld) {
-      const denied = checkPermission(client, this.#shared, held.spec, held.args);
-      if (denied !== undefined) return denied;
-    }
+    const denied = client.user === this.#userOfHeld ? undefined : checkPermission(client, this.#shared, spec, args);
     // The command may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after that.
-    return client.subscriber?.checkCommand(held.spec, held.args);
+    return denied ?? client.subscriber?.checkCommand(spec, args) ?? checkReadOnly(client, this.#node, spec, args);
   }
 
   /** Holds a command that must wait, and returns false. */

@@ -1,11 +1,11 @@
 import { databaseOf } from "../../base/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
-import { type ErrorReply, NIL, type Reply } from "../../execution/commands/index.ts";
+import { type ErrorReply, NIL, READ_ONLY, type Reply } from "../../execution/commands/index.ts";
 import { NO_PIPELINE } from "../../execution/state-machine/index.ts";
 import type { CoordinationReason, NodeApi } from "../../node/index.ts";
 import { pipelineOrderOf } from "../../replication/cluster/index.ts";
 import { AtomicRead, AtomicReadOrder, type Dispatcher, NOT_A_SCRIPT } from "../dispatch/index.ts";
-import { recordCoordinatedWrite } from "../keyspace/index.ts";
+import { isReadOnlyFor, recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { recheckPermission } from "./checks/index.ts";
 import { PathChooser } from "./path-chooser.ts";
@@ -114,6 +114,8 @@ export class RequestSender {
     // A held request may have waited for an EXEC that contained SUBSCRIBE. In RESP2, few commands are allowed after
     // that. Any other request has started before the subscription.
     if (request.state !== RequestState.held) return undefined;
+    // The cluster may have become read-only since, or since MULTI. Sessions may still be opened and closed.
+    if (request.isWrite && isReadOnlyFor(client, this.#node) && request.spec.run !== undefined) return READ_ONLY;
     return client.subscriber?.checkCommand(request.clientSpec, request.clientArgs);
   }
 

@@ -11,6 +11,7 @@ const NOT_RECORDED = `acl|dryrun acl|getuser acl|list acl|load acl|log acl|save 
   cluster|count-failure-reports cluster|replicas cluster|slaves config|get config|resetstat config|rewrite lastsave
   latency module monitor replconf role sentinel sherd.events sherd.expiry|status sherd.lastbackup sherd.scripts
   sherd.archive|chunk sherd.archive|close sherd.archive|lease sherd.archive|log sherd.archive|map sherd.archive|open
+  sherd.standby|report sherd.standby|writer
   sherd.compact|status sherd.snapshot sherd.verify|list sherd.verify|start slowlog sync`.split(/\s+/);
 
 test("every administrative command is either recorded or known to need no event", () => {

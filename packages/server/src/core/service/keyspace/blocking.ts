@@ -29,6 +29,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import { recordCoordinatedWrite } from "./coordination.ts";
 import { PopProbe } from "./pop-probe.ts";
+import { checkReadOnly } from "./read-only.ts";
 import { type Offer, type Poller, ShardPolls } from "./shard-polls.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
@@ -206,6 +207,7 @@ class BlockedClient implements Poller {
     let isCoordinated = spansShards;
     const send = (): void => {
       if (this.#isOver) return offer?.release();
+      this.#unblocked = this.#readOnlyError ?? this.#unblocked;
       if (this.#unblocked !== undefined && (this.#hasCheckedTypes || this.#unblocked.type === "error")) {
         offer?.release();
         return this.#finish(this.#unblocked);
@@ -224,6 +226,11 @@ class BlockedClient implements Poller {
     send();
   }
 
+  /** The cluster may become read-only while the client is blocked. */
+  get #readOnlyError(): Reply | undefined {
+    return checkReadOnly(this.client, this.#all.node, this.#spec, this.#args);
+  }
+
   get #hasTimedOut(): boolean {
     const { timeoutMs } = this.#blocking;
     return timeoutMs > 0 && this.#all.node.nowMs - this.sinceMs >= timeoutMs;
@@ -238,6 +245,8 @@ class BlockedClient implements Poller {
 
   /** Returns false if the client is no longer blocked. */
   tick(nowMs: number): boolean {
+    const refusal = this.#readOnlyError;
+    if (refusal !== undefined && this.wantsOffer) this.#finish(refusal);
     if (nowMs < this.nextMs) return !this.#isOver;
     if (this.wantsOffer && this.#hasTimedOut) this.#finish(NIL_ARRAY);
     else this.#polls?.renew();

@@ -28,6 +28,8 @@ export interface KeyspaceClient extends KeyScope {
   readonly database?: number;
   /** Overrides the cluster's setting for this client: see `isAtomicFor`. */
   readonly atomicMultiKeyCommands?: boolean | undefined;
+  /** The setting `read-only` does not apply to this client. */
+  readonly isStandbyWriter?: boolean;
   /** Records that the client wrote to this shard, so that WAIT includes it. */
   recordWrite?(group: GroupId): void;
 }

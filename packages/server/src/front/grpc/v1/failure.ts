@@ -19,6 +19,7 @@ const CODES: ReadonlyMap<string, status> = new Map([
   // as long as they get UNKNOWN, and every retry would get SESSIONACKED again.
   ["INDETERMINATE", status.UNKNOWN],
   ["TIMEOUT", status.DEADLINE_EXCEEDED],
+  ["READONLY", status.FAILED_PRECONDITION],
   ["MISCONF", status.RESOURCE_EXHAUSTED],
   ["OOM", status.RESOURCE_EXHAUSTED],
   ["SESSIONLIMIT", status.RESOURCE_EXHAUSTED],

@@ -20,6 +20,7 @@ import { RecoveryFeature } from "./recovery.ts";
 import { SessionFeature } from "./sessions.ts";
 import { SlotMoveFeature } from "./slot-moves.ts";
 import { StagingFeature } from "./staging.ts";
+import { WriteFenceFeature } from "./write-fence.ts";
 
 /** All features, and by name those that `ShardStateMachine` uses directly. */
 export interface Features {
@@ -49,7 +50,8 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const staging = new StagingFeature(state);
   const leases = new ReadLeaseFeature(state);
   const moves = new SlotMoveFeature(state, sessions);
-  const participant = new ParticipantFeature(state, sessions, moves);
+  const fence = new WriteFenceFeature(state);
+  const participant = new ParticipantFeature(state, sessions, moves, fence);
   const snapshots = new ClusterSnapshotFeature(state, participant);
   const comparison = new ComparisonFeature(state);
   const decisions = new DecisionFeature(state, sessions);
@@ -75,6 +77,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     new RecoveryFeature(state, moves.seal),
     scripts,
     functions,
+    fence,
   ] as const;
   return {
     all,

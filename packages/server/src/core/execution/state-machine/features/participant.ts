@@ -25,6 +25,7 @@ import { haveVersions } from "../two-phase/read-set.ts";
 import { type BatchId, compareBatchIds } from "../two-phase/wire.ts";
 import type { SessionFeature } from "./sessions.ts";
 import { type SlotMoveFeature } from "./slot-moves.ts";
+import { type WriteFenceFeature } from "./write-fence.ts";
 
 type Operation = "lock" | "prepare" | "prepareDenyOom" | "finish";
 
@@ -47,8 +48,10 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
   readonly #state: CommandState;
   readonly #sessions: SessionFeature;
   readonly #moves: SlotMoveFeature;
+  readonly #fence: WriteFenceFeature;
 
-  constructor(state: CommandState, sessions: SessionFeature, moves: SlotMoveFeature) {
+  constructor(state: CommandState, sessions: SessionFeature, moves: SlotMoveFeature, fence: WriteFenceFeature) {
+    this.#fence = fence;
     this.#moves = moves;
     this.#state = state;
     this.#sessions = sessions;
@@ -163,6 +166,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         if (!applyChanges(this.#state, changes, lsn)) abortCommand();
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
+        if (changes.fence !== undefined) this.#fence.current = changes.fence;
         context.notifier.committed(changes);
         participant.applied = lockingBatch.id;
         participant.appliedVersion = lsn;
@@ -179,6 +183,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         version,
         slots: this.#state.ownership.report,
         suspended: this.#state.databases.suspended,
+        fence: this.#fence.current,
       }),
     );
   }

@@ -11,7 +11,15 @@ import {
 } from "../../../base/index.ts";
 import type { UnlinkedPage } from "../../../storage/btree/index.ts";
 import { newRow, type RowKind } from "../../../storage/store/index.ts";
-import { type KeyEvent, type Reply, type RowChange, replyBytes } from "../../commands/index.ts";
+import {
+  encodeFence,
+  type KeyEvent,
+  type Reply,
+  type RowChange,
+  readFence,
+  replyBytes,
+  type WriteFence,
+} from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { NO_WRITER, type WriterId } from "../change-observer.ts";
 import type { SessionHeader } from "../entry.ts";
@@ -86,6 +94,8 @@ export interface ShardChanges {
   readonly libraries?: LibraryUpdate | undefined;
   /** Replaces the set of databases in which expiry is suspended. A batch with this field has no swaps. */
   readonly suspended?: DatabaseSet | undefined;
+  /** Replaces the write fence. */
+  readonly fence?: WriteFence | undefined;
   /** For each of `rows`, the client that wrote it, or NO_WRITER if several did. The list may be empty. */
   readonly writers?: readonly WriterId[] | undefined;
   /** The keyspace notifications that the shard's leader sends when it applies the changes. */
@@ -105,6 +115,7 @@ const DELETED = 0;
 /** The bits that say which of the last fields are present. */
 const HAS_EVENTS = 1;
 const HAS_SUSPENDED = 2;
+const HAS_FENCE = 4;
 const REPLY_PIECE_BYTES: number = 64 * 1024;
 
 function writeRow(out: ByteWriter, change: RowChange): void {
@@ -209,17 +220,23 @@ export function writeChanges(out: ByteWriter, changes: ShardChanges): void {
   writeOptional(out, changes.acquisition, writeAcquisition);
   writeOptional(out, changes.libraries, writeLibraryUpdate);
   writeOptional(out, changes.writers, writeWriters);
-  const { events, suspended } = changes;
-  out.u8((events === undefined ? 0 : HAS_EVENTS) | (suspended === undefined ? 0 : HAS_SUSPENDED));
+  const { events, suspended, fence } = changes;
+  out.u8(
+    (events === undefined ? 0 : HAS_EVENTS) |
+      (suspended === undefined ? 0 : HAS_SUSPENDED) |
+      (fence === undefined ? 0 : HAS_FENCE),
+  );
   if (events !== undefined) writeKeyEvents(out, events);
   if (suspended !== undefined) out.u16(suspended);
+  if (fence !== undefined) out.bytes(encodeFence(fence));
 }
 
-function readLastFields(input: ByteReader): Pick<ShardChanges, "events" | "suspended"> {
+function readLastFields(input: ByteReader): Pick<ShardChanges, "events" | "suspended" | "fence"> {
   const present = input.u8();
   return {
     events: (present & HAS_EVENTS) === 0 ? undefined : readKeyEvents(input),
     suspended: (present & HAS_SUSPENDED) === 0 ? undefined : input.u16(),
+    fence: (present & HAS_FENCE) === 0 ? undefined : readFence(input),
   };
 }
 

@@ -15,7 +15,7 @@ import {
   type SlotRange,
 } from "../../../base/index.ts";
 import type { ScannedKey } from "../../../storage/store/index.ts";
-import type { Reply } from "../../commands/index.ts";
+import { encodeFence, type Reply, readFence, type WriteFence } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
 import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
 import { decodeReply, encodeReply } from "../reply.ts";
@@ -290,20 +290,23 @@ export interface FinishReply {
   readonly slots: SlotReport;
   /** The databases in which expiry is suspended, if there are any. */
   readonly suspended?: DatabaseSet | undefined;
+  readonly fence?: WriteFence | undefined;
 }
 
 export const FINISH_REPLY_CODEC: Codec<FinishReply> = codec<FinishReply>(
-  (out, { applied, version, slots, suspended = NO_DATABASES }) => {
+  (out, { applied, version, slots, suspended = NO_DATABASES, fence }) => {
     writeBatchId(out, applied);
     out.u64(version);
     writeSlotReport(out, slots);
-    if (suspended !== NO_DATABASES) out.u16(suspended);
+    if (suspended !== NO_DATABASES || fence !== undefined) out.u16(suspended);
+    if (fence !== undefined) out.bytes(encodeFence(fence));
   },
   (input) => ({
     applied: readBatchId(input),
     version: input.u64(),
     slots: readSlotReport(input),
     suspended: input.remaining > 0 ? input.u16() : undefined,
+    fence: input.remaining > 0 ? readFence(input) : undefined,
   }),
 );
 

@@ -54,6 +54,7 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   notifyKeyspaceEvents: { name: "notify-keyspace-events", format: (value) => value, parse: parseEventClasses },
   leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
   readLeases: yesOrNo("read-leases"),
+  readOnly: yesOrNo("read-only"),
   tableCompression: yesOrNo("table-compression"),
   replicaCheckInterval: integerFrom("replica-check-interval", 0),
   replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),

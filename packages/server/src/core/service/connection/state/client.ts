@@ -92,6 +92,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   database = 0;
   /** The client's last SELECT failed, so commands on keys are rejected (`checks/database.ts`). */
   selectFailed = false;
+  /** Set by SHERD.STANDBY WRITER. */
+  isStandbyWriter = false;
   /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
   needsPassword = false;
   /** The number of failed authentication attempts. */

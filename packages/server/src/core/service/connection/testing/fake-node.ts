@@ -428,6 +428,10 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
+  declare readonly readOnly: NodeApi["readOnly"];
+
+  reportStandbyTime(): void {}
+
   recordBackup(_atMs: number, complete: (reply: Reply) => void): void {
     complete(OK);
   }

@@ -19,6 +19,7 @@ import {
 import { movedTo } from "../../../node/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import { TransactionEvents } from "../../event-log/index.ts";
+import { isReadOnlyFor } from "../../keyspace/index.ts";
 import {
   allowsSubscriptions,
   discardedBecauseOf,
@@ -260,7 +261,7 @@ export class Transactions implements TransactionState {
     if (moved !== undefined) return moved;
     if (route instanceof CoordinatorRoute) multi.needsCoordinator = true;
     multi.addScript(scriptIdOf(spec, args));
-    const script = withAclRules(user, spec, args);
+    const script = withAclRules(user, spec, args, isReadOnlyFor(this.#client, node));
     const keys = keysOf(spec, args);
     return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length);
   }

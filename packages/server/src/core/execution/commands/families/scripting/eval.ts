@@ -1,6 +1,6 @@
 import { assert, latin1, latin1Bytes, type Slot } from "../../../../base/index.ts";
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
-import { err, errorReply, NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
+import { err, errorReply, NOT_AN_INTEGER, READ_ONLY } from "../../machinery/replies/errors.ts";
 import { array, bulk, integer } from "../../machinery/replies/replies.ts";
 import {
   defineCommands,
@@ -34,7 +34,7 @@ function check({ source }: Kind, args: readonly Uint8Array[]): Reply | undefined
 /** Returns the index after the last key. The arguments must have passed `check`. */
 const keysEnd = (args: readonly Uint8Array[]): number => 2 + Number(parseInt64(args[1] as Uint8Array));
 
-type Kind = Pick<ScriptCall, "source" | "readOnly">;
+type Kind = Pick<ScriptCall, "source" | "readOnly" | "writeError">;
 
 const EVAL: Kind = { source: "text", readOnly: false };
 const EVALSHA: Kind = { source: "sha", readOnly: false };
@@ -44,7 +44,7 @@ const FCALL: Kind = { source: "function", readOnly: false };
 const FCALL_RO: Kind = { source: "function", readOnly: true };
 
 function run(
-  { source, readOnly }: Kind,
+  { source, readOnly, writeError }: Kind,
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
@@ -56,6 +56,7 @@ function run(
     script,
     source,
     readOnly,
+    writeError,
     keys: args.slice(2, end),
     args: args.slice(end),
     rules,
@@ -238,12 +239,14 @@ export const scripts: {
 
 /**
  * Declares a restricted script. Its arguments are the user's ACL rules, the opcode of the user's command in decimal,
- * and then the arguments of that command.
+ * and then the arguments of that command. A read-only cluster sends EVAL, EVALSHA and FCALL in the wrapper for reads.
  */
 function restricted(opcode: number, write: boolean, isFunction: boolean): CommandSpec {
   const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined => {
     const kind = KIND_BY_OPCODE.get(latin1(number as Uint8Array));
-    return kind?.readOnly === !write && (kind.source === "function") === isFunction ? kind : undefined;
+    if (kind === undefined || (kind.source === "function") !== isFunction) return undefined;
+    if (kind.readOnly === !write) return kind;
+    return write ? undefined : { ...kind, readOnly: true, writeError: READ_ONLY };
   };
   return defineInternalCommand({
     name: isFunction ? "fcall" : "eval",
@@ -255,9 +258,10 @@ function restricted(opcode: number, write: boolean, isFunction: boolean): Comman
     keys: NO_KEYS,
     keysIn: (args) => args.slice(4, 2 + keysEnd(args.slice(2))),
     hasUndeclaredKeys: true,
-    check(args) {
+    check(args, rules) {
       const kind = kindOf(args);
-      return kind === undefined ? err("no such kind of script") : check(kind, args.slice(2));
+      const exists = kind !== undefined && (kind.writeError === undefined || rules.hasReadOnly);
+      return exists ? check(kind, args.slice(2)) : err("no such kind of script");
     },
     run: (context, slot, args) => {
       const kind = kindOf(args);
@@ -274,11 +278,12 @@ export function restrictedScript(
   spec: CommandSpec,
   args: readonly Uint8Array[],
   rules: string,
+  isReadOnly = false,
 ): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } {
   const isFunction = KIND_BY_OPCODE.get(String(spec.opcode))?.source === "function";
   const { write, read } = isFunction ? restrictedFunctions : restrictedScripts;
   const kind = [latin1Bytes(rules), latin1Bytes(String(spec.opcode))];
-  return { spec: spec.flags.includes("write") ? write : read, args: [...kind, ...args] };
+  return { spec: spec.flags.includes("write") && !isReadOnly ? write : read, args: [...kind, ...args] };
 }
 
 /** Reverses `restrictedScript`. Returns undefined if the command is not a restricted script. */

@@ -110,3 +110,9 @@ export const VALUES_TOO_LARGE: Reply = err(
     `The values of this command's keys are more than ${LEVEL_2_COMMAND_VALUES_BYTES_MAX} bytes together.`,
   ).message,
 );
+
+/** The first sentence is that of Redis, which some clients match. Sessions store this text, so it is part of level 6. */
+export const READ_ONLY: ErrorReply = errorReply(
+  "READONLY",
+  "You can't write against a read only replica. This cluster is read-only until it is promoted, or until CONFIG SET read-only no succeeds.",
+);

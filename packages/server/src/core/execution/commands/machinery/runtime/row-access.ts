@@ -1,4 +1,4 @@
-import { type DatabaseSet, type Paging, type Slot } from "../../../../base/index.ts";
+import { type DatabaseSet, type GroupId, type Paging, type Slot } from "../../../../base/index.ts";
 import type { PageEdit, PageStore, UnlinkedPage } from "../../../../storage/btree/index.ts";
 import type { Row, RowMetadata, ScannedKey } from "../../../../storage/store/index.ts";
 import type { Presence } from "../events/types.ts";
@@ -167,6 +167,19 @@ export interface ExpirySuspension {
   readonly suspended: DatabaseSet;
   /** Replaces the set in all shards, for the requests after this one. */
   setSuspended(databases: DatabaseSet): void;
+}
+
+/** Whether a shard refuses all writes of clients. A shard has none until `read-only` is first used. */
+export interface WriteFence {
+  /** A version of the cluster map. The higher one wins, so a delayed request cannot undo a later one. */
+  readonly version: number;
+  readonly isFenced: boolean;
+}
+
+export interface Fencing {
+  readonly fence: WriteFence | undefined;
+  /** Replaces the fence for the requests after this one, in all shards that own slots. Returns those shards. */
+  setFence(fence: WriteFence): readonly GroupId[];
 }
 
 /** FLUSHALL, FLUSHDB and SWAPDB. Databases are identified by the numbers that clients use. */

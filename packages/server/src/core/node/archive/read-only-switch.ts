@@ -1,0 +1,118 @@
+import { type GroupId, groupId, SherdError, slot } from "../../base/index.ts";
+import type { Env } from "../../env/index.ts";
+import {
+  array,
+  encodeFence,
+  err,
+  errorReply,
+  INDETERMINATE,
+  integer,
+  isRetryableError,
+  noEffectError,
+  OK,
+  type Reply,
+  SET_FENCE,
+} from "../../execution/commands/index.ts";
+import { type ClusterMap, type ClusterSettings, coordinatorOf, type MapEdit } from "../../replication/cluster/index.ts";
+import type { Request } from "../../replication/replica/index.ts";
+import type { LocalMap } from "../cluster-map/local-map.ts";
+import type { MapChanges } from "../cluster-map/map-changes.ts";
+import type { ReplicationProgress } from "../replication-progress.ts";
+
+export const CANNOT_BE_READ_ONLY: Reply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
+);
+const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
+
+/** The setting has changed by now, so the error must not be one that denies an effect. */
+const unconfirmed = (cause: string): Reply =>
+  errorReply(
+    INDETERMINATE.kind,
+    `Not all shards have confirmed the change of \`read-only\`. Repeat the command. ${cause}`,
+  );
+
+type Done = (reply: Reply) => void;
+
+interface SwitchDependencies {
+  readonly env: Pick<Env, "wallMs">;
+  readonly map: Pick<LocalMap, "current">;
+  readonly mapChanges: Pick<MapChanges, "edit">;
+  isUpgraded(): boolean;
+  sendMapToPeers(): void;
+}
+
+interface RoutingNode {
+  coordinate(request: Request): void;
+  queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void;
+}
+
+/**
+ * Changes the setting `read-only` together with the shards' write fence (docs/inside/cross-shard.md#the-write-fence).
+ * Every method is idempotent.
+ */
+export class ReadOnlySwitch {
+  readonly #deps: SwitchDependencies;
+  readonly #node: RoutingNode;
+
+  constructor(deps: SwitchDependencies, node: RoutingNode) {
+    this.#deps = deps;
+    this.#node = node;
+  }
+
+  /** Replies with each shard's group, followed by an index that covers all writes that the shard ever acknowledges. */
+  fence(done: Done): void {
+    const edit = (): MapEdit => ({ settings: { readOnly: true } });
+    this.#change(edit, true, done, (groups) => this.#readIndexes(groups, done));
+  }
+
+  beginStandby(done: Done): void {
+    const loading = { timeMs: Math.floor(this.#deps.env.wallMs()), isLoading: true };
+    const edit = ({ standby = loading }: ClusterMap): MapEdit => ({ settings: { readOnly: true }, standby });
+    this.#change(edit, false, done, () => done(OK));
+  }
+
+  /** Also changes the `others` among the settings. */
+  allowWrites(others: Partial<ClusterSettings>, done: Done): void {
+    const edit = (): MapEdit => ({ settings: { ...others, readOnly: false }, standby: null });
+    this.#change(edit, false, done, () => done(OK));
+  }
+
+  /** The map is edited even if it has the setting, because its version orders this change with concurrent ones. */
+  #change(edit: (map: ClusterMap) => MapEdit, isFenced: boolean, fail: Done, next: (groups: GroupId[]) => void): void {
+    const deps = this.#deps;
+    if (!deps.isUpgraded()) return fail(CANNOT_BE_READ_ONLY);
+    if (coordinatorOf(deps.map.current) === undefined) return fail(STARTING);
+    const complete = (reply: Reply): void => {
+      if (reply.type === "array")
+        next(reply.items.flatMap((item) => (item.type === "integer" ? [groupId(Number(item.value))] : [])));
+      else fail(reply.type === "error" && isRetryableError(reply) ? unconfirmed(reply.text) : reply);
+    };
+    let version = 0;
+    deps.mapChanges.edit(
+      (map) => {
+        version = map.version;
+        return { ...edit(map), expected: version };
+      },
+      (reply) => {
+        if (reply !== OK) return fail(reply);
+        deps.sendMapToPeers();
+        const args = [encodeFence({ version, isFenced })];
+        this.#node.coordinate({ spec: SET_FENCE, args, slot: slot(0), redirect: false, allowStale: false, complete });
+      },
+    );
+  }
+
+  /** Each shard has prepared the fence, so a linearizable read finds an index at or after it. */
+  #readIndexes(groups: readonly GroupId[], done: Done): void {
+    const indexes = new Map<GroupId, number | undefined>();
+    for (const asked of groups) {
+      this.#node.queryProgress(asked, (progress) => {
+        indexes.set(asked, progress?.applied);
+        if (indexes.size < groups.length) return;
+        const silent = groups.find((group) => indexes.get(group) === undefined);
+        if (silent !== undefined) return done(unconfirmed(`Shard ${silent} does not answer`));
+        done(array(groups.flatMap((group) => [integer(group), integer(indexes.get(group) as number)])));
+      });
+    }
+  }
+}

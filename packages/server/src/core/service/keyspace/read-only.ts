@@ -1,0 +1,23 @@
+import { type CommandSpec, type ErrorReply, findSubcommand, READ_ONLY } from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { KeyspaceClient } from "./shards.ts";
+
+/** Whether the setting `read-only` is on and applies to the client. */
+export const isReadOnlyFor = (client: KeyspaceClient, { map }: Pick<NodeApi, "map">): boolean =>
+  map.settings?.readOnly === true && client.isStandbyWriter !== true;
+
+/**
+ * Returns READONLY if the setting `read-only` forbids the command. As on a Redis replica, a script may be loaded and
+ * run, and fails when it tries to write. The caller must therefore pass `isReadOnlyFor` to `withAclRules`.
+ */
+export function checkReadOnly(
+  client: KeyspaceClient,
+  node: Pick<NodeApi, "map">,
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+): ErrorReply | undefined {
+  if (!isReadOnlyFor(client, node) || spec.hasUndeclaredKeys === true) return undefined;
+  const [first] = args;
+  const named = (first && findSubcommand(spec, first)) ?? spec;
+  return named.flags.includes("write") || named.name === "script|flush" ? READ_ONLY : undefined;
+}

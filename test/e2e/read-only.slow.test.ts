@@ -1,0 +1,122 @@
+import { fileURLToPath } from "node:url";
+import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
+import { loadSync } from "@grpc/proto-loader";
+import { RespConnection, RespError, type RespValue } from "@sherd/client";
+import { sherd } from "@sherd/testkit";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../harness/cluster.ts";
+
+const PROTO = fileURLToPath(new URL("../../packages/server/proto/kvstore.proto", import.meta.url));
+const LIBRARY = `#!lua name=lib
+redis.register_function('put', function() return redis.call('set', 'a', 'x') end)
+redis.register_function{function_name='peek', callback=function() return redis.call('get', 'a') end, flags={'no-writes'}}`;
+/** The keys a and b are in different shards. */
+const WRITES = [
+  "SET a x",
+  "MSET a x b x",
+  "DEL a b",
+  "RENAME a b",
+  "GETEX a PX 1",
+  "BLPOP list 0",
+  "XGROUP CREATE s g $ MKSTREAM",
+  "JSON.SET j $ 1",
+  "FLUSHALL",
+  "FLUSHDB",
+  "SWAPDB 0 1",
+  "SCRIPT FLUSH",
+  "FUNCTION FLUSH",
+  "FCALL put 0",
+  "EVAL redis.call('set','a','x') 1 a",
+  "EVAL redis.call('mset','a','x','b','x') 0",
+  "EVAL redis.call('flushall') 0",
+];
+const READ = "EVAL return(redis.call('mget','a','b')) 1 a";
+const REFUSED = expect.stringContaining("READONLY You can't write");
+const WAIT = { timeout: 20_000 };
+
+let cluster: TestCluster;
+
+function plain(value: RespValue): unknown {
+  if (value instanceof RespError) return value.message;
+  if (value instanceof Uint8Array) return Buffer.from(value).toString();
+  return Array.isArray(value) ? value.map(plain) : value;
+}
+
+/** The returned function sends a pipeline, and returns its last reply. */
+async function connect(port = cluster.firstNode.respPort) {
+  const connection = await RespConnection.open({ host: "127.0.0.1", port });
+  onTestFinished(() => connection.destroy());
+  return async (...lines: string[]) =>
+    (await Promise.all(lines.map((line) => connection.call(line.split(" ")).then(plain)))).at(-1);
+}
+
+beforeAll(async () => {
+  cluster = await TestCluster.shared({ nodes: 1, replicas: 1, shards: 2 });
+  const connection = await RespConnection.open({ host: "127.0.0.1", port: cluster.firstNode.respPort });
+  await connection.call(["FUNCTION", "LOAD", LIBRARY]);
+  connection.destroy();
+});
+afterAll(() => cluster.dispose());
+beforeEach(async () => {
+  expect(await (await connect())("CONFIG SET read-only no", "RPUSH list x", "MSET a 1 b 2")).toBe("OK");
+});
+
+test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only reads work", async (command) => {
+  const [send, blocked, queued] = [await connect(), await connect(), await connect()];
+  const pop = blocked("BLPOP empty 0");
+  await queued("MULTI", "SET a x");
+  await expect.poll(() => send("INFO clients"), WAIT).toContain("blocked_clients:1");
+  await send(command);
+  expect([await pop, await queued("EXEC")]).toEqual([REFUSED, REFUSED]);
+  for (const line of WRITES) expect(await send(line), line).toEqual(REFUSED);
+  expect(await send("MULTI", "SET a x")).toEqual(REFUSED);
+  expect(await send("EXEC")).toContain("EXECABORT");
+  expect(await send("MULTI", READ, "FCALL put 0", "EXEC")).toEqual([["1", "2"], REFUSED]);
+  expect([await send(READ), await send("FCALL peek 0")]).toEqual([["1", "2"], "1"]);
+  expect(await send("XREAD BLOCK 100 STREAMS s $")).toBeNull();
+  expect(await send("SHERD.EXPIRY RESUME")).toBe("OK");
+  expect(await send("ACL SETUSER u on nopass ~a +@all", "AUTH u any", READ)).toMatch(/permission|access/);
+
+  const KvStore = loadPackageDefinition(loadSync(PROTO))["KVStore"] as ServiceClientConstructor;
+  const grpc = new KvStore(`127.0.0.1:${cluster.firstNode.grpcPort}`, credentials.createInsecure());
+  onTestFinished(() => grpc.close());
+  const put = await new Promise((done) => grpc["Put"]?.({ Key: "a", Value: "x" }, (...all: unknown[]) => done(all)));
+  expect(JSON.stringify(put)).toContain("read only");
+  expect(await send("GET a")).toBe("1");
+});
+
+test("the follower's connection is exempt from the setting until RESET, but not from a fence", async () => {
+  const [send, onClusterPort] = [await connect(), await connect(cluster.firstNode.clusterPort)];
+  expect(await send("SHERD.STANDBY WRITER", "SHERD.STANDBY FENCE")).toHaveLength(4);
+  for (const line of WRITES) expect(await send(line), line).toEqual(REFUSED);
+  expect(await onClusterPort("SHERD.STANDBY WRITER", "FLUSHALL")).toEqual(REFUSED);
+  expect(await send("SET a x", "GET a")).toBe("1");
+  expect(await send("SHERD.STANDBY BEGIN", "MULTI", "INCR a", "INCR b", "EXEC")).toEqual([2, 3]);
+  expect(await send("RESET", "INCR a")).toEqual(REFUSED);
+  expect(await send(`EVALSHA ${String(await send("SCRIPT LOAD return(7)"))} 0`)).toBe(7);
+});
+
+test("the lag of a standby grows without reports, also after a restart, and ends with the promotion", async () => {
+  const { name, httpPort } = cluster.firstNode;
+  const status = async () => (await sherd("status", "--url", `127.0.0.1:${cluster.firstNode.respPort}`)).output;
+  const lag = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+    return Number(/^sherd_standby_lag_seconds (.*)/m.exec(metrics)?.[1]);
+  };
+  const report = (agoMs: number): string => `SHERD.STANDBY REPORT ${Date.now() - agoMs}`;
+  const send = await connect();
+  await send("SHERD.STANDBY BEGIN", "SHERD.EXPIRY SUSPEND 9");
+  expect(await status()).toContain("read-only standby. It is incomplete");
+  await send(report(1_000_000), report(-1_000_000));
+  await expect.poll(async () => (await cluster.status()).standby?.isLoading, WAIT).toBe(false);
+  await expect.poll(lag, WAIT).toBeGreaterThanOrEqual(1_000);
+  const before = await lag();
+  await cluster.kill(name);
+  await cluster.start(name);
+  await expect.poll(lag, WAIT).toBeGreaterThan(before);
+  const text = await status();
+  expect(text).toMatch(/It is 1\d{3}\.\d s behind its source/);
+  expect(text).not.toContain("migration");
+  expect(await (await connect())("CONFIG SET read-only no", report(0), "SET a x")).toBe("OK");
+  await expect.poll(lag, WAIT).toBeNaN();
+});
