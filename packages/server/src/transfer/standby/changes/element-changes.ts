@@ -39,7 +39,7 @@ class Traversal {
   async descend(): Promise<void> {
     const children = await this.#tree.children(this.#stack.pop() as Subtree | undefined);
     const needed = children.filter((child): child is Subtree => "page" in child && this.#dirty.has(child.page));
-    if (needed.length > 1) await this.#tree.pages.prefetch(needed.map(({ page }) => page));
+    if (needed.length > 1) await this.#tree.pages.load(needed.map(({ page }) => page));
     this.#stack.push(...children.reverse());
   }
 }

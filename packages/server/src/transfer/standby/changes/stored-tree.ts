@@ -71,12 +71,12 @@ export class StoredTree {
   static async open(pages: ValuePages, tree: number): Promise<StoredTree> {
     const root = rootsOf(pages.head)[tree];
     if (root === undefined) return new StoredTree(pages, EMPTY_LEAF, 0);
-    return new StoredTree(pages, root.leaf ?? (await pages.treePage(root.page)), root.elementCount);
+    return new StoredTree(pages, root.leaf ?? (await pages.page(root.page)), root.elementCount);
   }
 
   /** Returns the children of a subtree's top page, or of the root. */
   async children(parent?: Subtree): Promise<TreeNode[]> {
-    return nodesIn(parent === undefined ? this.root : await this.pages.treePage(parent.page));
+    return nodesIn(parent === undefined ? this.root : await this.pages.page(parent.page));
   }
 
   async element({ leaf, at }: LeafEntry): Promise<Element> {
@@ -93,7 +93,7 @@ export class StoredTree {
         let at = 0;
         for (; at < entryCountOf(page) - 1 && first + subtreeCountAt(page, at) <= rank; at += 1)
           first += subtreeCountAt(page, at);
-        page = await this.pages.treePage(childAt(page, at));
+        page = await this.pages.page(childAt(page, at));
       }
       [this.#leaf, this.#leafRank] = [page, first];
     }
@@ -111,7 +111,7 @@ export class StoredTree {
       const inner = page;
       const child = partitionPoint(1, entryCountOf(inner), (at) => sortPrefixAt(inner, at) <= prefix) - 1;
       for (let at = 0; at < child; at += 1) rank += subtreeCountAt(inner, at);
-      page = await this.pages.treePage(childAt(inner, child));
+      page = await this.pages.page(childAt(inner, child));
     }
     const entry = partitionPoint(0, entryCountOf(page), (at) => sortPrefixAt(page, at) < prefix);
     return { rank: rank + entry, isFound: entry < entryCountOf(page) && sortPrefixAt(page, entry) === prefix };

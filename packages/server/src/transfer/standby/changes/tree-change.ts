@@ -40,7 +40,7 @@ export async function openTreeChange(change: ValueChange, tree: number): Promise
     for (let at = 0, from = low; heightOf(page) > 1 && at < children.length; at += 1) {
       const child = children[at] as number;
       const to = at + 1 < children.length ? sortPrefixAt(page, at + 1) : high;
-      if (hasBetween(prefixes, from, to) && (await markBelow(await before.pages.treePage(child), from, to)))
+      if (hasBetween(prefixes, from, to) && (await markBelow(await before.pages.page(child), from, to)))
         dirty.add(child);
       from = to;
     }
@@ -61,7 +61,7 @@ async function detachedPages({ root, pages }: StoredTree, { written }: ValueChan
   for (const { page } of rootsOf(pages.head)) detached.delete(page);
   const visit = async (page: Uint8Array): Promise<void> => {
     for (const child of childrenOf(page))
-      if (detached.delete(child) && heightOf(page) > 1) await visit(await pages.treePage(child));
+      if (detached.delete(child) && heightOf(page) > 1) await visit(await pages.page(child));
   };
   await visit(root);
   return [...detached];
@@ -79,7 +79,7 @@ async function firstPrefixesOf(numbers: number[], keyBytes: number, { before, af
       let first = old[at];
       // The two trees of a value differ in the length of their keys.
       if (first === undefined || bytesEqual(first, page) || keyBytesOf(first) !== keyBytes) continue;
-      while (heightOf(first) > 0) first = await before.treePage(childAt(first, 0));
+      while (heightOf(first) > 0) first = await before.page(childAt(first, 0));
       prefixes.push(sortPrefixAt(first, 0));
     }
   }
