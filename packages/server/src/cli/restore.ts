@@ -3,6 +3,7 @@ import { DATABASES } from "../core/base/index.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
+import type { StandbyOptions } from "./backup/standby.ts";
 import { addExistingOptions } from "./copying/existing.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
@@ -28,6 +29,25 @@ export function register(program: Command): void {
       (text) => parseTime(text, Date.now()),
     )
     .addOption(new Option("--before <id>", "stop just before a flush or swap that --list shows").conflicts("at"))
+    .addOption(
+      new Option(
+        "--follow",
+        "load an empty sherd cluster, Redis or Valkey, and keep it current as a standby",
+      ).conflicts([
+        "list",
+        "at",
+        "before",
+        "timeline",
+        "match",
+        "database",
+        "users",
+        "settings",
+        "output",
+        "replace",
+        "skipExisting",
+      ]),
+    )
+    .option("--start-over", "with --follow: first delete all keys and functions of the target")
     .option("--timeline <name>", "use this timeline of --list, if several have the time")
     .option(
       "--match <pattern>",
@@ -47,8 +67,11 @@ export function register(program: Command): void {
       ]),
     );
   addTransferOptions(addExistingOptions(addConnectionOptions(command, "resp"))).action(
-    (source: string, options: RestoreOptions & { readonly list?: true }) => {
+    (source: string, options: RestoreOptions & StandbyOptions & { readonly list?: true }) => {
       for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
+      if (options.follow === true)
+        return runSubcommand(async () => (await import("./backup/standby.ts")).keepRestoring(source, options));
+      if (options.startOver === true) command.error("error: option '--start-over' needs option '--follow'");
       return runSubcommand(async () =>
         options.list === true
           ? (await import("./backup/list.ts")).list(source, options)

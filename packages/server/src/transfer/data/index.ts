@@ -76,7 +76,7 @@ export {
   describeWritten,
   pace,
 } from "./report.ts";
-export { outageOf, type RetryOptions } from "./retrier.ts";
+export { OutageTimeout, outageOf, type RetryOptions } from "./retrier.ts";
 export { isSameStore } from "./same-store.ts";
 export { scanAllKeys } from "./scan.ts";
 export { type StoredScripts, storeScripts } from "./scripts.ts";

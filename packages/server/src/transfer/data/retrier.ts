@@ -37,6 +37,9 @@ export function outageOf(outcome: unknown): string | undefined {
   return outcome.message.replace(clientErrorCatalogue[outcome.code], "").trim();
 }
 
+/** A store was unavailable for the whole timeout. */
+export class OutageTimeout extends SherdError {}
+
 /** A request that has not succeeded yet. Times are on the clock of `Retrier`. */
 interface PendingRequest {
   readonly sentAtMs: number;
@@ -136,7 +139,7 @@ export class Retrier {
       const detail =
         `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ${advice} ` +
         "Then run the command again, or wait longer with --timeout.";
-      this.#failure = new SherdError("SHERD_OPERATION_FAILED", detail);
+      this.#failure = new OutageTimeout("SHERD_OPERATION_FAILED", detail);
       for (const { reject } of this.#pending) reject(this.#failure);
     } else if (this.#clockMs - this.#noticedAtMs >= NOTICE_INTERVAL_MS) {
       this.#noticedAtMs = this.#clockMs;

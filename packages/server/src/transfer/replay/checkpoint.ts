@@ -95,27 +95,29 @@ const CONFLICT = new RespError("TRYAGAIN the checkpoint was written at the same 
  * effect once, however often it is sent. If a killed process has left one in flight, it fails as soon as the next
  * process has claimed the key.
  */
-export class CheckpointKey {
+export class FencedKey<State extends object> {
   readonly store: Store;
   readonly name: string;
-  current: Checkpoint | undefined;
+  current: State | undefined;
   /** The key's value, which is different after each write. Null if it does not exist. */
   #text: string | null = null;
   #connection: RespConnection | undefined;
+  readonly #schema: z.ZodType<State>;
 
   /** The key is in the store's own database. */
-  constructor(store: Store, suffix: string) {
+  constructor(store: Store, suffix: string, schema: z.ZodType<State>) {
+    this.#schema = schema;
     this.store = store;
     this.name = CHECKPOINT_PREFIX + suffix;
   }
 
   /** Reads the checkpoint. */
-  async read(): Promise<Checkpoint | undefined> {
+  async read(): Promise<State | undefined> {
     const reply = await this.store.call(Buffer.from(this.name), ["GET", this.name]);
     if (reply instanceof RespError) throw this.store.failure("reading", Buffer.from(this.name), reply);
     this.#text = reply === null ? null : textOf(reply);
     try {
-      this.current = this.#text === null ? undefined : CHECKPOINT.parse(JSON.parse(this.#text));
+      this.current = this.#text === null ? undefined : this.#schema.parse(JSON.parse(this.#text));
       return this.current;
     } catch (cause) {
       throw new SherdError("SHERD_REPLAY_STOPPED", `${this.#where} is not a checkpoint of this release.`, { cause });
@@ -123,12 +125,12 @@ export class CheckpointKey {
   }
 
   /** Reads the checkpoint and writes it again, after which no other process can commit. */
-  async claim(): Promise<Checkpoint | undefined> {
+  async claim(): Promise<State | undefined> {
     await this.mustAllowTransactions();
     for (let attempt = 0; attempt < CLAIM_ATTEMPTS_MAX; attempt += 1) {
       const found = await this.read();
       if (found === undefined) return undefined;
-      const result = await this.#transact([], found);
+      const result = await this.transact([], found);
       if (result instanceof RespError) throw this.#refused(result);
       if (result !== "changed") return found;
     }
@@ -136,23 +138,23 @@ export class CheckpointKey {
   }
 
   /** Runs the commands and stores the checkpoint, atomically. Undefined deletes it. */
-  async tryCommit(commands: readonly TargetCommand[], next: Checkpoint | undefined): Promise<Committed> {
-    const result = await this.#transact(commands, next);
+  async tryCommit(commands: readonly TargetCommand[], next: State | undefined): Promise<Committed> {
+    const result = await this.transact(commands, next);
     if (result !== "changed") return result;
     const detail = `${this.#where} was changed or deleted: another process has taken over or has finished the work, or a client has flushed the database.`;
     throw new SherdError("SHERD_REPLAY_STOPPED", detail);
   }
 
   /** Works like `tryCommit`, and throws on any error. */
-  async commit(next: Checkpoint | undefined, commands: readonly TargetCommand[] = []): Promise<void> {
+  async commit(next: State | undefined, commands: readonly TargetCommand[] = []): Promise<void> {
     const result = await this.tryCommit(commands, next);
     const error = result instanceof RespError ? result : firstError(result);
     if (error !== undefined) throw this.#refused(error);
   }
 
   /** Changes some fields of the current checkpoint. */
-  update(fields: Partial<Checkpoint>, commands: readonly TargetCommand[] = []): Promise<void> {
-    return this.commit({ ...(this.current as Checkpoint), ...fields }, commands);
+  update(fields: Partial<State>, commands: readonly TargetCommand[] = []): Promise<void> {
+    return this.commit({ ...(this.current as State), ...fields }, commands);
   }
 
   /** Runs reads in any databases, outside a transaction. */
@@ -200,7 +202,8 @@ export class CheckpointKey {
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
 
-  async #transact(commands: readonly TargetCommand[], next: Checkpoint | undefined): Promise<Committed | "changed"> {
+  /** Works like `tryCommit`, but returns "changed" if the key no longer has the value that was last read or written. */
+  async transact(commands: readonly TargetCommand[], next: State | undefined): Promise<Committed | "changed"> {
     const text = next === undefined ? null : JSON.stringify({ ...next, write: randomUUID() });
     const { transaction, positions } = this.#transactionOf(commands, text);
     // The retrier repeats the attempt if it returns an error that shows an outage.
@@ -257,5 +260,11 @@ export class CheckpointKey {
         resolve(replies);
       });
     });
+  }
+}
+
+export class CheckpointKey extends FencedKey<Checkpoint> {
+  constructor(store: Store, suffix: string) {
+    super(store, suffix, CHECKPOINT);
   }
 }

@@ -11,12 +11,19 @@
  *
  * It does not connect to the source, or parse options.
  */
-export { type Checkpoint, CheckpointKey, isSuspendedCheckpoint, type SourcePart } from "./checkpoint.ts";
-export { type ExpiryMode, releasedTime } from "./held-ttls.ts";
+export {
+  type Checkpoint,
+  CheckpointKey,
+  FencedKey,
+  isSuspendedCheckpoint,
+  type SourcePart,
+  type TargetCommand,
+} from "./checkpoint.ts";
+export { type ExpiryMode, releasedTime, TtlHolder } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
 export { Replayer, type ReplayOptions } from "./replayer.ts";
 export { keyword } from "./rewrite.ts";
-export { databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { CHECKPOINT_PREFIX, databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
 export { describeLostSuspension, resumeExpiry, suspendExpiry } from "./target-expiry.ts";
 export { slotsMove } from "./translator.ts";

@@ -6,7 +6,7 @@ import type { KeyedRow } from "../../core/storage/store/index.ts";
 import { covering, type ExportSource, PageLoader, readRows, type StoredKey } from "../data/index.ts";
 import { pageName } from "../data/page-name.ts";
 import { describeExtras, extrasOf, runTask } from "../scratch/index.ts";
-import type { MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
+import type { ChangedKey, MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
 
 const ALL_SLOTS = { from: 0, to: SLOT_COUNT - 1 };
 const NO_PAGES: ReadonlySet<number> = new Set();
@@ -105,4 +105,13 @@ export function sourceOf(
     },
     close: () => Promise.resolve(),
   };
+}
+
+export async function* keysOf(view: MirrorView): AsyncGenerator<ChangedKey[]> {
+  for (let database = 0; database < DATABASES; database += 1) {
+    for (const part of view.keys(database, ALL_SLOTS)) {
+      const rows = (await runTask(part)).map(storedKeyOf);
+      yield rows.map((row) => ({ database, slot: row.slot, key: row.key, row, changedPages: undefined }));
+    }
+  }
 }

@@ -71,6 +71,8 @@ export interface ArchiveMirror {
   readonly map: ClusterMap;
   /** All keys at `position`, also expired ones, with the scripts and functions. Closing it has no effect. */
   source(): ExportSource;
+  /** Yields all keys at `position`, in the same order on each call. */
+  keys(): AsyncIterable<readonly ChangedKey[]>;
   /**
    * Returns undefined if the archive has nothing more at present. After an error of the object store, the call may be
    * repeated. `SHERD_NOT_RESTORABLE` means that the archive does not continue from `position`, which is still valid.

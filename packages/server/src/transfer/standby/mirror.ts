@@ -9,7 +9,7 @@ import { rowsOf } from "../archive/catalog.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { type ReplayOptions, ReplayRunner } from "../restore/replay-runner.ts";
 import { newestStart, noBaseYet, startBefore } from "./mirror-start.ts";
-import { roundOf, sourceOf, stateOf } from "./mirror-state.ts";
+import { keysOf, roundOf, sourceOf, stateOf } from "./mirror-state.ts";
 import { cannotContinue, TimelineTail } from "./mirror-tail.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 
@@ -89,6 +89,7 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
       return feeder.map;
     },
     source: () => sourceOf(view, state, position.timeMs, runner.checkInterrupt),
+    keys: () => keysOf(view),
     async next(limits = ROUND_LIMITS) {
       const hasRound = (): boolean => mirror.isWhole && (mirror.hasApplied || mirror.point.timeMs > position.timeMs);
       const end = await feeder

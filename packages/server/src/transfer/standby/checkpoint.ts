@@ -1,0 +1,109 @@
+import { randomUUID } from "node:crypto";
+import { z } from "zod";
+import { keyInSlot, type Store } from "../data/index.ts";
+import { CHECKPOINT_PREFIX, type ExpiryMode, FencedKey } from "../replay/index.ts";
+import type { MirrorKey, MirrorPosition } from "./mirror-types.ts";
+
+/* The follower's own keys in the target (docs/formats/standby.md). */
+
+export interface StandbyCheckpoint {
+  readonly format: 1;
+  readonly phase: "loading" | "following" | "promoting" | "releasing";
+  /** The process that may commit, and the number of processes that have claimed the target so far. */
+  readonly owner: string;
+  readonly epoch: number;
+  readonly position: MirrorPosition;
+  /** The scripts, the functions and the keys in `PENDING_KEY` may differ from those at `position`. */
+  readonly pending?: true | undefined;
+  /** While loading, the number of keys that are known to be stored. */
+  readonly loadedKeys?: number | undefined;
+  readonly held: ExpiryMode;
+  readonly counters?: Counters | undefined;
+  /** A sentence that says why the target may differ from the source in unknown keys. */
+  readonly diverged?: string | undefined;
+}
+
+/** The statistics of a Redis that reveal changes by others. */
+export interface Counters {
+  readonly processId: string;
+  /** The number of keys in each database. */
+  readonly keys: string;
+  readonly changes: number;
+  readonly pfcounts: number;
+}
+
+const count = z.number().int().nonnegative();
+const POSITION = z.object({
+  timeline: count,
+  segment: z.object({ number: z.number(), id: z.string() }),
+  lsns: z.array(z.tuple([count, count])),
+  lastGroup: count,
+  cluster: z.object({
+    history: z.object({ cluster: z.string(), recovery: count, skip: count }),
+    directories: z.array(z.string()),
+  }),
+  timeMs: z.number(),
+  bases: z.array(z.string()),
+  doubt: z.string().optional(),
+});
+const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
+  format: z.literal(1),
+  phase: z.enum(["loading", "following", "promoting", "releasing"]),
+  owner: z.string(),
+  epoch: count,
+  position: POSITION,
+  pending: z.literal(true).optional(),
+  loadedKeys: count.optional(),
+  held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
+  counters: z.object({ processId: z.string(), keys: z.string(), changes: z.number(), pfcounts: count }).optional(),
+  diverged: z.string().optional(),
+});
+
+export const checkpointKeyOf = (store: Store): FencedKey<StandbyCheckpoint> =>
+  new FencedKey(store, "standby", CHECKPOINT);
+
+/** Reading does not disturb a running follower. */
+export const readCheckpoint = (store: Store): Promise<StandbyCheckpoint | undefined> => checkpointKeyOf(store).read();
+
+/** Returns a sentence unless the target has exactly the source's state at the checkpoint's position. */
+export function whyIncomplete({ phase, pending, diverged }: StandbyCheckpoint): string | undefined {
+  if (diverged !== undefined) return diverged;
+  if (phase === "loading") return "Its initial load is not finished.";
+  return pending === true ? "Its follower has not confirmed the last changes." : undefined;
+}
+
+/** A list in database 0, whose elements come from `encodeNames`. */
+export const PENDING_KEY: string = `${CHECKPOINT_PREFIX}standby:pending`;
+
+/** The key under which a large value is built. It is in the slot of the real key, so that RENAME copies nothing. */
+export const stagingKeyOf = ({ database, slot }: MirrorKey): MirrorKey => ({
+  database,
+  slot,
+  key: Buffer.from(`${CHECKPOINT_PREFIX}standby:${keyInSlot(slot).toString("latin1")}${randomUUID()}`, "latin1"),
+});
+
+const NAME_HEADER_BYTES = 7;
+
+export function encodeNames(keys: readonly MirrorKey[]): Buffer {
+  const bytes = Buffer.alloc(keys.reduce((sum, { key }) => sum + NAME_HEADER_BYTES + key.length, 0));
+  let at = 0;
+  for (const { database, slot, key } of keys) {
+    bytes.writeUInt8(database, at);
+    bytes.writeUInt16LE(slot, at + 1);
+    bytes.writeUInt32LE(key.length, at + 3);
+    bytes.set(key, at + NAME_HEADER_BYTES);
+    at += NAME_HEADER_BYTES + key.length;
+  }
+  return bytes;
+}
+
+export function decodeNames(element: Uint8Array): MirrorKey[] {
+  const [bytes, keys]: [Buffer, MirrorKey[]] = [Buffer.from(element), []];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + NAME_HEADER_BYTES + bytes.readUInt32LE(at + 3);
+    const slot = bytes.readUInt16LE(at + 1) as MirrorKey["slot"];
+    keys.push({ database: bytes.readUInt8(at), slot, key: bytes.subarray(at + NAME_HEADER_BYTES, end) });
+    at = end;
+  }
+  return keys;
+}

@@ -1,0 +1,14 @@
+/**
+ * standby: keeps a sherd cluster, a Redis or a Valkey current from an archive, and promotes it. The archive is replayed
+ * in a scratch store, the mirror. The net changes of each round become commands (`changes/`), which the target runs in
+ * one transaction together with the new checkpoint (`target-writer.ts`).
+ *
+ * Invariants
+ * - Unless its checkpoint says otherwise (`whyIncomplete`), the target has the source's state at that position.
+ * - Every write of a follower to a key is conditional on the checkpoint, so a process that was replaced changes none.
+ * - Nothing expires at the target before its promotion.
+ * - Only `startsOver` deletes keys that did not come from the archive.
+ *
+ * The follower does not connect to the source, and never promotes the target by itself.
+ */
+export { type FollowEnd, followArchive } from "./follow.ts";

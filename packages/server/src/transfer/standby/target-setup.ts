@@ -1,0 +1,67 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
+import { SherdError } from "../../core/base/index.ts";
+import { decodeMap } from "../../core/replication/cluster/index.ts";
+import { databasesToRead, listOf, readFunctions, type Store } from "../data/index.ts";
+import { suspendExpiry } from "../replay/index.ts";
+import { checkpointKeyOf } from "./checkpoint.ts";
+import type { ArchiveMirror } from "./mirror-types.ts";
+import { askTarget, describeEviction, isReadOnly } from "./target-checks.ts";
+
+/** The node that the follower uses may learn a setting later than the meta group's leader. */
+const SETTING_WAIT_MS_MAX = 30_000;
+const POLL_MS = 50;
+
+/** Throws if the target cannot become a standby. It changes nothing. */
+export async function mustSuit(store: Store, startsOver: boolean): Promise<void> {
+  const eviction = await describeEviction(store);
+  if (eviction !== undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} cannot be a standby. ${eviction}`, {
+      advice: "Set its maxmemory-policy to noeviction.",
+    });
+  if (startsOver) return;
+  const [used] = await databasesToRead(store);
+  if (used === undefined && (await readFunctions(store)).texts.length === 0) return;
+  const contents = used === undefined ? "function libraries" : `keys in database ${used}`;
+  throw new SherdError("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
+    advice:
+      "It may have been promoted. Use an empty target, or pass --start-over to delete all its keys and functions.",
+  });
+}
+
+async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<void> {
+  const [bytes] = listOf(await askTarget(store, "SHERD.ARCHIVE", "MAP"));
+  if (!isSameCluster(source, identityOf(decodeMap(bytes as Uint8Array, `the reply of ${store.name}`)))) return;
+  throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} is the cluster that this archive comes from.`, {
+    advice: "Nothing was changed. Name the standby with --url.",
+  });
+}
+
+async function makeReadOnly(store: Store): Promise<void> {
+  await askTarget(store, "SHERD.STANDBY", "BEGIN");
+  await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
+  for (const untilMs = performance.now() + SETTING_WAIT_MS_MAX; !(await isReadOnly(store)); await sleep(POLL_MS))
+    if (performance.now() >= untilMs)
+      throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} has not applied the setting read-only.`);
+}
+
+/** Gives the target its first checkpoint. The mirror proves that there is something to load, before any key is deleted. */
+export async function setUpTarget(
+  store: Store,
+  { position }: ArchiveMirror,
+  { owner, startsOver, notify }: { owner: string; startsOver: boolean; notify: (line: string) => void },
+): Promise<void> {
+  // Building the mirror may have taken long.
+  await mustSuit(store, startsOver);
+  if (store.topology.kind === "sherd") {
+    await mustNotBeSource(store, position.cluster);
+    await makeReadOnly(store);
+  }
+  const key = checkpointKeyOf(store);
+  // FLUSHALL also deletes the checkpoint, which fences any follower.
+  if (startsOver) await askTarget(store, "FLUSHALL", "ASYNC");
+  const held = await suspendExpiry(store, { only: undefined }, () =>
+    notify(`${store.name} cannot suspend expiry, so its TTLs are 1,100 years too long until it is promoted`),
+  );
+  await key.commit({ format: 1, phase: "loading", owner, epoch: 1, position, held });
+}

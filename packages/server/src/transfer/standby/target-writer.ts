@@ -1,0 +1,265 @@
+import { DATABASES, SherdError } from "../../core/base/index.ts";
+import { encodeFunctions } from "../../core/rdb/index.ts";
+import { idOf } from "../../core/storage/btree/index.ts";
+import { RowKind } from "../../core/storage/store/index.ts";
+import { timeText } from "../../terminal/output.ts";
+import { type Command, type Source, storeScripts, textOf } from "../data/index.ts";
+import { isCheckpointKey, type TargetCommand } from "../replay/index.ts";
+import { commandsOfChange } from "./changes/index.ts";
+import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
+import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
+import { type StandbyTarget, TransactionTooLarge } from "./target.ts";
+import { askTarget } from "./target-checks.ts";
+
+const MIB = 1024 * 1024;
+/** The sizes count this much more for each word, as the input memory of a node does. */
+const WORD_BYTES = 100;
+/** The size of a transaction that may end anywhere. */
+const BATCH_BYTES = 2 * MIB;
+/** It limits this process' memory, and is near the most that sherd accepts. */
+const TRANSACTION_BYTES_MAX = 128 * MIB;
+/** A key with larger changes is staged. The second limit applies if the round is too large with the first. */
+const KEY_BYTES_MAX = 8 * MIB;
+const SMALL_KEY_BYTES_MAX = 16 * 1024;
+/** The keys whose pages are read together. */
+const KEYS_AT_ONCE_MAX = 16;
+
+const inFirstDatabase = (...command: Command): TargetCommand => ({ database: 0, command });
+const markPending = (keys: readonly MirrorKey[]): TargetCommand =>
+  inFirstDatabase("RPUSH", PENDING_KEY, encodeNames(keys));
+/** A source that is itself a standby has the keys of its own follower. */
+const withoutOwnKeys = (keys: readonly ChangedKey[]): ChangedKey[] => keys.filter(({ key }) => !isCheckpointKey(key));
+/** Once they are queued, these succeed whatever the key holds. */
+const cannotFail = ({ command: [name] }: TargetCommand): boolean => name === "del" || name === "set";
+
+/** Without `before`, the keys are sent whole. */
+interface States {
+  readonly before?: MirrorState;
+  readonly after: MirrorState;
+}
+
+class CommandList {
+  readonly commands: TargetCommand[] = [];
+  bytes = 0;
+
+  add(one: TargetCommand): this {
+    this.commands.push(one);
+    for (const { length } of one.command) this.bytes += length + WORD_BYTES;
+    return this;
+  }
+}
+
+/**
+ * Brings a target from one state of the mirror to the next.
+ *
+ * A command in EXEC can fail, and the reply can be lost. So a transaction also marks its keys as pending, like an intent
+ * log, and a second transaction confirms it. Whoever finds pending keys sends them again, whole.
+ */
+export class TargetWriter {
+  readonly #target: StandbyTarget;
+  readonly #server: Source;
+  readonly #notify: (line: string) => void;
+  #scripts: ReadonlySet<string> = new Set();
+
+  constructor(target: StandbyTarget, server: Source, notify: (line: string) => void) {
+    this.#target = target;
+    this.#server = server;
+    this.#notify = notify;
+  }
+
+  /** Stores all keys but the first `skipped`. */
+  async load(
+    parts: AsyncIterable<readonly ChangedKey[]>,
+    state: MirrorState,
+    skipped: number,
+    onProgress: (keys: number) => void,
+  ): Promise<void> {
+    let loadedKeys = 0;
+    for await (const part of parts) {
+      if (loadedKeys + part.length > skipped) await this.#replace(withoutOwnKeys(part), state, { loadedKeys });
+      loadedKeys += part.length;
+      onProgress(loadedKeys);
+    }
+    await this.#confirm();
+    await this.#target.update({ phase: "following", loadedKeys: undefined });
+  }
+
+  /** Stores the pending keys, the scripts and the functions. `state` must be at the checkpoint's position. */
+  async repair(state: MirrorState): Promise<void> {
+    const { store, checkpoint } = this.#target;
+    const length = Number(await askTarget(store, "LLEN", PENDING_KEY));
+    for (let at = 0; at < length; at += 1) {
+      const element = await askTarget(store, "LINDEX", PENDING_KEY, String(at));
+      // If another process has deleted the list, the next transaction fails.
+      const names = element instanceof Uint8Array ? decodeNames(element) : [];
+      let [keys, bytes]: [ChangedKey[], number] = [[], 0];
+      for (const name of names) {
+        const row = isCheckpointKey(name.key) ? undefined : await state.row(name);
+        keys.push({ ...name, row, changedPages: undefined });
+        bytes += row?.payload.length ?? 0;
+        if (bytes < BATCH_BYTES && name !== names.at(-1)) continue;
+        await this.#replace(keys, state);
+        [keys, bytes] = [[], 0];
+      }
+    }
+    if (checkpoint.pending === true || checkpoint.phase === "loading") await this.#storeFunctions(state);
+    this.#scripts = new Set();
+    await this.#storeScripts(state);
+    await this.#confirm();
+  }
+
+  /** The target must be at the position before the round, with nothing pending. */
+  async apply(round: MirrorRound): Promise<void> {
+    if (!round.hasChanges) return this.#target.update({ position: round.position });
+    for (const database of round.swaps.flat()) await this.#target.mustHaveDatabase(database);
+    // A flush or a swap would also affect the staging keys.
+    const limits = databaseCommandsOf(round).length > 0 ? [undefined] : [KEY_BYTES_MAX, SMALL_KEY_BYTES_MAX];
+    for (const keyBytesMax of limits) {
+      if (await this.#tryAtOnce(round, keyBytesMax)) {
+        if (round.hasNewFunctions) await this.#storeFunctions(round.after);
+        if (round.hasNewScripts) await this.#storeScripts(round.after);
+        return this.#confirm();
+      }
+      // Only staging keys are pending, which this deletes.
+      if (this.#target.checkpoint.pending === true) await this.repair(round.before);
+    }
+    return this.#applyInParts(round);
+  }
+
+  /** Returns false if the transaction is too large. Without `keyBytesMax`, no key is staged. */
+  async #tryAtOnce(round: MirrorRound, keyBytesMax: number | undefined): Promise<boolean> {
+    const transaction = new CommandList();
+    for (const command of databaseCommandsOf(round)) transaction.add(command);
+    for await (const part of round.keys()) {
+      const fallible: MirrorKey[] = [];
+      for await (const [key, small] of this.#collectEach(
+        withoutOwnKeys(part),
+        round,
+        keyBytesMax ?? TRANSACTION_BYTES_MAX,
+      )) {
+        if (small === undefined && keyBytesMax === undefined) return false;
+        const commands = small ?? [await this.#stage(key, round.after)];
+        for (const command of commands) transaction.add(command);
+        if (!commands.every(cannotFail)) fallible.push(key);
+        if (transaction.bytes > TRANSACTION_BYTES_MAX) return false;
+      }
+      if (fallible.length > 0) transaction.add(markPending(fallible));
+    }
+    try {
+      await this.#target.update({ position: round.position, pending: true }, transaction.commands);
+      return true;
+    } catch (error) {
+      if (error instanceof TransactionTooLarge) return false;
+      throw error;
+    }
+  }
+
+  async #applyInParts(round: MirrorRound): Promise<void> {
+    this.#notify(
+      `warning: the changes after ${timeText(this.#target.checkpoint.position.timeMs)} have too many keys for one transaction of the target, so they are applied in parts. It cannot be promoted in between.`,
+    );
+    const last = databaseCommandsOf(round);
+    for await (const part of round.keys()) {
+      // A flush or a swap would also affect the list of pending keys.
+      const mark = markPending(withoutOwnKeys(part));
+      if (last.length > 0) last.push(mark);
+      else await this.#target.update({ pending: true }, [mark]);
+    }
+    await this.#target.update({ position: round.position, pending: true }, last);
+    await this.repair(round.after);
+  }
+
+  async #confirm(): Promise<void> {
+    await this.#target.update({ pending: undefined }, [inFirstDatabase("DEL", PENDING_KEY)]);
+    // Only a transaction without commands can store a Redis' statistics, which the next process compares.
+    if (this.#target.store.topology.kind === "single") await this.#target.update({});
+  }
+
+  /** Stores whole values, each of them atomically. It can be repeated. */
+  async #replace(keys: readonly ChangedKey[], after: MirrorState, fields: { loadedKeys?: number } = {}): Promise<void> {
+    let batch = new CommandList();
+    for await (const [key, small] of this.#collectEach(keys, { after }, BATCH_BYTES)) {
+      for (const command of small ?? [await this.#stage(key, after)]) batch.add(command);
+      if (batch.bytes < BATCH_BYTES && key !== keys.at(-1)) continue;
+      await this.#target.update(fields, batch.commands);
+      batch = new CommandList();
+    }
+  }
+
+  /** Builds the whole value under another name, and returns the command that puts it in place. */
+  async #stage(changed: ChangedKey, after: MirrorState): Promise<TargetCommand> {
+    const { database, key, row } = changed;
+    if (row === undefined) return { database, command: ["del", key] };
+    const staging = stagingKeyOf(changed);
+    let batch = new CommandList().add(markPending([staging]));
+    for await (const command of await this.#commandsOf({ ...changed, ...staging }, { after })) {
+      if (batch.bytes >= BATCH_BYTES) {
+        await this.#target.update({ pending: true }, batch.commands);
+        batch = new CommandList();
+      }
+      batch.add({ database, command });
+    }
+    await this.#target.update({ pending: true }, batch.commands);
+    return { database, command: ["rename", staging.key, key] };
+  }
+
+  /** Yields each key with its commands, or with undefined if they exceed `bytesMax`. */
+  async *#collectEach(
+    keys: readonly ChangedKey[],
+    states: States,
+    bytesMax: number,
+  ): AsyncGenerator<readonly [ChangedKey, TargetCommand[] | undefined]> {
+    const collect = async (key: ChangedKey): Promise<readonly [ChangedKey, TargetCommand[] | undefined]> => {
+      const list = new CommandList();
+      for await (const command of await this.#commandsOf(key, states))
+        if (list.add({ database: key.database, command }).bytes > bytesMax) return [key, undefined];
+      return [key, list.commands];
+    };
+    const atOnce = bytesMax > KEY_BYTES_MAX ? 1 : KEYS_AT_ONCE_MAX;
+    for (let at = 0; at < keys.length; at += atOnce) {
+      // No read may outlive a failure, after which the mirror is closed.
+      const collecting = keys.slice(at, at + atOnce).map(collect);
+      await Promise.allSettled(collecting);
+      yield* collecting;
+    }
+  }
+
+  async #commandsOf(changed: ChangedKey, { before, after }: States): Promise<AsyncIterable<Command>> {
+    const { database, slot, key, row, changedPages } = changed;
+    const valueId = row === undefined || row.kind === RowKind.string ? 0 : idOf(row.payload);
+    const old = valueId === 0 || changedPages === undefined ? undefined : await before?.row(changed);
+    const change = {
+      slot,
+      key,
+      before: old && before && { ...old, pages: before.pages(database) },
+      after: row && { ...row, pages: after.pages(database) },
+      writtenPages: old && changedPages?.(valueId),
+    };
+    return commandsOfChange(change, { server: this.#server, ttls: this.#target.ttls });
+  }
+
+  #storeFunctions({ functions }: MirrorState): Promise<void> {
+    const words = functions.length === 0 ? ["FLUSH"] : ["RESTORE", encodeFunctions(functions), "FLUSH"];
+    return this.#target.update({}, [inFirstDatabase("FUNCTION", ...words)]);
+  }
+
+  async #storeScripts({ scripts }: MirrorState): Promise<void> {
+    const { store } = this.#target;
+    const wanted = new Set(scripts.map(textOf));
+    const isFlushed = [...this.#scripts].some((text) => !wanted.has(text));
+    if (isFlushed) await this.#target.update({}, [inFirstDatabase("SCRIPT", "FLUSH")]);
+    const texts = scripts.filter((text) => isFlushed || !this.#scripts.has(textOf(text)));
+    const { refusal } = await storeScripts(store, { texts });
+    if (refusal !== undefined)
+      throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} refused a script: ${refusal}`);
+    this.#scripts = wanted;
+  }
+}
+
+function databaseCommandsOf({ swaps, cleared }: MirrorRound): TargetCommand[] {
+  if (cleared.length === DATABASES) return [inFirstDatabase("FLUSHALL", "ASYNC")];
+  return [
+    ...swaps.map((pair) => inFirstDatabase("SWAPDB", ...pair.map(String))),
+    ...cleared.map((database) => ({ database, command: ["FLUSHDB", "ASYNC"] })),
+  ];
+}

@@ -1,0 +1,200 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RespError, type RespValue } from "@sherd/client";
+import { SherdError } from "../../core/base/index.ts";
+import type { RespAddress } from "../../remote/address.ts";
+import { describeBytes, sentence } from "../../remote/types.ts";
+import { outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
+import { type FencedKey, type TargetCommand, TtlHolder } from "../replay/index.ts";
+import { type Counters, checkpointKeyOf, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import {
+  askTarget,
+  countersOf,
+  describeForeignChange,
+  describeLostProtection,
+  expectedAfter,
+  READ_COUNTERS,
+} from "./target-checks.ts";
+
+/** A busy follower changes the checkpoint several times a second, so a claim may need many attempts. */
+const CLAIM_MS_MAX = 30_000;
+const CLAIM_RETRY_MS = 10;
+/** How sherd refuses a transaction for its size. */
+const TOO_LARGE = /too large|TOO_LARGE|TOO_COSTLY|memoryMib|needed the memory/;
+
+export const START_OVER = "`sherd restore ARCHIVE --follow --start-over` deletes its keys and loads it again.";
+
+/** This process no longer knows the state of the target, and must read the checkpoint again. */
+export class StaleCheckpoint extends SherdError {
+  constructor(detail: string) {
+    super("SHERD_REPLAY_STOPPED", detail, { advice: "Run the command again." });
+  }
+}
+
+/** The transaction had no effect. */
+export class TransactionTooLarge extends SherdError {
+  constructor(detail: string) {
+    super("SHERD_OPERATION_FAILED", detail, { advice: "Raise the target's memoryMib, and run the command again." });
+  }
+}
+
+export const divergedError = ({ name }: Store, reason: string): SherdError =>
+  new SherdError("SHERD_REPLAY_STOPPED", `${name} is no longer an exact copy. ${reason}`, {
+    advice: `Remove the cause. Then ${START_OVER}`,
+  });
+
+/** Opens a store whose connections may write to a read-only cluster. They all go to the one address. */
+export async function withStandbyStore<T>(
+  address: RespAddress,
+  options: RetryOptions,
+  body: (store: Store) => Promise<T>,
+): Promise<T> {
+  const direct = { ...address, isOnlyRoute: true };
+  const isSherd = await Store.using(direct, options, async (store) => {
+    if (store.topology.kind === "cluster")
+      throw new SherdError(
+        "SHERD_CONFIG_INVALID",
+        `${store.name} is a Redis Cluster, which has no transactions across slots.`,
+        {
+          advice: "The target must be a sherd cluster, or a single Redis or Valkey.",
+        },
+      );
+    await checkpointKeyOf(store).mustAllowTransactions();
+    if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "WRITER");
+    return store.topology.kind === "sherd";
+  });
+  // The check runs on each new connection before any other command. A lasting refusal shows at the first write.
+  const checkIdentity: RespAddress["checkIdentity"] = async (ask) =>
+    (await address.checkIdentity?.(ask)) ?? outageOf(await ask(["SHERD.STANDBY", "WRITER"]));
+  return Store.using(isSherd ? { ...direct, checkIdentity } : direct, options, body);
+}
+
+/** The right to change a standby. It ends when another process claims the checkpoint. */
+export class StandbyTarget {
+  readonly store: Store;
+  readonly ttls: TtlHolder;
+  readonly #key: FencedKey<StandbyCheckpoint>;
+  readonly #knownDatabases: Set<number> = new Set([0]);
+  /** A Redis' statistics at the end of the last transaction. */
+  #counters: Counters | undefined;
+  #hasRestarted = false;
+
+  private constructor(key: FencedKey<StandbyCheckpoint>) {
+    this.store = key.store;
+    this.#key = key;
+    this.ttls = new TtlHolder(this.checkpoint.held);
+    this.#counters = this.checkpoint.counters;
+  }
+
+  /** Fences all other processes. `decide` returns the fields to change, or a sentence that says why it must wait. */
+  static async claim(
+    store: Store,
+    owner: string,
+    decide: (found: StandbyCheckpoint) => Partial<StandbyCheckpoint> | string,
+  ): Promise<StandbyTarget> {
+    const key = checkpointKeyOf(store);
+    for (const untilMs = performance.now() + CLAIM_MS_MAX; ; await sleep(CLAIM_RETRY_MS)) {
+      const found = await key.read();
+      if (found === undefined) throw new StaleCheckpoint(`${store.name} is not a standby: it has no key ${key.name}.`);
+      if (found.diverged !== undefined) throw divergedError(store, found.diverged);
+      const [fields, target] = [decide(found), new StandbyTarget(key)];
+      try {
+        if (typeof fields === "string") throw new StaleCheckpoint(`${store.name} is incomplete. ${fields}`);
+        await target.update({ ...fields, owner, epoch: found.epoch + (found.owner === owner ? 0 : 1) });
+        return target;
+      } catch (error) {
+        if (!(error instanceof StaleCheckpoint) || performance.now() >= untilMs) throw error;
+      }
+    }
+  }
+
+  /** Claims a complete target for its promotion, after which no follower claims it. `accept` may throw. */
+  static takeOver(store: Store, accept?: (found: StandbyCheckpoint) => void): Promise<StandbyTarget> {
+    return StandbyTarget.claim(store, randomUUID(), (found) => {
+      accept?.(found);
+      return whyIncomplete(found) ?? (found.phase === "following" ? { phase: "promoting" } : {});
+    });
+  }
+
+  get checkpoint(): StandbyCheckpoint {
+    return this.#key.current as StandbyCheckpoint;
+  }
+
+  /** Tells whether a Redis has restarted since the last call, and so has lost its scripts. */
+  takeRestart(): boolean {
+    const hasRestarted = this.#hasRestarted;
+    this.#hasRestarted = false;
+    return hasRestarted;
+  }
+
+  /**
+   * Runs the commands and changes the checkpoint, atomically. EXEC does not undo anything if a command fails, so the
+   * new checkpoint must be right even then. It returns only if all commands are known to have succeeded.
+   */
+  async update(fields: Partial<StandbyCheckpoint>, commands: readonly TargetCommand[] = []): Promise<void> {
+    const { name, topology } = this.store;
+    for (const { database } of commands) if (!this.#knownDatabases.has(database)) await this.mustHaveDatabase(database);
+    // A promotion changes TTLs outside these transactions.
+    const isWatched = topology.kind === "single" && ["loading", "following"].includes(this.checkpoint.phase);
+    const expected = isWatched && this.#counters !== undefined ? expectedAfter(this.#counters) : undefined;
+    const counters = commands.length === 0 ? expected : undefined;
+    const sent = isWatched ? [READ_COUNTERS, ...commands, READ_COUNTERS] : commands;
+    const replies = await this.#key.transact(sent, { ...this.checkpoint, held: this.ttls.held, counters, ...fields });
+    if (replies === "changed") throw new StaleCheckpoint(`The checkpoint at ${name} has changed.`);
+    if (replies instanceof RespError) {
+      const detail = `${name} refused a transaction: ${sentence(replies.message)}`;
+      throw TOO_LARGE.test(replies.message)
+        ? new TransactionTooLarge(detail)
+        : new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+    if (replies.length < sent.length) throw new StaleCheckpoint(`The reply of ${name} to a transaction was lost.`);
+    this.#counters = isWatched ? countersOf(replies.at(-1)) : undefined;
+    if (expected !== undefined) {
+      const found = countersOf(replies[0]);
+      this.#hasRestarted ||= found.processId !== expected.processId;
+      await this.#stopIf(describeForeignChange(expected, found));
+    }
+    this.#mustHaveSucceeded(sent, replies);
+  }
+
+  /** Deletes the checkpoint. */
+  remove(): Promise<void> {
+    return this.#key.commit(undefined);
+  }
+
+  /** Throws if others may have changed a sherd cluster. For a Redis, each `update` checks that. */
+  async mustBeIntact(): Promise<void> {
+    if (this.store.topology.kind === "sherd")
+      await this.#stopIf(await describeLostProtection(this.store, this.ttls.held));
+  }
+
+  /** If SELECT failed in a transaction, the commands after it would run in another database. */
+  async mustHaveDatabase(database: number): Promise<void> {
+    const [reply] = await this.#key.query([{ database: 0, command: ["SELECT", String(database)] }]);
+    if (reply instanceof RespError) {
+      const detail = `The source uses database ${database}, which ${this.store.name} refuses: ${sentence(reply.message)}`;
+      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+    this.#knownDatabases.add(database);
+  }
+
+  async #stopIf(diverged: string | undefined): Promise<void> {
+    if (diverged === undefined) return;
+    this.#counters = undefined;
+    await this.update({ diverged });
+    throw divergedError(this.store, diverged);
+  }
+
+  #mustHaveSucceeded(commands: readonly TargetCommand[], replies: readonly RespValue[]): void {
+    const at = replies.findIndex((reply) => reply instanceof RespError);
+    if (at < 0) return;
+    const { database, command } = commands[at] as TargetCommand;
+    const key = command.find((word) => typeof word !== "string");
+    const what = textOf(command[0]).toUpperCase() + (key === undefined ? "" : ` ${describeBytes(key)}`);
+    const detail = `${what} failed in database ${database} of ${this.store.name}: ${sentence((replies[at] as RespError).message)}`;
+    throw new SherdError("SHERD_OPERATION_FAILED", detail, {
+      advice:
+        "Remove the cause, and run the command again. It repairs the target, which cannot be promoted until then.",
+    });
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * The follower of a standby meets lost replies, failed commands, oversized changes, other writers, a second follower
+ * and targets that it must refuse. It needs valkey-server.
+ */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import type { RespConnection } from "@sherd/client";
+import { freePorts } from "@sherd/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../harness/cluster.ts";
+import { ask } from "../harness/contents.ts";
+import { CHECKPOINT, expectEnd, followedCluster, PATIENT } from "../harness/followed.ts";
+import { startRedis } from "../harness/redis.ts";
+import { dial } from "../harness/users.ts";
+
+const numbered = (length: number): string[] => Array.from({ length }, (_, at) => `element-${at}`);
+const LONG_LIST = `RPUSH list ${numbered(3_000).join(" ")}`;
+const checkpointAt = async (target: RespConnection): Promise<unknown> =>
+  JSON.parse((await ask(target, `GET ${CHECKPOINT}`)) as string);
+
+interface Fault {
+  /** The fault hits the next request with this text. */
+  readonly text: string;
+  readonly replacement?: string;
+  readonly losesReply?: boolean;
+  readonly startsOutage?: boolean;
+}
+
+async function proxyTo(targetPort: number) {
+  const proxy = { port: 0, isDown: false, fault: undefined as Fault | undefined };
+  const server = createServer((client) => {
+    if (proxy.isDown) return void client.destroy();
+    const target = connect(targetPort, "127.0.0.1");
+    let losesReply = false;
+    client.on("data", (bytes: Buffer) => {
+      const { fault } = proxy;
+      if (fault === undefined || !bytes.includes(fault.text)) return void target.write(bytes);
+      [proxy.fault, losesReply, proxy.isDown] = [undefined, fault.losesReply === true, fault.startsOutage === true];
+      if (proxy.isDown) client.destroy();
+      else target.write(bytes.toString("latin1").replace(fault.text, fault.replacement ?? fault.text), "latin1");
+    });
+    target.on("data", (bytes) => (losesReply ? client.destroy() : client.write(bytes)));
+    client.on("error", () => target.destroy()).on("close", () => target.destroy());
+    target.on("error", () => client.destroy()).on("close", () => client.destroy());
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  return Object.assign(proxy, { port: (server.address() as AddressInfo).port });
+}
+
+test("a command that fails in EXEC is repaired, also if its reply is lost, and an outage loses nothing", async () => {
+  const [source, { port, connection }] = [await followedCluster(2, LONG_LIST), await startRedis("valkey-server")];
+  const proxy = await proxyTo(port);
+  const follower = source.follow(proxy.port, "--timeout", "1");
+  await source.reaches(port);
+  const wrongType = { text: "rpush", replacement: "pfadd" };
+  proxy.fault = { ...wrongType, losesReply: true };
+  await source.run("RPUSH list unanswered");
+  await source.reaches(port);
+  expect(follower.output).toContain("was lost");
+
+  proxy.fault = { text: "rpush", startsOutage: true };
+  await source.run("RPUSH list delayed");
+  await expect.poll(() => follower.output, PATIENT).toContain("keeps trying");
+  proxy.isDown = false;
+  await source.reaches(port);
+  expect(follower.output).not.toContain("rebuilding");
+
+  proxy.fault = wrongType;
+  await source.run("RPUSH list failed");
+  await expectEnd(follower, 2, 'RPUSH "list" failed');
+  expect(await checkpointAt(connection)).toMatchObject({ pending: true });
+  source.follow(port);
+  await source.reaches(port);
+});
+
+test("a killed load resumes, a second follower fences the first, and a target that lost writes catches up", async () => {
+  const source = await followedCluster(2, LONG_LIST, "MSET a 1 b 2");
+  const { port, connection } = await startRedis("valkey-server", ["--enable-debug-command", "yes"]);
+  const proxy = await proxyTo(port);
+  proxy.fault = { text: "rpush", startsOutage: true };
+  const killed = source.follow(proxy.port);
+  await expect.poll(() => proxy.isDown, PATIENT).toBe(true);
+  await killed.signal("SIGKILL");
+  expect(await checkpointAt(connection)).toMatchObject({ phase: "loading" });
+  await source.run("DEL a b");
+  const first = source.follow(port);
+  await source.reaches(port);
+  await ask(connection, "SAVE");
+  source.follow(port);
+  await expectEnd(first, 0, "another follower has taken over");
+  await source.run("RPUSH list once");
+  await source.reaches(port);
+  await ask(connection, "DEBUG RELOAD NOSAVE");
+  await source.reaches(port);
+});
+
+test("a Valkey that others write to, or that evicts, needs --start-over", async () => {
+  const source = await followedCluster(1, "MSET a 1 b 2");
+  const { port, connection } = await startRedis("valkey-server");
+  const first = source.follow(port);
+  await source.reaches(port);
+  await ask(connection, "SET a other");
+  await expectEnd(first, 2, "Another client has written");
+  await expectEnd(source.follow(port), 2, "--start-over");
+  const second = source.follow(port, "--start-over");
+  await source.reaches(port);
+  await source.run("SET b 2 EX 900");
+  await expect.poll(() => ask(connection, "PEXPIRETIME b"), PATIENT).toBeGreaterThan(2 ** 45);
+  expect((await second.signal("SIGTERM")).code).toBe(0);
+  await ask(connection, "CONFIG SET maxmemory-policy volatile-lru maxmemory 1");
+  await expect.poll(() => ask(connection, "EXISTS b")).toBe(0);
+  await ask(connection, "CONFIG SET maxmemory 1gb");
+  await expectEnd(source.follow(port), 2, "eviction has changed its keys");
+  await expectEnd(source.follow(port, "--start-over"), 2, "noeviction");
+  expect(await ask(connection, "GET a")).toBe("1");
+});
+
+test("the source itself, a Redis Cluster, and what a target cannot hold are refused", async () => {
+  const source = await followedCluster(1, "MSET a 1 b 2", "MOVE b 2");
+  await expectEnd(source.follow(source.port, "--start-over"), 2, "that this archive comes from");
+  expect(await source.run("INCR a")).toEqual([2]);
+  const [bus] = await freePorts(1);
+  const cluster = await startRedis("valkey-server", ["--cluster-enabled", "yes", "--cluster-port", `${bus}`]);
+  await ask(cluster.connection, "CLUSTER ADDSLOTSRANGE 0 16383");
+  await expectEnd(source.follow(cluster.port), 2, "is a Redis Cluster");
+  await expectEnd(source.follow((await startRedis("valkey-server", ["--databases", "2"])).port), 2, "uses database 2");
+  const { port, connection } = await startRedis("valkey-server");
+  const follower = source.follow(port);
+  await source.reaches(port);
+  await source.run("MULTI", "INCR a", "JSON.SET document $ {}", "EXEC");
+  await expectEnd(follower, 2, "module");
+  expect(await ask(connection, "GET a")).toBe("2");
+});
+
+test("a standby can be the source of another one, whose lag grows without an archiver", async () => {
+  const [source, middle] = [await followedCluster(2, LONG_LIST), await followedCluster(1)];
+  const { port } = await startRedis("valkey-server");
+  source.follow(middle.port);
+  const last = middle.follow(port);
+  await source.reaches(port);
+  await source.run("RPUSH list x", "SWAPDB 0 1");
+  await source.reaches(port);
+  await expectEnd(source.follow(port), 2, "SHERD_NOT_RESTORABLE");
+  await middle.archiver.signal("SIGKILL");
+  await expect.poll(() => last.output, PATIENT).toMatch(/lag ([5-9]|\d\d)\.\d s.*\n$/);
+});
+
+test("oversized values appear atomically, and too many keys arrive in parts", async () => {
+  const source = await followedCluster(1, "SET before x");
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2, args: () => ["--memory-mib", "384"] });
+  const [target, port] = [await dial(cluster, "node-1"), cluster.firstNode.respPort];
+  const follower = source.follow(port);
+  await source.reaches(port);
+  const fill = "for _, key in ipairs(KEYS) do redis.call('set', key, string.rep('x', ARGV[1])) end";
+  const keys = numbered(8);
+  await source.node.call(["EVAL", fill, "8", ...keys, "5000000"]);
+  const seen = new Set<unknown>();
+  await expect
+    .poll(async () => seen.add(await target.call(["EXISTS", ...keys])), { ...PATIENT, interval: 20 })
+    .toContain(8);
+  expect([...seen]).toEqual([0, 8]);
+  expect(await ask(target, "STRLEN element-7")).toBe(5_000_000);
+  expect(follower.output).not.toContain("in parts");
+
+  await source.node.call(["EVAL", fill, "4000", ...numbered(4_000), "10000"]);
+  await expect.poll(() => follower.output, PATIENT).toContain("in parts");
+  await source.run("SET after x");
+  await expect.poll(() => ask(target, "GET after"), PATIENT).toBe("x");
+  await expect.poll(() => ask(target, "DBSIZE")).toBe(4_003);
+  expect(await ask(target, "STRLEN element-7")).toBe(10_000);
+});
