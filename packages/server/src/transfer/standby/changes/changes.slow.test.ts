@@ -2,7 +2,13 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { scaled } from "../../../core/base/testing/scale.ts";
 import type { Reply } from "../../../core/execution/commands/index.ts";
-import { RedisOracle, valkeyVersion } from "../../../core/execution/commands/testing/redis.ts";
+import {
+  REDIS_8,
+  RedisOracle,
+  redis8Version,
+  redisVersion,
+  valkeyVersion,
+} from "../../../core/execution/commands/testing/redis.ts";
 import { Rows, shown } from "../../../core/execution/commands/testing/rows.ts";
 import { textOf } from "../../data/index.ts";
 import { TrackedRows } from "./testing/tracked-rows.ts";
@@ -16,7 +22,7 @@ const askerOf =
     shown(rows.run(name, ...args) as Reply);
 
 /** These depend on the server or on the time of a command. */
-const UNCOPIED = /"(radix-tree-\w+|seen-time|active-time|lag)" [^ \]]+/g;
+const UNCOPIED = / "(radix-tree-\w+|seen-time|active-time|lag|idmp-\w+|[ip]ids-\w+|nacked-count)" [^ \]]+/g;
 
 /** Reads the key `k` as a client does. */
 async function contentsOf(ask: Ask, isOrdered: boolean): Promise<string> {
@@ -83,16 +89,21 @@ test.each(Object.keys(WORKLOADS))("a %s in sherd equals the source after every r
   check(name, () => askerOf(Object.assign(new Rows(), { nowMs: 1_000 })), name === "ordered hash"),
 );
 
-describe.skipIf(valkeyVersion() === undefined)("in Valkey", () => {
-  let valkey: RedisOracle;
-  beforeAll(async () => {
-    valkey = await RedisOracle.start("valkey-server");
-  });
-  afterAll(() => valkey.stop());
+for (const [program, version, names] of [
+  ["valkey-server", valkeyVersion(), Object.keys(WORKLOADS).filter((name) => !["json", "bloom"].includes(name))],
+  ["redis-server", redisVersion(), ["stream"]],
+  [REDIS_8, redis8Version(), ["stream", "ordered hash"]],
+] as const) {
+  describe.skipIf(version === undefined)(`in ${program}`, () => {
+    let server: RedisOracle;
+    beforeAll(async () => {
+      server = await RedisOracle.start(program);
+    });
+    afterAll(() => server.stop());
 
-  // Valkey keeps no order in a hash with TTLs.
-  test.each(Object.keys(WORKLOADS).filter((name) => !["json", "bloom"].includes(name)))(
-    "a %s equals the source after every round",
-    (name) => check(name, () => (words) => valkey.asker.ask(words), false),
-  );
-});
+    // These servers do not keep the insertion order of a hash with TTLs.
+    test.each<string>(names)("a %s equals the source after every round", (name) =>
+      check(name, () => (words) => server.asker.ask(words), false),
+    );
+  });
+}

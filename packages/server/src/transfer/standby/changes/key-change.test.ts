@@ -81,3 +81,12 @@ test("a large difference is split into commands of a bounded size", async () => 
   const sent = await sentFor([push(9, 900)], [push(2_000, 1), push(5, 600_000)]);
   expect(sent.map((line) => line.split(" ").length - 2)).toEqual([1_000, 1_000, 2, 2, 1]);
 });
+
+test("the overflow pages of many new entries are read together", async () => {
+  const source = new TrackedRows("k");
+  for (const line of LARGE_STREAM) source.ask(line);
+  source.skipChanges();
+  times(500, () => source.ask(`xadd k * f ${"v".repeat(2_000)}`));
+  expect(await source.changes()).toHaveLength(501);
+  expect(source.reads.requests).toBeLessThan(20);
+});

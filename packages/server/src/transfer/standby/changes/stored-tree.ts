@@ -10,7 +10,7 @@ import {
   subtreeCountAt,
 } from "../../../core/storage/btree/index.ts";
 import { pagesIn } from "../../data/value-walk.ts";
-import type { ValuePages } from "./value-pages.ts";
+import { CACHED_PAGE_BYTES_MAX, type ValuePages } from "./value-pages.ts";
 
 export interface Subtree {
   readonly page: number;
@@ -61,17 +61,20 @@ export class StoredTree {
   /** The leaf of the last access by rank, and the rank of its first element. */
   #leaf: Uint8Array = EMPTY_LEAF;
   #leafRank = 0;
+  readonly #written: ReadonlySet<number>;
+  #prefetchedLeaf: Uint8Array | undefined;
 
-  private constructor(pages: ValuePages, root: Uint8Array, count: number) {
+  private constructor(pages: ValuePages, written: ReadonlySet<number>, root: Uint8Array, count: number) {
+    this.#written = written;
     this.pages = pages;
     this.root = root;
     this.count = count;
   }
 
-  static async open(pages: ValuePages, tree: number): Promise<StoredTree> {
+  static async open(pages: ValuePages, written: ReadonlySet<number>, tree: number): Promise<StoredTree> {
     const root = rootsOf(pages.head)[tree];
-    if (root === undefined) return new StoredTree(pages, EMPTY_LEAF, 0);
-    return new StoredTree(pages, root.leaf ?? (await pages.page(root.page)), root.elementCount);
+    if (root === undefined) return new StoredTree(pages, written, EMPTY_LEAF, 0);
+    return new StoredTree(pages, written, root.leaf ?? (await pages.page(root.page)), root.elementCount);
   }
 
   /** Returns the children of a subtree's top page, or of the root. */
@@ -82,8 +85,17 @@ export class StoredTree {
   async element({ leaf, at }: LeafEntry): Promise<Element> {
     const numbers = overflowOf(leaf, at)?.pages;
     if (numbers === undefined) return elementAt(leaf, at, NO_OVERFLOW);
+    if (leaf !== this.#prefetchedLeaf) await this.#prefetchOverflow(leaf);
     const pages = await this.pages.load(numbers);
     return elementAt(leaf, at, pagesIn(new Map(pages.map((page, index) => [numbers[index] as number, page]))));
+  }
+
+  /** Reads the small overflow pages of a leaf's changed elements in one request. */
+  async #prefetchOverflow(leaf: Uint8Array): Promise<void> {
+    this.#prefetchedLeaf = leaf;
+    const all = Array.from({ length: entryCountOf(leaf) }, (_, at) => overflowOf(leaf, at));
+    const small = all.flatMap((one) => (one !== undefined && one.bytes <= CACHED_PAGE_BYTES_MAX ? one.pages : []));
+    await this.pages.load(small.filter((page) => this.#written.has(page)));
   }
 
   async entryAt(rank: number): Promise<LeafEntry> {

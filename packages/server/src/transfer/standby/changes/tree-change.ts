@@ -29,8 +29,8 @@ const HIGHEST_PREFIX = "\u0100";
  */
 export async function openTreeChange(change: ValueChange, tree: number): Promise<TreeChange> {
   const [before, after] = await Promise.all([
-    StoredTree.open(change.before, tree),
-    StoredTree.open(change.after, tree),
+    StoredTree.open(change.before, change.written, tree),
+    StoredTree.open(change.after, change.written, tree),
   ]);
   const dirty = new Set(change.written);
   if (heightOf(before.root) < 2) return { before, after, dirty };

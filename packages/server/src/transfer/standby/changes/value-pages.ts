@@ -7,7 +7,7 @@ import { CORRUPT_VALUE_REASON } from "../../data/value-walk.ts";
 /** The cache takes at most 4 MiB. It has room for all children of two inner pages. */
 const CACHED_PAGES_MAX = 1_024;
 /** Only overflow pages are larger, and they are read once. */
-const CACHED_PAGE_BYTES_MAX = 4_096;
+export const CACHED_PAGE_BYTES_MAX = 4_096;
 
 function existing(page: Uint8Array | undefined): Uint8Array {
   if (page === undefined) throw new UnreadableKey(CORRUPT_VALUE_REASON);

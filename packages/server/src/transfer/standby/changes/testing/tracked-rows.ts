@@ -13,8 +13,8 @@ export const CAPABLE_TARGET: ChangeTarget = {
 
 /** Runs sherd's command handlers, and reports how one key has changed. */
 export class TrackedRows extends Rows {
-  /** The pages that the last call of `changes` has read. */
-  pagesRead = 0;
+  /** The reads of the last call of `changes`. A miss is a lookup of a page that does not exist. */
+  reads = { requests: 0, pages: 0, misses: 0 };
   readonly #key: Uint8Array;
   #before: KeyVersion | undefined;
   /** The earlier contents of the pages that were written since the last call of `changes`. */
@@ -39,7 +39,7 @@ export class TrackedRows extends Rows {
     const writtenPages = new Set(names.map((name) => Number(name.slice(prefix.length))));
     const change = { slot: slot(0), key: this.#key, before: this.#before, after, writtenPages };
     const commands: Command[] = [];
-    this.pagesRead = 0;
+    this.reads = { requests: 0, pages: 0, misses: 0 };
     for await (const command of commandsOfChange(change, target)) commands.push(command);
     this.skipChanges();
     return commands;
@@ -53,9 +53,11 @@ export class TrackedRows extends Rows {
   #version(overlay: ReadonlyMap<string, Uint8Array | undefined>): KeyVersion | undefined {
     const row = this.metadata(slot(0), this.#key) ?? undefined;
     const pages = new PageLoader(async (refs) => {
-      this.pagesRead += refs.length;
+      this.reads.requests += 1;
       const names = refs.map(({ valueId, page }) => `${valueId}:${page}`);
-      return names.map((name) => (overlay.has(name) ? overlay : this.pages.pages).get(name));
+      const found = names.map((name) => (overlay.has(name) ? overlay : this.pages.pages).get(name));
+      for (const page of found) this.reads[page === undefined ? "misses" : "pages"] += 1;
+      return found;
     });
     return row && { ...row, pages };
   }
