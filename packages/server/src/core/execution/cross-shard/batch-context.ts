@@ -227,8 +227,9 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
     return this.#deps.shards.fence;
   }
 
+  /** The fence gets a batch of its own. Earlier writes in its batch would be applied after the fence's `prepare`. */
   setFence(fence: WriteFence): readonly GroupId[] {
-    if (!this.#lockAllShardsForWrite()) return [];
+    if (!this.#beginDatabaseChange()) return [];
     this.newFence = fence;
     this.#deps.undo.add(() => {
       this.newFence = undefined;
