@@ -192,16 +192,20 @@ test("the template unit differs from the plain one only in the node's name", () 
   });
 });
 
-test.for(["sherd.service", "sherd@.service", "sherd-machine.service", "sherd-backup.service", "sherd-archive.service"])(
-  "systemd knows every word of %s",
-  (name, { skip }) => {
-    const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-    const path = join(directory, name);
-    // systemd-analyze also checks that the program exists.
-    writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
-    const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
-    if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
-    expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });
-  },
-);
+test.for([
+  "sherd.service",
+  "sherd@.service",
+  "sherd-machine.service",
+  "sherd-backup.service",
+  "sherd-archive.service",
+  "sherd-standby.service",
+])("systemd knows every word of %s", (name, { skip }) => {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const path = join(directory, name);
+  // systemd-analyze also checks that the program exists.
+  writeFileSync(path, textOf(name).replace("ExecStart=sherd ", `ExecStart=${CLI} `));
+  const verified = spawnSync("systemd-analyze", ["verify", "--man=no", path], { encoding: "utf8" });
+  if (verified.error !== undefined) skip("not run: systemd-analyze is not here");
+  expect(verified).toMatchObject({ status: 0, stdout: "", stderr: "" });
+});

@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 import { DATABASES } from "../core/base/index.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
+import { addPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
 import type { StandbyOptions } from "./backup/standby.ts";
@@ -66,17 +67,24 @@ export function register(program: Command): void {
         "settings",
       ]),
     );
-  addTransferOptions(addExistingOptions(addConnectionOptions(command, "resp"))).action(
-    (source: string, options: RestoreOptions & StandbyOptions & { readonly list?: true }) => {
-      for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
-      if (options.follow === true)
-        return runSubcommand(async () => (await import("./backup/standby.ts")).keepRestoring(source, options));
-      if (options.startOver === true) command.error("error: option '--start-over' needs option '--follow'");
-      return runSubcommand(async () =>
-        options.list === true
-          ? (await import("./backup/list.ts")).list(source, options)
-          : (await import("./backup/restore-target.ts")).restore(source, options),
-      );
-    },
+  addPromoteOptions(command);
+  addTransferOptions(addExistingOptions(addConnectionOptions(command, "resp"))).action(run);
+}
+
+function run(
+  source: string,
+  options: RestoreOptions & StandbyOptions & PromoteOptions & { readonly list?: true },
+  command: Command,
+): Promise<void> {
+  for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
+  if (options.promote === true)
+    return runSubcommand(async () => (await import("./backup/promote.ts")).promote(source, options));
+  if (options.follow === true)
+    return runSubcommand(async () => (await import("./backup/standby.ts")).keepRestoring(source, options));
+  if (options.startOver === true) command.error("error: option '--start-over' needs option '--follow'");
+  return runSubcommand(async () =>
+    options.list === true
+      ? (await import("./backup/list.ts")).list(source, options)
+      : (await import("./backup/restore-target.ts")).restore(source, options),
   );
 }

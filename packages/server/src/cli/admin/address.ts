@@ -64,8 +64,12 @@ export const namesCluster = ({ url, host, port, httpPort }: ConnectionOptions): 
   (url ?? host ?? port ?? httpPort ?? variableText(URL_VARIABLE)) !== undefined;
 
 /** Resolves one side of `sherd copy`, whose options have names such as `fromUser`. */
-export function resolveSide(options: Readonly<Record<Side, string>>, side: Side): Cluster {
-  return clusterAtUrl(parseClusterUrl(options[side], `--${side}`), sideOptions(options, side), side);
+export function resolveSide<Own extends Side>(
+  options: Readonly<Record<NoInfer<Own>, string> & Partial<Record<Side, string>>>,
+  side: Own,
+  flag: string = `--${side}`,
+): Cluster {
+  return clusterAtUrl(parseClusterUrl(options[side], flag), sideOptions(options, side), side);
 }
 
 /** Returns the options of one side under their plain names. */

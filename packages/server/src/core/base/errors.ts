@@ -127,6 +127,7 @@ export const errorCatalogue = {
   SHERD_REPLAY_STOPPED: "No write was applied twice or out of order (docs/run/migrate.md).",
   SHERD_INTERRUPTED: "A signal interrupted the command. Run it again.",
   SHERD_NOT_RESTORABLE: "Nothing was restored. `sherd restore SOURCE --list` shows what can be restored.",
+  SHERD_NOT_PROMOTED: "Remove the cause, and repeat the promotion (docs/guide/standby.md).",
   SHERD_TARGET_NOT_EMPTY:
     "Nothing was restored. Use an empty cluster, or choose keys with --match. To add all keys to those that are there, pass --replace or --skip-existing.",
   SHERD_LOCAL_CLUSTER:

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clusterSettingsOf } from "../../core/replication/cluster/index.ts";
 import type { Store } from "../data/index.ts";
-import { beginSettings } from "./settings.ts";
+import { beginSettings, differing, settingsIn } from "./settings.ts";
 
 test.each([0, 500, 1_000, 2_000])("no ceiling applies to the keys of a backup whose ceiling is %i", async (bytes) => {
   let ceiling = "1000";
@@ -15,4 +15,9 @@ test.each([0, 500, 1_000, 2_000])("no ceiling applies to the keys of a backup wh
   expect(ceiling).toBe("0");
   await afterKeys();
   expect(ceiling).toBe(String(bytes));
+});
+
+test("the backup of a read-only cluster does not make its target read-only", () => {
+  const settings = clusterSettingsOf({ settings: { readOnly: true, maxDataSize: 500 } });
+  expect(differing(settings, settingsIn([]))).toEqual([["max-data-size", "500"]]);
 });

@@ -6,7 +6,7 @@ import { sentence } from "../../remote/types.ts";
 import type { Store } from "../data/index.ts";
 import { fieldsOf, textOf } from "../data/replies.ts";
 
-type Setting = readonly [name: string, value: string];
+export type Setting = readonly [name: string, value: string];
 
 const CEILING = "max-data-size";
 const NO_CEILING: Setting = [CEILING, "0"];
@@ -17,10 +17,17 @@ const isLimit = ([name]: Setting): boolean => name === CEILING || name === "maxm
 const describe = (settings: readonly Setting[]): string =>
   settings.map(([name, value]) => `${name} ${value || '""'}`).join(", ");
 
-function differing(settings: ClusterSettings, from: readonly Setting[]): Setting[] {
+/** Leaves out `read-only`, which is the role of one cluster. The backup of a standby or a former source has it on. */
+export function differing(settings: ClusterSettings, from: readonly Setting[]): Setting[] {
   const values = new Map(from);
-  return formatClusterSettings(settings).filter(([name, value]) => values.get(name) !== value);
+  return formatClusterSettings(settings).filter(([name, value]) => name !== "read-only" && values.get(name) !== value);
 }
+
+/** Reads a reply of CONFIG GET. A release that lacks a setting behaves as with its default. */
+export const settingsIn = (reply: RespValue): Setting[] => [
+  ...formatClusterSettings(clusterSettingsOf({})),
+  ...Array.from(fieldsOf(reply), ([name, value]): Setting => [name, textOf(value)]),
+];
 
 /** Returns the settings that a new cluster would lack. */
 export const unusualSettings = (settings: ClusterSettings): Setting[] =>
@@ -50,12 +57,9 @@ export async function beginSettings(
     print(`set ${describe(some)}\n`);
   };
   const early = "No key was restored. Remove the cause, or leave out --settings.";
-  const current = [...fieldsOf(await config(["GET", "*"], early))].map(
-    ([name, value]): Setting => [name, textOf(value)],
-  );
+  const current = settingsIn(await config(["GET", "*"], early));
   const lifted = current.some(([name, value]) => name === CEILING && value !== "0") ? [NO_CEILING] : [];
-  // A release that lacks a setting behaves as with its default.
-  const changes = differing(settings, [...formatClusterSettings(clusterSettingsOf({})), ...current, ...lifted]);
+  const changes = differing(settings, [...current, ...lifted]);
   if (changes.length + lifted.length === 0) print("The cluster already has the settings of the backup.\n");
   await set([...changes.filter((one) => !isLimit(one)), ...lifted], early);
   if (lifted.length > 0)

@@ -17,6 +17,8 @@ export interface StandbyCheckpoint {
   readonly pending?: true | undefined;
   /** While loading, the number of keys that are known to be stored. */
   readonly loadedKeys?: number | undefined;
+  /** While releasing, whether the target has the last write of a fenced source. */
+  readonly drained?: boolean | undefined;
   readonly held: ExpiryMode;
   readonly counters?: Counters | undefined;
   /** A sentence that says why the target may differ from the source in unknown keys. */
@@ -54,6 +56,7 @@ const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   position: POSITION,
   pending: z.literal(true).optional(),
   loadedKeys: count.optional(),
+  drained: z.boolean().optional(),
   held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
   counters: z.object({ processId: z.string(), keys: z.string(), changes: z.number(), pfcounts: count }).optional(),
   diverged: z.string().optional(),

@@ -24,6 +24,8 @@ export interface FollowOptions {
   readonly startsOver: boolean;
   readonly signal: AbortSignal;
   readonly notify: Notify;
+  /** Called whenever the target has all that the archive provides at present. */
+  readonly onCaughtUp?: () => void;
 }
 
 export type FollowEnd = "stopped" | "promoted" | "replaced";
@@ -182,7 +184,9 @@ class Follower {
       }
       if (target.takeRestart()) await writer.repair(mirror.state);
       this.#progress.onPosition(target.checkpoint.position);
-      if (round === undefined) await sleep(POLL_MS);
+      if (round !== undefined) continue;
+      this.#options.onCaughtUp?.();
+      await sleep(POLL_MS);
     }
     return "stopped";
   }

@@ -12,3 +12,4 @@
  * The follower does not connect to the source, and never promotes the target by itself.
  */
 export { type FollowEnd, followArchive } from "./follow.ts";
+export { promoteStandby } from "./promote.ts";

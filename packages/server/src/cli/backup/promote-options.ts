@@ -1,0 +1,50 @@
+import { type Command, Option } from "commander";
+import { EXIT } from "../../terminal/exit-codes.ts";
+import { addCredentialOptions } from "../options/credentials.ts";
+import { addTlsOptions } from "../options/tls-options.ts";
+
+/** The source's TLS and credential options have the names of those of `sherd copy`, such as `fromUser`. */
+export interface PromoteOptions {
+  readonly promote?: true;
+  readonly source?: string;
+  readonly withoutSource?: true;
+  readonly withoutArchive?: true;
+}
+
+const OTHER_MODES = [
+  "follow",
+  "startOver",
+  "list",
+  "at",
+  "before",
+  "timeline",
+  "match",
+  "database",
+  "output",
+  "replace",
+  "skipExisting",
+];
+
+export function addPromoteOptions(command: Command): void {
+  const add = (flags: string, help: string, conflicts: string[]): Command =>
+    command.addOption(new Option(flags, help).conflicts(conflicts));
+  add("--promote", "end --follow, and open the target for writes (docs/guide/standby.md)", OTHER_MODES);
+  add("--source <url>", "with --promote: make this cluster read-only, and wait for its last write", ["withoutSource"]);
+  add("--without-source", "with --promote: give up the writes that the archive lacks", []);
+  add("--without-archive", "with --without-source: also give up the archived writes that the target lacks", [
+    "source",
+    "users",
+    "settings",
+  ]);
+  addTlsOptions(addCredentialOptions(command, "from"), "from");
+  command.hook("preAction", () => {
+    const fail = (text: string): never => command.error(`error: ${text}`, { exitCode: EXIT.error });
+    const { promote, source, withoutSource, withoutArchive, ...others } = command.opts<PromoteOptions>();
+    if (promote === true && (source ?? withoutSource) === undefined)
+      fail("--promote needs --source URL, or --without-source if the source is lost");
+    if (promote !== true && (source ?? withoutSource ?? withoutArchive) !== undefined)
+      fail("--source, --without-source and --without-archive need --promote");
+    if (source === undefined && Object.keys(others).some((name) => name.startsWith("from")))
+      fail("the options that begin with --from- need --source");
+  });
+}

@@ -1,0 +1,39 @@
+import type { ExitCode } from "../../terminal/exit-codes.ts";
+import { timeText } from "../../terminal/output.ts";
+import { openObjectStore } from "../../transfer/objects/index.ts";
+import { promoteStandby } from "../../transfer/standby/index.ts";
+import { resolveCluster, resolveSide } from "../admin/address.ts";
+import { Reporter } from "../copying/report.ts";
+import { addressOfAll, retryOptionsOf } from "../copying/transfer.ts";
+import { stoppable } from "../interrupt.ts";
+import type { PromoteOptions } from "./promote-options.ts";
+import type { RestoreOptions } from "./restore-target.ts";
+
+export async function promote(archive: string, options: RestoreOptions & PromoteOptions): Promise<ExitCode> {
+  const [reporter, stopper] = [new Reporter(options), new AbortController()];
+  const target = resolveCluster(options, "changes");
+  const source =
+    options.source === undefined ? undefined : resolveSide({ ...options, from: options.source }, "from", "--source");
+  const job = {
+    objects: options.withoutArchive === true ? undefined : await openObjectStore(archive),
+    target: await addressOfAll(target),
+    source: source && (await addressOfAll(source)),
+    wanted: { users: options.users === true, settings: options.settings === true },
+    retry: retryOptionsOf(options),
+    monitor: reporter.monitor,
+    signal: stopper.signal,
+  };
+  const result = await stoppable(
+    () => stopper.abort(),
+    () => promoteStandby(job),
+  );
+  const data =
+    source === undefined
+      ? `It has all writes up to ${timeText(result.timeMs)}. Later ones may be lost. Keep all clients away from the source.`
+      : `It has every acknowledged write of ${source.name}, which stays read-only.`;
+  return reporter.finish(
+    true,
+    { ...result, drained: source !== undefined },
+    `${target.name} is promoted, and accepts writes. ${data}\n`,
+  );
+}

@@ -1,0 +1,136 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SegmentHeader } from "../../core/archive/index.ts";
+import { SherdError } from "../../core/base/index.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import { timeText } from "../../terminal/output.ts";
+import { asDamage } from "../archive/frames.ts";
+import { Timeline } from "../archive/timeline.ts";
+import type { Store } from "../data/index.ts";
+import type { ObjectStore } from "../objects/index.ts";
+import { readCheckpoint, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import { type FollowOptions, followArchive } from "./follow.ts";
+import type { MirrorPosition } from "./mirror-types.ts";
+import { notPromoted } from "./promote-errors.ts";
+import { divergedError, START_OVER } from "./target.ts";
+
+const POLL_MS = 50;
+/** While the checkpoint stands still, the archive is read at this interval to find the cause. */
+const DIAGNOSIS_MS = 2_000;
+
+/** Throws unless the target is a standby that is complete, or that a follower can complete without a new load. */
+export async function promotableCheckpoint(target: Store): Promise<StandbyCheckpoint> {
+  const found = await readCheckpoint(target);
+  if (found === undefined)
+    throw notPromoted(
+      `${target.name} is not a standby. Its promotion is already complete, or no follower has begun to load it.`,
+      "Check the address.",
+    );
+  if (found.diverged !== undefined) throw divergedError(target, found.diverged);
+  if (found.phase === "loading")
+    throw notPromoted(`${target.name} is incomplete. ${whyIncomplete(found)}`, "Let the follower finish it.");
+  return found;
+}
+
+/** Returns the end of the position's timeline, and throws if the position is from another archive. */
+export async function archiveEnd(
+  objects: ObjectStore,
+  at: MirrorPosition,
+): Promise<{ last: SegmentHeader; map: ClusterMap }> {
+  const timeline = new Timeline(objects, at.timeline);
+  const known = await timeline.header(at.segment.number).catch(asDamage);
+  if (known instanceof SherdError || known.id !== at.segment.id) {
+    const name = objects.locationOf(timeline.segmentName(at.segment.number));
+    throw notPromoted(
+      `${name} is missing, or is not the segment that the target has applied.`,
+      "Name the archive that the follower reads.",
+    );
+  }
+  const { header: last = known } = await timeline.end();
+  return { last, map: timeline.mapOf(last) };
+}
+
+/** Throws if the archive has later writes that no follower can add to the position. */
+export async function mustBeNewestTimeline(objects: ObjectStore, at: MirrorPosition): Promise<void> {
+  for (const later of await Timeline.allIn(objects)) {
+    if (later.number <= at.timeline || (await later.bases()).length === 0) continue;
+    const detail = `The target has the writes up to ${timeText(at.timeMs)}, and cannot follow the archive into timeline ${later.number}.`;
+    throw notPromoted(detail, START_OVER);
+  }
+}
+
+/** Waits for the target's follower, whose mirror is ready. If that makes no progress, it runs one in this process. */
+export class Drain {
+  readonly #target: Store;
+  readonly #options: Omit<FollowOptions, "startsOver">;
+  readonly #stopper: AbortController = new AbortController();
+  #follower: Promise<void> | undefined;
+  #failure: { readonly error: unknown } | undefined;
+  /** When this process's follower has last found nothing more in the archive. */
+  #caughtUpMs: number | undefined;
+
+  constructor(target: Store, options: Omit<FollowOptions, "startsOver">) {
+    this.#target = target;
+    this.#options = options;
+  }
+
+  /** The end of an archive may have half a transaction, and then the target never reaches its last time. */
+  untilEndOf({ number, state }: SegmentHeader): Promise<StandbyCheckpoint> {
+    const isAtEnd = ({ segment, timeMs }: MirrorPosition): boolean =>
+      segment.number >= number && timeMs >= state.restorableToMs;
+    return this.until(
+      ({ position, pending }) => pending !== true && (isAtEnd(position) || this.#caughtUpMs !== undefined),
+    );
+  }
+
+  async until(isReached: (found: StandbyCheckpoint) => boolean): Promise<StandbyCheckpoint> {
+    const { objects, signal, timeoutMs } = this.#options;
+    let [seen, changedMs, diagnosedMs, hadWork] = ["", 0, 0, false];
+    for (; ; await sleep(POLL_MS, undefined, { signal })) {
+      const found = await promotableCheckpoint(this.#target);
+      if (isReached(found)) return found;
+      if (this.#failure !== undefined) throw this.#failure.error;
+      const [{ position, pending }, nowMs] = [found, performance.now()];
+      const state = JSON.stringify([position, pending]);
+      if (state !== seen) [seen, changedMs, diagnosedMs, hadWork] = [state, nowMs, nowMs, false];
+      if (nowMs - diagnosedMs < DIAGNOSIS_MS) continue;
+      diagnosedMs = nowMs;
+      if (hadWork) this.#follower ??= this.#follow();
+      await mustBeNewestTimeline(objects, position);
+      const { last } = await archiveEnd(objects, position);
+      hadWork =
+        pending === true || last.number > position.segment.number || last.state.restorableToMs > position.timeMs;
+      const idleUntilMs = hadWork ? (this.#caughtUpMs ?? 0) : nowMs;
+      if (idleUntilMs - changedMs >= timeoutMs)
+        throw notPromoted(
+          `The archive ends at ${timeText(last.state.restorableToMs)}, and does not grow.`,
+          "Start the archiver, `sherd backup --follow`, or read its output.",
+        );
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#stopper.abort();
+    await this.#follower;
+  }
+
+  async #follow(): Promise<void> {
+    this.#options.notify(
+      "no follower makes progress, so this command takes its place; if the promotion fails, start the follower again",
+    );
+    const onCaughtUp = (): void => {
+      this.#caughtUpMs = performance.now();
+    };
+    try {
+      const end = await followArchive({
+        ...this.#options,
+        startsOver: false,
+        signal: this.#stopper.signal,
+        onCaughtUp,
+      });
+      if (end === "promoted") throw notPromoted(`Another process is promoting ${this.#target.name}.`, "Wait for it.");
+      this.#follower = undefined;
+    } catch (error) {
+      this.#failure = { error };
+    }
+  }
+}

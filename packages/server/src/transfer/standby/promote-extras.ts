@@ -1,0 +1,58 @@
+/* The users and settings that a promotion brings on request. */
+import { RespError } from "@sherd/client";
+import { latin1Bytes } from "../../core/base/index.ts";
+import { userLine } from "../../core/execution/acl/index.ts";
+import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
+import type { Command, Store } from "../data/index.ts";
+import { differing, type Setting, settingsIn } from "../restore/settings.ts";
+import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
+
+/** A command that ends with this word is checked up to it, and then fails without any effect. */
+const INVALID_WORD = "sherd-promotion-check";
+/** Redis refuses a rule for a command that it does not have. */
+const SHERD_RULES = / [+-]sherd\.[^\s)]+/g;
+
+export interface Wanted {
+  readonly users: boolean;
+  readonly settings: boolean;
+}
+
+export interface PromotedExtras {
+  /** Lines of ACL LIST. */
+  readonly users: readonly string[];
+  /** The settings in which the target differs. */
+  readonly settings: readonly Setting[];
+}
+
+async function mustAccept(target: Store, what: string, command: Command): Promise<void> {
+  const reply = await target.call(ANY_KEY, command);
+  if (
+    reply instanceof RespError &&
+    (reply.kind !== "ERR" || /unknown command '/.test(reply.message) || !reply.message.includes(INVALID_WORD))
+  )
+    throw refused(target, what, reply);
+}
+
+/** Throws unless the target will accept the commands that open it for writes. It changes nothing. */
+export async function mustAllowOpening(target: Store, wanted: Wanted, hasHeldTtls: boolean): Promise<void> {
+  if (target.topology.kind === "sherd") await mustAccept(target, "CONFIG SET", ["CONFIG", "SET", INVALID_WORD, ""]);
+  else if (wanted.settings)
+    throw notPromoted(`${target.name} is not a sherd cluster, so it has other settings.`, "Leave out --settings.");
+  if (!hasHeldTtls) return;
+  await callOrThrow(target, "EVAL", "return 1", "0");
+  await callOrThrow(target, "SCAN", "0");
+}
+
+/** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
+export async function checkedExtras(target: Store, map: ClusterMap, wanted: Wanted): Promise<PromotedExtras> {
+  const lines = wanted.users ? (map.users?.list ?? []).map(userLine) : [];
+  const users = target.topology.kind === "sherd" ? lines : lines.map((line) => line.replaceAll(SHERD_RULES, ""));
+  for (const line of users) {
+    const [, name = "", ...rules] = line.split(" ");
+    const words = [name, "reset", ...rules, INVALID_WORD].map(latin1Bytes);
+    await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
+  }
+  if (!wanted.settings) return { users, settings: [] };
+  const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
+  return { users, settings: differing(clusterSettingsOf(map), current) };
+}

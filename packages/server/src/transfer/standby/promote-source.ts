@@ -1,0 +1,56 @@
+import { isDeepStrictEqual } from "node:util";
+import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
+import { LSNS_PER_ENTRY } from "../../core/execution/state-machine/index.ts";
+import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
+import { fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
+import type { MirrorPosition } from "./mirror-types.ts";
+import { callOrThrow, notPromoted } from "./promote-errors.ts";
+
+/** The running cluster from which a planned switch takes over. */
+export class PromotionSource {
+  readonly name: string;
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.name = store.name;
+    this.#store = store;
+  }
+
+  /** Returns the current map, and throws unless this cluster's logs continue the archived ones. */
+  async verifiedMap(archived: ClusterIdentity, withUsers: boolean): Promise<ClusterMap> {
+    const advice = "Pass the cluster that the archiver reads to --source.";
+    if (this.#store.topology.kind !== "sherd") throw notPromoted(`${this.name} is not a sherd cluster.`, advice);
+    const [bytes] = listOf(await callOrThrow(this.#store, "SHERD.ARCHIVE", "MAP", ...(withUsers ? ["USERS"] : [])));
+    const map = decodeMap(bytes as Uint8Array, `the reply of ${this.name}`);
+    const identity = identityOf(map);
+    if (!isSameCluster(archived, identity))
+      throw notPromoted(`${this.name} is not the cluster that the target follows.`, advice);
+    if (!isDeepStrictEqual(archived.history, identity.history))
+      throw notPromoted(
+        `${this.name} has been recovered or has skipped a command, so the target cannot catch up with it.`,
+        "Load the target again with --follow --start-over.",
+      );
+    return map;
+  }
+
+  async timeMs(): Promise<number> {
+    const [seconds, microseconds] = listOf(await callOrThrow(this.#store, "TIME")).map(textOf);
+    return Number(seconds) * 1_000 + Number(microseconds) / 1_000;
+  }
+
+  async isReadOnly(): Promise<boolean> {
+    return textOf(fieldsOf(await callOrThrow(this.#store, "CONFIG", "GET", "read-only")).get("read-only")) === "yes";
+  }
+
+  /** Makes all shards refuse writes. The returned function tells whether a position has all that they have accepted. */
+  async fence(): Promise<(position: MirrorPosition) => boolean> {
+    const pairs = listOf(await callOrThrow(this.#store, "SHERD.STANDBY", "FENCE")).map(Number);
+    return ({ lsns, lastGroup }) => {
+      const applied = new Map(lsns);
+      // A shard that the position lacks is new to it, or has been removed after the fence.
+      const has = (group: number, index: number): boolean =>
+        applied.has(group) ? Number(applied.get(group)) >= (index + 1) * LSNS_PER_ENTRY : group <= lastGroup;
+      return pairs.every((group, at) => at % 2 === 1 || has(group, Number(pairs[at + 1])));
+    };
+  }
+}

@@ -1,0 +1,121 @@
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { TestArchive } from "../harness/archive.ts";
+import { TestCluster } from "../harness/cluster.ts";
+import { contentsOf } from "../harness/contents.ts";
+import { newDirectory } from "../harness/directory.ts";
+import { REDIS_PROGRAMS, startRedis } from "../harness/redis.ts";
+import { askAt, caughtUp, outputOf, startCommand, urlAt } from "../harness/standby.ts";
+
+const CHECKPOINT = "sherd-copy:checkpoint:standby";
+const LIMITS = { timeout: 300_000 };
+const lacksRedis = !REDIS_PROGRAMS.includes("redis-server") && process.env["SHERD_REQUIRE_REDIS"] !== "1";
+
+async function startSource(target: number) {
+  const [cluster, directory] = [await TestCluster.start({ nodes: 1, shards: 2 }), newDirectory()];
+  const [source, archive] = [cluster.firstNode.respPort, new TestArchive(cluster, directory)];
+  await askAt(source, "SET session x EX 3600");
+  const restore = (...args: string[]) => startCommand("restore", directory, "--url", urlAt(target), ...args);
+  const [archiver, follower] = [archive.follow(), restore("--follow")];
+  await caughtUp(follower, source, target);
+  return { source, archive, archiver, follower, restore, planned: ["--promote", "--source", urlAt(source)] };
+}
+
+/** Starts a proxy that holds back the first request with this text, and all that follows on its connection. */
+async function stallAt(port: number, text: string): Promise<{ url: string; stalled: Promise<unknown> }> {
+  const proxy = createServer((client) => {
+    const server = connect(port, "127.0.0.1");
+    pipeline(server, client, () => server.destroy());
+    client.on("data", (bytes: Buffer) => {
+      if (!bytes.includes(text)) server.write(bytes);
+      else proxy.emit("stalled", client.removeAllListeners("data"));
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void proxy.close());
+  return { url: urlAt((proxy.address() as AddressInfo).port), stalled: once(proxy, "stalled") };
+}
+
+test(
+  "a promotion that is killed at each step loses no write, even if the source was opened again",
+  LIMITS,
+  async () => {
+    const target = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode.respPort;
+    const { source, restore, planned } = await startSource(target);
+    await askAt(source, "ACL SETUSER app on >secret ~* +get");
+    await askAt(
+      source,
+      "ACL SETUSER switch on >secret ~* +sherd.archive +sherd.standby +config|get +time +cluster|slots +acl|list",
+    );
+    planned.push("--from-user", "switch", "--from-password", "secret");
+    const killBefore = async (text: string): Promise<void> => {
+      const { url, stalled } = await stallAt(target, text);
+      const promotion = restore(...planned, "--users", "--url", url);
+      await Promise.race([stalled, promotion.exited]);
+      expect(await promotion.signal("SIGKILL"), promotion.output).toMatchObject({ signal: "SIGKILL" });
+    };
+    expect(await outputOf(restore("--promote", "--source", urlAt(target)), 2)).toContain("is not the cluster that");
+
+    await killBefore('"releasing"');
+    await askAt(source, "CONFIG SET read-only no");
+    await askAt(source, "SET reopened x");
+    await killBefore("RESUME");
+    await killBefore("read-only\r\n$2\r\nno");
+    for (const port of [source, target]) await expect(askAt(port, "SET refused x")).rejects.toThrow("READONLY");
+    await askAt(source, "CONFIG SET read-only no");
+    expect(await outputOf(restore(...planned), 2)).toContain("may have accepted writes since");
+    await askAt(source, "CONFIG SET read-only yes");
+    await killBefore(`${CHECKPOINT}\r\n*1\r\n$4\r\nEXEC`);
+    await outputOf(restore(...planned, "--users"));
+
+    expect(await contentsOf(target)).toEqual(await contentsOf(source));
+    expect(await askAt(target, "SHERD.EXPIRY STATUS")).toEqual([]);
+    expect(await askAt(target, "AUTH app secret")).toBe("OK");
+    expect(await askAt(target, "SET accepted x")).toBe("OK");
+    expect(await outputOf(restore(...planned), 2)).toContain("already complete");
+  },
+);
+
+test.skipIf(lacksRedis)(
+  "refusals leave the source open, and a lost site needs no running follower",
+  LIMITS,
+  async () => {
+    const { port: target } = await startRedis();
+    const { source, archive, archiver, follower, restore, planned } = await startSource(target);
+    const refusal = async (child: ReturnType<typeof restore>): Promise<string> => {
+      const output = await outputOf(child, 2);
+      expect(await askAt(source, "CONFIG GET read-only")).toContain("no");
+      return output;
+    };
+    expect(await refusal(restore("--promote"))).toContain("needs --source");
+    expect(await refusal(restore(...planned, "--settings"))).toContain("has other settings");
+    await askAt(source, "ACL SETUSER app on >secret +cluster|reshard");
+    expect(await refusal(restore(...planned, "--users"))).toContain("refuses the user app");
+    expect(await askAt(target, "ACL USERS")).toEqual(["default"]);
+    const elsewhere = ["restore", newDirectory(), "--url", urlAt(target)];
+    expect(await refusal(startCommand(...elsewhere, ...planned))).toContain("Name the archive");
+    expect(await refusal(startCommand(...elsewhere, "--promote", "--without-source"))).toContain("--without-archive");
+    await archiver.signal("SIGTERM");
+    expect(await refusal(restore(...planned, "--timeout", "2"))).toContain("does not grow");
+
+    await follower.signal("SIGTERM");
+    const checkpoint = JSON.parse((await askAt(target, `GET ${CHECKPOINT}`)) as string) as object;
+    const { port: other } = await startRedis();
+    const promoteWith = async (fields: object) => {
+      await askAt(other, `SET ${CHECKPOINT} ${JSON.stringify({ ...checkpoint, counters: undefined, ...fields })}`);
+      return restore("--promote", "--without-source", "--without-archive", "--url", urlAt(other));
+    };
+    for (const fields of [{ phase: "loading" }, { pending: true }])
+      expect(await refusal(await promoteWith(fields))).toContain("is incomplete");
+    await outputOf(await promoteWith({}));
+
+    await askAt(source, "SET last x");
+    const second = archive.follow();
+    await archive.caughtUp();
+    await second.signal("SIGKILL");
+    expect(await outputOf(restore("--promote", "--without-source"))).toContain("takes its place");
+    expect(await contentsOf(target)).toEqual(await contentsOf(source));
+  },
+);
