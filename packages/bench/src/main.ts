@@ -6,6 +6,7 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
   backup: ["./backup/main.js", "time and memory of export and import, beside Redis' RDB files"],
   import: ["./import/main.js", "CPU time of importing, copying and verifying many small keys"],
   archive: ["./archive/main.js", "lag, cost and memory of continuous backup, and the time of a restore"],
+  standby: ["./standby/main.js", "lag, cost and memory of a standby, and the pause of a planned switch"],
   expiry: ["./expiry/main.js", "client latency while many keys expire in the same second"],
   replace: ["./replace/main.js", "time to rebuild a lost disk's replicas, and client latency meanwhile"],
   idle: ["./idle.js", "CPU usage of idle nodes"],

@@ -28,11 +28,14 @@ const COMPRESSION_ROWS = [
 ];
 
 /** The names that each program's `--publish` takes. */
-export const REPORT_NAMES: Readonly<Record<"large" | "backup" | "import" | "archive" | "expiry", readonly string[]>> = {
+export const REPORT_NAMES: Readonly<
+  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry", readonly string[]>
+> = {
   large: ["large", "large-latency", ...Object.keys(COMPRESSION_RUNS)],
   backup: ["backup", "backup-one-node"],
   import: ["import"],
   archive: ["archive"],
+  standby: ["standby"],
   expiry: ["expiry"],
 };
 /** No benchmark stores these reports. */
