@@ -93,14 +93,12 @@ export class MirrorView {
     return yield* read<readonly (Uint8Array | null)[]>((done) => rows.pages(physical, owned, done));
   }
 
+  /** The keys are ordered by slot and name, so a rebuilt mirror gives the same order. */
   *keys(database: number, range: SlotRange): Parts<KeyedRow> {
-    for (const { numbers, rows, slots } of this.#shards) {
-      const physical = numbers[database];
-      if (physical === undefined) continue;
-      for (const owned of slots) {
-        const [from, to] = [Math.max(owned.from, range.from), Math.min(owned.to, range.to)];
-        if (from <= to) yield* scan(rows, physical, { from, to });
-      }
+    const owners = this.#shards.flatMap((shard) => shard.slots.map((owned) => ({ ...shard, owned })));
+    for (const { numbers, rows, owned } of owners.sort((one, other) => one.owned.from - other.owned.from)) {
+      const [physical, from, to] = [numbers[database], Math.max(owned.from, range.from), Math.min(owned.to, range.to)];
+      if (physical !== undefined && from <= to) yield* scan(rows, physical, { from, to });
     }
   }
 

@@ -45,6 +45,8 @@ export class ReplayedGroup {
   /** The state machine has begun an entry, and has not completed it. */
   #isInEntry: boolean;
   #hasMissed = false;
+  /** The first entry whose rows have not been prefetched. A mirror offers the same entries in many short steps. */
+  #prefetchedTo = 0;
   /** Ends the wait for rows that turn out to be corrupt. */
   #onCorruption: ((error: SherdError) => void) | undefined;
   #corruption: SherdError | undefined;
@@ -81,11 +83,10 @@ export class ReplayedGroup {
 
   /** Applies consecutive entries until the gate stops. The first one must follow the applied index. */
   *applyAll(entries: readonly Entry[], gate: CommandGate): StoreTask {
-    let prefetchedTo = 0;
     for (const [at, entry] of entries.entries()) {
       if (gate(this.machine.applied.lsn) === "stop") return;
-      if (this.#hasMissed && at >= prefetchedTo)
-        prefetchedTo = at + (yield* this.#prefetch(entries.slice(at, at + PREFETCH_ENTRIES_MAX)));
+      if (this.#hasMissed && entry.index >= this.#prefetchedTo)
+        this.#prefetchedTo = entry.index + (yield* this.#prefetch(entries.slice(at, at + PREFETCH_ENTRIES_MAX)));
       yield* this.apply(entry, gate);
     }
   }
