@@ -421,6 +421,22 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  standby: {
+    what: "a standby follows a continuous backup under all fault kinds, with moves of slots, and sometimes loses its mirror",
+    faults: FAULT_KINDS,
+    share: 0.4,
+    network: "any",
+    leveldb: 0.2,
+    everyMs: [500, 4_000],
+    targeted: {
+      "at a batch's step": 0.4,
+      "at a move's step": 0.3,
+      "flush during a move": 0.5,
+      "deposed unawares": 0.6,
+    },
+    moves: 0.6,
+    parts: 0.2,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

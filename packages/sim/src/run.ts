@@ -1,6 +1,6 @@
 import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
-import { ARCHIVE, ARCHIVE_UPGRADE, playArchive } from "./archive/index.ts";
+import { ARCHIVE, ARCHIVE_UPGRADE, playArchive, STANDBY } from "./archive/index.ts";
 import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
 import {
   checkAborts,
@@ -126,7 +126,7 @@ export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
-    if (options.profile === ARCHIVE || options.profile === ARCHIVE_UPGRADE) return runScripted(options, playArchive);
+    if ([ARCHIVE, ARCHIVE_UPGRADE, STANDBY].includes(options.profile ?? "")) return runScripted(options, playArchive);
     if (options.profile === FAULTY_DISKS) return runScripted(options, playFaultyDisks);
     if (options.profile === BROKEN_LINKS || options.profile === SPARSE_LINKS)
       return runScripted(options, playBrokenLinks);

@@ -6,7 +6,7 @@ import type { ClockReadings } from "./clock-readings.ts";
 import type { Flush, Ledger } from "./ledger.ts";
 import type { Restore, RestoreInput } from "./restore.ts";
 
-interface AuditDependencies {
+export interface AuditDependencies {
   readonly world: World;
   readonly ledger: Ledger;
   readonly clocks: ClockReadings;

@@ -6,4 +6,5 @@ export { Archiver } from "./archiver.ts";
 export { inputOf } from "./audit.ts";
 export { ArchivedNodes } from "./nodes.ts";
 export { Restore } from "./restore.ts";
-export { ARCHIVE, ARCHIVE_UPGRADE, drawFastProfile, playArchive } from "./run.ts";
+export { ARCHIVE, ARCHIVE_UPGRADE, drawFastProfile, playArchive, STANDBY } from "./run.ts";
+export { EQUALS_MIRROR, EQUALS_SOURCE } from "./standby-target.ts";

@@ -43,31 +43,35 @@ export class Restore {
     this.#name = name;
   }
 
-  stateAt({ map, base, runs }: RestoreInput, point: RestorePoint): Restored {
-    return this.#mustSucceed(() => {
-      const replay = this.#load(map, base);
-      const cut = replay.cutAt(point);
-      for (const run of runs) cut.scan(run);
-      cut.decide();
-      for (const run of runs) this.#complete(replay.apply(run, cut));
+  stateAt(input: RestoreInput, point: RestorePoint): Restored {
+    return this.mustSucceed(() => {
       const restored = new Map(CHECKED_DATABASES.map((database) => [database, new Map<string, number>()]));
-      for (const shard of this.#complete(replay.finish(cut))) this.#readValues(shard, restored);
+      for (const shard of this.replayTo(input, point).shards) this.#readValues(shard, restored);
       return restored;
     });
   }
 
+  replayTo({ map, base, runs }: RestoreInput, point: RestorePoint): { store: Store; shards: ReplayedGroup[] } {
+    const replay = this.load(map, base);
+    const cut = replay.cutAt(point);
+    for (const run of runs) cut.scan(run);
+    cut.decide();
+    for (const run of runs) this.complete(replay.apply(run, cut));
+    return { store: replay.deps.store, shards: this.complete(replay.finish(cut)) };
+  }
+
   /** Replays a base up to the next one, as `sherd backup --verify` does. */
   rehearse({ map, base, runs }: RestoreInput, next: BaseRows): void {
-    const { differences } = this.#mustSucceed(() => {
-      const rehearsal = new Rehearsal(this.#load(map, base), this.#load(map, next));
-      for (const run of runs) this.#complete(rehearsal.apply(run));
-      return this.#complete(rehearsal.compare());
+    const { differences } = this.mustSucceed(() => {
+      const rehearsal = new Rehearsal(this.load(map, base), this.load(map, next));
+      for (const run of runs) this.complete(rehearsal.apply(run));
+      return this.complete(rehearsal.compare());
     });
     if (differences.length > 0)
       throw new Violation("a base and the logs give the next base", `${this.#name}: ${differences.join(", ")}`);
   }
 
-  #mustSucceed<Result>(work: () => Result): Result {
+  mustSucceed<Result>(work: () => Result): Result {
     try {
       return work();
     } catch (error) {
@@ -77,7 +81,7 @@ export class Restore {
     }
   }
 
-  #load(map: ClusterMap, base: BaseRows): Replay {
+  load(map: ClusterMap, base: BaseRows): Replay {
     const world = this.#world;
     const process = new SimProcess(this.#name, world, { ended() {}, mayEnd: () => false });
     const env = new SimEnv(world, process, { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 }, world.random);
@@ -93,15 +97,15 @@ export class Restore {
     env.pass = () => store.runIteration();
     const replay = new Replay({ env, store, lua: this.#lua, map });
     for (const [group, chunks] of base) {
-      const loader = this.#complete(replay.load(group));
-      for (const chunk of chunks) this.#complete(loader.add(chunk));
-      this.#complete(loader.end());
+      const loader = this.complete(replay.load(group));
+      for (const chunk of chunks) this.complete(loader.add(chunk));
+      this.complete(loader.end());
     }
     return replay;
   }
 
   #readValues(shard: ReplayedGroup, restored: ReadonlyMap<number, Map<string, number>>): void {
-    const pinned = this.#complete(shard.pinRows());
+    const pinned = this.complete(shard.pinRows());
     for (const [database, values] of restored) {
       const stored = shard.machine.slotSource.databaseNumbers[database] as number;
       for (const { from, to } of shard.slots) {
@@ -118,7 +122,7 @@ export class Restore {
     pinned.close();
   }
 
-  #complete<Result>(task: StoreTask<Result>): Result {
+  complete<Result>(task: StoreTask<Result>): Result {
     for (;;) {
       const step = task.next();
       if (step.done === true) return step.value;

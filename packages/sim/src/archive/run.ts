@@ -10,15 +10,18 @@ import { RollingUpgrade } from "../upgrade.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { Archiver } from "./archiver.ts";
+import { Archiver, type Timeline } from "./archiver.ts";
 import { Audit } from "./audit.ts";
 import { ClockReadings } from "./clock-readings.ts";
 import { ACCOUNTS, Ledger } from "./ledger.ts";
 import { ArchivedNodes } from "./nodes.ts";
 import { Restore } from "./restore.ts";
+import { type Drain, Standby } from "./standby.ts";
+import { changeHashes, changeOneShard } from "./standby-load.ts";
 
 export const ARCHIVE = "archive";
 export const ARCHIVE_UPGRADE = "archive-upgrade";
+export const STANDBY = "standby";
 
 /** Faults are injected for this long per step, up to the maximum. */
 const MS_PER_STEP = 10;
@@ -26,6 +29,8 @@ const FAULTS_MS_MAX = 20_000;
 /** Handovers take much CPU time, and each restore repeats them. */
 const MOVE_EVERY_MS = [300, 2_000] as const;
 const FINISH_EVERY_MS = 500;
+/** A standby also needs the `finish` of a handover that was committed just before the time of a drain. */
+const DRAIN_MS = 500;
 const LIVENESS_MS = 60_000;
 /** How far the clocks are apart before any fault. */
 const SKEWS_MS = [0, 30, 300, 900] as const;
@@ -86,6 +91,8 @@ class Run {
   readonly #upgrade: RollingUpgrade | undefined;
   readonly #faultsMs: number;
   readonly #skewMs: number;
+  readonly #hasStandby: boolean;
+  readonly #drains: Drain[] = [];
 
   constructor(world: World, { profile: name, steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
     const profile = drawFastProfile(world.random.stream("profile"), name);
@@ -93,6 +100,7 @@ class Run {
     this.#world = world;
     this.#random = world.random.stream(ARCHIVE);
     this.#profile = profile;
+    this.#hasStandby = name === STANDBY;
     this.#clocks = new ClockReadings(world);
     this.#ledger = new Ledger(world);
     this.#faultsMs = Math.min(steps * MS_PER_STEP, FAULTS_MS_MAX);
@@ -132,13 +140,18 @@ class Run {
     this.#runFaults();
     if (this.#upgrade !== undefined) this.#awaitUpgrade(this.#upgrade);
     this.#awaitArchived();
+    if (this.#hasStandby) this.#awaitDrain();
     const flusher = this.#runnerOf("last flush", () => ledger.flushAll());
     flusher.run(() => flusher.disconnect());
     awaitRunners(world, [flusher]);
     this.#awaitArchived();
+    if (this.#hasStandby) this.#awaitDrain();
     const restore = (name: string): Restore => new Restore(this.#cluster.scripts, this.#profile.sizes, name);
-    for (const timeline of this.#archiver.timelines)
-      new Audit({ world, ledger, clocks: this.#clocks, restore }, timeline, this.#random).run();
+    const deps = { world, ledger, clocks: this.#clocks, restore };
+    for (const timeline of this.#archiver.timelines) {
+      if (!this.#hasStandby) new Audit(deps, timeline, this.#random).run();
+      else if (timeline.bases.length > 0) new Standby(deps, timeline, this.#random).run(this.#drains);
+    }
     return ledger.transfers.length + ledger.flushes.length;
   }
 
@@ -160,11 +173,34 @@ class Run {
       ...[1, 2, 3].map((accounts) => this.#startClient(`transfers ${accounts}`, 200, () => ledger.transfer(accounts))),
       this.#startClient("flushes", 3_000, () => ledger.flush()),
     ];
+    if (this.#hasStandby) clients.push(this.#startClient("hashes", 200, () => this.#changeHashes()));
     world.run(this.#faultsMs);
     this.faults.stop();
     this.#archiver.mayCrash = false;
     moves?.end();
     awaitRunners(world, clients);
+  }
+
+  #changeHashes(): Program {
+    const [random, { hosts, plan }] = [this.#random, this.#cluster];
+    if (random.chance(0.4)) changeOneShard(random.pick(hosts), plan.shards.length, random);
+    return changeHashes(this.#world, random);
+  }
+
+  /** Waits for a base that is copied from now on, and that thus has the source's final rows. */
+  #awaitDrain(): void {
+    const [world, { timelines }] = [this.#world, this.#archiver];
+    const sinceMs = world.nowMs;
+    const find = (): Drain | undefined => {
+      const { bases, segments } = timelines.at(-1) as Timeline;
+      const base = bases.find(({ firstSegment }) => (segments[firstSegment - 1]?.storedMs ?? 0) > sinceMs);
+      const segment = segments.at(-1);
+      return base && segment && segment.state.restorableToMs >= base.fromMs + DRAIN_MS ? { base, segment } : undefined;
+    };
+    world.run(sinceMs + LIVENESS_MS, () => find() !== undefined);
+    const drain = find();
+    if (drain === undefined) throw new Violation("the archive catches up after the faults", "it gets no new base");
+    this.#drains.push(drain);
   }
 
   #awaitUpgrade(upgrade: RollingUpgrade): void {

@@ -57,6 +57,7 @@ import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
 import { slotOrderBugs } from "./slot-order-bugs.ts";
+import { standbyBugs } from "./standby-bugs.ts";
 import {
   batchIsTorn,
   deletionsLost,
@@ -487,6 +488,7 @@ export const bugs: readonly Bug[] = [
   ...modelBugs,
   ...retryBugs,
   ...archiveBugs,
+  ...standbyBugs,
   ...blobBugs,
   ...evictionBugs,
   ...ceilingBugs,

@@ -1,0 +1,95 @@
+import type { MirrorView, RoundChanges, StoreTask } from "sherd/core/archive";
+import { DATABASES, latin1, SLOT_COUNT, type Slot } from "sherd/core/base";
+import { fillPageName, PAGE_NAME_BYTES } from "sherd/core/execution/state-machine";
+import { idOf } from "sherd/core/storage/btree";
+import { type Row, RowKind } from "sherd/core/storage/store";
+import { Violation } from "../world/index.ts";
+import type { Restored } from "./check.ts";
+
+export const EQUALS_SOURCE = "a drained standby equals its source";
+export const EQUALS_MIRROR = "the rounds of a mirror have all its changes";
+/** No value of the workload has a higher page number. */
+const ALL_PAGES = Array.from({ length: 32 }, (_, page) => page);
+
+interface Value {
+  readonly payload: string;
+  readonly valueId: number;
+  readonly pages: readonly (string | null)[];
+}
+
+type Place = { readonly database: number; readonly slot: Slot };
+
+const valueIdOf = ({ kind, payload }: Row): number => (kind === RowKind.hash ? idOf(payload) : 0);
+
+/** Reads the pages with these ascending numbers, and takes the others from `old`. */
+function* readValue(view: MirrorView, at: Place, row: Row, numbers = ALL_PAGES, old?: Value): StoreTask<Value> {
+  const [valueId, pages] = [valueIdOf(row), [...(old?.pages ?? [])]];
+  const nameOf = (page: number) => ({
+    slot: at.slot,
+    name: fillPageName(new Uint8Array(PAGE_NAME_BYTES), valueId, page),
+  });
+  for (const left = valueId === 0 ? [] : [...numbers]; left.length > 0; ) {
+    for (const page of yield* view.pages(at.database, left.map(nameOf)))
+      pages[left.shift() as number] = page && latin1(page);
+  }
+  return { payload: latin1(row.payload), valueId, pages };
+}
+
+/** A standby's data. After its initial load, it reads only the keys and pages that the rounds name. */
+export class StandbyTarget {
+  readonly #databases: Map<string, Value>[] = Array.from({ length: DATABASES }, () => new Map());
+
+  static *load(view: MirrorView): StoreTask<StandbyTarget> {
+    const target = new StandbyTarget();
+    for (const [database, values] of target.#databases.entries()) {
+      for (const part of view.keys(database, { from: 0, to: SLOT_COUNT - 1 })) {
+        for (const { slot, key, row } of yield* part)
+          values.set(latin1(key), yield* readValue(view, { database, slot }, row));
+      }
+    }
+    return target;
+  }
+
+  get numbers(): Restored {
+    const numbersOf = (values: Map<string, Value>) =>
+      Array.from(values, ([key, { payload }]) => [key, Number(payload)] as const);
+    return new Map(this.#databases.map((values, database) => [database, new Map(numbersOf(values))]));
+  }
+
+  *apply(round: RoundChanges, count: (what: string) => void): StoreTask {
+    const databases = this.#databases;
+    for (const [one, other] of round.swaps) [databases[one], databases[other]] = [this.#in(other), this.#in(one)];
+    for (const database of round.cleared) this.#in(database).clear();
+    for (const part of round.keys()) {
+      for (const change of yield* part) {
+        const { database, slot, key, row, pages } = change;
+        const [values, name] = [this.#in(database), latin1(key)];
+        const [old, oldRow] = [values.get(name), yield* round.before.row(database, slot, key)];
+        if (old?.payload !== (oldRow && latin1(oldRow.payload)))
+          throw new Violation(EQUALS_MIRROR, `the old row of ${name} in database ${database} is not the target's`);
+        if (pages === undefined) count("key of a single shard's flush or swap");
+        if (row === undefined) values.delete(name);
+        else if (pages === undefined || old?.valueId !== valueIdOf(row))
+          values.set(name, yield* readValue(round.after, change, row));
+        else {
+          const numbers = ALL_PAGES.filter((page) => pages.get(old.valueId)?.has(page));
+          if (numbers.length > 0) count("changed pages");
+          values.set(name, yield* readValue(round.after, change, row, numbers, old));
+        }
+      }
+    }
+  }
+
+  mustEqual(other: StandbyTarget, invariant: string, name: string): void {
+    for (const [database, values] of this.#databases.entries()) {
+      for (const key of new Set([...values.keys(), ...other.#in(database).keys()])) {
+        if (JSON.stringify(values.get(key)) !== JSON.stringify(other.#in(database).get(key)))
+          throw new Violation(invariant, `${name} differs in ${key} of database ${database}`);
+      }
+    }
+  }
+
+  #in(database: number): Map<string, Value> {
+    return this.#databases[database] as Map<string, Value>;
+  }
+}
