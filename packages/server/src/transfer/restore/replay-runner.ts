@@ -9,6 +9,8 @@ import { type Cleanups, newLua, openScratchStore, runCleanups, runTask, type Scr
 
 const ROW_CACHE_BYTES: number = 128 * 1024 * 1024;
 
+type OpenStore = (cleanups: Cleanups) => Promise<ScratchStore>;
+
 export interface ReplayOptions {
   /** Once this returns true, the work fails soon. */
   readonly isInterrupted: () => boolean;
@@ -19,11 +21,13 @@ export interface ReplayOptions {
 /** Feeds chunks and runs to replays, with progress and interruption. The caller must call `close`. */
 export class ReplayRunner {
   readonly #options: ReplayOptions;
+  readonly #openStore: OpenStore;
   readonly #cleanups: Cleanups = [];
   readonly #stores: ScratchStore[] = [];
   readonly #lua: LuaRuntimes = newLua();
 
-  constructor(options: ReplayOptions) {
+  constructor(options: ReplayOptions, openStore: OpenStore = (cleanups) => openScratchStore("restore", cleanups)) {
+    this.#openStore = openStore;
     this.#options = options;
   }
 
@@ -37,7 +41,7 @@ export class ReplayRunner {
 
   /** Loads a base into a scratch store of its own. */
   async load(map: ClusterMap, base: readonly GroupRows[]): Promise<{ replay: Replay; scratch: ScratchStore }> {
-    const scratch = await openScratchStore("restore", this.#cleanups);
+    const scratch = await this.#openStore(this.#cleanups);
     const { env, store } = scratch;
     this.#stores.push(scratch);
     store.limitCache(ROW_CACHE_BYTES);

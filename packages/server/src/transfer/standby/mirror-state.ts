@@ -3,9 +3,9 @@
 import type { MirrorView, RoundChanges } from "../../core/archive/index.ts";
 import { bytesEqual, DATABASES, databasesIn, latin1Bytes, NO_DATABASES, SLOT_COUNT } from "../../core/base/index.ts";
 import type { KeyedRow } from "../../core/storage/store/index.ts";
-import { covering, type ExportSource, PageLoader, readRows, type StoredKey } from "../data/index.ts";
+import { PageLoader, type StoredKey } from "../data/index.ts";
 import { pageName } from "../data/page-name.ts";
-import { describeExtras, extrasOf, runTask } from "../scratch/index.ts";
+import { extrasOf, runTask } from "../scratch/index.ts";
 import type { ChangedKey, MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
 
 const ALL_SLOTS = { from: 0, to: SLOT_COUNT - 1 };
@@ -77,33 +77,6 @@ export function roundOf(changes: RoundChanges, previous: MirrorState, position: 
         }));
       }
     },
-  };
-}
-
-export function sourceOf(
-  view: MirrorView,
-  state: MirrorState,
-  timeMs: number,
-  checkInterrupt: () => void,
-): ExportSource {
-  const { scripts, functions, expirySuspended } = state;
-  const extras = { scripts, functions, expirySuspended, users: [], snapshotAtMs: timeMs };
-  const databases = Array.from({ length: DATABASES }, (_, database) => database);
-  return {
-    total: view.shards.reduce((sum, { machine }) => sum + machine.keyspace.keys, 0) || undefined,
-    isSnapshot: true,
-    extras,
-    note: `the state at ${new Date(timeMs).toISOString()}\n${describeExtras(extras)}`,
-    async read(sink) {
-      for (const database of databases) {
-        for (const part of view.keys(database, ALL_SLOTS)) {
-          const rows = (await runTask(part, checkInterrupt)).map(storedKeyOf);
-          await readRows({ database, timeMs: 0, rows, pages: state.pages(database) }, sink);
-        }
-      }
-      return databases.flatMap((database) => covering(database, [ALL_SLOTS]));
-    },
-    close: () => Promise.resolve(),
   };
 }
 

@@ -1,7 +1,6 @@
 import type { ClusterIdentity, MirrorPoint, RoundLimits } from "../../core/archive/index.ts";
 import type { Slot } from "../../core/base/index.ts";
-import type { ClusterMap } from "../../core/replication/cluster/index.ts";
-import type { ExportSource, PageLoader, StoredKey } from "../data/index.ts";
+import type { PageLoader, StoredKey } from "../data/index.ts";
 
 /** A state of the source that has only whole transactions. It is plain JSON, for the checkpoint. */
 export interface MirrorPosition extends MirrorPoint {
@@ -63,22 +62,16 @@ export interface MirrorRound {
   readonly hasNewFunctions: boolean;
 }
 
-/** One call may run at a time. A round, a state and a source are valid until the next call of `next`. */
+/** One call may run at a time. A round and a state are valid until the next call of `next`. */
 export interface ArchiveMirror {
   readonly position: MirrorPosition;
   readonly state: MirrorState;
-  /** The map of the last segment that has been read, with the settings and any users. */
-  readonly map: ClusterMap;
-  /** All keys at `position`, also expired ones, with the scripts and functions. Closing it has no effect. */
-  source(): ExportSource;
-  /** Yields all keys at `position`, in the same order on each call. */
+  /** Yields all keys at `position`, also expired ones, ordered by database, slot and name. */
   keys(): AsyncIterable<readonly ChangedKey[]>;
   /**
    * Returns undefined if the archive has nothing more at present. After an error of the object store, the call may be
    * repeated. `SHERD_NOT_RESTORABLE` means that the archive does not continue from `position`, which is still valid.
    */
   next(limits?: RoundLimits): Promise<MirrorRound | undefined>;
-  /** Returns one round that ends at a later position, which another mirror of this archive has had. */
-  roundTo(position: MirrorPosition): Promise<MirrorRound>;
   close(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -11,14 +11,14 @@ import { EntryKind } from "../../core/raft/index.ts";
 import { parse } from "../../core/replication/coordinator/testing/cluster.ts";
 import { encodeFrame, encodeObject, SIGNATURE } from "../archive/frames.ts";
 import { newBaseId, Timeline } from "../archive/timeline.ts";
-import { mustCover } from "../data/index.ts";
 import { openObjectStore } from "../objects/index.ts";
 import { openMirror } from "./mirror.ts";
 import type { MirrorPosition, MirrorRound } from "./mirror-types.ts";
 
 /** Archives a cluster whose first segment has `a = 0`. Each call of `store` writes a further segment. */
 async function archived() {
-  const path = mkdtempSync(join(tmpdir(), "sherd-mirror-test-"));
+  const path = mkdtempSync(join(tmpdir(), "sherd-archive-"));
+  vi.stubEnv("TMPDIR", path);
   const [cluster, objects] = [new RecordedCluster(), await openObjectStore(path)];
   const [timeline, id] = [new Timeline(objects, 1), newBaseId(1)];
   const put = async (name: string, value: object, ...more: Uint8Array[]) =>
@@ -30,6 +30,7 @@ async function archived() {
   vi.spyOn(performance, "now").mockImplementation(() => now() + skippedMs);
   onTestFinished(() => {
     vi.restoreAllMocks();
+    vi.unstubAllEnvs();
     rmSync(path, { recursive: true });
   });
   const store = async () => {
@@ -77,9 +78,7 @@ async function changesOf(round: MirrorRound | undefined): Promise<string> {
 test("the initial load has expired keys, and an idle archive advances only the time", async () => {
   const { mirror, timeline, put, wait } = await archived();
   const keys: string[] = [];
-  const add = async (records: readonly { key: Uint8Array }[]) =>
-    void keys.push(...records.map(({ key }) => latin1(key)));
-  mustCover(await mirror.source().read({ take: add, leaveOut: () => expect.unreachable() }));
+  for await (const part of mirror.keys()) keys.push(...part.map(({ key }) => latin1(key)));
   expect(keys).toEqual(["a"]);
   expect(await mirror.next()).toBeUndefined();
   await put(timeline.headName(2e6), { number: 1, id: "1", restorableToMs: 2e6 });
@@ -103,8 +102,8 @@ test("a batch and the time wait for the last finish, and a rebuilt mirror repeat
   expect(await changesOf(await mirror.next({ keysMax: 1, logBytesMax: 1e6 }))).toBe("a:0>1 b:->1");
   const rebuilt = await open(JSON.parse(JSON.stringify(checkpoint)) as MirrorPosition);
   expect(rebuilt.position).toEqual(checkpoint);
-  expect(await changesOf(await rebuilt.roundTo(mirror.position))).toBe("a:0>1 b:->1");
-  expect(rebuilt.position).toEqual(mirror.position);
+  expect(await changesOf(await rebuilt.next({ keysMax: 1, logBytesMax: 1e6 }))).toBe("a:0>1 b:->1");
+  expect(rebuilt.position.lsns).toEqual(mirror.position.lsns);
   expect(await changesOf(await rebuilt.next())).toBe("c:->1");
   await expect(open({ ...checkpoint, segment: { number: 2, id: "other" } })).rejects.toThrow("another archive");
 });
@@ -156,4 +155,14 @@ test("a newer format level asks for a newer follower", async () => {
   cluster.runs.push({ group, entries: [entry], timesMs: [cluster.clock.nowMs] });
   await store();
   await expect(mirror.next()).rejects.toThrow(/does not know.*Upgrade the follower/s);
+});
+
+test("a new mirror removes that of a killed follower, and no other", async () => {
+  const { open } = await archived();
+  for (const name of ["killed", "begins"])
+    mkdirSync(join(tmpdir(), `sherd-mirror-${name}`, "owner"), { recursive: true });
+  writeFileSync(join(tmpdir(), "sherd-mirror-killed", "owner", "was-locked"), "");
+  const before = readdirSync(tmpdir());
+  await open();
+  expect(before.filter((name) => !readdirSync(tmpdir()).includes(name))).toEqual(["sherd-mirror-killed"]);
 });

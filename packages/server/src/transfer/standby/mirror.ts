@@ -9,9 +9,10 @@ import { rowsOf } from "../archive/catalog.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { type ReplayOptions, ReplayRunner } from "../restore/replay-runner.ts";
 import { newestStart, noBaseYet, startBefore } from "./mirror-start.ts";
-import { keysOf, roundOf, sourceOf, stateOf } from "./mirror-state.ts";
+import { keysOf, roundOf, stateOf } from "./mirror-state.ts";
+import { openMirrorStore } from "./mirror-store.ts";
 import { cannotContinue, TimelineTail } from "./mirror-tail.ts";
-import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
+import type { ArchiveMirror, MirrorPosition } from "./mirror-types.ts";
 
 const ROUND_LIMITS: RoundLimits = { keysMax: 5_000, logBytesMax: 4 * 1024 * 1024 };
 /** A round also ends after this many segments, so that the position advances while a quiet log is caught up. */
@@ -21,7 +22,7 @@ type MirrorOptions = ReplayOptions & { readonly at?: MirrorPosition | undefined 
 
 /** Builds a mirror at the position `at`, or at the newest restorable time. The caller must close it. */
 export async function openMirror(objects: ObjectStore, options: MirrorOptions): Promise<ArchiveMirror> {
-  const runner = new ReplayRunner(options);
+  const runner = new ReplayRunner(options, openMirrorStore);
   try {
     return await roundsOf(await build(objects, runner, options), runner, options.at);
   } catch (error) {
@@ -56,12 +57,10 @@ async function build(
     return true;
   };
   try {
-    if (at !== undefined) await feeder.reach(at, goesOn);
-    else {
-      const end = await feeder.feed({ toMs: last.state.restorableToMs }, goesOn);
-      if (end instanceof SherdError) throw end;
-      if (!mirror.isWhole || mirror.point.timeMs < base.fromMs) throw noBaseYet(objects);
-    }
+    const end = await feeder.feed(at === undefined ? { toMs: last.state.restorableToMs } : { point: at }, goesOn);
+    if (end instanceof SherdError) throw end;
+    if (at !== undefined && end === "paused") throw cannotContinue("the archive ends before its position");
+    if (!mirror.isWhole || mirror.point.timeMs < base.fromMs) throw noBaseYet(objects);
   } finally {
     progress?.stop();
   }
@@ -72,12 +71,8 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
   const { mirror } = feeder;
   let view = await runner.run(mirror.pin());
   let [state, position] = [stateOf(view), feeder.positionAfter(at)];
-  const endRound = async (known: MirrorPosition): Promise<MirrorRound> => {
-    const changes = await runner.run(mirror.endRound());
-    const round = roundOf(changes, state, feeder.positionAfter(known));
-    [view, state, position] = [changes.after, round.after, round.position];
-    return round;
-  };
+  // Another base may list other shards without slots.
+  if (at !== undefined) position = { ...position, lsns: at.lsns, lastGroup: at.lastGroup };
   return {
     get position() {
       return position;
@@ -85,23 +80,20 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
     get state() {
       return state;
     },
-    get map() {
-      return feeder.map;
-    },
-    source: () => sourceOf(view, state, position.timeMs, runner.checkInterrupt),
     keys: () => keysOf(view),
     async next(limits = ROUND_LIMITS) {
       const hasRound = (): boolean => mirror.isWhole && (mirror.hasApplied || mirror.point.timeMs > position.timeMs);
       const end = await feeder
         .feed({ limits }, (segments) => segments < ROUND_SEGMENTS_MAX || !hasRound())
         .catch(rethrow);
-      if (hasRound()) return endRound(position);
-      if (end instanceof SherdError) throw end;
-      return undefined;
-    },
-    async roundTo(goal) {
-      await feeder.reach(goal, () => true);
-      return endRound(goal);
+      if (!hasRound()) {
+        if (end instanceof SherdError) throw end;
+        return undefined;
+      }
+      const changes = await runner.run(mirror.endRound());
+      const round = roundOf(changes, state, feeder.positionAfter(position));
+      [view, state, position] = [changes.after, round.after, round.position];
+      return round;
     },
     close: () => runner.close(),
   };
@@ -109,7 +101,7 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
 
 class Feeder {
   readonly mirror: Mirror;
-  map: ClusterMap;
+  #map: ClusterMap;
   readonly #tail: TimelineTail;
   readonly #runner: ReplayRunner;
   readonly #store: Store;
@@ -117,7 +109,7 @@ class Feeder {
 
   constructor(mirror: Mirror, tail: TimelineTail, runner: ReplayRunner, store: Store, header: SegmentHeader) {
     this.mirror = mirror;
-    this.map = tail.timeline.mapOf(header);
+    this.#map = tail.timeline.mapOf(header);
     this.#tail = tail;
     this.#runner = runner;
     this.#store = store;
@@ -142,13 +134,6 @@ class Feeder {
     };
   }
 
-  async reach(position: MirrorPosition, goesOn: () => boolean): Promise<void> {
-    const end = await this.feed({ point: position }, goesOn);
-    if (end !== "reached") throw end === "paused" ? cannotContinue("the archive ends before its position") : end;
-    const { number } = position.segment;
-    if (number > this.#newest.number) this.#decode(await this.#tail.timeline.header(number));
-  }
-
   /** Advances as far as the archive allows, while `goesOn` accepts the number of segments that it has read. */
   async feed(goal: MirrorGoal, goesOn: (segments: number) => boolean): Promise<"reached" | "paused" | SherdError> {
     const [mirror, tail] = [this.mirror, this.#tail];
@@ -169,8 +154,8 @@ class Feeder {
 
   /** Returns the segment's map, and keeps it if it is the newest one. */
   #decode(header: SegmentHeader): ClusterMap {
-    const map = header.map === this.#newest.map ? this.map : this.#tail.timeline.mapOf(header);
-    if (header.number > this.#newest.number) [this.#newest, this.map] = [header, map];
+    const map = header.map === this.#newest.map ? this.#map : this.#tail.timeline.mapOf(header);
+    if (header.number > this.#newest.number) [this.#newest, this.#map] = [header, map];
     this.#tail.review(header.number, map);
     return map;
   }
