@@ -45,6 +45,7 @@ export const standbyBugs: readonly Bug[] = withProfile(STANDBY, [
     name: "round-lacks-shard-flush",
     what: "a round omits the keys that a single shard has flushed or swapped",
     make: () => patched(RoundChanges, () => ({ replacedIn: () => [] })),
-    breaks: LOSES_CHANGES,
+    // In such a round, the ledger's swaps are sent as keys too.
+    breaks: [...LOSES_CHANGES, "a restore has every earlier write"],
   },
 ]);
