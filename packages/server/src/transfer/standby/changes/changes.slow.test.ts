@@ -107,3 +107,18 @@ for (const [program, version, names] of [
     );
   });
 }
+
+test.each([
+  ["hash", (n: number) => `hset k ${n} ${"v".repeat(150)}`, "hset", 230],
+  ["list", () => `rpush k ${"v".repeat(700)}`, "lset", 950],
+])("a write that changes no count is found anywhere in a large %s", async (_type, add, set, splittingBytes) => {
+  const source = new TrackedRows("k");
+  times(6_000, (n) => source.ask(add(n)));
+  source.skipChanges();
+  for (let n = 1; n < 600; n += 1) {
+    const lines = [n, 5_999 - 7 * n].map((at) => `${set} k ${at} ${"w".repeat(splittingBytes)}`);
+    for (const line of lines) source.ask(line);
+    const words = (await source.changes()).flatMap((command) => command.slice(2).map(textOf));
+    expect(words.sort()).toEqual(lines.flatMap((line) => line.split(" ").slice(2)).sort());
+  }
+});

@@ -15,4 +15,3 @@
  * It sends nothing itself. The idle times of a stream's consumers are not transferred, because no command sets them.
  */
 export { commandsOfChange } from "./key-change.ts";
-export type { ChangeTarget, KeyChange, KeyVersion } from "./types.ts";

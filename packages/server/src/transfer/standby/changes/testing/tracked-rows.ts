@@ -4,7 +4,8 @@ import { idOf } from "../../../../core/storage/btree/index.ts";
 import { RowKind } from "../../../../core/storage/store/index.ts";
 import { type Command, PageLoader } from "../../../data/index.ts";
 import { TtlHolder } from "../../../replay/held-ttls.ts";
-import { type ChangeTarget, commandsOfChange, type KeyVersion } from "../index.ts";
+import { commandsOfChange } from "../index.ts";
+import type { ChangeTarget, KeyVersion } from "../types.ts";
 
 export const CAPABLE_TARGET: ChangeTarget = {
   server: { hasFieldExpiry: true, whyUnavailable: () => Promise.resolve(undefined) },
