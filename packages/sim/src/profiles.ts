@@ -437,6 +437,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.6,
     parts: 0.2,
   },
+  fence: {
+    what: "the write fence is set and lifted while clients write, nodes fail and slots move",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
 };
 
 /** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */

@@ -20,6 +20,7 @@ import { EVICTION, playEviction } from "./eviction/index.ts";
 import { FAILED_COMMANDS, playFailedCommands } from "./failed-commands/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
+import { FENCE, playFence } from "./fence/index.ts";
 import { IDLE_WORKERS, playIdleWorkers } from "./idle-workers/index.ts";
 import { LEADER_RETURN, playLeaderReturn } from "./leader-return/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
@@ -135,6 +136,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === RESENDS) return runScripted(options, playResends);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === IDLE_WORKERS) return runScripted(options, playIdleWorkers);
+    if (options.profile === FENCE) return runScripted(options, playFence);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);
     if (options.profile === MACHINES) return runScripted(options, playMachines);

@@ -13,6 +13,7 @@ import { diskHealthBugs } from "./disk-health-bugs.ts";
 import { evictionBugs } from "./eviction-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
+import { fenceBugs } from "./fence-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
 import { idleWorkerBugs } from "./idle-worker-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
@@ -483,6 +484,7 @@ export const bugs: readonly Bug[] = [
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...cutOffBugs,
+  ...fenceBugs,
   ...idleWorkerBugs,
   ...memberBugs,
   ...modelBugs,

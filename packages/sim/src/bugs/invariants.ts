@@ -79,6 +79,7 @@ export const INVARIANTS = [
   "no node exceeds its limit of moves",
   "no release receives a format level that it cannot read",
   "nothing changes without a majority",
+  "no write is acknowledged beyond the fence",
   "nothing expires while expiry is suspended",
   "nothing is evicted unless the settings ask for it",
   "one machine cannot set the time",

@@ -96,6 +96,7 @@ export { RecoveryFeature } from "./features/recovery.ts";
 export { SessionFeature } from "./features/sessions.ts";
 export { SlotMoveFeature } from "./features/slot-moves.ts";
 export { stagedPartOf } from "./features/staging.ts";
+export { WriteFenceFeature } from "./features/write-fence.ts";
 export { forcedTermOf, makeOnlyVoter } from "./forced-term.ts";
 export {
   ANNOUNCE,

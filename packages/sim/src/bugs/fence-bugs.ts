@@ -1,0 +1,47 @@
+import { BatchContext, CrossShardBatch } from "sherd/core/execution/cross-shard";
+import { ParticipantFeature, WriteFenceFeature } from "sherd/core/execution/state-machine";
+import { FENCE } from "../fence/index.ts";
+import { type Bug, withProfile } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+const breaks = "no write is acknowledged beyond the fence";
+
+export const fenceBugs: readonly Bug[] = withProfile(FENCE, [
+  {
+    name: "fence-not-in-shards",
+    what: "a fenced shard applies the writes that a node has let through",
+    make: () => patched(WriteFenceFeature, () => ({ before: () => undefined })),
+    breaks,
+  },
+  {
+    name: "fence-not-on-coordinator",
+    what: "the coordinator commits writes to fenced shards",
+    make: () => patched(CrossShardBatch, () => ({ isFencedOff: () => false })),
+    breaks,
+  },
+  {
+    name: "fence-shares-batch",
+    what: "writes in the fence's own batch are applied after the positions that it returns",
+    make: () => patched(BatchContext, () => ({ mayChangeDatabases: () => true })),
+    breaks,
+  },
+  {
+    name: "fence-not-saved",
+    what: "a shard forgets its fence when it restarts",
+    make: () => patched(WriteFenceFeature, () => ({ save() {} })),
+    breaks: [breaks, "replicas apply entries identically"],
+  },
+  {
+    name: "fence-stays-behind",
+    what: "a handover does not bring the fence, so a new shard accepts writes",
+    make: () =>
+      patched(ParticipantFeature, ({ prepare }) => ({
+        prepare(given, bytes) {
+          const { changes } = given;
+          const fence = changes.acquisition === undefined ? changes.fence : undefined;
+          return prepare.call(this, { ...given, changes: { ...changes, fence } }, bytes);
+        },
+      })),
+    breaks,
+  },
+]);

@@ -1,0 +1,263 @@
+import { type GroupId, slot } from "sherd/core/base";
+import { encodeFence, SET_FENCE } from "sherd/core/execution/commands";
+import { ShardStateMachine } from "sherd/core/execution/state-machine";
+import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
+import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
+import { Cluster } from "../cluster.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
+import type { Program, Received } from "../transactions/index.ts";
+import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+
+export const FENCE = "fence";
+
+const KIB = 1024;
+const ROUNDS = 3;
+const WRITERS = 4;
+const PATIENCE_MS = 120_000;
+const HOLDS = "no write is acknowledged beyond the fence";
+const LIFTED = "a lifted fence refuses no write";
+const RECOVERS = "the cluster recovers after the faults";
+/** These connections pass their node's check, like the clients of a node with an old cluster map. */
+const SETUP = [
+  ["sherd.standby", "writer"],
+  ["sherd.option", "atomic-multi-key-commands", "yes"],
+];
+
+interface Options {
+  readonly seed: bigint;
+  readonly sabotage?: Sabotage;
+}
+
+/** Returns the number of checked replies. Throws a `Violation` if an invariant is broken. */
+export function playFence(world: World, options: Options): number {
+  const run = new Run(world, options);
+  const { prototype } = ShardStateMachine;
+  const apply = Reflect.get(prototype, "apply");
+  prototype.apply = function (...args) {
+    const result = apply.apply(this, args);
+    run.onApplied(this);
+    return result;
+  };
+  try {
+    return run.play();
+  } finally {
+    prototype.apply = apply;
+  }
+}
+
+/** Every write adds new keys, so the number of keys shows a write even if its reply is lost. */
+class Run {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #cluster: Cluster;
+  /** Each shard's number of keys after each entry, by index. */
+  readonly #keyCounts: Map<GroupId, number[]> = new Map();
+  /** Each change of the phase creates a new object. */
+  #phase: { readonly name: "open" | "changing" | "fenced" | "over" } = { name: "open" };
+  #writes = 0;
+  #checked = 0;
+
+  constructor(world: World, { sabotage = {} }: Options) {
+    this.#world = world;
+    this.#random = world.random.stream(FENCE);
+    this.#cluster = new Cluster(world, {
+      nodes: 3,
+      shards: 2,
+      sabotage,
+      network: {
+        latencyMs: [0.1, 10],
+        lossProbability: 0,
+        reorderProbability: 0,
+        duplicateProbability: 0,
+        lateProbability: 0,
+      },
+      sizes: {
+        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
+        store: { cacheBytesMax: 1024 * KIB },
+      },
+      diskWriteMs: [0.1, 10],
+      engineMs: [0.02, 1],
+      newDirectoryLevels: NEW_DIRECTORY,
+    });
+  }
+
+  onApplied(machine: ShardStateMachine): void {
+    const replicas = this.#cluster.hosts.flatMap(({ node }) => [...(node?.replicas() ?? [])]);
+    const group = replicas.find(({ stateMachine }) => stateMachine === machine)?.group;
+    if (group === undefined || machine.applied.commandsApplied > 0) return;
+    const counts = this.#keyCounts.get(group) ?? [];
+    counts[machine.applied.index] = machine.keyspace.keys;
+    this.#keyCounts.set(group, counts);
+  }
+
+  play(): number {
+    this.#cluster.start();
+    this.#runFor(5_000);
+    const writers = Array.from({ length: WRITERS }, (_, at) => this.#startWriter(`writer-${at}`));
+    for (let round = 0; round < ROUNDS; round += 1) this.#playRound(round);
+    this.#awaitChecks();
+    this.#phase = { name: "over" };
+    awaitRunners(this.#world, writers);
+    return this.#checked;
+  }
+
+  /** Slots move behind the first fence, and during the second. The shard that they leave then misses the lift. */
+  #playRound(round: number): void {
+    this.#awaitChecks();
+    const isMoving = round === 1;
+    if (isMoving) this.#ask(["cluster", "reshard", "2"]);
+    const oldVersion = this.#liveHost().node?.map.version ?? 0;
+    const positions = this.#change(["sherd.standby", "fence"], "fenced") as unknown[];
+    // The indexes are read at different times, so moving keys may be counted twice or not at all.
+    const keysAtFence = isMoving ? Number(this.#ask(["dbsize"])) : undefined;
+    this.#awaitChecks();
+    this.#sendDelayedLift(oldVersion - 1);
+    if (round === 0) this.#ask(["cluster", "reshard", "3"]);
+    this.#injectFault();
+    this.#await("the end of the moves", () =>
+      this.#cluster.hosts.every(({ node }) => node !== undefined && node.map.reshard === undefined),
+    );
+    if (round === ROUNDS - 1) this.#restartAll();
+    this.#awaitChecks();
+    const [before, after] = [keysAtFence ?? this.#keysAt(positions.map(Number)), Number(this.#ask(["dbsize"]))];
+    if (before !== after) throw new Violation(HOLDS, `${before} keys at [${positions.join()}], and ${after} later`);
+    this.#change(
+      this.#random.pick([
+        ["config", "set", "read-only", "no"],
+        ["sherd.standby", "begin"],
+      ]),
+      "open",
+    );
+  }
+
+  #keysAt(positions: readonly number[]): number {
+    let keys = 0;
+    for (let at = 0; at < positions.length; at += 2) {
+      const [group, index] = positions.slice(at) as [GroupId, number];
+      keys += this.#keyCounts.get(group)?.findLast((count, applied) => applied <= index && count !== undefined) ?? 0;
+    }
+    return keys;
+  }
+
+  #change(command: Argv, name: "open" | "fenced"): unknown {
+    this.#phase = { name: "changing" };
+    this.#world.after(this.#random.between(0, 250), () => this.#injectFault());
+    const reply = this.#ask(command);
+    this.#phase = { name };
+    return reply;
+  }
+
+  #sendDelayedLift(version: number): void {
+    const { process, node } = this.#liveHost();
+    const args = [encodeFence({ version, isFenced: false })];
+    process?.run(() => {
+      node?.coordinate({ spec: SET_FENCE, args, slot: slot(0), redirect: false, allowStale: false, complete() {} });
+      node?.requestIteration();
+    });
+  }
+
+  #injectFault(): void {
+    const { network, hosts } = this.#cluster;
+    const host = this.#random.pick(hosts);
+    const { process, info } = host;
+    const kind = this.#random.pick(["crash", "pause", "isolate", "slow"] as const);
+    if (process === undefined || !process.alive || process.paused) return;
+    this.#world.trace.event(`fault: ${kind} ${host.name}`);
+    if (kind === "crash") process.crash("power");
+    if (kind === "pause") process.pause();
+    for (const other of hosts.filter((one) => one !== host)) {
+      if (kind === "slow") network.slow(info.id, other.info.id, 150, KIB);
+      if (kind === "isolate") network.block(info.id, other.info.id);
+      if (kind === "isolate") network.block(other.info.id, info.id);
+    }
+    this.#world.after(this.#random.between(200, 4_000), () => {
+      network.heal();
+      if (process.alive && process.paused) process.resume();
+      if (!host.alive) host.start();
+    });
+  }
+
+  /** After a flush, a node must find the fence in its rows. */
+  #restartAll(): void {
+    this.#ask(["sherd.snapshot", "open"]);
+    this.#runFor(500);
+    for (const host of this.#cluster.hosts) {
+      host.process?.crash("power");
+      host.start();
+    }
+  }
+
+  #startWriter(name: string): ProgramRunner {
+    const runner = new ProgramRunner(
+      this.#world,
+      { name, setup: SETUP, next: () => this.#write() },
+      () => this.#cluster.hosts,
+    );
+    const again = (): void => {
+      if (this.#phase.name !== "over") runner.run(() => this.#world.after(this.#random.between(0, 40), again));
+    };
+    again();
+    return runner;
+  }
+
+  *#write(): Program {
+    this.#writes += 1;
+    const [one, other] = [`one:${this.#random.below(2 ** 30)}`, `other:${this.#random.below(2 ** 30)}`];
+    const commands = this.#random.pick<Argv[]>([
+      [["set", one, "v"]],
+      [["rpush", one, "v"]],
+      [["mset", one, "v", other, "v"]],
+      [["multi"], ["incr", one], ["incr", other], ["exec"]],
+      [["eval", "return redis.call('incr', ARGV[1])", "1", one, other]],
+    ]);
+    const phase = this.#phase;
+    const received = (yield { commands })?.[commands.length - 1];
+    if (received === undefined || phase !== this.#phase || phase.name === "changing") return;
+    const { reply } = received;
+    const isRefused = reply instanceof Failure;
+    if (isRefused && !showReply(reply).includes("READONLY")) return;
+    if (isRefused !== (phase.name === "fenced"))
+      throw new Violation(isRefused ? LIFTED : HOLDS, `${commands.join("; ")} got ${showReply(reply)}`);
+    this.#checked += 1;
+  }
+
+  /** Repeats an idempotent command on any node until it succeeds. */
+  #ask(command: Argv): unknown {
+    let last: Received | undefined;
+    const isDone = (): boolean => last !== undefined && !(last.reply instanceof Failure);
+    function* next(): Program {
+      last = (yield { commands: [command] })?.[0];
+    }
+    const runner = new ProgramRunner(
+      this.#world,
+      { name: `operator-${this.#writes}`, setup: SETUP, next },
+      () => this.#cluster.hosts,
+    );
+    const again = (): void => runner.run(() => void (isDone() || this.#world.after(100, again)));
+    again();
+    this.#await(command.join(" "), isDone);
+    runner.disconnect();
+    return last?.reply;
+  }
+
+  #liveHost(): SimHost {
+    const isLive = ({ node }: SimHost): boolean => node !== undefined;
+    this.#await("a node", () => this.#cluster.hosts.some(isLive));
+    return this.#random.pick(this.#cluster.hosts.filter(isLive));
+  }
+
+  #awaitChecks(): void {
+    const wanted = this.#checked + 30;
+    this.#await(`replies while ${this.#phase.name}`, () => this.#checked >= wanted);
+  }
+
+  #await(what: string, isReached: () => boolean): void {
+    this.#world.run(this.#world.nowMs + PATIENCE_MS, isReached);
+    if (!isReached()) throw new Violation(RECOVERS, `${what}: not within ${PATIENCE_MS} ms`);
+  }
+
+  #runFor(ms: number): void {
+    this.#world.run(this.#world.nowMs + ms);
+  }
+}
