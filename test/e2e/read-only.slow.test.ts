@@ -73,6 +73,7 @@ test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only r
   expect(await send("EXEC")).toContain("EXECABORT");
   expect(await send("MULTI", READ, "FCALL put 0", "EXEC")).toEqual([["1", "2"], REFUSED]);
   expect([await send(READ), await send("FCALL peek 0")]).toEqual([["1", "2"], "1"]);
+  expect(await send(`SHERD.ONCE 1 1 1 ${READ}`)).toEqual(REFUSED);
   expect(await send("XREAD BLOCK 100 STREAMS s $")).toBeNull();
   expect(await send("SHERD.EXPIRY RESUME")).toBe("OK");
   expect(await send("ACL SETUSER u on nopass ~a +@all", "AUTH u any", READ)).toMatch(/permission|access/);

@@ -30,12 +30,12 @@ const ASKING = encodeCommand(["ASKING"]);
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([...RETRYABLE_ERRORS, "SESSIONFULL", "READONLY", "MASTERDOWN"]);
 /** During an upgrade, a write in a session can reach an older node that does not know sessions. This is its reply. */
 const SESSIONS_UNSUPPORTED = /unknown command.*SHERD\.ONCE/i;
-/** The reply to an EXEC whose MULTI reached a node that had just started. The transaction had no effect. */
-const MULTI_WHILE_LOADING = /^EXECABORT Transaction discarded because of: LOADING/;
+/** The reply to an EXEC whose MULTI reached a node that had just started, or a read-only one. It had no effect. */
+const EXEC_NOT_ACCEPTED = /^EXECABORT Transaction discarded because of: (LOADING|READONLY)/;
 
 const isTransient = ({ kind, message }: RespError, call: Call): boolean =>
   TRANSIENT_ERRORS.has(kind) ||
-  MULTI_WHILE_LOADING.test(message) ||
+  EXEC_NOT_ACCEPTED.test(message) ||
   (call.session !== undefined && SESSIONS_UNSUPPORTED.test(message));
 
 /** Combines the results of a command group into the first error or, if there is none, the last reply. */

@@ -56,8 +56,11 @@ export class CommandWork {
    */
   of(command: Command, client: string, user: () => User | undefined): Work | Reply {
     const { spec, args, check } = command;
+    const isInSession = command.sessionHeaderFor !== undefined && spec.flags.includes("write");
     const error =
-      check?.(args) ?? this.#sizeRefusalOf(spec, args) ?? checkReadOnly(GRPC_CLIENT, this.#node, spec, args);
+      check?.(args) ??
+      this.#sizeRefusalOf(spec, args) ??
+      checkReadOnly(GRPC_CLIENT, this.#node, spec, args, isInSession);
     if (error !== undefined) return error;
     if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
     const dispatcher = this.#dispatcher;

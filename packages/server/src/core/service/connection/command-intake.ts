@@ -266,7 +266,8 @@ export class CommandIntake {
       if (this.#shared.monitors.size > 0) this.#feedMonitors(spec, args);
     }
     const error =
-      client.subscriber?.checkCommand(spec, args) ?? (spec && checkReadOnly(client, this.#node, spec, args));
+      client.subscriber?.checkCommand(spec, args) ??
+      (spec && checkReadOnly(client, this.#node, spec, args, sessionHeader !== undefined));
     if (error !== undefined) return this.#reject(spec, args, error);
     if (client.selectFailed && spec !== undefined && concernsKeys(spec, args))
       return this.#reject(spec, args, NO_DATABASE_SELECTED);

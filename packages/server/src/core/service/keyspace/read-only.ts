@@ -9,14 +9,20 @@ export const isReadOnlyFor = (client: KeyspaceClient, { map }: Pick<NodeApi, "ma
 /**
  * Returns READONLY if the setting `read-only` forbids the command. As on a Redis replica, a script may be loaded and
  * run, and fails when it tries to write. The caller must therefore pass `isReadOnlyFor` to `withAclRules`.
+ *
+ * A command in a session is always refused. It may be the retry of a script that has written, and running it again as a
+ * read would give it a second, different reply.
  */
 export function checkReadOnly(
   client: KeyspaceClient,
   node: Pick<NodeApi, "map">,
   spec: CommandSpec,
   args: readonly Uint8Array[],
+  isInSession = false,
 ): ErrorReply | undefined {
-  if (!isReadOnlyFor(client, node) || spec.hasUndeclaredKeys === true) return undefined;
+  if (!isReadOnlyFor(client, node)) return undefined;
+  if (isInSession) return READ_ONLY;
+  if (spec.hasUndeclaredKeys === true) return undefined;
   const [first] = args;
   const named = (first && findSubcommand(spec, first)) ?? spec;
   return named.flags.includes("write") || named.name === "script|flush" ? READ_ONLY : undefined;
