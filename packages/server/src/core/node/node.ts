@@ -241,7 +241,8 @@ export class Node implements NodeApi {
 
   get readOnly(): ReadOnlySwitch {
     const isUpgraded = (): boolean => clusterRules(this.components).hasReadOnly;
-    return new ReadOnlySwitch({ ...this.components, isUpgraded, sendMapToPeers: () => this.#sendMapToPeers() }, this);
+    const sendMapToPeers = (): void => this.#sendMapToPeers();
+    return new ReadOnlySwitch({ ...this.components, env: this.env, isUpgraded, sendMapToPeers }, this);
   }
 
   reportStandbyTime(timeMs: number): void {
