@@ -16,8 +16,15 @@ export async function followedCluster(shards: number, ...lines: string[]) {
   const run = (...commands: string[]) => Promise.all(commands.map((line) => ask(node, line)));
   await run(...lines);
   const archiver = new TestArchive(cluster, directory).follow();
-  const follow = (targetPort: number, ...args: string[]): SherdProcess => {
-    const words = ["restore", directory, "--follow", "--port", `${targetPort}`, ...args];
+  const follow = (target: number | string, ...args: string[]): SherdProcess => {
+    const words = [
+      "restore",
+      directory,
+      "--follow",
+      typeof target === "number" ? "--port" : "--url",
+      `${target}`,
+      ...args,
+    ];
     const child = new SherdProcess(words, ["env", `TMPDIR=${newDirectory()}`]);
     onTestFinished(async ({ task }) => {
       await child.signal("SIGKILL");

@@ -170,3 +170,22 @@ test("oversized values appear atomically, and too many keys arrive in parts", as
   await expect.poll(() => ask(target, "DBSIZE")).toBe(4_003);
   expect(await ask(target, "STRLEN element-7")).toBe(10_000);
 });
+
+test("the follower moves to another node of its URL, and stops at a cluster that may evict", async () => {
+  const source = await followedCluster(1, LONG_LIST);
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const port = cluster.firstNode.respPort;
+  const proxy = await proxyTo(port);
+  const follower = source.follow(`redis://127.0.0.1:${proxy.port},127.0.0.1:${port}`);
+  await source.reaches(port);
+  proxy.fault = { text: "rpush", startsOutage: true };
+  await source.run("RPUSH list x");
+  await source.reaches(port);
+  expect(proxy.isDown).toBe(true);
+  await (await cluster.restart("node-1")).ready;
+  await source.run("RPUSH list y");
+  await source.reaches(port);
+  expect(follower.output).not.toContain("rebuilding");
+  await ask(await dial(cluster, "node-1"), "CONFIG SET max-data-size 1gb maxmemory-policy allkeys-random");
+  await expectEnd(follower, 2, "may evict keys");
+});

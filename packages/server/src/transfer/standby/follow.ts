@@ -115,9 +115,9 @@ class Follower {
     const startsOver = this.#options.startsOver && this.#epoch === 0;
     const found = startsOver ? undefined : await readCheckpoint(store);
     if (found !== undefined) {
+      if (found.diverged !== undefined) throw divergedError(store, found.diverged);
       const end = this.#endAt(found);
       if (end !== undefined) return end;
-      if (found.diverged !== undefined) throw divergedError(store, found.diverged);
       if (found.phase === "following") this.#progress.onPosition(found.position);
       this.#hasSeenCheckpoint = true;
       // A follower with the wrong archive fails here, before it has fenced the right one.

@@ -1,5 +1,6 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
+import { type ClusterMap, clusterSettingsOf, decodeMap } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { type Command, listOf, type Store, textOf } from "../data/index.ts";
 import { describeLostSuspension, type ExpiryMode, type TargetCommand } from "../replay/index.ts";
@@ -47,18 +48,27 @@ export function describeForeignChange(expected: Counters, found: Counters): stri
   return isWritten ? "Another client has written to it." : undefined;
 }
 
-export async function describeEviction(store: Store): Promise<string | undefined> {
-  const info = textOf(await askTarget(store, "INFO", "memory"));
-  const limit = store.topology.kind === "sherd" ? /^max_data_size:[1-9]/m : /^maxmemory:[1-9]/m;
-  const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1];
-  return limit.test(info) && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;
+/** CONFIG GET and INFO would show an old map on a node that has just restarted. */
+export async function currentMapOf(store: Store): Promise<ClusterMap> {
+  const [bytes] = listOf(await askTarget(store, "SHERD.ARCHIVE", "MAP"));
+  return decodeMap(bytes as Uint8Array, `the reply of ${store.name}`);
 }
 
-export const isReadOnly = async (store: Store): Promise<boolean> =>
-  textOf(listOf(await askTarget(store, "CONFIG", "GET", "read-only"))[1]) === "yes";
+const describePolicy = (limitBytes: number, policy: string | undefined): string | undefined =>
+  limitBytes > 0 && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;
+
+export async function describeEviction(store: Store): Promise<string | undefined> {
+  if (store.topology.kind === "sherd") {
+    const { maxDataSize, maxmemoryPolicy } = clusterSettingsOf(await currentMapOf(store));
+    return describePolicy(maxDataSize, maxmemoryPolicy);
+  }
+  const info = textOf(await askTarget(store, "INFO", "memory"));
+  return describePolicy(Number(/^maxmemory:(\d+)/m.exec(info)?.[1]), /^maxmemory_policy:(\S+)/m.exec(info)?.[1]);
+}
 
 /** Returns a sentence if a sherd cluster has lost one of the settings that protect its keys. */
 export async function describeLostProtection(store: Store, held: ExpiryMode): Promise<string | undefined> {
-  if (!(await isReadOnly(store))) return "Its setting read-only was turned off, so clients may have written to it.";
-  return (await describeEviction(store)) ?? describeLostSuspension(store, { only: undefined }, held);
+  const { readOnly, maxDataSize, maxmemoryPolicy } = clusterSettingsOf(await currentMapOf(store));
+  if (!readOnly) return "Its setting read-only was turned off, so clients may have written to it.";
+  return describePolicy(maxDataSize, maxmemoryPolicy) ?? describeLostSuspension(store, { only: undefined }, held);
 }

@@ -1,16 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
-import { decodeMap } from "../../core/replication/cluster/index.ts";
-import { databasesToRead, listOf, readFunctions, type Store } from "../data/index.ts";
+import { databasesToRead, readFunctions, type Store } from "../data/index.ts";
 import { suspendExpiry } from "../replay/index.ts";
 import { checkpointKeyOf } from "./checkpoint.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
-import { askTarget, describeEviction, isReadOnly } from "./target-checks.ts";
-
-/** The node that the follower uses may learn a setting later than the meta group's leader. */
-const SETTING_WAIT_MS_MAX = 30_000;
-const POLL_MS = 50;
+import { askTarget, currentMapOf, describeEviction } from "./target-checks.ts";
 
 /** Throws if the target cannot become a standby. It changes nothing. */
 export async function mustSuit(store: Store, startsOver: boolean): Promise<void> {
@@ -30,19 +24,10 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
 }
 
 async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<void> {
-  const [bytes] = listOf(await askTarget(store, "SHERD.ARCHIVE", "MAP"));
-  if (!isSameCluster(source, identityOf(decodeMap(bytes as Uint8Array, `the reply of ${store.name}`)))) return;
+  if (!isSameCluster(source, identityOf(await currentMapOf(store)))) return;
   throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} is the cluster that this archive comes from.`, {
     advice: "Nothing was changed. Name the standby with --url.",
   });
-}
-
-async function makeReadOnly(store: Store): Promise<void> {
-  await askTarget(store, "SHERD.STANDBY", "BEGIN");
-  await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
-  for (const untilMs = performance.now() + SETTING_WAIT_MS_MAX; !(await isReadOnly(store)); await sleep(POLL_MS))
-    if (performance.now() >= untilMs)
-      throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} has not applied the setting read-only.`);
 }
 
 /** Gives the target its first checkpoint. The mirror proves that there is something to load, before any key is deleted. */
@@ -55,7 +40,8 @@ export async function setUpTarget(
   await mustSuit(store, startsOver);
   if (store.topology.kind === "sherd") {
     await mustNotBeSource(store, position.cluster);
-    await makeReadOnly(store);
+    await askTarget(store, "SHERD.STANDBY", "BEGIN");
+    await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
   }
   const key = checkpointKeyOf(store);
   // FLUSHALL also deletes the checkpoint, which fences any follower.
