@@ -33,10 +33,10 @@ async function archived() {
     vi.unstubAllEnvs();
     rmSync(path, { recursive: true });
   });
-  const store = async () => {
+  const store = async (ids = [1, 2, 3, 4]) => {
     const [runs, confirmedMs] = [new ByteWriter(), cluster.clock.nowMs];
     for (const run of cluster.runs.splice(0)) writeRun(runs, run);
-    const positions = cluster.base.map(({ group }) => ({ group, timeMs: 0, confirmedMs }));
+    const positions = ids.map((group) => ({ group, timeMs: 0, confirmedMs }));
     const state = { history: { cluster: "one" }, positions, lastGroup: 4, restorableToMs: confirmedMs };
     number += 1;
     await put(
@@ -108,8 +108,8 @@ test("a batch and the time wait for the last finish, and a rebuilt mirror repeat
   await expect(open({ ...checkpoint, segment: { number: 2, id: "other" } })).rejects.toThrow("another archive");
 });
 
-test("a move of slots changes no key, and a failed read can be repeated", async () => {
-  const { cluster, mirror, store, objects } = await archived();
+test("neither a move of slots nor the removal of shards changes a key, and a failed read can be repeated", async () => {
+  const { cluster, mirror, store, objects, open } = await archived();
   cluster.direct("set b 1");
   cluster.reshard([{ from: 0, to: SLOT_COUNT - 1, group: groupId(2) }]);
   cluster.finishMoves();
@@ -117,6 +117,13 @@ test("a move of slots changes no key, and a failed read can be repeated", async 
   vi.spyOn(objects, "get").mockRejectedValueOnce(new Error("outage"));
   await expect(mirror.next()).rejects.toThrow("outage");
   expect(await changesOf(await mirror.next())).toBe("b:->1");
+  cluster.direct("incr b");
+  await store([2, 4]);
+  expect(await changesOf(await mirror.next())).toBe("b:1>2");
+  expect(mirror.position.lsns.map(([group]) => group)).toEqual([2, 4]);
+  cluster.direct("incr b");
+  await store([2, 4]);
+  expect(await changesOf(await (await open(mirror.position)).next())).toBe("b:2>3");
 });
 
 test("a timeline is delivered to its end, with the doubt about its base", async () => {
