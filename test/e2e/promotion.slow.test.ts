@@ -1,13 +1,11 @@
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
+import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestArchive } from "../harness/archive.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { contentsOf } from "../harness/contents.ts";
+import { ask, contentsOf } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { REDIS_PROGRAMS, startRedis } from "../harness/redis.ts";
-import { askAt, caughtUp, outputOf, startCommand, urlAt } from "../harness/standby.ts";
+import { askAt, caughtUp, outputOf, stallAt, startCommand, urlAt } from "../harness/standby.ts";
 
 const CHECKPOINT = "sherd-copy:checkpoint:standby";
 const LIMITS = { timeout: 300_000 };
@@ -21,21 +19,6 @@ async function startSource(target: number) {
   const [archiver, follower] = [archive.follow(), restore("--follow")];
   await caughtUp(follower, source, target);
   return { source, archive, archiver, follower, restore, planned: ["--promote", "--source", urlAt(source)] };
-}
-
-/** Starts a proxy that holds back the first request with this text, and all that follows on its connection. */
-async function stallAt(port: number, text: string): Promise<{ url: string; stalled: Promise<unknown> }> {
-  const proxy = createServer((client) => {
-    const server = connect(port, "127.0.0.1");
-    pipeline(server, client, () => server.destroy());
-    client.on("data", (bytes: Buffer) => {
-      if (!bytes.includes(text)) server.write(bytes);
-      else proxy.emit("stalled", client.removeAllListeners("data"));
-    });
-  });
-  await once(proxy.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void proxy.close());
-  return { url: urlAt((proxy.address() as AddressInfo).port), stalled: once(proxy, "stalled") };
 }
 
 test(
@@ -68,9 +51,17 @@ test(
     expect(await outputOf(restore(...planned), 2)).toContain("may have accepted writes since");
     await askAt(source, "CONFIG SET read-only yes");
     await killBefore(`${CHECKPOINT}\r\n*1\r\n$4\r\nEXEC`);
+    const admin = await RespConnection.open({ host: "127.0.0.1", port: target });
+    onTestFinished(() => admin.destroy());
+    const contents = await contentsOf(source);
+    // The promotion replaces the password of the user that it runs as.
+    await askAt(source, "ACL SETUSER default >secret");
     await outputOf(restore(...planned, "--users"));
+    await expect(askAt(target, "GET session")).rejects.toThrow("NOAUTH");
+    await ask(admin, "AUTH secret");
+    await ask(admin, "ACL SETUSER default nopass");
 
-    expect(await contentsOf(target)).toEqual(await contentsOf(source));
+    expect(await contentsOf(target)).toEqual(contents);
     expect(await askAt(target, "SHERD.EXPIRY STATUS")).toEqual([]);
     expect(await askAt(target, "AUTH app secret")).toBe("OK");
     expect(await askAt(target, "SET accepted x")).toBe("OK");

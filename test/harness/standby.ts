@@ -1,4 +1,7 @@
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { RespConnection } from "@sherd/client";
 import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished } from "vitest";
@@ -42,4 +45,19 @@ export async function caughtUp(follower: SherdProcess, sourcePort: number, targe
     return (found === mark && checkpoint?.includes('"following"')) || undefined;
   });
   expect(follower.running, follower.output).toBe(true);
+}
+
+/** Starts a proxy that holds back the first request with this text, and all that follows on its connection. */
+export async function stallAt(port: number, text: string): Promise<{ url: string; stalled: Promise<unknown> }> {
+  const proxy = createServer((client) => {
+    const server = connect(port, "127.0.0.1");
+    pipeline(server, client, () => server.destroy());
+    client.on("data", (bytes: Buffer) => {
+      if (!bytes.includes(text)) server.write(bytes);
+      else proxy.emit("stalled", client.removeAllListeners("data"));
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void proxy.close());
+  return { url: urlAt((proxy.address() as AddressInfo).port), stalled: once(proxy, "stalled") };
 }
