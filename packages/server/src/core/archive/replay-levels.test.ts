@@ -22,6 +22,6 @@ test("a shard that was added and removed again is replayed at the cluster's form
   }
   const group = groupId(9);
   const first = { ...BOOTSTRAP, index: index(BOOTSTRAP.index + 1), kind: EntryKind.normal, data: new Uint8Array(0) };
-  drive(replay.apply({ group, entries: [first], timesMs: [0] }, { includes: () => true }));
+  drive(replay.apply({ group, entries: [first] }, { includes: () => true }));
   expect(replay.groups.get(group)?.machine.level).toBe(LEVEL_NEWEST);
 });
