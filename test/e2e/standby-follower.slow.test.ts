@@ -10,7 +10,7 @@ test("a standby with other shards is loaded, follows, and resumes after a kill",
   const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const [target, port] = [await dial(cluster, "node-1"), cluster.firstNode.respPort];
   await ask(target, "SET precious x");
-  await expectEnd(source.follow(port), 2, "SHERD_TARGET_NOT_EMPTY");
+  await expectEnd(source.follow(port), 3, "SHERD_TARGET_NOT_EMPTY");
 
   const first = source.follow(port, "--start-over");
   await source.reaches(port);

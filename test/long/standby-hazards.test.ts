@@ -163,12 +163,18 @@ test("oversized values appear atomically, and too many keys arrive in parts", as
   expect(await ask(target, "STRLEN element-7")).toBe(5_000_000);
   expect(follower.output).not.toContain("in parts");
 
-  await source.node.call(["EVAL", fill, "4000", ...numbered(4_000), "10000"]);
+  // Small collections are sent whole, so an ordinary round can be large too.
+  const push = "for _, key in ipairs(KEYS) do redis.call('del', key) redis.call('rpush', key, unpack(ARGV)) end";
+  await source.node.call(["EVAL", push, "2400", ...numbered(2_400), ...Array<string>(150).fill("x")]);
+  await expect.poll(() => ask(target, "LLEN element-2399"), PATIENT).toBe(150);
+  expect(follower.output).not.toContain("in parts");
+
+  await source.node.call(["EVAL", fill, "10000", ...numbered(10_000), "3500"]);
   await expect.poll(() => follower.output, PATIENT).toContain("in parts");
   await source.run("SET after x");
   await expect.poll(() => ask(target, "GET after"), PATIENT).toBe("x");
-  await expect.poll(() => ask(target, "DBSIZE")).toBe(4_003);
-  expect(await ask(target, "STRLEN element-7")).toBe(10_000);
+  await expect.poll(() => ask(target, "DBSIZE")).toBe(10_003);
+  expect(await ask(target, "STRLEN element-7")).toBe(3_500);
 });
 
 test("the follower moves to another node of its URL, and stops at a cluster that may evict", async () => {

@@ -1,3 +1,4 @@
+import { SherdError } from "../../core/base/index.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { timeText } from "../../terminal/output.ts";
 import { openObjectStore } from "../../transfer/objects/index.ts";
@@ -34,10 +35,17 @@ export async function keepRestoring(location: string, options: StandbyOptions): 
     signal: stopper.signal,
     notify,
   };
-  const end = await stoppable(
-    () => stopper.abort(),
-    () => followArchive(job),
-  );
-  notify(ENDS[end], { end });
-  return EXIT.ok;
+  try {
+    const end = await stoppable(
+      () => stopper.abort(),
+      () => followArchive(job),
+    );
+    notify(ENDS[end], { end });
+    return EXIT.ok;
+  } catch (error) {
+    // Repeated starts would load old data into a promoted target as soon as it is empty.
+    if (!(error instanceof SherdError && error.code === "SHERD_TARGET_NOT_EMPTY")) throw error;
+    process.stderr.write(`${error.message}\n`);
+    return EXIT.targetInUse;
+  }
 }

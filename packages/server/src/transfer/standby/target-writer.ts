@@ -20,7 +20,8 @@ const BATCH_BYTES = 2 * MIB;
 const TRANSACTION_BYTES_MAX = 128 * MIB;
 /** A key with larger changes is staged. The second limit applies if the round is too large with the first. */
 const KEY_BYTES_MAX = 8 * MIB;
-const SMALL_KEY_BYTES_MAX = 16 * 1024;
+/** With this limit, a round of 5,000 keys fits into the input memory of the smallest node. */
+const SMALL_KEY_BYTES_MAX = 4 * 1024;
 /** The keys whose pages are read together. */
 const KEYS_AT_ONCE_MAX = 16;
 
@@ -60,6 +61,8 @@ export class TargetWriter {
   readonly #server: Source;
   readonly #notify: (line: string) => void;
   #scripts: ReadonlySet<string> = new Set();
+  /** The unsent commands on staging keys, and the keys that they begin. */
+  #staged: { names: MirrorKey[]; batch: CommandList } = { names: [], batch: new CommandList() };
 
   constructor(target: StandbyTarget, server: Source, notify: (line: string) => void) {
     this.#target = target;
@@ -120,6 +123,7 @@ export class TargetWriter {
         if (round.hasNewScripts) await this.#storeScripts(round.after);
         return this.#confirm();
       }
+      await this.#sendStaged();
       // Only staging keys are pending, which this deletes.
       if (this.#target.checkpoint.pending === true) await this.repair(round.before);
     }
@@ -145,8 +149,13 @@ export class TargetWriter {
       }
       if (fallible.length > 0) transaction.add(markPending(fallible));
     }
+    await this.#sendStaged();
+    const isCertain = transaction.commands.every(cannotFail) && !round.hasNewFunctions && !round.hasNewScripts;
     try {
-      await this.#target.update({ position: round.position, pending: true }, transaction.commands);
+      await this.#target.update(
+        { position: round.position, pending: isCertain ? undefined : true },
+        transaction.commands,
+      );
       return true;
     } catch (error) {
       if (error instanceof TransactionTooLarge) return false;
@@ -170,7 +179,8 @@ export class TargetWriter {
   }
 
   async #confirm(): Promise<void> {
-    await this.#target.update({ pending: undefined }, [inFirstDatabase("DEL", PENDING_KEY)]);
+    if (this.#target.checkpoint.pending === true)
+      await this.#target.update({ pending: undefined }, [inFirstDatabase("DEL", PENDING_KEY)]);
     // Only a transaction without commands can store a Redis' statistics, which the next process compares.
     if (this.#target.store.topology.kind === "single") await this.#target.update({});
   }
@@ -181,26 +191,28 @@ export class TargetWriter {
     for await (const [key, small] of this.#collectEach(keys, { after }, BATCH_BYTES)) {
       for (const command of small ?? [await this.#stage(key, after)]) batch.add(command);
       if (batch.bytes < BATCH_BYTES && key !== keys.at(-1)) continue;
+      await this.#sendStaged();
       await this.#target.update(fields, batch.commands);
       batch = new CommandList();
     }
   }
 
-  /** Builds the whole value under another name, and returns the command that puts it in place. */
+  /** Builds the whole value under another name, and returns the command that puts it in place after `#sendStaged`. */
   async #stage(changed: ChangedKey, after: MirrorState): Promise<TargetCommand> {
     const { database, key, row } = changed;
     if (row === undefined) return { database, command: ["del", key] };
     const staging = stagingKeyOf(changed);
-    let batch = new CommandList().add(markPending([staging]));
-    for await (const command of await this.#commandsOf({ ...changed, ...staging }, { after })) {
-      if (batch.bytes >= BATCH_BYTES) {
-        await this.#target.update({ pending: true }, batch.commands);
-        batch = new CommandList();
-      }
-      batch.add({ database, command });
-    }
-    await this.#target.update({ pending: true }, batch.commands);
+    this.#staged.names.push(staging);
+    for await (const command of await this.#commandsOf({ ...changed, ...staging }, { after }))
+      if (this.#staged.batch.add({ database, command }).bytes >= BATCH_BYTES) await this.#sendStaged();
     return { database, command: ["rename", staging.key, key] };
+  }
+
+  async #sendStaged(): Promise<void> {
+    const { names, batch } = this.#staged;
+    this.#staged = { names: [], batch: new CommandList() };
+    if (names.length > 0) batch.add(markPending(names));
+    if (batch.bytes > 0) await this.#target.update({ pending: true }, batch.commands);
   }
 
   /** Yields each key with its commands, or with undefined if they exceed `bytesMax`. */
