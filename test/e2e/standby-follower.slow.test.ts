@@ -32,6 +32,7 @@ test("a standby with other shards is loaded, follows, and resumes after a kill",
   await expect.poll(() => ask(target, "FUNCTION LIST"), PATIENT).toEqual([]);
   await expect.poll(() => ask(target, `SCRIPT EXISTS ${sha as string}`), PATIENT).toEqual([0]);
 
-  await ask(target, "CONFIG SET read-only no");
-  await expectEnd(second, 2, "read-only was turned off");
+  await second.signal("SIGKILL");
+  for (const line of ["CONFIG SET read-only no", "SET last y", "CONFIG SET read-only yes"]) await ask(target, line);
+  await expectEnd(source.follow(port), 2, "read-only was turned off");
 });

@@ -20,6 +20,8 @@ export interface StandbyCheckpoint {
   /** While releasing, whether the target has the last write of a fenced source. */
   readonly drained?: boolean | undefined;
   readonly held: ExpiryMode;
+  /** A sherd target's own history when its load began. */
+  readonly history?: MirrorPosition["cluster"]["history"] | undefined;
   readonly counters?: Counters | undefined;
   /** A sentence that says why the target may differ from the source in unknown keys. */
   readonly diverged?: string | undefined;
@@ -58,6 +60,7 @@ const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   loadedKeys: count.optional(),
   drained: z.boolean().optional(),
   held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
+  history: POSITION.shape.cluster.shape.history.optional(),
   counters: z.object({ processId: z.string(), keys: z.string(), changes: z.number(), pfcounts: count }).optional(),
   diverged: z.string().optional(),
 });

@@ -90,7 +90,7 @@ class Promotion {
     const [store, found] = [this.#store, await promotableCheckpoint(this.#store)];
     await mustAllowOpening(store, this.#job.wanted, found.held !== "suspended");
     if (found.phase === "releasing" || store.topology.kind !== "sherd") return found;
-    const lost = await describeLostProtection(store, found.held);
+    const lost = await describeLostProtection(store, found);
     if (lost !== undefined) throw divergedError(store, lost);
     return found;
   }

@@ -1,10 +1,12 @@
+import { isDeepStrictEqual } from "node:util";
 import { RespError, type RespValue } from "@sherd/client";
+import { identityOf } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterMap, clusterSettingsOf, decodeMap } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { type Command, listOf, type Store, textOf } from "../data/index.ts";
-import { describeLostSuspension, type ExpiryMode, type TargetCommand } from "../replay/index.ts";
-import type { Counters } from "./checkpoint.ts";
+import { describeLostSuspension, type TargetCommand } from "../replay/index.ts";
+import type { Counters, StandbyCheckpoint } from "./checkpoint.ts";
 
 /*
  * Finds out whether anything but the follower changes the target. A sherd cluster has settings that prevent that. A
@@ -66,9 +68,17 @@ export async function describeEviction(store: Store): Promise<string | undefined
   return describePolicy(Number(/^maxmemory:(\d+)/m.exec(info)?.[1]), /^maxmemory_policy:(\S+)/m.exec(info)?.[1]);
 }
 
-/** Returns a sentence if a sherd cluster has lost one of the settings that protect its keys. */
-export async function describeLostProtection(store: Store, held: ExpiryMode): Promise<string | undefined> {
-  const { readOnly, maxDataSize, maxmemoryPolicy } = clusterSettingsOf(await currentMapOf(store));
-  if (!readOnly) return "Its setting read-only was turned off, so clients may have written to it.";
+/** Returns a sentence if a sherd cluster may have lost writes, or has lost a setting that protects its keys. */
+export async function describeLostProtection(
+  store: Store,
+  { held, history }: StandbyCheckpoint,
+): Promise<string | undefined> {
+  const map = await currentMapOf(store);
+  const { readOnly, maxDataSize, maxmemoryPolicy } = clusterSettingsOf(map);
+  // Turning the setting off also removes `standby`, and turning it on again does not restore that.
+  if (!readOnly || map.standby === undefined)
+    return "Its setting read-only was turned off, so clients may have written to it.";
+  if (!isDeepStrictEqual(history, identityOf(map).history))
+    return "It has been recovered or has skipped a command, so it may have lost writes.";
   return describePolicy(maxDataSize, maxmemoryPolicy) ?? describeLostSuspension(store, { only: undefined }, held);
 }

@@ -49,5 +49,6 @@ export async function setUpTarget(
   const held = await suspendExpiry(store, { only: undefined }, () =>
     notify(`${store.name} cannot suspend expiry, so its TTLs are 1,100 years too long until it is promoted`),
   );
-  await key.commit({ format: 1, phase: "loading", owner, epoch: 1, position, held });
+  const history = store.topology.kind === "sherd" ? identityOf(await currentMapOf(store)).history : undefined;
+  await key.commit({ format: 1, phase: "loading", owner, epoch: 1, position, held, history });
 }

@@ -165,7 +165,7 @@ export class StandbyTarget {
   /** Throws if others may have changed a sherd cluster. For a Redis, each `update` checks that. */
   async mustBeIntact(): Promise<void> {
     if (this.store.topology.kind === "sherd")
-      await this.#stopIf(await describeLostProtection(this.store, this.ttls.held));
+      await this.#stopIf(await describeLostProtection(this.store, this.checkpoint));
   }
 
   /** If SELECT failed in a transaction, the commands after it would run in another database. */
