@@ -17,6 +17,8 @@ export interface StandbyCheckpoint {
   readonly pending?: true | undefined;
   /** While loading, the number of keys that are known to be stored. */
   readonly loadedKeys?: number | undefined;
+  /** It grows once a second while a follower finds nothing more in the archive. */
+  readonly idleChecks?: number | undefined;
   /** While releasing, whether the target has the last write of a fenced source. */
   readonly drained?: boolean | undefined;
   readonly held: ExpiryMode;
@@ -58,6 +60,7 @@ const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   position: POSITION,
   pending: z.literal(true).optional(),
   loadedKeys: count.optional(),
+  idleChecks: count.optional(),
   drained: z.boolean().optional(),
   held: z.object({ key: z.boolean(), field: z.boolean() }).or(z.literal("suspended")),
   history: POSITION.shape.cluster.shape.history.optional(),

@@ -24,8 +24,6 @@ export interface FollowOptions {
   readonly startsOver: boolean;
   readonly signal: AbortSignal;
   readonly notify: Notify;
-  /** Called whenever the target has all that the archive provides at present. */
-  readonly onCaughtUp?: () => void;
 }
 
 export type FollowEnd = "stopped" | "promoted" | "replaced";
@@ -177,16 +175,14 @@ class Follower {
       if (performance.now() >= checkAtMs) {
         checkAtMs = performance.now() + CHECK_MS;
         // This notices a promotion or another follower, even if the archive has stopped growing.
-        await target.update({});
+        await target.update(round === undefined ? { idleChecks: (target.checkpoint.idleChecks ?? 0) + 1 } : {});
         await target.mustBeIntact();
         const timeMs = Math.floor(target.checkpoint.position.timeMs);
         if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "REPORT", String(timeMs));
       }
       if (target.takeRestart()) await writer.repair(mirror.state);
       this.#progress.onPosition(target.checkpoint.position);
-      if (round !== undefined) continue;
-      this.#options.onCaughtUp?.();
-      await sleep(POLL_MS);
+      if (round === undefined) await sleep(POLL_MS);
     }
     return "stopped";
   }

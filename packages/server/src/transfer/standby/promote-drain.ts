@@ -62,11 +62,10 @@ export async function mustBeNewestTimeline(objects: ObjectStore, at: MirrorPosit
 export class Drain {
   readonly #target: Store;
   readonly #options: Omit<FollowOptions, "startsOver">;
-  readonly #stopper: AbortController = new AbortController();
-  #follower: Promise<void> | undefined;
+  /** The follower in this process, and the owner of the checkpoint that it was started to replace. */
+  #own: { readonly stopper: AbortController; readonly replaces: string } | undefined;
+  #ended: Promise<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
-  /** When this process's follower has last found nothing more in the archive. */
-  #caughtUpMs: number | undefined;
 
   constructor(target: Store, options: Omit<FollowOptions, "startsOver">) {
     this.#target = target;
@@ -75,32 +74,37 @@ export class Drain {
 
   /** The end of an archive may have half a transaction, and then the target never reaches its last time. */
   untilEndOf({ number, state }: SegmentHeader): Promise<StandbyCheckpoint> {
-    const isAtEnd = ({ segment, timeMs }: MirrorPosition): boolean =>
-      segment.number >= number && timeMs >= state.restorableToMs;
-    return this.until(
-      ({ position, pending }) => pending !== true && (isAtEnd(position) || this.#caughtUpMs !== undefined),
-    );
+    let idleGoal: number | undefined;
+    return this.until(({ position: { segment, timeMs }, pending, idleChecks = 0 }) => {
+      // The first further check may have read the archive before this call.
+      idleGoal ??= idleChecks + 2;
+      return (
+        pending !== true && (idleChecks >= idleGoal || (segment.number >= number && timeMs >= state.restorableToMs))
+      );
+    });
   }
 
   async until(isReached: (found: StandbyCheckpoint) => boolean): Promise<StandbyCheckpoint> {
     const { objects, signal, timeoutMs } = this.#options;
-    let [seen, changedMs, diagnosedMs, hadWork] = ["", 0, 0, false];
+    let [seen, seenChecks, changedMs, idleMs, diagnosedMs, hadWork] = ["", 0, 0, 0, 0, false];
     for (; ; await sleep(POLL_MS, undefined, { signal })) {
       const found = await promotableCheckpoint(this.#target);
+      const [{ position, pending, owner, idleChecks = 0 }, nowMs] = [found, performance.now()];
+      const state = JSON.stringify([position, pending]);
+      // A follower that was only slow keeps its place, because its successor would rebuild the mirror again.
+      if ((state !== seen || idleChecks !== seenChecks) && this.#own?.replaces === owner) this.#own.stopper.abort();
       if (isReached(found)) return found;
       if (this.#failure !== undefined) throw this.#failure.error;
-      const [{ position, pending }, nowMs] = [found, performance.now()];
-      const state = JSON.stringify([position, pending]);
       if (state !== seen) [seen, changedMs, diagnosedMs, hadWork] = [state, nowMs, nowMs, false];
+      if (idleChecks !== seenChecks) [seenChecks, idleMs, hadWork] = [idleChecks, nowMs, false];
       if (nowMs - diagnosedMs < DIAGNOSIS_MS) continue;
       diagnosedMs = nowMs;
-      if (hadWork) this.#follower ??= this.#follow();
+      if (hadWork && this.#own === undefined) this.#ended = this.#follow(owner);
       await mustBeNewestTimeline(objects, position);
       const { last } = await archiveEnd(objects, position);
       hadWork =
         pending === true || last.number > position.segment.number || last.state.restorableToMs > position.timeMs;
-      const idleUntilMs = hadWork ? (this.#caughtUpMs ?? 0) : nowMs;
-      if (idleUntilMs - changedMs >= timeoutMs)
+      if ((hadWork ? idleMs : nowMs) - changedMs >= timeoutMs)
         throw notPromoted(
           `The archive ends at ${timeText(last.state.restorableToMs)}, and does not grow.`,
           "Start the archiver, `sherd backup --follow`, or read its output.",
@@ -109,26 +113,20 @@ export class Drain {
   }
 
   async close(): Promise<void> {
-    this.#stopper.abort();
-    await this.#follower;
+    this.#own?.stopper.abort();
+    await this.#ended;
   }
 
-  async #follow(): Promise<void> {
+  async #follow(replaces: string): Promise<void> {
     this.#options.notify(
       "no follower makes progress, so this command takes its place; if the promotion fails, start the follower again",
     );
-    const onCaughtUp = (): void => {
-      this.#caughtUpMs = performance.now();
-    };
+    const stopper = new AbortController();
+    this.#own = { stopper, replaces };
     try {
-      const end = await followArchive({
-        ...this.#options,
-        startsOver: false,
-        signal: this.#stopper.signal,
-        onCaughtUp,
-      });
+      const end = await followArchive({ ...this.#options, startsOver: false, signal: stopper.signal });
       if (end === "promoted") throw notPromoted(`Another process is promoting ${this.#target.name}.`, "Wait for it.");
-      this.#follower = undefined;
+      this.#own = undefined;
     } catch (error) {
       this.#failure = { error };
     }
