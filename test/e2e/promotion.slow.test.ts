@@ -56,7 +56,8 @@ test(
     const contents = await contentsOf(source);
     // The promotion replaces the password of the user that it runs as.
     await askAt(source, "ACL SETUSER default >secret");
-    await outputOf(restore(...planned, "--users"));
+    await ask(admin, "ACL SETUSER revoked on nopass");
+    expect(await outputOf(restore(...planned, "--users"))).toContain("users that the source lacks: revoked.");
     await expect(askAt(target, "GET session")).rejects.toThrow("NOAUTH");
     await ask(admin, "AUTH secret");
     await ask(admin, "ACL SETUSER default nopass");

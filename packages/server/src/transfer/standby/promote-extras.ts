@@ -1,9 +1,9 @@
 /* The users and settings that a promotion brings on request. */
 import { RespError } from "@sherd/client";
-import { latin1Bytes } from "../../core/base/index.ts";
+import { latin1, latin1Bytes } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
-import type { Command, Store } from "../data/index.ts";
+import { bulksOf, type Command, type Store } from "../data/index.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
 import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
 
@@ -20,6 +20,8 @@ export interface Wanted {
 export interface PromotedExtras {
   /** Lines of ACL LIST. */
   readonly users: readonly string[];
+  /** The target's users that the source lacks. They stay, because a site may have users of its own. */
+  readonly keptUsers: readonly string[];
   /** The settings in which the target differs. */
   readonly settings: readonly Setting[];
 }
@@ -43,6 +45,13 @@ export async function mustAllowOpening(target: Store, wanted: Wanted, hasHeldTtl
   await callOrThrow(target, "SCAN", "0");
 }
 
+async function usersBesides(target: Store, lines: readonly string[]): Promise<string[]> {
+  const known = new Set(["default", ...lines.map((line) => line.split(" ")[1])]);
+  return bulksOf(await callOrThrow(target, "ACL", "USERS"))
+    .map((name) => latin1(name))
+    .filter((name) => !known.has(name));
+}
+
 /** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
 export async function checkedExtras(target: Store, map: ClusterMap, wanted: Wanted): Promise<PromotedExtras> {
   const lines = wanted.users ? (map.users?.list ?? []).map(userLine) : [];
@@ -52,7 +61,8 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     const words = [name, "reset", ...rules, INVALID_WORD].map(latin1Bytes);
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
-  if (!wanted.settings) return { users, settings: [] };
+  const keptUsers = wanted.users ? await usersBesides(target, users) : [];
+  if (!wanted.settings) return { users, keptUsers, settings: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
-  return { users, settings: differing(clusterSettingsOf(map), current) };
+  return { users, keptUsers, settings: differing(clusterSettingsOf(map), current) };
 }

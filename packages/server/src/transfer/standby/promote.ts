@@ -50,7 +50,7 @@ export const promoteStandby = (job: PromotionJob): Promise<Promoted> =>
 class Promotion {
   readonly #job: PromotionJob;
   readonly #store: Store;
-  #extras: PromotedExtras = { users: [], settings: [] };
+  #extras: PromotedExtras = { users: [], keptUsers: [], settings: [] };
   #drain: Drain | undefined;
   /** Tells the operator in which state a failure leaves both sides. */
   #state = "This run has not changed which side accepts writes.";
@@ -206,7 +206,7 @@ class Promotion {
   }
 
   async #release(target: StandbyTarget): Promise<Promoted> {
-    const [store, { monitor }, { users, settings }] = [this.#store, this.#job, this.#extras];
+    const [store, { monitor }, { users, keptUsers, settings }] = [this.#store, this.#job, this.#extras];
     const { position, held } = target.checkpoint;
     const { timeMs, doubt } = position;
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
@@ -219,6 +219,10 @@ class Promotion {
     if (this.#job.wanted.users) monitor.notify(describeUsers(users.length) || "The source has no users.\n");
     if (store.topology.kind === "sherd") await callOrThrow(store, "CONFIG", "SET", "read-only", "no");
     await target.remove();
+    if (keptUsers.length > 0)
+      monitor.warn(
+        `warning: ${store.name} keeps users that the source lacks: ${keptUsers.join(", ")}. Remove revoked ones with ACL DELUSER.\n`,
+      );
     if (doubt !== undefined) monitor.warn(`warning: ${store.name} may have wrong values, because ${doubt}.\n`);
     return { timeMs, users: users.length, doubt };
   }
