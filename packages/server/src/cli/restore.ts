@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { DATABASES } from "../core/base/index.ts";
 import { warnIfOtherUrl } from "../transfer/objects/index.ts";
-import { addPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
+import { addPromoteOptions, checkPromoteOptions, type PromoteOptions } from "./backup/promote-options.ts";
 import type { RestoreOptions } from "./backup/restore-target.ts";
 import { parseTime } from "./backup/restore-time.ts";
 import type { StandbyOptions } from "./backup/standby.ts";
@@ -76,6 +76,7 @@ function run(
   options: RestoreOptions & StandbyOptions & PromoteOptions & { readonly list?: true },
   command: Command,
 ): Promise<void> {
+  checkPromoteOptions(command);
   for (const location of [source, options.output ?? ""]) warnIfOtherUrl(location);
   if (options.promote === true)
     return runSubcommand(async () => (await import("./backup/promote.ts")).promote(source, options));

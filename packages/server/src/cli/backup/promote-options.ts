@@ -37,14 +37,16 @@ export function addPromoteOptions(command: Command): void {
     "settings",
   ]);
   addTlsOptions(addCredentialOptions(command, "from"), "from");
-  command.hook("preAction", () => {
-    const fail = (text: string): never => command.error(`error: ${text}`, { exitCode: EXIT.error });
-    const { promote, source, withoutSource, withoutArchive, ...others } = command.opts<PromoteOptions>();
-    if (promote === true && (source ?? withoutSource) === undefined)
-      fail("--promote needs --source URL, or --without-source if the source is lost");
-    if (promote !== true && (source ?? withoutSource ?? withoutArchive) !== undefined)
-      fail("--source, --without-source and --without-archive need --promote");
-    if (source === undefined && Object.keys(others).some((name) => name.startsWith("from")))
-      fail("the options that begin with --from- need --source");
-  });
+}
+
+/** Ends the command if an option lacks another one that it needs. */
+export function checkPromoteOptions(command: Command): void {
+  const fail = (text: string): never => command.error(`error: ${text}`, { exitCode: EXIT.error });
+  const { promote, source, withoutSource, withoutArchive, ...others } = command.opts<PromoteOptions>();
+  if (promote === true && (source ?? withoutSource) === undefined)
+    fail("--promote needs --source URL, or --without-source if the source is lost");
+  if (promote !== true && (source ?? withoutSource ?? withoutArchive) !== undefined)
+    fail("--source, --without-source and --without-archive need --promote");
+  if (source === undefined && Object.keys(others).some((name) => name.startsWith("from")))
+    fail("the options that begin with --from- need --source");
 }
