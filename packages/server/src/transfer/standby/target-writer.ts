@@ -54,7 +54,7 @@ class CommandList {
  * Brings a target from one state of the mirror to the next.
  *
  * A command in EXEC can fail, and the reply can be lost. So a transaction also marks its keys as pending, like an intent
- * log, and a second transaction confirms it. Whoever finds pending keys sends them again, whole.
+ * log, and a second transaction confirms it. A follower that finds pending keys sends them again, whole.
  */
 export class TargetWriter {
   readonly #target: StandbyTarget;
