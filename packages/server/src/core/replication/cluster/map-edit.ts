@@ -125,10 +125,15 @@ export function editMap(
     ...(lastBackupAtMs !== undefined && { lastBackupAtMs }),
     ...(archives !== undefined && rulesAt(level).hasArchive && { archives: archives ?? undefined }),
     ...(edit.comparison !== undefined && { comparison: edit.comparison }),
-    ...(edit.standby !== undefined && { standby: edit.standby ?? undefined }),
+    ...(edit.standby !== undefined && standbyFields(map, edit.standby)),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
+}
+
+function standbyFields(map: ClusterMap, standby: MapEdit["standby"]): Pick<ClusterMap, "standby" | "wasStandby"> {
+  if (standby !== null) return { standby, wasStandby: undefined };
+  return map.standby === undefined ? {} : { standby: undefined, wasStandby: true };
 }
 
 function mayOwnSlots(map: ClusterMap, ranges: readonly SlotAssignment[]): boolean {

@@ -52,6 +52,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       archives: map.archives,
       comparison: map.comparison,
       standby: map.standby,
+      wasStandby: map.wasStandby,
     }),
   );
 }
@@ -99,6 +100,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       archives: plain.archives,
       comparison: plain.comparison,
       standby: plain.standby,
+      wasStandby: plain.wasStandby,
       recovery: plain.recovery,
       skips: plain.skips,
     }),

@@ -228,9 +228,12 @@ export interface ClusterMap {
   readonly lastBackupAtMs?: number | undefined;
   /**
    * Present while the cluster is a standby, from format level 6 on. It has the source's writes up to the Unix time
-   * `timeMs`. During the initial load, that is the time at which the load began.
+   * `timeMs`. During the initial load, that is the time at which the load began. `isDoubtful` means that its
+   * values came from a doubtful base.
    */
-  readonly standby?: { readonly timeMs: number; readonly isLoading: boolean } | undefined;
+  readonly standby?: { readonly timeMs: number; readonly isLoading: boolean; readonly isDoubtful?: true } | undefined;
+  /** Set when a standby is opened for writes, until the cluster becomes a standby again. */
+  readonly wasStandby?: true | undefined;
   /**
    * The destinations of continuous backups, each with a recent value of its newest restorable time, or 0 if there is none
    * yet. Undefined unless the cluster is archived, which needs format level 4.

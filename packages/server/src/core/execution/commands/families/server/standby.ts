@@ -36,9 +36,9 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
       {
         ...OWN,
         name: "sherd.standby|report",
-        syntax: "SHERD.STANDBY REPORT unix-time-milliseconds",
+        syntax: "SHERD.STANDBY REPORT unix-time-milliseconds [DOUBTFUL]",
         summary: "Reports the time of the standby's data, or 0 during a load.",
-        arity: 3,
+        arity: -3,
       },
       {
         ...OWN,
