@@ -1,6 +1,6 @@
 import { JSON_BYTES_MAX } from "../../core/json/index.ts";
 import { type Command, textOf, type Word } from "../data/index.ts";
-import type { TargetCommand } from "./checkpoint.ts";
+import type { TargetCommand } from "./fenced-key.ts";
 import { documentOfScript } from "./json-dialect.ts";
 
 /*

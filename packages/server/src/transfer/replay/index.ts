@@ -4,21 +4,15 @@
  *
  * Invariants
  * - Each command takes effect exactly once, however often the process or the target is interrupted, because the target
- *   stores the position in the same transaction as the data (`checkpoint.ts`).
+ *   stores the position in the same transaction as the data (`fenced-key.ts`).
  * - No key expires at the target before the end (`target-expiry.ts`).
  * - A command that the target cannot run stops the work or is counted. The exception is a command that fails inside a
  *   transaction whose reply is lost. The replayer then warns that it cannot tell, unless it was killed itself.
  *
  * It does not connect to the source, or parse options.
  */
-export {
-  type Checkpoint,
-  CheckpointKey,
-  FencedKey,
-  isSuspendedCheckpoint,
-  type SourcePart,
-  type TargetCommand,
-} from "./checkpoint.ts";
+export { type Checkpoint, CheckpointKey, isSuspendedCheckpoint, type SourcePart } from "./checkpoint.ts";
+export { type Committed, FencedKey, type TargetCommand } from "./fenced-key.ts";
 export { type ExpiryMode, releasedTime, TtlHolder } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
