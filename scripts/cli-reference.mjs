@@ -34,10 +34,7 @@ const EXIT_CODES = [
   ["0", "The command succeeded."],
   ["1", "The result is negative. Each command below says when."],
   ["2", "There is no result: the usage was wrong, no node replied, or the operation [failed](errors.md)."],
-  [
-    "3",
-    "For [`sherd node`](install.md#exit-codes): a restart would not help. For a standby's follower: the target has other keys.",
-  ],
+  ["3", "For [`sherd node`](install.md#exit-codes) and a standby's follower: a restart would not help."],
 ];
 
 /** These options are described only once, in this order. */

@@ -66,7 +66,9 @@ test(
     expect(await askAt(target, "SHERD.EXPIRY STATUS")).toEqual([]);
     expect(await askAt(target, "AUTH app secret")).toBe("OK");
     expect(await askAt(target, "SET accepted x")).toBe("OK");
-    expect(await outputOf(restore(...planned), 2)).toContain("already complete");
+    expect(await outputOf(restore(...planned), 2)).toContain("Nothing remains to be done");
+    await askAt(target, "FLUSHALL");
+    expect(await outputOf(restore("--follow"), 3)).toContain("has been promoted");
   },
 );
 

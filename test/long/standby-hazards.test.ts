@@ -4,19 +4,34 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
-import type { RespConnection } from "@sherd/client";
+import { type RespConnection, RespError } from "@sherd/client";
 import { freePorts } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { CHECKPOINT, expectEnd, followedCluster, PATIENT } from "../harness/followed.ts";
 import { startRedis } from "../harness/redis.ts";
+import { startCommand } from "../harness/standby.ts";
 import { dial } from "../harness/users.ts";
 
 const numbered = (length: number): string[] => Array.from({ length }, (_, at) => `element-${at}`);
 const LONG_LIST = `RPUSH list ${numbered(3_000).join(" ")}`;
 const checkpointAt = async (target: RespConnection): Promise<unknown> =>
   JSON.parse((await ask(target, `GET ${CHECKPOINT}`)) as string);
+
+const PUSH = "for _, key in ipairs(KEYS) do redis.call('del', key) redis.call('rpush', key, unpack(ARGV)) end";
+const FILL = "for _, key in ipairs(KEYS) do redis.call('set', key, string.rep('x', ARGV[1])) end";
+
+/** Returns the distinct replies to EXISTS, until it counts `last` keys. */
+async function countsUntil(target: RespConnection, last: number, keys: readonly string[]): Promise<unknown[]> {
+  const seen = new Set<unknown>();
+  const count = async () => {
+    const reply = await target.call(["EXISTS", ...keys]);
+    return seen.add(reply instanceof RespError ? reply.kind : reply);
+  };
+  await expect.poll(count, { timeout: 120_000, interval: 50 }).toContain(last);
+  return [...seen];
+}
 
 interface Fault {
   /** The fault hits the next request with this text. */
@@ -101,8 +116,8 @@ test("a Valkey that others write to, or that evicts, needs --start-over", async 
   const first = source.follow(port);
   await source.reaches(port);
   await ask(connection, "SET a other");
-  await expectEnd(first, 2, "Another client has written");
-  await expectEnd(source.follow(port), 2, "--start-over");
+  await expectEnd(first, 3, "Another client has written");
+  await expectEnd(source.follow(port), 3, "--start-over");
   const second = source.follow(port, "--start-over");
   await source.reaches(port);
   await source.run("SET b 2 EX 900");
@@ -111,7 +126,7 @@ test("a Valkey that others write to, or that evicts, needs --start-over", async 
   await ask(connection, "CONFIG SET maxmemory-policy volatile-lru maxmemory 1");
   await expect.poll(() => ask(connection, "EXISTS b")).toBe(0);
   await ask(connection, "CONFIG SET maxmemory 1gb");
-  await expectEnd(source.follow(port), 2, "eviction has changed its keys");
+  await expectEnd(source.follow(port), 3, "eviction has changed its keys");
   await expectEnd(source.follow(port, "--start-over"), 2, "noeviction");
   expect(await ask(connection, "GET a")).toBe("1");
 });
@@ -124,57 +139,92 @@ test("the source itself, a Redis Cluster, and what a target cannot hold are refu
   const cluster = await startRedis("valkey-server", ["--cluster-enabled", "yes", "--cluster-port", `${bus}`]);
   await ask(cluster.connection, "CLUSTER ADDSLOTSRANGE 0 16383");
   await expectEnd(source.follow(cluster.port), 2, "is a Redis Cluster");
-  await expectEnd(source.follow((await startRedis("valkey-server", ["--databases", "2"])).port), 2, "uses database 2");
+  await expectEnd(source.follow((await startRedis("valkey-server", ["--databases", "2"])).port), 3, "uses database 2");
   const { port, connection } = await startRedis("valkey-server");
   const follower = source.follow(port);
   await source.reaches(port);
   await source.run("MULTI", "INCR a", "JSON.SET document $ {}", "EXEC");
-  await expectEnd(follower, 2, "module");
+  await expectEnd(follower, 3, "module");
   expect(await ask(connection, "GET a")).toBe("2");
 });
 
-test("a standby can be the source of another one, whose lag grows without an archiver", async () => {
+test("a standby can be the source of another one, which knows the lag and the loads of the whole chain", async () => {
   const [source, middle] = [await followedCluster(2, LONG_LIST), await followedCluster(1)];
   const { port } = await startRedis("valkey-server");
-  source.follow(middle.port);
   const last = middle.follow(port);
+  await middle.reaches(port);
+  const proxy = await proxyTo(middle.port);
+  proxy.fault = { text: "rpush", startsOutage: true };
+  source.follow(proxy.port);
+  await expect.poll(() => last.output, PATIENT).toContain("that is being loaded");
+  const promotion = startCommand("restore", middle.directory, "--promote", "--without-source", "--port", `${port}`);
+  await expectEnd(promotion, 2, "is incomplete");
+  proxy.isDown = false;
   await source.reaches(port);
   await source.run("RPUSH list x", "SWAPDB 0 1");
   await source.reaches(port);
   await expectEnd(source.follow(port), 2, "SHERD_NOT_RESTORABLE");
-  await middle.archiver.signal("SIGKILL");
+  await source.archiver.signal("SIGKILL");
+  last.output = "";
   await expect.poll(() => last.output, PATIENT).toMatch(/lag ([5-9]|\d\d)\.\d s.*\n$/);
 });
 
-test("oversized values appear atomically, and too many keys arrive in parts", async () => {
+test("oversized values appear atomically, and reads are refused while too many keys arrive in parts", async () => {
   const source = await followedCluster(1, "SET before x");
   const cluster = await TestCluster.start({ nodes: 1, shards: 2, args: () => ["--memory-mib", "384"] });
   const [target, port] = [await dial(cluster, "node-1"), cluster.firstNode.respPort];
   const follower = source.follow(port);
   await source.reaches(port);
-  const fill = "for _, key in ipairs(KEYS) do redis.call('set', key, string.rep('x', ARGV[1])) end";
   const keys = numbered(8);
-  await source.node.call(["EVAL", fill, "8", ...keys, "5000000"]);
-  const seen = new Set<unknown>();
-  await expect
-    .poll(async () => seen.add(await target.call(["EXISTS", ...keys])), { ...PATIENT, interval: 20 })
-    .toContain(8);
-  expect([...seen]).toEqual([0, 8]);
+  await source.node.call(["EVAL", FILL, "8", ...keys, "5000000"]);
+  expect(await countsUntil(target, 8, keys)).toEqual([0, 8]);
   expect(await ask(target, "STRLEN element-7")).toBe(5_000_000);
   expect(follower.output).not.toContain("in parts");
 
   // Small collections are sent whole, so an ordinary round can be large too.
-  const push = "for _, key in ipairs(KEYS) do redis.call('del', key) redis.call('rpush', key, unpack(ARGV)) end";
-  await source.node.call(["EVAL", push, "2400", ...numbered(2_400), ...Array<string>(150).fill("x")]);
+  await source.node.call(["EVAL", PUSH, "2400", ...numbered(2_400), ...Array<string>(150).fill("x")]);
   await expect.poll(() => ask(target, "LLEN element-2399"), PATIENT).toBe(150);
   expect(follower.output).not.toContain("in parts");
 
-  await source.node.call(["EVAL", fill, "10000", ...numbered(10_000), "3500"]);
-  await expect.poll(() => follower.output, PATIENT).toContain("in parts");
+  await source.node.call(["EVAL", FILL, "10000", ...numbered(10_000), "3500"]);
+  expect(await countsUntil(target, 10_000, numbered(10_000))).toEqual([2_400, "LOADING", 10_000]);
+  expect(follower.output).toContain("in parts");
   await source.run("SET after x");
   await expect.poll(() => ask(target, "GET after"), PATIENT).toBe("x");
   await expect.poll(() => ask(target, "DBSIZE")).toBe(10_003);
   expect(await ask(target, "STRLEN element-7")).toBe(3_500);
+});
+
+test("a Valkey gets a transaction above the follower's memory limit whole, also if the connection breaks", async () => {
+  const [source, { port, connection }] = [await followedCluster(1, "SET before x"), await startRedis("valkey-server")];
+  const proxy = await proxyTo(port);
+  const follower = source.follow(proxy.port);
+  await source.reaches(port);
+  const keys = numbered(40_000);
+  proxy.fault = { text: "element-20000\r\n", losesReply: true };
+  expect(await source.node.call(["EVAL", PUSH, "40000", ...keys, ...Array<string>(33).fill("x")])).toBe(null);
+  expect(await countsUntil(connection, 400, keys.slice(0, 400))).toEqual([0, 400]);
+  expect(follower.output).toContain("failed during a large transaction");
+  await source.run("SET after x");
+  await expect.poll(() => ask(connection, "GET after"), PATIENT).toBe("x");
+  expect(await ask(connection, "DBSIZE")).toBe(40_003);
+});
+
+test("a function arrives in the transaction of its keys", async () => {
+  const [source, { port, connection }] = [await followedCluster(1), await startRedis("valkey-server")];
+  const proxy = await proxyTo(port);
+  source.follow(proxy.port);
+  await source.reaches(port);
+  await expect.poll(() => checkpointAt(connection)).toMatchObject({ phase: "following" });
+  proxy.fault = { text: "FUNCTION", startsOutage: true };
+  await source.run("MULTI", "SET schema 2");
+  await source.node.call(["FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"]);
+  await source.run("EXEC");
+  await expect.poll(() => proxy.isDown, PATIENT).toBe(true);
+  expect(await ask(connection, "GET schema")).toBe(null);
+  proxy.isDown = false;
+  await source.reaches(port);
+  expect(await ask(connection, "FUNCTION LIST")).toHaveLength(1);
 });
 
 test("the follower moves to another node of its URL, and stops at a cluster that may evict", async () => {
@@ -193,5 +243,5 @@ test("the follower moves to another node of its URL, and stops at a cluster that
   await source.reaches(port);
   expect(follower.output).not.toContain("rebuilding");
   await ask(await dial(cluster, "node-1"), "CONFIG SET max-data-size 1gb maxmemory-policy allkeys-random");
-  await expectEnd(follower, 2, "may evict keys");
+  await expectEnd(follower, 3, "may evict keys");
 });

@@ -18,9 +18,10 @@ export async function trySet(connection: RespConnection, key: string, value: str
   return reply === "OK";
 }
 
+/** Returns "" for a missing key, and while a standby is loading. */
 export async function get(connection: RespConnection, key: string): Promise<string> {
   const reply = await connection.call(["GET", key]);
-  if (reply instanceof RespError) throw new Error(`GET failed: ${reply.message}`);
+  if (reply instanceof RespError && reply.kind !== "LOADING") throw new Error(`GET failed: ${reply.message}`);
   return reply instanceof Uint8Array ? Buffer.from(reply).toString() : "";
 }
 
@@ -60,8 +61,6 @@ export function withStandby(from: ProcessCluster, use: (standby: Standby) => Pro
         if (code !== 0) throw new Error(`the promotion has failed:\n${output}`);
       };
       try {
-        // The first mark may be a part of the load.
-        await caughtUp();
         await caughtUp();
         const loadSeconds = (performance.now() - startMs) / 1_000;
         await use({

@@ -5,8 +5,8 @@ export const EXIT = {
   no: 1,
   /** No result: the usage was wrong, the cluster was unreachable, or the operation failed. */
   error: 2,
-  /** The target of `restore --follow` is in use, so a supervisor must not start the command again. */
-  targetInUse: 3,
+  /** `restore --follow` needs an operator, so a supervisor must not start the command again. */
+  lasting: 3,
 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];

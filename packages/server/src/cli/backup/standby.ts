@@ -1,8 +1,7 @@
-import { SherdError } from "../../core/base/index.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { timeText } from "../../terminal/output.ts";
 import { openObjectStore } from "../../transfer/objects/index.ts";
-import { type FollowEnd, followArchive } from "../../transfer/standby/index.ts";
+import { type FollowEnd, followArchive, LastingFailure } from "../../transfer/standby/index.ts";
 import { resolveCluster } from "../admin/address.ts";
 import { printRecord } from "../admin/report.ts";
 import { addressOfAll, retryOptionsOf, type TransferOptions } from "../copying/transfer.ts";
@@ -43,9 +42,9 @@ export async function keepRestoring(location: string, options: StandbyOptions): 
     notify(ENDS[end], { end });
     return EXIT.ok;
   } catch (error) {
-    // Repeated starts would load old data into a promoted target as soon as it is empty.
-    if (!(error instanceof SherdError && error.code === "SHERD_TARGET_NOT_EMPTY")) throw error;
+    // Repeated starts would download the base each time, or load old data into a promoted Redis as soon as it is empty.
+    if (!(error instanceof LastingFailure)) throw error;
     process.stderr.write(`${error.message}\n`);
-    return EXIT.targetInUse;
+    return EXIT.lasting;
   }
 }

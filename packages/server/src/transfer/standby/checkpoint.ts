@@ -13,8 +13,10 @@ export interface StandbyCheckpoint {
   readonly owner: string;
   readonly epoch: number;
   readonly position: MirrorPosition;
-  /** The scripts, the functions and the keys in `PENDING_KEY` may differ from those at `position`. */
+  /** The functions and the keys in `PENDING_KEY` may differ from those at `position`. */
   readonly pending?: true | undefined;
+  /** The pending keys belong to a round that is applied in parts. */
+  readonly inParts?: true | undefined;
   /** While loading, the number of keys that are known to be stored. */
   readonly loadedKeys?: number | undefined;
   /** It grows once a second while a follower finds nothing more in the archive. */
@@ -51,14 +53,16 @@ const POSITION = z.object({
   timeMs: z.number(),
   bases: z.array(z.string()),
   doubt: z.string().optional(),
+  upstream: z.object({ timeMs: z.number(), isPartial: z.boolean() }).optional(),
 });
-const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
+export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   format: z.literal(1),
   phase: z.enum(["loading", "following", "promoting", "releasing"]),
   owner: z.string(),
   epoch: count,
   position: POSITION,
   pending: z.literal(true).optional(),
+  inParts: z.literal(true).optional(),
   loadedKeys: count.optional(),
   idleChecks: count.optional(),
   drained: z.boolean().optional(),
@@ -75,20 +79,26 @@ export const checkpointKeyOf = (store: Store): FencedKey<StandbyCheckpoint> =>
 export const readCheckpoint = (store: Store): Promise<StandbyCheckpoint | undefined> => checkpointKeyOf(store).read();
 
 /** Returns a sentence unless the target has exactly the source's state at the checkpoint's position. */
-export function whyIncomplete({ phase, pending, diverged }: StandbyCheckpoint): string | undefined {
+export function whyIncomplete({ phase, pending, diverged, position }: StandbyCheckpoint): string | undefined {
   if (diverged !== undefined) return diverged;
   if (phase === "loading") return "Its initial load is not finished.";
+  if (position.upstream?.isPartial === true) return "Its source is a standby that is being loaded.";
   return pending === true ? "Its follower has not confirmed the last changes." : undefined;
 }
 
+/** The time up to which a position has all writes of clients. In a chain, they have written to the first cluster. */
+export const completeToMs = ({ timeMs, upstream }: MirrorPosition): number =>
+  Math.min(timeMs, upstream?.timeMs ?? timeMs);
+
+export const CHECKPOINT_KEY: string = `${CHECKPOINT_PREFIX}standby`;
 /** A list in database 0, whose elements come from `encodeNames`. */
-export const PENDING_KEY: string = `${CHECKPOINT_PREFIX}standby:pending`;
+export const PENDING_KEY: string = `${CHECKPOINT_KEY}:pending`;
 
 /** The key under which a large value is built. It is in the slot of the real key, so that RENAME copies nothing. */
 export const stagingKeyOf = ({ database, slot }: MirrorKey): MirrorKey => ({
   database,
   slot,
-  key: Buffer.from(`${CHECKPOINT_PREFIX}standby:${keyInSlot(slot).toString("latin1")}${randomUUID()}`, "latin1"),
+  key: Buffer.from(`${CHECKPOINT_KEY}:${keyInSlot(slot).toString("latin1")}${randomUUID()}`, "latin1"),
 });
 
 const NAME_HEADER_BYTES = 7;

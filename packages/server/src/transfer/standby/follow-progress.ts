@@ -1,5 +1,6 @@
 import { timeText } from "../../terminal/output.ts";
 import { countOfKeys } from "../data/index.ts";
+import { completeToMs } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 
 /** Receives a message without a line end, and its figures. */
@@ -28,7 +29,11 @@ export class ProgressReporter {
   onPosition(position: MirrorPosition): void {
     const isNews = this.#position === undefined || this.#position.doubt !== position.doubt;
     this.#position = position;
-    if (isNews || (this.#isBehind && Date.now() - position.timeMs < CAUGHT_UP_MS)) this.#report();
+    if (
+      isNews ||
+      (this.#isBehind && position.upstream?.isPartial !== true && Date.now() - completeToMs(position) < CAUGHT_UP_MS)
+    )
+      this.#report();
   }
 
   stop(): void {
@@ -41,7 +46,9 @@ export class ProgressReporter {
       if (loadedKeys !== undefined) this.#notify(`loading: ${countOfKeys(loadedKeys)} so far`, { loadedKeys });
       return;
     }
-    const { timeMs, doubt } = position;
+    const [timeMs, { doubt, upstream }] = [completeToMs(position), position];
+    if (upstream?.isPartial === true)
+      return this.#notify("waiting for the source, which is a standby that is being loaded");
     const lagMs = Math.max(0, Date.now() - timeMs);
     this.#isBehind = lagMs >= CAUGHT_UP_MS;
     this.#notify(`lag ${(lagMs / 1_000).toFixed(1)} s: the target has all writes up to ${timeText(timeMs)}`, {

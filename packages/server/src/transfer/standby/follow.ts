@@ -6,12 +6,12 @@ import { timeText } from "../../terminal/output.ts";
 import { essential, Failures } from "../archive/failures.ts";
 import { countOfKeys, databasesToRead, OutageTimeout, Source, type Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
+import { LastingFailure } from "./changes/index.ts";
 import { readCheckpoint, type StandbyCheckpoint } from "./checkpoint.ts";
 import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 import { divergedError, START_OVER, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
-import { askTarget } from "./target-checks.ts";
 import { mustSuit, setUpTarget } from "./target-setup.ts";
 import { TargetWriter } from "./target-writer.ts";
 
@@ -98,7 +98,7 @@ class Follower {
       return await withStandbyStore(node, { timeoutMs, notify }, (store) => {
         leaving.signal.throwIfAborted();
         leaving.signal.addEventListener("abort", () => store.destroy());
-        return this.#resume(store);
+        return this.#resume(store).catch((error: unknown) => this.#endAfter(error, store));
       });
     } catch (cause) {
       if (!leaving.signal.aborted && !(cause instanceof OutageTimeout)) throw cause;
@@ -144,6 +144,15 @@ class Follower {
     return this.#follow(mirror, target, writer);
   }
 
+  /** Looks for a promotion on the open connections, because it may replace the password that new ones need. */
+  async #endAfter(error: unknown, store: Store): Promise<FollowEnd> {
+    if (!(error instanceof StaleCheckpoint)) throw error;
+    const found = await readCheckpoint(store);
+    const end = found === undefined ? await endWithoutCheckpoint(store) : this.#endAt(found);
+    if (end === undefined) throw error;
+    return end;
+  }
+
   /** A lower epoch means that a Redis has restarted with older data, which is still a consistent state. */
   #endAt({ phase, owner, epoch }: StandbyCheckpoint): FollowEnd | undefined {
     if (phase === "promoting" || phase === "releasing") return "promoted";
@@ -162,11 +171,11 @@ class Follower {
   }
 
   async #follow(mirror: ArchiveMirror, target: StandbyTarget, writer: TargetWriter): Promise<FollowEnd> {
-    const { store } = target;
+    await target.report();
     for (let checkAtMs = 0; !this.#options.signal.aborted; ) {
       const from = stateOf(mirror.position);
       this.#last = undefined;
-      const round = await mirror.next().catch(adviseStartOver);
+      const round = await mirror.next().catch(adviseStartOver(LastingFailure));
       this.#failures.onSuccess(FOLLOW);
       if (round !== undefined) {
         this.#last = { from, round };
@@ -177,8 +186,7 @@ class Follower {
         // This notices a promotion or another follower, even if the archive has stopped growing.
         await target.update(round === undefined ? { idleChecks: (target.checkpoint.idleChecks ?? 0) + 1 } : {});
         await target.mustBeIntact();
-        const timeMs = Math.floor(target.checkpoint.position.timeMs);
-        if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "REPORT", String(timeMs));
+        await target.report();
       }
       if (target.takeRestart()) await writer.repair(mirror.state);
       this.#progress.onPosition(target.checkpoint.position);
@@ -195,7 +203,10 @@ class Follower {
     await kept?.close();
     const { objects, signal, notify } = this.#options;
     notify(`rebuilding the mirror, to resume at ${timeText(at.timeMs)}`);
-    this.#mirror = await openMirror(objects, { at, isInterrupted: () => signal.aborted }).catch(adviseStartOver);
+    // The archive's volume may not be mounted yet, so another start can succeed.
+    this.#mirror = await openMirror(objects, { at, isInterrupted: () => signal.aborted }).catch(
+      adviseStartOver(SherdError),
+    );
     return this.#mirror;
   }
 
@@ -218,10 +229,12 @@ class Follower {
 const isNotRestorable = (error: unknown): error is SherdError =>
   error instanceof SherdError && error.code === "SHERD_NOT_RESTORABLE";
 
-function adviseStartOver(cause: unknown): never {
-  if (!isNotRestorable(cause)) throw cause;
-  throw new SherdError(cause.code, cause.detail, { cause, advice: `The target keeps its data. ${START_OVER}` });
-}
+const adviseStartOver =
+  (Failure: typeof SherdError) =>
+  (cause: unknown): never => {
+    if (!isNotRestorable(cause)) throw cause;
+    throw new Failure(cause.code, cause.detail, { cause, advice: `The target keeps its data. ${START_OVER}` });
+  };
 
 /** A promotion deletes the checkpoint. So does a Redis that loses its keys, which clients of a sherd standby cannot cause. */
 async function endWithoutCheckpoint(store: Store): Promise<FollowEnd> {

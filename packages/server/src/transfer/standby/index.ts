@@ -6,10 +6,12 @@
  * Invariants
  * - Unless its checkpoint says otherwise (`whyIncomplete`), the target has the source's state at that position.
  * - Every write of a follower to a key is conditional on the checkpoint, so a process that was replaced changes none.
+ * - A round is one transaction, or else the target refuses reads until it has all of the round.
  * - Nothing expires at the target before its promotion.
  * - Only `startsOver` deletes keys that did not come from the archive.
  *
  * The follower does not connect to the source, and never promotes the target by itself.
  */
+export { LastingFailure } from "./changes/index.ts";
 export { type FollowEnd, followArchive } from "./follow.ts";
 export { promoteStandby } from "./promote.ts";

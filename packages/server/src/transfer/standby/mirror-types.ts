@@ -12,6 +12,8 @@ export interface MirrorPosition extends MirrorPoint {
   readonly bases: readonly string[];
   /** Why the values may be those of a wrong replica, as a clause that follows "because". Only a new load removes it. */
   readonly doubt?: string | undefined;
+  /** If the source is itself a standby: the time of its data, and whether it is in the middle of a load. */
+  readonly upstream?: { readonly timeMs: number; readonly isPartial: boolean } | undefined;
 }
 
 export interface MirrorKey {

@@ -13,6 +13,7 @@ import { keysOf, roundOf, stateOf } from "./mirror-state.ts";
 import { openMirrorStore } from "./mirror-store.ts";
 import { cannotContinue, TimelineTail } from "./mirror-tail.ts";
 import type { ArchiveMirror, MirrorPosition } from "./mirror-types.ts";
+import { upstreamOf } from "./mirror-upstream.ts";
 
 const ROUND_LIMITS: RoundLimits = { keysMax: 5_000, logBytesMax: 4 * 1024 * 1024 };
 /** A round also ends after this many segments, so that the position advances while a quiet log is caught up. */
@@ -73,6 +74,7 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
   let [state, position] = [stateOf(view), feeder.positionAfter(at)];
   // Another base may list other shards without slots.
   if (at !== undefined) position = { ...position, lsns: at.lsns, lastGroup: at.lastGroup };
+  position = { ...position, upstream: await upstreamOf(state) };
   return {
     get position() {
       return position;
@@ -92,8 +94,12 @@ async function roundsOf(feeder: Feeder, runner: ReplayRunner, at: MirrorPosition
       }
       const changes = await runner.run(mirror.endRound());
       const round = roundOf(changes, state, feeder.positionAfter(position));
-      [view, state, position] = [changes.after, round.after, round.position];
-      return round;
+      [view, state, position] = [
+        changes.after,
+        round.after,
+        { ...round.position, upstream: await upstreamOf(round.after) },
+      ];
+      return { ...round, position };
     },
     close: () => runner.close(),
   };

@@ -12,6 +12,7 @@ import { type FollowOptions, followArchive } from "./follow.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { notPromoted } from "./promote-errors.ts";
 import { divergedError, START_OVER } from "./target.ts";
+import { wasStandby } from "./target-checks.ts";
 
 const POLL_MS = 50;
 /** While the checkpoint stands still, the archive is read at this interval to find the cause. */
@@ -20,13 +21,15 @@ const DIAGNOSIS_MS = 2_000;
 /** Throws unless the target is a standby that is complete, or that a follower can complete without a new load. */
 export async function promotableCheckpoint(target: Store): Promise<StandbyCheckpoint> {
   const found = await readCheckpoint(target);
+  if (found === undefined && (await wasStandby(target)))
+    throw notPromoted(`The promotion of ${target.name} is already complete.`, "Nothing remains to be done.");
   if (found === undefined)
     throw notPromoted(
       `${target.name} is not a standby. Its promotion is already complete, or no follower has begun to load it.`,
       "Check the address.",
     );
   if (found.diverged !== undefined) throw divergedError(target, found.diverged);
-  if (found.phase === "loading")
+  if (found.phase === "loading" || found.position.upstream?.isPartial === true)
     throw notPromoted(`${target.name} is incomplete. ${whyIncomplete(found)}`, "Let the follower finish it.");
   return found;
 }

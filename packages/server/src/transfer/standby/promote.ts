@@ -13,7 +13,7 @@ import { describeUsers, type RetryOptions, Store, storeUsers } from "../data/ind
 import type { Monitor } from "../driver/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { resumeExpiry } from "../replay/index.ts";
-import { type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import { completeToMs, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { archiveEnd, Drain, mustBeNewestTimeline, promotableCheckpoint } from "./promote-drain.ts";
 import { advising, callOrThrow, notPromoted } from "./promote-errors.ts";
@@ -208,7 +208,7 @@ class Promotion {
   async #release(target: StandbyTarget): Promise<Promoted> {
     const [store, { monitor }, { users, keptUsers, settings }] = [this.#store, this.#job, this.#extras];
     const { position, held } = target.checkpoint;
-    const { timeMs, doubt } = position;
+    const [timeMs, { doubt }] = [completeToMs(position), position];
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
     await resumeExpiry(store, { only: undefined }, [held]);
     if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());

@@ -56,6 +56,10 @@ export async function currentMapOf(store: Store): Promise<ClusterMap> {
   return decodeMap(bytes as Uint8Array, `the reply of ${store.name}`);
 }
 
+/** Whether a sherd cluster has been promoted. A Redis has no place for such a mark that FLUSHALL would spare. */
+export const wasStandby = async (store: Store): Promise<boolean> =>
+  store.topology.kind === "sherd" && (await currentMapOf(store)).wasStandby === true;
+
 const describePolicy = (limitBytes: number, policy: string | undefined): string | undefined =>
   limitBytes > 0 && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;
 

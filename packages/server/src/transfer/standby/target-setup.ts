@@ -2,9 +2,10 @@ import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/arch
 import { SherdError } from "../../core/base/index.ts";
 import { databasesToRead, readFunctions, type Store } from "../data/index.ts";
 import { suspendExpiry } from "../replay/index.ts";
+import { LastingFailure } from "./changes/index.ts";
 import { checkpointKeyOf } from "./checkpoint.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
-import { askTarget, currentMapOf, describeEviction } from "./target-checks.ts";
+import { askTarget, currentMapOf, describeEviction, wasStandby } from "./target-checks.ts";
 
 /** Throws if the target cannot become a standby. It changes nothing. */
 export async function mustSuit(store: Store, startsOver: boolean): Promise<void> {
@@ -14,10 +15,14 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
       advice: "Set its maxmemory-policy to noeviction.",
     });
   if (startsOver) return;
+  if (await wasStandby(store))
+    throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has been promoted, so clients may be using it.`, {
+      advice: "Disable the follower's service, or pass --start-over to delete all keys and functions of the target.",
+    });
   const [used] = await databasesToRead(store);
   if (used === undefined && (await readFunctions(store)).texts.length === 0) return;
   const contents = used === undefined ? "function libraries" : `keys in database ${used}`;
-  throw new SherdError("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
+  throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
     advice:
       "It may have been promoted. Use an empty target, or pass --start-over to delete all its keys and functions.",
   });

@@ -5,10 +5,10 @@ import { RowKind } from "../../core/storage/store/index.ts";
 import { timeText } from "../../terminal/output.ts";
 import { type Command, type Source, storeScripts, textOf } from "../data/index.ts";
 import { isCheckpointKey, type TargetCommand } from "../replay/index.ts";
-import { commandsOfChange } from "./changes/index.ts";
+import { commandsOfChange, LastingFailure } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
-import { type StandbyTarget, TransactionTooLarge } from "./target.ts";
+import { START_OVER, type StandbyTarget, TransactionTooLarge } from "./target.ts";
 import { askTarget } from "./target-checks.ts";
 
 const MIB = 1024 * 1024;
@@ -18,6 +18,8 @@ const WORD_BYTES = 100;
 const BATCH_BYTES = 2 * MIB;
 /** It limits this process' memory, and is near the most that sherd accepts. */
 const TRANSACTION_BYTES_MAX = 128 * MIB;
+/** Redis closes a connection whose queued commands exceed `client-query-buffer-limit`, which is 1 GiB by default. */
+const STREAMED_BYTES_MAX = 1000 * MIB;
 /** A key with larger changes is staged. The second limit applies if the round is too large with the first. */
 const KEY_BYTES_MAX = 8 * MIB;
 /** With this limit, a round of 5,000 keys fits into the input memory of the smallest node. */
@@ -33,6 +35,9 @@ const withoutOwnKeys = (keys: readonly ChangedKey[]): ChangedKey[] => keys.filte
 /** Once they are queued, these succeed whatever the key holds. */
 const cannotFail = ({ command: [name] }: TargetCommand): boolean => name === "del" || name === "set";
 
+const bytesOf = ({ command }: TargetCommand): number =>
+  command.reduce((sum, { length }) => sum + length + WORD_BYTES, 0);
+
 /** Without `before`, the keys are sent whole. */
 interface States {
   readonly before?: MirrorState;
@@ -45,7 +50,7 @@ class CommandList {
 
   add(one: TargetCommand): this {
     this.commands.push(one);
-    for (const { length } of one.command) this.bytes += length + WORD_BYTES;
+    this.bytes += bytesOf(one);
     return this;
   }
 }
@@ -105,7 +110,8 @@ export class TargetWriter {
         [keys, bytes] = [[], 0];
       }
     }
-    if (checkpoint.pending === true || checkpoint.phase === "loading") await this.#storeFunctions(state);
+    if (checkpoint.pending === true || checkpoint.phase === "loading")
+      await this.#target.update({}, [storeFunctions(state)]);
     this.#scripts = new Set();
     await this.#storeScripts(state);
     await this.#confirm();
@@ -113,27 +119,27 @@ export class TargetWriter {
 
   /** The target must be at the position before the round, with nothing pending. */
   async apply(round: MirrorRound): Promise<void> {
+    if (round.position.upstream?.isPartial === true) await this.#target.refuseReads();
     if (!round.hasChanges) return this.#target.update({ position: round.position });
-    for (const database of round.swaps.flat()) await this.#target.mustHaveDatabase(database);
+    await this.#target.mustHaveDatabases(round.swaps.flat());
+    // A script is named by its hash, so it does no harm if it is early.
+    if (round.hasNewScripts) await this.#storeScripts(round.after);
     // A flush or a swap would also affect the staging keys.
     const limits = databaseCommandsOf(round).length > 0 ? [undefined] : [KEY_BYTES_MAX, SMALL_KEY_BYTES_MAX];
     for (const keyBytesMax of limits) {
-      if (await this.#tryAtOnce(round, keyBytesMax)) {
-        if (round.hasNewFunctions) await this.#storeFunctions(round.after);
-        if (round.hasNewScripts) await this.#storeScripts(round.after);
-        return this.#confirm();
-      }
+      if (await this.#tryAtOnce(round, keyBytesMax)) return this.#confirm();
       await this.#sendStaged();
       // Only staging keys are pending, which this deletes.
-      if (this.#target.checkpoint.pending === true) await this.repair(round.before);
+      if (this.#target.checkpoint.pending === true)
+        await this.repair({ ...round.before, scripts: round.after.scripts });
     }
-    return this.#applyInParts(round);
+    return this.#target.store.topology.kind === "sherd" ? this.#applyInParts(round) : this.#stream(round);
   }
 
   /** Returns false if the transaction is too large. Without `keyBytesMax`, no key is staged. */
   async #tryAtOnce(round: MirrorRound, keyBytesMax: number | undefined): Promise<boolean> {
     const transaction = new CommandList();
-    for (const command of databaseCommandsOf(round)) transaction.add(command);
+    for (const command of keylessCommandsOf(round)) transaction.add(command);
     for await (const part of round.keys()) {
       const fallible: MirrorKey[] = [];
       for await (const [key, small] of this.#collectEach(
@@ -150,7 +156,7 @@ export class TargetWriter {
       if (fallible.length > 0) transaction.add(markPending(fallible));
     }
     await this.#sendStaged();
-    const isCertain = transaction.commands.every(cannotFail) && !round.hasNewFunctions && !round.hasNewScripts;
+    const isCertain = transaction.commands.every(cannotFail);
     try {
       await this.#target.update(
         { position: round.position, pending: isCertain ? undefined : true },
@@ -163,9 +169,41 @@ export class TargetWriter {
     }
   }
 
+  /** A Redis accepts larger transactions than this process may hold. The first pass only checks the commands. */
+  async #stream(round: MirrorRound): Promise<void> {
+    const { store, checkpoint } = this.#target;
+    let bytes = 0;
+    for await (const part of this.#partsOf(round)) {
+      await this.#target.mustHaveDatabases(part.map(({ database }) => database));
+      for (const command of part) bytes += bytesOf(command);
+      if (bytes <= STREAMED_BYTES_MAX) continue;
+      const detail = `The changes after ${timeText(checkpoint.position.timeMs)} exceed the ${STREAMED_BYTES_MAX / MIB} MiB of one transaction at ${store.name}.`;
+      throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, { advice: `The target keeps its data. ${START_OVER}` });
+    }
+    await this.#target.updateStreaming({ position: round.position, pending: true }, this.#partsOf(round));
+    await this.#confirm();
+  }
+
+  /** Yields all commands of a round, without staging any key. */
+  async *#partsOf(round: MirrorRound): AsyncGenerator<readonly TargetCommand[]> {
+    yield keylessCommandsOf(round);
+    for await (const part of round.keys()) {
+      const keys = withoutOwnKeys(part);
+      let batch = new CommandList().add(markPending(keys));
+      for (const key of keys) {
+        for await (const command of await this.#commandsOf(key, round)) {
+          if (batch.add({ database: key.database, command }).bytes < BATCH_BYTES) continue;
+          yield batch.commands;
+          batch = new CommandList();
+        }
+      }
+      yield batch.commands;
+    }
+  }
+
   async #applyInParts(round: MirrorRound): Promise<void> {
     this.#notify(
-      `warning: the changes after ${timeText(this.#target.checkpoint.position.timeMs)} have too many keys for one transaction of the target, so they are applied in parts. It cannot be promoted in between.`,
+      `warning: the changes after ${timeText(this.#target.checkpoint.position.timeMs)} exceed one transaction of the target, so they are applied in parts. It refuses reads and a promotion in between.`,
     );
     const last = databaseCommandsOf(round);
     for await (const part of round.keys()) {
@@ -174,13 +212,15 @@ export class TargetWriter {
       if (last.length > 0) last.push(mark);
       else await this.#target.update({ pending: true }, [mark]);
     }
-    await this.#target.update({ position: round.position, pending: true }, last);
+    await this.#target.refuseReads();
+    await this.#target.update({ position: round.position, pending: true, inParts: true }, last);
     await this.repair(round.after);
+    await this.#target.report();
   }
 
   async #confirm(): Promise<void> {
     if (this.#target.checkpoint.pending === true)
-      await this.#target.update({ pending: undefined }, [inFirstDatabase("DEL", PENDING_KEY)]);
+      await this.#target.update({ pending: undefined, inParts: undefined }, [inFirstDatabase("DEL", PENDING_KEY)]);
     // Only a transaction without commands can store a Redis' statistics, which the next process compares.
     if (this.#target.store.topology.kind === "single") await this.#target.update({});
   }
@@ -250,11 +290,6 @@ export class TargetWriter {
     return commandsOfChange(change, { server: this.#server, ttls: this.#target.ttls });
   }
 
-  #storeFunctions({ functions }: MirrorState): Promise<void> {
-    const words = functions.length === 0 ? ["FLUSH"] : ["RESTORE", encodeFunctions(functions), "FLUSH"];
-    return this.#target.update({}, [inFirstDatabase("FUNCTION", ...words)]);
-  }
-
   async #storeScripts({ scripts }: MirrorState): Promise<void> {
     const { store } = this.#target;
     const wanted = new Set(scripts.map(textOf));
@@ -267,6 +302,17 @@ export class TargetWriter {
     this.#scripts = wanted;
   }
 }
+
+const storeFunctions = ({ functions }: MirrorState): TargetCommand =>
+  inFirstDatabase(
+    "FUNCTION",
+    ...(functions.length === 0 ? ["FLUSH"] : ["RESTORE", encodeFunctions(functions), "FLUSH"]),
+  );
+
+const keylessCommandsOf = (round: MirrorRound): TargetCommand[] => [
+  ...databaseCommandsOf(round),
+  ...(round.hasNewFunctions ? [storeFunctions(round.after)] : []),
+];
 
 function databaseCommandsOf({ swaps, cleared }: MirrorRound): TargetCommand[] {
   if (cleared.length === DATABASES) return [inFirstDatabase("FLUSHALL", "ASYNC")];

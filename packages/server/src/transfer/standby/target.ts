@@ -4,9 +4,10 @@ import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
-import { outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
-import { type FencedKey, type TargetCommand, TtlHolder } from "../replay/index.ts";
-import { type Counters, checkpointKeyOf, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import { firstError, outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
+import { type Committed, type FencedKey, type TargetCommand, TtlHolder } from "../replay/index.ts";
+import { LastingFailure } from "./changes/index.ts";
+import { type Counters, checkpointKeyOf, completeToMs, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
 import {
   askTarget,
   countersOf,
@@ -39,7 +40,7 @@ export class TransactionTooLarge extends SherdError {
 }
 
 export const divergedError = ({ name }: Store, reason: string): SherdError =>
-  new SherdError("SHERD_REPLAY_STOPPED", `${name} is no longer an exact copy. ${reason}`, {
+  new LastingFailure("SHERD_REPLAY_STOPPED", `${name} is no longer an exact copy. ${reason}`, {
     advice: `Remove the cause. Then ${START_OVER}`,
   });
 
@@ -59,14 +60,16 @@ export async function withStandbyStore<T>(
           advice: "The target must be a sherd cluster, or a single Redis or Valkey.",
         },
       );
-    await checkpointKeyOf(store).mustAllowTransactions();
     if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "WRITER");
     return store.topology.kind === "sherd";
   });
   // The check runs on each new connection before any other command. A lasting refusal shows at the first write.
   const checkIdentity: RespAddress["checkIdentity"] = async (ask) =>
     (await address.checkIdentity?.(ask)) ?? outageOf(await ask(["SHERD.STANDBY", "WRITER"]));
-  return Store.using(isSherd ? { ...direct, checkIdentity } : direct, options, body);
+  return Store.using(isSherd ? { ...direct, checkIdentity } : direct, options, async (store) => {
+    await checkpointKeyOf(store).mustAllowTransactions();
+    return body(store);
+  });
 }
 
 /** The right to change a standby. It ends when another process claims the checkpoint. */
@@ -132,29 +135,52 @@ export class StandbyTarget {
    * new checkpoint must be right even then. It returns only if all commands are known to have succeeded.
    */
   async update(fields: Partial<StandbyCheckpoint>, commands: readonly TargetCommand[] = []): Promise<void> {
-    const { name, topology } = this.store;
-    for (const { database } of commands) if (!this.#knownDatabases.has(database)) await this.mustHaveDatabase(database);
+    await this.mustHaveDatabases(commands.map(({ database }) => database));
     // A promotion changes TTLs outside these transactions.
-    const isWatched = topology.kind === "single" && ["loading", "following"].includes(this.checkpoint.phase);
+    const isWatched = this.store.topology.kind === "single" && ["loading", "following"].includes(this.checkpoint.phase);
     const expected = isWatched && this.#counters !== undefined ? expectedAfter(this.#counters) : undefined;
     const counters = commands.length === 0 ? expected : undefined;
     const sent = isWatched ? [READ_COUNTERS, ...commands, READ_COUNTERS] : commands;
-    const replies = await this.#key.transact(sent, { ...this.checkpoint, held: this.ttls.held, counters, ...fields });
-    if (replies === "changed") throw new StaleCheckpoint(`The checkpoint at ${name} has changed.`);
-    if (replies instanceof RespError) {
-      const detail = `${name} refused a transaction: ${sentence(replies.message)}`;
-      throw TOO_LARGE.test(replies.message)
-        ? new TransactionTooLarge(detail)
-        : new SherdError("SHERD_OPERATION_FAILED", detail);
-    }
-    if (replies.length < sent.length) throw new StaleCheckpoint(`The reply of ${name} to a transaction was lost.`);
-    this.#counters = isWatched ? countersOf(replies.at(-1)) : undefined;
-    if (expected !== undefined) {
-      const found = countersOf(replies[0]);
-      this.#hasRestarted ||= found.processId !== expected.processId;
-      await this.#stopIf(describeForeignChange(expected, found));
-    }
+    const result = await this.#key.transact(sent, { ...this.checkpoint, held: this.ttls.held, counters, ...fields });
+    const replies = this.#repliesOf(result, sent.length > 0);
+    if (isWatched) await this.#compareCounters(replies);
+    else this.#counters = undefined;
     this.#mustHaveSucceeded(sent, replies);
+  }
+
+  /**
+   * Works like `update` for a Redis, with more commands than fit into this process' memory. The caller must have produced
+   * them once before, so that `ttls` is complete, and must have checked their databases.
+   */
+  async updateStreaming(
+    fields: Partial<StandbyCheckpoint>,
+    parts: AsyncIterable<readonly TargetCommand[]>,
+  ): Promise<void> {
+    async function* sent(): AsyncGenerator<readonly TargetCommand[]> {
+      yield [READ_COUNTERS];
+      yield* parts;
+      yield [READ_COUNTERS];
+    }
+    const next = { ...this.checkpoint, held: this.ttls.held, counters: undefined, ...fields };
+    const replies = this.#repliesOf(await this.#key.transactStream(sent(), next), true);
+    await this.#compareCounters(replies);
+    // If the error lasts, the repair names its command and key.
+    const error = firstError(replies);
+    if (error !== undefined)
+      throw new StaleCheckpoint(`A command failed at ${this.store.name}: ${sentence(error.message)}`);
+  }
+
+  /** Makes a sherd cluster answer reads with LOADING until the next `report`. A Redis has no such means. */
+  async refuseReads(): Promise<void> {
+    if (this.store.topology.kind === "sherd") await askTarget(this.store, "SHERD.STANDBY", "REPORT", "0");
+  }
+
+  /** Tells a sherd cluster how old its data is, and lets it serve reads if that is complete. */
+  async report(): Promise<void> {
+    const { position } = this.checkpoint;
+    if (this.store.topology.kind !== "sherd" || whyIncomplete(this.checkpoint) !== undefined) return this.refuseReads();
+    const doubt = position.doubt === undefined ? [] : ["DOUBTFUL"];
+    await askTarget(this.store, "SHERD.STANDBY", "REPORT", String(Math.floor(completeToMs(position))), ...doubt);
   }
 
   /** Deletes the checkpoint. */
@@ -169,13 +195,41 @@ export class StandbyTarget {
   }
 
   /** If SELECT failed in a transaction, the commands after it would run in another database. */
-  async mustHaveDatabase(database: number): Promise<void> {
-    const [reply] = await this.#key.query([{ database: 0, command: ["SELECT", String(database)] }]);
-    if (reply instanceof RespError) {
-      const detail = `The source uses database ${database}, which ${this.store.name} refuses: ${sentence(reply.message)}`;
-      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+  async mustHaveDatabases(databases: readonly number[]): Promise<void> {
+    for (const database of databases) {
+      if (this.#knownDatabases.has(database)) continue;
+      const [reply] = await this.#key.query([{ database: 0, command: ["SELECT", String(database)] }]);
+      if (reply instanceof RespError) {
+        const detail = `The source uses database ${database}, which ${this.store.name} refuses: ${sentence(reply.message)}`;
+        throw new LastingFailure("SHERD_OPERATION_FAILED", detail, {
+          advice: "Raise its setting `databases`, and run the command again.",
+        });
+      }
+      this.#knownDatabases.add(database);
     }
-    this.#knownDatabases.add(database);
+  }
+
+  #repliesOf(replies: Committed | "changed", hasCommands: boolean): readonly RespValue[] {
+    const { name } = this.store;
+    if (replies === "changed") throw new StaleCheckpoint(`The checkpoint at ${name} has changed.`);
+    if (replies instanceof RespError) {
+      const detail = `${name} refused a transaction: ${sentence(replies.message)}`;
+      throw TOO_LARGE.test(replies.message)
+        ? new TransactionTooLarge(detail)
+        : new SherdError("SHERD_OPERATION_FAILED", detail);
+    }
+    if (hasCommands && replies.length === 0)
+      throw new StaleCheckpoint(`The reply of ${name} to a transaction was lost.`);
+    return replies;
+  }
+
+  /** The first and the last reply must be those to `READ_COUNTERS`. */
+  async #compareCounters(replies: readonly RespValue[]): Promise<void> {
+    const [expected, found] = [this.#counters && expectedAfter(this.#counters), countersOf(replies[0])];
+    this.#counters = countersOf(replies.at(-1));
+    if (expected === undefined) return;
+    this.#hasRestarted ||= found.processId !== expected.processId;
+    await this.#stopIf(describeForeignChange(expected, found));
   }
 
   async #stopIf(diverged: string | undefined): Promise<void> {

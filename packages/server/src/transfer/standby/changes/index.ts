@@ -14,4 +14,5 @@
  *
  * It sends nothing itself. The idle times of a stream's consumers are not transferred, because no command sets them.
  */
-export { commandsOfChange } from "./key-change.ts";
+export { commandsOfChange, readValue } from "./key-change.ts";
+export { LastingFailure } from "./lasting-failure.ts";

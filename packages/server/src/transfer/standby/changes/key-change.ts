@@ -1,4 +1,4 @@
-import { bytesEqual, SherdError } from "../../../core/base/index.ts";
+import { bytesEqual, type Slot } from "../../../core/base/index.ts";
 import { valueTypeOfKind } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
 import { idOf, unsharedIdOf } from "../../../core/storage/btree/index.ts";
@@ -10,6 +10,7 @@ import { UnreadableKey } from "../../data/source.ts";
 import { NO_FIELD_EXPIRY_REASON } from "../../data/types/hash.ts";
 import { TRANSFER_TYPES } from "../../data/types/table.ts";
 import { ValueWalk } from "../../data/value-walk.ts";
+import { LastingFailure } from "./lasting-failure.ts";
 import { listDifference } from "./list.ts";
 import { hashDifference, setDifference, sortedSetDifference } from "./members.ts";
 import { streamDifference } from "./stream.ts";
@@ -34,8 +35,11 @@ const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
 
 const expiryOf = ({ expiresAtMs }: KeyVersion): number => (expiresAtMs === NEVER_MS ? 0 : expiresAtMs);
 
-const refusal = (key: Uint8Array, reason: string): SherdError =>
-  new SherdError("SHERD_OPERATION_FAILED", `copying the key ${describeBytes(key)}: ${reason}.`);
+const refusal = (key: Uint8Array, reason: string): LastingFailure =>
+  new LastingFailure("SHERD_OPERATION_FAILED", `The key ${describeBytes(key)} cannot be copied: ${reason}.`, {
+    advice:
+      "Upgrade the target or load its module, and run the command again. Or delete the key at the source, and pass --start-over.",
+  });
 
 /**
  * Yields the commands that give the key its new value and TTL. Throws a `SherdError` if the target cannot hold the
@@ -51,7 +55,7 @@ export async function* commandsOfChange(change: KeyChange, target: ChangeTarget)
     if (before?.kind === after.kind && (yield* edit(type, { ...change, before, after }, target)) === "done") {
       if (expiry === undefined && expiryOf(before) !== 0) yield ["persist", key];
     } else {
-      const value = TRANSFER_TYPES[type].fromRow(after, 0) ?? (await readPages(type, change, after));
+      const value = await readValue(type, change.slot, after);
       if (!(value instanceof ChunkedValue))
         return yield expiry === undefined ? ["set", key, value] : ["set", key, value, "pxat", expiry];
       yield* replace(key, value, target);
@@ -85,8 +89,11 @@ async function* edit(
   }
 }
 
-async function readPages(type: ValueType, { slot }: KeyChange, { payload, pages }: KeyVersion): Promise<Value> {
-  const walk = new ValueWalk(slot, payload, pages, largeValues);
+/** The caller must dispose of a `ChunkedValue`. */
+export async function readValue(type: ValueType, slot: Slot, version: KeyVersion): Promise<Value> {
+  const small = TRANSFER_TYPES[type].fromRow(version, 0);
+  if (small !== undefined) return small;
+  const walk = new ValueWalk(slot, version.payload, version.pages, largeValues);
   try {
     return await TRANSFER_TYPES[type].fromPages(walk, 0);
   } finally {
