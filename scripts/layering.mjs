@@ -107,6 +107,7 @@ const mayImport = {
     "admin/settings",
   ],
   "connection/requests": [
+    "keyspace",
     "admission",
     "commands",
     "acl",

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { RespConnection, RespError, type RespValue } from "@sherd/client";
+import { connect as connectClient, RespConnection, RespError, type RespValue } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -50,6 +50,13 @@ async function connect(port = cluster.firstNode.respPort) {
     (await Promise.all(lines.map((line) => connection.call(line.split(" ")).then(plain)))).at(-1);
 }
 
+async function callGrpc(method: string, request: object): Promise<string> {
+  const KvStore = loadPackageDefinition(loadSync(PROTO))["KVStore"] as ServiceClientConstructor;
+  const grpc = new KvStore(`127.0.0.1:${cluster.firstNode.grpcPort}`, credentials.createInsecure());
+  onTestFinished(() => grpc.close());
+  return JSON.stringify(await new Promise((done) => grpc[method]?.(request, (...all: unknown[]) => done(all))));
+}
+
 beforeAll(async () => {
   cluster = await TestCluster.shared({ nodes: 1, replicas: 1, shards: 2 });
   const connection = await RespConnection.open({ host: "127.0.0.1", port: cluster.firstNode.respPort });
@@ -78,11 +85,7 @@ test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only r
   expect(await send("SHERD.EXPIRY RESUME")).toBe("OK");
   expect(await send("ACL SETUSER u on nopass ~a +@all", "AUTH u any", READ)).toMatch(/permission|access/);
 
-  const KvStore = loadPackageDefinition(loadSync(PROTO))["KVStore"] as ServiceClientConstructor;
-  const grpc = new KvStore(`127.0.0.1:${cluster.firstNode.grpcPort}`, credentials.createInsecure());
-  onTestFinished(() => grpc.close());
-  const put = await new Promise((done) => grpc["Put"]?.({ Key: "a", Value: "x" }, (...all: unknown[]) => done(all)));
-  expect(JSON.stringify(put)).toContain("read only");
+  expect(await callGrpc("Put", { Key: "a", Value: "x" })).toContain("read only");
   expect(await send("GET a")).toBe("1");
 });
 
@@ -93,7 +96,7 @@ test("the follower's connection is exempt from the setting until RESET, but not 
   expect(await onClusterPort("SHERD.STANDBY WRITER", "FLUSHALL")).toEqual(REFUSED);
   expect(await send("SET a x", "GET a")).toBe("1");
   expect(await send("SHERD.STANDBY BEGIN", "MULTI", "INCR a", "INCR b", "EXEC")).toEqual([2, 3]);
-  expect(await send("RESET", "INCR a")).toEqual(REFUSED);
+  expect(await send(`SHERD.STANDBY REPORT ${Date.now()}`, "RESET", "INCR a")).toEqual(REFUSED);
   expect(await send(`EVALSHA ${String(await send("SCRIPT LOAD return(7)"))} 0`)).toBe(7);
 });
 
@@ -117,7 +120,81 @@ test("the lag of a standby grows without reports, also after a restart, and ends
   await expect.poll(lag, WAIT).toBeGreaterThan(before);
   const text = await status();
   expect(text).toMatch(/It is 1\d{3}\.\d s behind its source/);
+  expect(text).toContain("more than 2 minutes behind");
   expect(text).not.toContain("migration");
   expect(await (await connect())("CONFIG SET read-only no", report(0), "SET a x")).toBe("OK");
   await expect.poll(lag, WAIT).toBeNaN();
+});
+
+const READS = [
+  "GET a",
+  "MGET a b",
+  "SUNION x y a",
+  "OBJECT ENCODING a",
+  "SCAN 0",
+  "KEYS *",
+  "DBSIZE",
+  "RANDOMKEY",
+  "FCALL peek 0",
+  "FUNCTION DUMP",
+  "SHERD.SNAPSHOT OPEN",
+  READ,
+];
+const LOADING = expect.stringMatching(/^LOADING /);
+const reportNow = (): string => `SHERD.STANDBY REPORT ${Date.now()}`;
+const problems = async () => (await cluster.status()).nodes.flatMap((node) => node.problems.map(({ kind }) => kind));
+
+test("during a load, only the follower sees data, and the node stays ready", async () => {
+  const { clusterPort, httpPort } = cluster.firstNode;
+  const [follower, send, blocked, queued] = [await connect(), await connect(), await connect(), await connect()];
+  expect(await follower("SHERD.STANDBY REPORT 0")).toContain("not a standby");
+  await follower("SHERD.STANDBY WRITER", "SHERD.STANDBY BEGIN", reportNow());
+  const read = blocked("XREAD BLOCK 0 STREAMS stream $");
+  expect(await queued("MULTI", "GET a", "GET b")).toBe("QUEUED");
+  await expect.poll(() => send("INFO clients"), WAIT).toContain("blocked_clients:1");
+  expect(await follower("SHERD.STANDBY REPORT 0", "XADD stream * f v", "SET a 5", "GET a")).toBe("5");
+  expect([await read, await queued("EXEC")]).toEqual([LOADING, LOADING]);
+  for (const line of READS) expect(await send(line), line).toEqual(LOADING);
+  expect(await (await connect(clusterPort))("READONLY", "GET a")).toEqual(LOADING);
+  for (const line of ["PING", "CONFIG GET read-only", "ACL LIST", "SHERD.ARCHIVE MAP", "SHERD.EXPIRY STATUS"])
+    expect(String(await send(line)), line).not.toMatch(/^(LOADING|ERR)/);
+  expect(await callGrpc("Get", { Data: "a" })).toContain("is loading");
+  expect(await send("INFO")).toContain("\nloading:1");
+  expect(await problems()).toContain("standby-loading");
+  for (const path of ["readyz", "servingz"])
+    expect((await fetch(`http://127.0.0.1:${httpPort}/${path}`)).status).toBe(200);
+  await follower(`${reportNow()} DOUBTFUL`);
+  expect(await send("GET a")).toBe("5");
+  expect(await problems()).toContain("standby-doubtful");
+  await follower(reportNow());
+  expect((await problems()).join()).not.toContain("standby");
+  await follower("SHERD.STANDBY REPORT 0");
+  expect(await send("CONFIG SET read-only no", "GET a")).toBe("5");
+  expect(String(await send("SHERD.ARCHIVE MAP"))).toContain('"wasStandby":true');
+  expect(String(await send("SHERD.STANDBY BEGIN", "SHERD.ARCHIVE MAP"))).not.toContain("wasStandby");
+});
+
+test("a delayed report does not end a later load, and a load does not lift a fence", async () => {
+  const [old, send] = [await connect(), await connect()];
+  await old("SHERD.STANDBY BEGIN", reportNow());
+  await send("SHERD.STANDBY REPORT 0");
+  expect(await old(reportNow())).toContain("TRYAGAIN");
+  expect(await send("GET a")).toEqual(LOADING);
+  expect(await old(reportNow(), "GET a")).toBe("1");
+  expect(await send("SHERD.STANDBY FENCE", "SHERD.STANDBY REPORT 0")).toContain("has fenced this standby");
+});
+
+test("the client fails writes at once, keeps its session, and waits for the end of a load", async () => {
+  const send = await connect();
+  await send("SHERD.STANDBY BEGIN");
+  const client = await connectClient({ addresses: [`127.0.0.1:${cluster.firstNode.respPort}`] });
+  onTestFinished(() => client.destroy());
+  const refused = { code: "SHERD_CLIENT_REFUSED", outcome: "not-done", message: REFUSED };
+  await expect(client.increment("a")).rejects.toMatchObject(refused);
+  await expect(client.transaction(async (transaction) => transaction.put("a", "x"))).rejects.toMatchObject(refused);
+  await send("CONFIG RESETSTAT");
+  const read = client.get("a");
+  await expect.poll(() => send("INFO errorstats"), WAIT).toContain("LOADING");
+  await send("CONFIG SET read-only no");
+  expect([await read, await client.increment("a")]).toEqual(["1", 2]);
 });

@@ -105,6 +105,14 @@ test("errors that guarantee that the command had no effect are retried", async (
   expect(numbers).toHaveLength(5);
 });
 
+test("READONLY is final only from sherd, and does not deny an earlier attempt", async () => {
+  const [client, store] = await start();
+  const faults = ["-READONLY replica\r\n", "lost after", "-READONLY replica. This cluster is read-only\r\n"];
+  store.fault = (args) => (isIncrement(args.join(" ")) ? faults.shift() : undefined);
+  await expect(client.increment("n")).rejects.toMatchObject({ outcome: "unknown" });
+  expect(await client.increment("n")).toBe(2);
+});
+
 test("writes to a key keep their order when the first one is retried", async () => {
   const [client, store] = await start();
   await client.put("k", "0");

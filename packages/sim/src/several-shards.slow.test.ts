@@ -106,6 +106,18 @@ describe("the coordinator's shard", () => {
     );
   });
 
+  test("refuses read-only and standbys below level 6", () => {
+    const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: 5, createdLevel: 5 });
+    const client = new Client(scenario, 0);
+    for (const command of [
+      "config set read-only yes",
+      ...["begin", "fence", "report 0"].map((it) => `sherd.standby ${it}`),
+    ])
+      expect(client.ask(command)).toContain("SHERD_LEVEL_NOT_YET");
+    expect([client.ask("config set read-only no"), client.ask("set a b")]).toEqual(["OK", "OK"]);
+    expect(JSON.stringify(scenario.cluster.hosts[0]?.node?.map)).not.toMatch(/readOnly|standby/i);
+  });
+
   test.each([4, 5])("orders by slot and reports saturation only from level 5 on: level %i", (level) => {
     const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level });
     const { hosts } = scenario.cluster;

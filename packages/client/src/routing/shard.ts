@@ -33,9 +33,11 @@ const SESSIONS_UNSUPPORTED = /unknown command.*SHERD\.ONCE/i;
 /** The reply to an EXEC whose MULTI reached a node that had just started, or a read-only one. It had no effect. */
 const EXEC_NOT_ACCEPTED = /^EXECABORT Transaction discarded because of: (LOADING|READONLY)/;
 
+/** sherd's READONLY lasts until an operator acts, and a fenced shard stores it as the reply to all retries. */
+const READ_ONLY_CLUSTER = "This cluster is read-only";
+
 const isTransient = ({ kind, message }: RespError, call: Call): boolean =>
-  TRANSIENT_ERRORS.has(kind) ||
-  EXEC_NOT_ACCEPTED.test(message) ||
+  ((TRANSIENT_ERRORS.has(kind) || EXEC_NOT_ACCEPTED.test(message)) && !message.includes(READ_ONLY_CLUSTER)) ||
   (call.session !== undefined && SESSIONS_UNSUPPORTED.test(message));
 
 /** Combines the results of a command group into the first error or, if there is none, the last reply. */

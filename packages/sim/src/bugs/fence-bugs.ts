@@ -1,6 +1,7 @@
 import { BatchContext, CrossShardBatch } from "sherd/core/execution/cross-shard";
 import { ParticipantFeature, WriteFenceFeature } from "sherd/core/execution/state-machine";
-import { FENCE } from "../fence/index.ts";
+import { FenceRepair, LoadGuard } from "sherd/core/node";
+import { FENCE, LOAD_HIDDEN } from "../fence/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -43,5 +44,23 @@ export const fenceBugs: readonly Bug[] = withProfile(FENCE, [
         },
       })),
     breaks,
+  },
+  {
+    name: "fence-not-repaired",
+    what: "shards stay fenced after an interrupted `read-only no`",
+    make: () => patched(FenceRepair, () => ({ tick() {} })),
+    breaks: "the cluster recovers after the faults",
+  },
+  {
+    name: "load-known-by-map-only",
+    what: "a node with an old map shows the data of a standby that is being loaded",
+    make: () => patched(LoadGuard, () => ({ learn() {} })),
+    breaks: LOAD_HIDDEN,
+  },
+  {
+    name: "load-not-in-replies",
+    what: "a forwarded reply does not tell a lagging node that a standby is being loaded",
+    make: () => patched(LoadGuard, () => ({ attachTo: (reply) => reply })),
+    breaks: LOAD_HIDDEN,
   },
 ]);

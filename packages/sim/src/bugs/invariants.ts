@@ -80,6 +80,7 @@ export const INVARIANTS = [
   "no release receives a format level that it cannot read",
   "nothing changes without a majority",
   "no write is acknowledged beyond the fence",
+  "no client sees a part of a standby's load",
   "nothing expires while expiry is suspended",
   "nothing is evicted unless the settings ask for it",
   "one machine cannot set the time",

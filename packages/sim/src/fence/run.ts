@@ -8,6 +8,7 @@ import type { Sabotage, SimHost } from "../node/index.ts";
 import type { Program, Received } from "../transactions/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
+import { LoadReaders, PARTIAL_KEYS } from "./load-readers.ts";
 
 export const FENCE = "fence";
 
@@ -15,6 +16,8 @@ const KIB = 1024;
 const ROUNDS = 3;
 const WRITERS = 4;
 const PATIENCE_MS = 120_000;
+const REPORTS_MAX = 240;
+const WRITE_IF_PERMITTED = "if redis.call('get', KEYS[2]) then redis.call('set', KEYS[1], KEYS[1]) end";
 const HOLDS = "no write is acknowledged beyond the fence";
 const LIFTED = "a lifted fence refuses no write";
 const RECOVERS = "the cluster recovers after the faults";
@@ -99,7 +102,70 @@ class Run {
     this.#awaitChecks();
     this.#phase = { name: "over" };
     awaitRunners(this.#world, writers);
-    return this.#checked;
+    this.#interruptLift();
+    return this.#checked + this.#playLoads();
+  }
+
+  /** Only the first step of `CONFIG SET read-only no` happens. */
+  #interruptLift(): void {
+    this.#ask(["sherd.standby", "fence"]);
+    let isEdited = false;
+    const edit = (): void => {
+      if (isEdited) return;
+      const { process, node } = this.#random.pick(this.#cluster.hosts);
+      process?.run(() => {
+        node?.components.mapChanges.edit(
+          (map) => (isEdited ? undefined : { expected: map.version, settings: { readOnly: false }, standby: null }),
+          (reply) => {
+            isEdited ||= reply.type !== "error";
+          },
+        );
+        node?.requestIteration();
+      });
+      this.#world.after(1_000, edit);
+    };
+    edit();
+    this.#await("the edit of the map", () => isEdited);
+    this.#ask(["set", "after the lift", "v"]);
+  }
+
+  /** Returns the number of checked reads. Keys move during the second load, and all nodes restart during the last. */
+  #playLoads(): number {
+    const readers = new LoadReaders(this.#world, this.#cluster.hosts);
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const releaseMaps = this.#delayMaps();
+      this.#world.after(this.#random.between(0, 250), () => this.#injectFault());
+      if (round === 0) this.#ask(["sherd.standby", "begin"]);
+      this.#ask(["sherd.standby", "report", "0"]);
+      // A late duplicate of this command must not write after the load, so the round's permit is deleted with the keys.
+      const permit = `permit:${round}`;
+      this.#ask(["set", permit, "v"]);
+      for (const key of PARTIAL_KEYS) this.#ask(["eval", WRITE_IF_PERMITTED, "2", key, permit]);
+      if (round === 1) this.#ask(["cluster", "reshard", "3"]);
+      if (round === ROUNDS - 1) this.#restartAll();
+      this.#runFor(500);
+      this.#injectFault();
+      this.#ask(["del", permit, ...PARTIAL_KEYS]);
+      releaseMaps();
+      const wanted = readers.served + 30;
+      for (let reports = 0; readers.served < wanted; reports += 1) {
+        if (reports === REPORTS_MAX) throw new Violation(RECOVERS, "reads still fail after the load");
+        this.#ask(["sherd.standby", "report", "1"]);
+        this.#runFor(500);
+      }
+    }
+    readers.isOver = true;
+    awaitRunners(this.#world, readers.runners);
+    return readers.served;
+  }
+
+  /** A node gets no maps for a while, or until the returned function is called. */
+  #delayMaps(): () => void {
+    const map = this.#liveHost().node?.components.map ?? {};
+    const release = (): void => void Reflect.deleteProperty(map, "update");
+    Reflect.set(map, "update", () => {});
+    this.#world.after(3_000, release);
+    return release;
   }
 
   /** Slots move behind the first fence, and during the second. The shard that they leave then misses the lift. */

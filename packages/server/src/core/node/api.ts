@@ -14,8 +14,10 @@ import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
 import type { Request } from "../replication/replica/index.ts";
 import type { LocalReadCompletion, ReadPart } from "../replication/routing/index.ts";
+import type { LoadGuard } from "./archive/load-guard.ts";
 import { type ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import type { ArchiveSource } from "./archive/source.ts";
+import type { StandbyReport } from "./archive/standby-lag.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
 import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
@@ -147,9 +149,10 @@ export interface NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
-  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby">;
-  /** Takes the time up to which a standby has the writes of its source, or 0 during a load. */
-  reportStandbyTime(timeMs: number): void;
+  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad">;
+  readonly loadGuard: LoadGuard;
+  /** Takes the time up to which a standby has the writes of its source, and ends a load. */
+  reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void;
   /** Serves the archiver of a continuous backup. */
   readonly archive: ArchiveSource;
   /** Requests a check of the replicas, or acknowledges mismatches. Completes like `changeSettings`. */

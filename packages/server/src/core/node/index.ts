@@ -39,6 +39,8 @@ export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
 export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
+export { FenceRepair } from "./archive/fence-repair.ts";
+export { LoadGuard } from "./archive/load-guard.ts";
 export { ArchiveSource } from "./archive/source.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";

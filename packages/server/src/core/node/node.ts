@@ -35,8 +35,11 @@ import type { Replica, Request } from "../replication/replica/index.ts";
 import type { LocalReadCompletion, ReadPart } from "../replication/routing/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
+import { FenceRepair } from "./archive/fence-repair.ts";
+import type { LoadGuard } from "./archive/load-guard.ts";
 import { CANNOT_BE_READ_ONLY, ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import { ArchiveSource } from "./archive/source.ts";
+import type { StandbyReport } from "./archive/standby-lag.ts";
 import {
   CANNOT_COMPARE,
   CANNOT_COMPRESS,
@@ -88,6 +91,7 @@ export class Node implements NodeApi {
   readonly meter: WorkMeter;
   readonly recovery: RecoveryAgent;
   readonly archive: ArchiveSource;
+  readonly loadGuard: LoadGuard;
   requestLimits: RequestLimits;
 
   constructor(options: NodeOptions) {
@@ -105,7 +109,10 @@ export class Node implements NodeApi {
     const { env, log, store } = options;
     this.archive = new ArchiveSource({ ...this.components, self: this.id, env, log, store }, this);
     this.onIterationEnd(() => this.archive.resume());
+    this.loadGuard = this.components.loadGuard;
+    const fenceRepair = new FenceRepair(this);
     this.onTick((nowMs) => {
+      fenceRepair.tick(nowMs);
       this.archive.tick(nowMs);
       this.components.peerClients.tick(nowMs);
       this.requestLimits = requestLimitsAt(this.components.upgrade.expectedLevel);
@@ -245,8 +252,8 @@ export class Node implements NodeApi {
     return new ReadOnlySwitch({ ...this.components, env: this.env, isUpgraded, sendMapToPeers }, this);
   }
 
-  reportStandbyTime(timeMs: number): void {
-    this.components.standbyLag.report(timeMs);
+  reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void {
+    this.components.standbyLag.report(report, done);
   }
 
   #sendMapToPeers(): void {

@@ -45,6 +45,7 @@ import {
 import type { Routing } from "../replication/routing/index.ts";
 import type { Keyspace, Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
+import type { LoadGuard } from "./archive/load-guard.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import { mapEventsOf } from "./cluster-map/map-events.ts";
@@ -69,6 +70,7 @@ interface HostDependencies {
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly map: LocalMap;
+  readonly loadGuard: LoadGuard;
   /** Only the host modifies these two maps, which have the same keys. Other components read them. */
   readonly replicas: Map<GroupId, Replica>;
   readonly persistQueues: Map<GroupId, PersistQueue>;
@@ -240,8 +242,8 @@ export class ReplicaHost implements HostingNode {
   createStateMachine(keyspace: Keyspace): StateMachine {
     if (keyspace.corruption !== undefined) return new VoteOnlyStateMachine(keyspace);
     if (keyspace.group === META_GROUP) return new MetaStateMachine(keyspace, (map) => this.#onMapApplied(map));
-    const { commandOf } = this.#deps;
-    return new ShardStateMachine(
+    const { commandOf, loadGuard } = this.#deps;
+    const machine = new ShardStateMachine(
       this.env,
       keyspace,
       commandOf,
@@ -249,6 +251,10 @@ export class ReplicaHost implements HostingNode {
       this.#options.shardLimits,
       this.scripts,
     );
+    machine.fence.observe(({ version, isStandby }) => {
+      if (isStandby === true) loadGuard.learn(version);
+    });
+    return machine;
   }
 
   get scripts(): ScriptDependencies {

@@ -31,6 +31,7 @@ import type { Replica } from "../replication/replica/index.ts";
 import { FullLinks, Routing } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
+import { LoadGuard } from "./archive/load-guard.ts";
 import { StandbyLag } from "./archive/standby-lag.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
@@ -107,6 +108,7 @@ export interface NodeComponents {
   readonly comparison: ReplicaComparison;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
+  readonly loadGuard: LoadGuard;
   readonly standbyLag: StandbyLag;
   readonly eviction: ClusterEviction;
   readonly numbers: UniqueNumbers;
@@ -132,6 +134,9 @@ function metaVotersOf(map: LocalMap, meta: Replica | undefined): NodeId[] {
 function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolean) {
   const { self, env, raft, log, store, links } = options;
   const map = new LocalMap(self, options.map, links, options.env);
+  const loadGuard = new LoadGuard();
+  loadGuard.onMap(map.current);
+  map.onChange((newer) => loadGuard.onMap(newer));
   const replicas = new Map<GroupId, Replica>();
   const persistQueues = new Map<GroupId, PersistQueue>();
   const warnings = new RateLimitedLog(env);
@@ -151,6 +156,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     map,
     replicas,
     persistQueues,
+    loadGuard,
     stoppedShards: new Map<GroupId, ErrorReply>(),
     warnings,
     exceptions: new ContainedExceptions(options),

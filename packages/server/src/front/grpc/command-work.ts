@@ -22,7 +22,7 @@ import {
   USE_HANDLER,
   withAclRules,
 } from "../../core/service/dispatch/index.ts";
-import { checkReadOnly, isReadOnlyFor } from "../../core/service/keyspace/index.ts";
+import { checkReadOnly, isReadOnlyFor, replyAfterLoad } from "../../core/service/keyspace/index.ts";
 import type { Work } from "./call.ts";
 
 /** A command, as a gRPC call requests it. */
@@ -110,7 +110,7 @@ export class CommandWork {
         sessionHeader,
         redirect: false,
         allowStale: false,
-        complete,
+        complete: this.#hidingLoads(sent.spec, complete),
       };
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
       else this.#dispatcher.execute(request);
@@ -118,12 +118,20 @@ export class CommandWork {
     return { bytes: bytesOf(args), isWrite, isInSession: sessionHeader !== undefined, run };
   }
 
+  /** Call this before each attempt. */
+  #hidingLoads(spec: CommandSpec, complete: (reply: Reply) => void): (reply: Reply) => void {
+    const { loadGuard } = this.#node;
+    const { stamp } = loadGuard;
+    return (reply) => complete(loadGuard.hides(stamp) ? replyAfterLoad({}, spec, reply) : reply);
+  }
+
   #withHandler({ spec, args, sessionHeaderFor }: Command): Work | Reply {
     const handler = this.#dispatcher.handlers[spec.name];
     if (handler === undefined) return err(`'${spec.name}' is available only on Redis connections, not through gRPC`);
     const isWrite = spec.flags.includes("write");
     if (isWrite && sessionHeaderFor !== undefined) return NOT_ONCE;
-    const run: Work["run"] = (complete) => {
+    const run: Work["run"] = (done) => {
+      const complete = this.#hidingLoads(spec, done);
       const result = handler(args, GRPC_CLIENT);
       if ("type" in result) complete(result);
       else if (result.reply !== undefined) complete(result.reply);

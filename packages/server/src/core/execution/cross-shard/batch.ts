@@ -70,7 +70,9 @@ const shardDown = (group: GroupId): ErrorReply =>
     `The request needs ${group === META_GROUP ? "a shard" : `shard ${group}`}, which does not answer; it had no effect`,
   );
 
-const ADMINISTRATIVE: ReadonlySet<CommandSpec> = new Set([SET_FENCE, ...Object.values(suspensionSteps)]);
+const ADMINISTRATIVE: ReadonlySet<number> = new Set(
+  [SET_FENCE, ...Object.values(suspensionSteps)].map(({ opcode }) => opcode),
+);
 
 const NO_EFFECTS: readonly ScriptEffect[] = [];
 const NO_SHARDS: readonly GroupId[] = [];
@@ -339,7 +341,9 @@ export class CrossShardBatch {
   }
 
   isFencedOff(spec: CommandSpec): boolean {
-    return this.context.fence?.isFenced === true && isWrite(spec) && !isLoggedRead(spec) && !ADMINISTRATIVE.has(spec);
+    return (
+      this.context.fence?.isFenced === true && isWrite(spec) && !isLoggedRead(spec) && !ADMINISTRATIVE.has(spec.opcode)
+    );
   }
 
   #execute({ spec, slot, args, seed, writer = NO_WRITER }: BatchRequest): Reply | typeof ABORTED {

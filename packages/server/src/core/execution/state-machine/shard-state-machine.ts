@@ -115,6 +115,10 @@ export class ShardStateMachine implements StateMachine {
     return this.#features.leases.areAllowed;
   }
 
+  get fence(): Features["fence"] {
+    return this.#features.fence;
+  }
+
   get comparison(): ComparisonFeature {
     return this.#features.comparison;
   }

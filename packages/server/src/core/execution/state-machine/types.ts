@@ -2,7 +2,7 @@ import { type DatabaseSet, type Level, type Paging, type Slot } from "../../base
 import type { Entry } from "../../raft/index.ts";
 import type { MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
-import type { ABORTED, CommandSpec, Reply } from "../commands/index.ts";
+import type { ABORTED, CommandSpec, Reply, WriteFence } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ApplyResult } from "./apply-result.ts";
 import type { ChangeObserver, WriterId } from "./change-observer.ts";
@@ -162,6 +162,8 @@ export interface StateMachine {
   readonly comparison?: Pick<ComparisonFeature, "progress" | "takeRange">;
   /** The group's leaders may hold read leases. Only shards have this. */
   readonly allowsLeases?: boolean;
+  /** Only shards have this. */
+  readonly fence?: { readonly current: WriteFence | undefined };
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
   readonly hasRows: boolean;
   /** The logical bytes in the slots that the shard owns. Only shards have this. */

@@ -26,10 +26,7 @@ const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising i
 
 /** The setting has changed by now, so the error must not be one that denies an effect. */
 const unconfirmed = (cause: string): Reply =>
-  errorReply(
-    INDETERMINATE.kind,
-    `Not all shards have confirmed the change of \`read-only\`. Repeat the command. ${cause}`,
-  );
+  errorReply(INDETERMINATE.kind, `Not all shards have confirmed the change. Repeat the command. ${cause}`);
 
 type Done = (reply: Reply) => void;
 
@@ -61,14 +58,35 @@ export class ReadOnlySwitch {
 
   /** Replies with each shard's group, followed by an index that covers all writes that the shard ever acknowledges. */
   fence(done: Done): void {
-    const edit = (): MapEdit => ({ settings: { readOnly: true } });
+    const edit = ({ standby }: ClusterMap): MapEdit => ({
+      settings: { readOnly: true },
+      ...(standby && { standby: { ...standby, isFenced: true } }),
+    });
     this.#change(edit, true, done, (groups) => this.#readIndexes(groups, done));
   }
 
   beginStandby(done: Done): void {
-    const loading = { timeMs: Math.floor(this.#deps.env.wallMs()), isLoading: true };
-    const edit = ({ standby = loading }: ClusterMap): MapEdit => ({ settings: { readOnly: true }, standby });
+    const edit = (map: ClusterMap): MapEdit => ({
+      settings: { readOnly: true },
+      standby: { ...(map.standby ?? this.#loadAfter(map)), isFenced: false },
+    });
     this.#change(edit, false, done, () => done(OK));
+  }
+
+  /** Replies with OK once no client can see a later write, until the load ends (see `LoadGuard`). */
+  beginLoad(isDoubtful: boolean, done: Done): void {
+    const edit = (map: ClusterMap): MapEdit | string => {
+      if (map.standby === undefined) return "this cluster is not a standby, so it cannot begin a load";
+      if (map.standby.isFenced === true)
+        return "a promotion has fenced this standby; SHERD.STANDBY BEGIN lifts the fence";
+      return { standby: { ...this.#loadAfter(map), isDoubtful: isDoubtful || map.standby.isDoubtful === true } };
+    };
+    this.#change(edit, false, done, () => done(OK));
+  }
+
+  #loadAfter({ standby, version }: ClusterMap): NonNullable<ClusterMap["standby"]> {
+    const timeMs = standby?.isLoading === true ? standby.timeMs : Math.floor(this.#deps.env.wallMs());
+    return { timeMs, isLoading: true, loadVersion: version };
   }
 
   /** Also changes the `others` among the settings. */
@@ -78,7 +96,12 @@ export class ReadOnlySwitch {
   }
 
   /** The map is edited even if it has the setting, because its version orders this change with concurrent ones. */
-  #change(edit: (map: ClusterMap) => MapEdit, isFenced: boolean, fail: Done, next: (groups: GroupId[]) => void): void {
+  #change(
+    edit: (map: ClusterMap) => MapEdit | string,
+    isFenced: boolean,
+    fail: Done,
+    next: (groups: GroupId[]) => void,
+  ): void {
     const deps = this.#deps;
     if (!deps.isUpgraded()) return fail(CANNOT_BE_READ_ONLY);
     if (coordinatorOf(deps.map.current) === undefined) return fail(STARTING);
@@ -88,15 +111,19 @@ export class ReadOnlySwitch {
       else fail(reply.type === "error" && isRetryableError(reply) ? unconfirmed(reply.text) : reply);
     };
     let version = 0;
+    let isStandby = false;
     deps.mapChanges.edit(
       (map) => {
         version = map.version;
-        return { ...edit(map), expected: version };
+        const made = edit(map);
+        if (typeof made === "string") return made;
+        isStandby = made.standby !== undefined && made.standby !== null;
+        return { ...made, expected: version };
       },
       (reply) => {
         if (reply !== OK) return fail(reply);
         deps.sendMapToPeers();
-        const args = [encodeFence({ version, isFenced })];
+        const args = [encodeFence({ version, isFenced, isStandby })];
         this.#node.coordinate({ spec: SET_FENCE, args, slot: slot(0), redirect: false, allowStale: false, complete });
       },
     );

@@ -22,6 +22,9 @@ const BATCH_STUCK_MS = 10_000;
 const MOVE_STUCK_MS = 30_000;
 const MOVE_FAILURES_MAX = 10;
 
+/** This is 2 minutes, plus the 30 s by which the time in the cluster map may trail the follower's reports. */
+const STANDBY_BEHIND_MS = 150_000;
+
 /** Derives a node's problems from its observed state, roughly in order of severity. */
 export function findProblems(node: NodeObservations): Problem[] {
   const problems: Problem[] = [];
@@ -63,7 +66,7 @@ export function findProblems(node: NodeObservations): Problem[] {
     }
   }
   problems.push(...stallProblems(node));
-  problems.push(...mismatchProblems(node.map));
+  problems.push(...mismatchProblems(node.map), ...standbyProblems(node));
   problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
@@ -184,6 +187,27 @@ function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: Rep
   const unreachable = peers.filter(({ node, up }) => !up && members.has(node)).map(({ name }) => name);
   if (unreachable.length > 0) return `will be rebuilt when ${listed(unreachable)} can be reached`;
   return "is being rebuilt from the other replicas, or is queued behind other rebuilds";
+}
+
+/** These make no node unready, because the follower may need a load balancer to reach the cluster. */
+function standbyProblems({ map, standby }: NodeObservations): Problem[] {
+  if (standby === undefined) return [];
+  const problems: Problem[] = [];
+  if (standby.isLoading) {
+    const text =
+      "the standby is incomplete, so reads fail with LOADING: check that `sherd restore --follow` makes progress";
+    problems.push({ kind: "standby-loading", unready: false, text });
+  } else if (standby.lagMs > STANDBY_BEHIND_MS) {
+    const text =
+      "the standby is more than 2 minutes behind: check `sherd restore --follow` and the source's `sherd backup --follow`";
+    problems.push({ kind: "standby-behind", unready: false, text });
+  }
+  if (map.standby?.isDoubtful === true) {
+    const text =
+      "the standby's values came from a doubtful base, and may be wrong: once the archive has a new base, load it again with `sherd restore --follow --start-over`";
+    problems.push({ kind: "standby-doubtful", unready: false, text });
+  }
+  return problems;
 }
 
 function expiryProblems({ expirySuspended, standby }: NodeObservations): Problem[] {

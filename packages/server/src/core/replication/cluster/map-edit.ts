@@ -216,8 +216,8 @@ function isNewShard(plain: unknown): boolean {
   return nodes.length > 0 && new Set(nodes).size === nodes.length;
 }
 
-const isStandby = ({ timeMs, isLoading }: Record<string, unknown>): boolean =>
-  Number.isSafeInteger(timeMs) && typeof isLoading === "boolean";
+const isStandby = ({ timeMs, isLoading, loadVersion }: Record<string, unknown>): boolean =>
+  Number.isSafeInteger(timeMs) && Number.isSafeInteger(loadVersion) && typeof isLoading === "boolean";
 
 const areArchives = (value: unknown): boolean =>
   Array.isArray(value) &&

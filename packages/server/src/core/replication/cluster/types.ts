@@ -226,12 +226,8 @@ export interface ClusterMap {
   readonly reshard?: ReshardPlan | undefined;
   /** The Unix time of the data in the latest backup. Undefined until one is recorded, which needs format level 3. */
   readonly lastBackupAtMs?: number | undefined;
-  /**
-   * Present while the cluster is a standby, from format level 6 on. It has the source's writes up to the Unix time
-   * `timeMs`. During the initial load, that is the time at which the load began. `isDoubtful` means that its
-   * values came from a doubtful base.
-   */
-  readonly standby?: { readonly timeMs: number; readonly isLoading: boolean; readonly isDoubtful?: true } | undefined;
+  /** Present while the cluster is a standby, from format level 6 on. */
+  readonly standby?: StandbyState | undefined;
   /** Set when a standby is opened for writes, until the cluster becomes a standby again. */
   readonly wasStandby?: true | undefined;
   /**
@@ -255,4 +251,16 @@ export interface ClusterMap {
 /** Provides the cluster map that the node uses. `current` is a new object after each change. */
 export interface CurrentMap {
   readonly current: ClusterMap;
+}
+
+interface StandbyState {
+  /** The standby has its source's writes up to this Unix time. During a load, it is the time at which that began. */
+  readonly timeMs: number;
+  readonly isLoading: boolean;
+  /** The last map version before the latest load. */
+  readonly loadVersion: number;
+  /** The values came from a doubtful base. */
+  readonly isDoubtful?: boolean;
+  /** The standby is the fenced source of another one. */
+  readonly isFenced?: boolean;
 }

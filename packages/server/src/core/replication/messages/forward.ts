@@ -76,6 +76,8 @@ export interface ForwardReply {
   readonly heldReplyBytes?: number;
   /** Set for a traced command, or if a script has changed databases. Decoding attaches it to the reply instead. */
   readonly scriptCalls?: ScriptCalls;
+  /** The version of the newest fence of a standby that the sender knows. */
+  readonly standbyFence?: number;
 }
 
 const NO_CLIENT = 0;
@@ -93,6 +95,8 @@ const ForwardReplyKind = {
   replyDeclined: 3,
   replyHeld: 4,
   lateReplyHeld: 5,
+  /** This is a prefix, after which another kind follows. */
+  standbyFence: 6,
 } as const;
 
 /** Messages up to this size are encoded in one shared buffer, because allocating one costs more than the command. */
@@ -181,6 +185,10 @@ export function encodeForwardReply(message: ForwardReply): Uint8Array {
   const out = outputFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
   out.u8(MessageTag.forwardReply);
   out.u64(message.id);
+  if (message.standbyFence !== undefined) {
+    out.u8(ForwardReplyKind.standbyFence);
+    out.u64(message.standbyFence);
+  }
   if (declinedReplyBytes !== undefined) {
     out.u8(ForwardReplyKind.replyDeclined);
     out.u32(declinedReplyBytes);
@@ -203,6 +211,12 @@ export function encodeForwardReply(message: ForwardReply): Uint8Array {
 export function decodeForwardReply(input: ByteReader): ForwardReply {
   const id = input.u64();
   const kind = input.u8();
+  if (kind !== ForwardReplyKind.standbyFence) return decodeReplyOfKind(input, id, kind);
+  const standbyFence = input.u64();
+  return { ...decodeReplyOfKind(input, id, input.u8()), standbyFence };
+}
+
+function decodeReplyOfKind(input: ByteReader, id: number, kind: number): ForwardReply {
   if (kind === ForwardReplyKind.notExecuted) return { id, reply: undefined };
   if (kind === ForwardReplyKind.replyDeclined) return { id, reply: undefined, declinedReplyBytes: input.u32() };
   if (kind === ForwardReplyKind.replyHeld || kind === ForwardReplyKind.lateReplyHeld) {

@@ -4,7 +4,7 @@ import type { ReplyMemory } from "../../execution/admission/index.ts";
 import { type ErrorReply, type ExceptionHandler } from "../../execution/commands/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
-import type { Forward } from "../messages/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
 
 /** What routing needs of its node. */
@@ -27,6 +27,8 @@ export interface RoutingDependencies {
   readonly eligibility: Pick<LeaderEligibility, "diskFull" | "diskStalled" | "shuttingDown">;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
+  /** See `LoadGuard`. */
+  readonly loadGuard?: { attachTo(reply: ForwardReply): ForwardReply; learn(fenceVersion: number): void };
   readonly log: { hasRoomFor(bytes: number): boolean };
   readonly traffic: Pick<Traffic, "countLocal" | "countForwarded">;
   readonly upgrade: {

@@ -26,7 +26,7 @@ import {
   observing,
   type Reply,
 } from "../../execution/commands/index.ts";
-import { FETCH, FINISH, isFromCoordinator } from "../../execution/state-machine/index.ts";
+import { FETCH, FINISH, isFromCoordinator, SNAPSHOT_READ } from "../../execution/state-machine/index.ts";
 import { coordinatorOf, membersOf } from "../cluster/index.ts";
 import type { OverdueCheck, PendingRequest, Replica, Request } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
@@ -276,9 +276,7 @@ export class Router {
   #kindOf(group: GroupId, request: Request): RequestKind {
     if (request.returnToSender !== undefined) return "forwarded";
     if (!request.spec.flags.includes("write"))
-      return request.allowStale && this.#ownsKeys(group) && !this.#dependencies.eligibility.diskStalled
-        ? "staleRead"
-        : "unordered";
+      return request.allowStale && this.#mayReadStale(group, request) ? "staleRead" : "unordered";
     // Three senders keep their writes in order themselves: a client that follows MOVED, a client that numbers its
     // writes in a session of its own, and the coordinator.
     const isRedirected = request.redirect && this.#ownsKeys(group);
@@ -287,6 +285,18 @@ export class Router {
     if (!this.#forwarder.hasWritesInFlight(group)) return "write";
     coverageProbe("router: write follows forwarded writes in flight");
     return "nextWrite";
+  }
+
+  /**
+   * A lagging replica of a standby may be in the middle of a load that has ended. That harms neither a first round,
+   * which the leader checks, nor a cluster snapshot.
+   */
+  #mayReadStale(group: GroupId, { spec }: Request): boolean {
+    const { eligibility, map, replicas } = this.#dependencies;
+    if (!this.#ownsKeys(group) || eligibility.diskStalled) return false;
+    const isStandby =
+      map.current.standby !== undefined || replicas.get(group)?.stateMachine.fence?.current?.isStandby === true;
+    return !isStandby || isFirstRound(spec) || spec === SNAPSHOT_READ;
   }
 
   /**

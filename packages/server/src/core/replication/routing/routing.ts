@@ -222,6 +222,7 @@ export class Routing {
   }
 
   onReply(from: NodeId, reply: ForwardReply): void {
+    if (reply.standbyFence !== undefined) this.#dependencies.loadGuard?.learn(reply.standbyFence);
     if (reply.heldReplyBytes === undefined) return this.#forwarder.onReply(reply);
     const offer = { ...reply, from, bytes: reply.heldReplyBytes };
     this.#forwarder.onReply(reply, offer);
@@ -289,8 +290,9 @@ export class Routing {
     this.#dependencies.env.requestIteration();
   }
 
-  #sendReply(to: NodeId, response: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
-    const { self, env } = this.#dependencies;
+  #sendReply(to: NodeId, given: ForwardReply, repeatable: boolean, group: GroupId | undefined): void {
+    const { self, env, loadGuard } = this.#dependencies;
+    const response = loadGuard?.attachTo(given) ?? given;
     const { id, reply } = response;
     const bytes = reply === undefined ? 0 : replyBytes(reply);
     const heldReplyBytes = this.#isLarge(bytes, group) ? replyMemoryBytes(reply as Reply) : undefined;

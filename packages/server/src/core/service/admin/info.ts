@@ -249,9 +249,9 @@ const sections: readonly Section[] = [
   { name: "Memory", fields: memoryFields },
   {
     name: "Persistence",
-    fields: ({ serverInfo }) => [
+    fields: ({ serverInfo, node }) => [
       // ioredis waits until this field is 0. A node opens its ports only after it has recovered its data.
-      ["loading", 0],
+      ["loading", node.map.standby?.isLoading === true ? 1 : 0],
       ["async_loading", 0],
       ["rdb_changes_since_last_save", 0],
       ["rdb_bgsave_in_progress", 0],

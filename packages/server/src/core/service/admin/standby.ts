@@ -1,24 +1,46 @@
-import { AsyncReply, NOT_AN_INTEGER, type NodeHandlers, OK, parseInt64 } from "../../execution/commands/index.ts";
+import {
+  AsyncReply,
+  NOT_AN_INTEGER,
+  type NodeHandlers,
+  OK,
+  parseInt64,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { Caller } from "./sources.ts";
 
-function switchTo(step: keyof NodeApi["readOnly"], { readOnly }: NodeApi): AsyncReply {
-  const asyncReply = new AsyncReply();
-  readOnly[step]((reply) => asyncReply.complete(reply));
-  return asyncReply;
-}
+export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
+  /** The map version at each connection's last reply to SHERD.STANDBY. */
+  const seenVersions = new WeakMap<Caller, number>();
 
-export const standbyHandlers = (node: NodeApi): NodeHandlers<Caller> => ({
-  "sherd.standby|begin": () => switchTo("beginStandby", node),
-  "sherd.standby|fence": () => switchTo("fence", node),
-  "sherd.standby|report"([time]) {
-    const timeMs = parseInt64(time as Uint8Array);
-    if (timeMs === undefined || timeMs < 0) return NOT_AN_INTEGER;
-    node.reportStandbyTime(Number(timeMs));
-    return OK;
-  },
-  "sherd.standby|writer"(_args, client) {
-    client.isStandbyWriter = true;
-    return OK;
-  },
-});
+  function replyLater(client: Caller, start: (done: (reply: Reply) => void) => void): AsyncReply {
+    const asyncReply = new AsyncReply();
+    start((reply) => {
+      seenVersions.set(client, node.map.version);
+      asyncReply.complete(reply);
+    });
+    return asyncReply;
+  }
+
+  return {
+    "sherd.standby|begin": (_args, client) => replyLater(client, (done) => node.readOnly.beginStandby(done)),
+    "sherd.standby|fence": (_args, client) => replyLater(client, (done) => node.readOnly.fence(done)),
+    "sherd.standby|report"([time, option, ...rest], client) {
+      const parsed = parseInt64(time as Uint8Array);
+      if (parsed === undefined || parsed < 0) return NOT_AN_INTEGER;
+      const isDoubtful = option !== undefined;
+      if (rest.length > 0 || (isDoubtful && word(option) !== "doubtful")) return SYNTAX_ERROR;
+      const timeMs = Number(parsed);
+      if (timeMs === 0) return replyLater(client, (done) => node.readOnly.beginLoad(isDoubtful, done));
+      const seenVersion = seenVersions.get(client) ?? node.map.version;
+      return replyLater(client, (done) => node.reportStandbyTime({ timeMs, isDoubtful, seenVersion }, done));
+    },
+    "sherd.standby|writer"(_args, client) {
+      client.isStandbyWriter = true;
+      seenVersions.set(client, node.map.version);
+      return OK;
+    },
+  };
+}

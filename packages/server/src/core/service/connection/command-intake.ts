@@ -411,7 +411,7 @@ export class CommandIntake {
     this.#client.asyncReply = pending.asyncReply;
     this.#largeCommands.onHandlerStarted(pending.asyncReply);
     this.#replies.enqueue(pending);
-    pending.asyncReply.await((reply) => this.#onLocalReply(pending, reply));
+    pending.asyncReply.await((reply) => this.#onLocalReply(pending, pending.replyFor(this.#client, reply)));
     return true;
   }
 

@@ -21,6 +21,7 @@ export { executeOrCoordinate } from "./execute.ts";
 export { functionArguments } from "./functions.ts";
 export { keyspaceHandlers } from "./handlers.ts";
 export { LeaderKeyCounts } from "./leader-key-counts.ts";
+export { replyAfterLoad } from "./loading.ts";
 export { checkReadOnly, isReadOnlyFor } from "./read-only.ts";
 export { ReplyReservation } from "./reply-reservation.ts";
 export { checkScriptFlush } from "./scripts.ts";

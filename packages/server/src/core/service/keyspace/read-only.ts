@@ -1,5 +1,6 @@
 import { type CommandSpec, type ErrorReply, findSubcommand, READ_ONLY } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { isHiddenByLoad, STANDBY_LOADING } from "./loading.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
 /** Whether the setting `read-only` is on and applies to the client. */
@@ -12,18 +13,22 @@ export const isReadOnlyFor = (client: KeyspaceClient, { map }: Pick<NodeApi, "ma
  *
  * A command in a session is always refused. It may be the retry of a script that has written, and running it again as a
  * read would give it a second, different reply.
+ *
+ * While a standby is being loaded, the other commands on data get LOADING.
  */
 export function checkReadOnly(
   client: KeyspaceClient,
-  node: Pick<NodeApi, "map">,
+  node: Pick<NodeApi, "map" | "loadGuard">,
   spec: CommandSpec,
   args: readonly Uint8Array[],
   isInSession = false,
 ): ErrorReply | undefined {
-  if (!isReadOnlyFor(client, node)) return undefined;
-  if (isInSession) return READ_ONLY;
-  if (spec.hasUndeclaredKeys === true) return undefined;
+  const isReadOnly = isReadOnlyFor(client, node);
+  const { isLoading } = node.loadGuard;
+  if (!isReadOnly && !isLoading) return undefined;
   const [first] = args;
   const named = (first && findSubcommand(spec, first)) ?? spec;
-  return named.flags.includes("write") || named.name === "script|flush" ? READ_ONLY : undefined;
+  const writes = spec.hasUndeclaredKeys !== true && (named.flags.includes("write") || named.name === "script|flush");
+  if (isReadOnly && (isInSession || writes)) return READ_ONLY;
+  return isLoading && isHiddenByLoad(client, named) ? STANDBY_LOADING : undefined;
 }

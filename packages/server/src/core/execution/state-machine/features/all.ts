@@ -32,6 +32,7 @@ export interface Features {
   readonly leases: ReadLeaseFeature;
   readonly snapshots: ClusterSnapshotFeature;
   readonly comparison: ComparisonFeature;
+  readonly fence: WriteFenceFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -88,6 +89,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     leases,
     snapshots,
     comparison,
+    fence,
     operationOf: byOpcode(mergedOperations(all)),
   };
 }

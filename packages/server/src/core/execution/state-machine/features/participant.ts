@@ -166,7 +166,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
         if (!applyChanges(this.#state, changes, lsn)) abortCommand();
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
-        if (changes.fence !== undefined) this.#fence.current = changes.fence;
+        if (changes.fence !== undefined) this.#fence.replace(changes.fence);
         context.notifier.committed(changes);
         participant.applied = lockingBatch.id;
         participant.appliedVersion = lsn;

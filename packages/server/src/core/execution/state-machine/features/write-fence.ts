@@ -24,8 +24,8 @@ const isClientWrite = (opcode: number): boolean =>
 export class WriteFenceFeature implements ShardFeature, CommandGuard {
   readonly operations: ShardFeature["operations"] = {};
   readonly guard: CommandGuard = this;
-  /** Only a cross-shard batch changes it. */
   current: WriteFence | undefined;
+  #observer: ((fence: WriteFence) => void) | undefined;
   #saved: WriteFence | undefined;
   readonly #state: ShardState;
 
@@ -34,6 +34,18 @@ export class WriteFenceFeature implements ShardFeature, CommandGuard {
     const row = state.keyspace.system(ROW);
     this.current = row && readFence(new ByteReader(row));
     this.#saved = this.current;
+  }
+
+  /** Only a cross-shard batch changes the fence. */
+  replace(fence: WriteFence): void {
+    this.current = fence;
+    this.#observer?.(fence);
+  }
+
+  /** Passes the stored fence to the observer, and each later one before the next command is applied. */
+  observe(observer: (fence: WriteFence) => void): void {
+    this.#observer = observer;
+    if (this.current !== undefined) observer(this.current);
   }
 
   before({ opcode, slot }: DecodedCommand): Reply | undefined {

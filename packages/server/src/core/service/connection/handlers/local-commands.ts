@@ -107,7 +107,8 @@ export class LocalCommands {
       timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
       return result;
     }
-    if (result.reply === undefined) return new PendingLocalCommand(result, command, fromUs ?? timer.nowUs());
+    if (result.reply === undefined)
+      return new PendingLocalCommand(result, command, fromUs ?? timer.nowUs(), client.loadGuard.stamp);
     timer.countLocal(spec, result.reply);
     return result.reply;
   }

@@ -15,7 +15,9 @@ import {
   type SessionHeader,
   type WriterId,
 } from "../../../execution/state-machine/index.ts";
+import type { LoadGuard } from "../../../node/index.ts";
 import { type CostedRequest, NOT_A_SCRIPT } from "../../dispatch/index.ts";
+import { replyAfterLoad } from "../../keyspace/index.ts";
 import {
   type CommandClient,
   type CommandStatistics,
@@ -75,6 +77,8 @@ export interface RequestOwner extends CommandClient {
   /** The client accepts stale reads (READONLY), so any replica may serve them. */
   readonly allowStale: boolean;
   readonly user: User | undefined;
+  readonly loadGuard: LoadGuard;
+  readonly isStandbyWriter: boolean;
   /** The spelling of the command that was parsed last. */
   readonly spelling: Spelling;
   /** A request updates these two when it changes its state. `order` is the client's `ShardOrder`. */
@@ -139,6 +143,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   readonly owner: RequestOwner;
   #state: RequestState = RequestState.held;
   readonly #ownSpec: CommandSpec;
+  readonly #loadStamp: number;
 
   /** The caller must have checked the command against the current ACL rules of `owner`. */
   constructor(
@@ -165,6 +170,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     this.checkedForUser = owner.user;
     this.spelling = owner.spelling;
     this.owner = owner;
+    this.#loadStamp = owner.loadGuard.stamp;
   }
 
   get state(): RequestState {
@@ -250,7 +256,8 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     if (needsCoordinator(reply) && this.group !== TO_COORDINATOR) return owner.onEscalated(this, reply);
     if (this.#state === RequestState.outdated && !owner.closed && dependsOnData(reply))
       return owner.onPostponed(this, replyBytes(reply));
-    const forClient = this.replyForClient(reply);
+    const overlapsLoad = owner.loadGuard.hides(this.#loadStamp);
+    const forClient = this.replyForClient(overlapsLoad ? replyAfterLoad(owner, this.spec, reply) : reply);
     if (forClient !== undefined) owner.onCompleted(this, forClient);
   }
 

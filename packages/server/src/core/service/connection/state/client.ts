@@ -9,6 +9,7 @@ import {
   RequestParser,
   type RespVersion,
 } from "../../../execution/resp/index.ts";
+import type { LoadGuard } from "../../../node/index.ts";
 import type { PipelineOrder } from "../../../replication/cluster/index.ts";
 import { type ServerInfo, seesSingleServer } from "../../admin/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
@@ -94,6 +95,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   selectFailed = false;
   /** Set by SHERD.STANDBY WRITER. */
   isStandbyWriter = false;
+  readonly loadGuard: LoadGuard;
   /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
   needsPassword = false;
   /** The number of failed authentication attempts. */
@@ -139,7 +141,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
       requestsInFlight: number;
       readonly publicIdOffset: number;
       readonly serverInfo: ServerInfo;
-      readonly node: LimitsSource;
+      readonly node: LimitsSource & { readonly loadGuard: LoadGuard };
       readonly replyMemory: ReplyMemory;
       readonly timer: CommandTimer;
       readonly input: InputBudget;
@@ -151,6 +153,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   ) {
     const { input, backlogs, replyMemory, timer, node } = shared;
     this.id = id;
+    this.loadGuard = node.loadGuard;
     this.socket = socket;
     this.redirect = redirect;
     this.isOnClusterPort = redirect;

@@ -55,6 +55,7 @@ import {
   type KeyChanges,
   type LatencySource,
   type LeaderHint,
+  LoadGuard,
   type NodeApi,
   type NodeStatus,
   newPathCounts,
@@ -428,6 +429,7 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
+  readonly loadGuard: LoadGuard = new LoadGuard();
   declare readonly readOnly: NodeApi["readOnly"];
 
   reportStandbyTime(): void {}

@@ -37,14 +37,15 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
         ...OWN,
         name: "sherd.standby|report",
         syntax: "SHERD.STANDBY REPORT unix-time-milliseconds [DOUBTFUL]",
-        summary: "Reports the time of the standby's data, or 0 during a load.",
+        summary: "Reports the time of the standby's data. After 0, reads fail with LOADING.",
         arity: -3,
+        repliesAsync: true,
       },
       {
         ...OWN,
         name: "sherd.standby|writer",
         syntax: "SHERD.STANDBY WRITER",
-        summary: "Exempts this connection from `read-only`, but not from a fence.",
+        summary: "Exempts this connection from `read-only` and LOADING, but not from a fence.",
         arity: 2,
       },
     ],
@@ -52,15 +53,20 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
 ]);
 
 const FENCE_BYTES = 9;
+const FENCED = 1;
+const STANDBY = 2;
 
-export function encodeFence({ version, isFenced }: WriteFence): Uint8Array {
+export function encodeFence({ version, isFenced, isStandby }: WriteFence): Uint8Array {
   const out = new ByteWriter(FENCE_BYTES);
   out.u64(version);
-  out.u8(isFenced ? 1 : 0);
+  out.u8((isFenced ? FENCED : 0) | (isStandby === true ? STANDBY : 0));
   return out.copy();
 }
 
-export const readFence = (input: ByteReader): WriteFence => ({ version: input.u64(), isFenced: input.u8() === 1 });
+export function readFence(input: ByteReader): WriteFence {
+  const [version, flags] = [input.u64(), input.u8()];
+  return { version, isFenced: (flags & FENCED) !== 0, isStandby: (flags & STANDBY) !== 0 };
+}
 
 const LEVEL_IS_RISING = errorReply("TRYAGAIN", "The coordinator has not reached format level 6 yet");
 const NOT_ON_SHARD = err("only the coordinator fences shards");

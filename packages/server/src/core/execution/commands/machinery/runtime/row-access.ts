@@ -174,6 +174,8 @@ export interface WriteFence {
   /** A version of the cluster map. The higher one wins, so a delayed request cannot undo a later one. */
   readonly version: number;
   readonly isFenced: boolean;
+  /** The cluster is a standby, whose follower may have begun a load after `version`. */
+  readonly isStandby?: boolean;
 }
 
 export interface Fencing {
