@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesEqual, latin1, latin1Bytes, SeededRandom, slot } from "../../base/index.ts";
+import { assert, bytesEqual, latin1, latin1Bytes, SeededRandom, slot } from "../../base/index.ts";
 import { visitMerged } from "../../execution/commands/families/collections/large/merge.ts";
 import {
   BufferedCollection,
@@ -39,7 +39,8 @@ class Stored {
       this.#changes % 20 > 0 ? [] : Array.from(this.pages.values(), (page) => [page, page.slice()] as const);
     const result = run(value.tree(0), value);
     const isSame = before.every(([page, copy]) => bytesEqual(page, copy));
-    expect(isSame, "pages that others have seen stay as they are").toBe(true);
+    // These checks run for every change, and `expect` is slow.
+    assert(isSame, "pages that others have seen stay as they are");
     const { payload, pages, edits, unlinked: cut } = value.encodeChanges();
     this.#payload = payload.slice();
     for (const [number, page] of pages) {
@@ -53,7 +54,8 @@ class Stored {
       buffer.set(page);
       edit.applyInPlace(buffer);
       const made = edit.applyToCopy(page);
-      expect([made.length, bytesEqual(buffer.subarray(0, edit.lengthAfter), made)]).toEqual([edit.lengthAfter, true]);
+      assert(made.length === edit.lengthAfter, "an edit gives the length that it states");
+      assert(bytesEqual(buffer.subarray(0, edit.lengthAfter), made), "an edit in place gives the same page");
       this.pages.set(edit.number, made);
     }
     this.#clear(cut);
@@ -63,7 +65,7 @@ class Stored {
   #clear(cut: readonly { page: number; mayHaveLinks: boolean; hasOverflowPages: boolean }[]): void {
     for (const { page, mayHaveLinks, hasOverflowPages } of cut) {
       if (mayHaveLinks) this.#clear(pagesBelow(this.pages.get(page) as Uint8Array, hasOverflowPages));
-      expect(this.pages.delete(page), "a page is cleared once").toBe(true);
+      assert(this.pages.delete(page), "a page is cleared once");
     }
   }
 

@@ -129,7 +129,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
 
   check("empty and large values, and every byte, come back as they were", async ({ engine }) => {
     const everyByte = latin1(Uint8Array.from({ length: 256 }, (_, i) => i));
-    const large = latin1(Uint8Array.from({ length: 9 << 20 }, (_, i) => (i * 31) >>> 3));
+    const large = latin1(Uint8Array.from({ length: 2_048 }, (_, i) => (i * 31) >>> 3)).repeat((9 << 20) / 2_048);
     await write(engine, { empty: "", [everyByte]: everyByte, large });
     const [empty, every, big] = await getText(engine, "empty", everyByte, "large");
     expect(empty).toBe("");
