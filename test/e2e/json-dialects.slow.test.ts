@@ -5,9 +5,9 @@ import { encodeCommand, RespConnection } from "@sherd/client";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { bytesFrom, rdbString } from "../../packages/server/src/core/rdb/testing/payloads.ts";
-import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
+import { clusterForFile } from "../harness/file-cluster.ts";
 import { ScriptedMaster } from "../harness/scripted-master.ts";
 
 const FAR_MS = 4_000_000_000_123;
@@ -16,15 +16,17 @@ const words = (...lines: readonly string[]): string[][] => lines.map((line) => l
 const snapshotOf = (field: string, version: string): Uint8Array =>
   bytesFrom("REDIS0011", 250, rdbString(field), rdbString(version), 255, new Uint8Array(8));
 
-async function start() {
-  const port = (await TestCluster.start({ nodes: 1, shards: 2 })).firstNode.respPort;
+const cluster = clusterForFile({ nodes: 1, shards: 2 });
+
+async function connect() {
+  const port = cluster().firstNode.respPort;
   const node = await RespConnection.open({ host: "127.0.0.1", port });
   onTestFinished(() => node.destroy());
   return { port, node };
 }
 
 test("a copy of valkey-json keeps emptied documents and their TTLs, also after the copier has restarted", async () => {
-  const { port, node } = await start();
+  const { port, node } = await connect();
   const master = await ScriptedMaster.start(snapshotOf("valkey-ver", "9.0.0"));
   const copy = [
     "copy",
@@ -64,7 +66,7 @@ test("a copy of valkey-json keeps emptied documents and their TTLs, also after t
 });
 
 test("a command in an append-only file has the effect that it had in its server, or is reported", async () => {
-  const { port, node } = await start();
+  const { port, node } = await connect();
   const file = join(newDirectory(), "appendonly.aof");
   const valkey = snapshotOf("valkey-ver", "8.1.0");
   for (const [snapshot, line, document, problem] of [
@@ -84,7 +86,7 @@ test("a command in an append-only file has the effect that it had in its server,
 });
 
 test("a user who may not run the scripts replays the plain commands, and gets one warning", async () => {
-  const { port, node } = await start();
+  const { port, node } = await connect();
   const file = join(newDirectory(), "appendonly.aof");
   const lines = words("JSON.SET k $ [1,2,3]", "JSON.DEL k $[0]", "JSON.CLEAR k $[0]");
   writeFileSync(file, Buffer.concat([snapshotOf("valkey-ver", "8.1.0"), ...lines.map(encodeCommand)]));

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { bytesIn, newDirectory } from "../harness/directory.ts";
+import { clusterForFile } from "../harness/file-cluster.ts";
 
 const WRITES = [
   "BF.INSERT seen CAPACITY 100000000 ITEMS one",
@@ -29,8 +30,10 @@ const READS = [
 ];
 const SIZES = ["seen", "few", "long", "short", "blank"].map((key) => `MEMORY USAGE ${key}`);
 
-async function start() {
-  const port = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode.respPort;
+const cluster = clusterForFile({ nodes: 1, shards: 1 });
+
+async function connect({ firstNode } = cluster()) {
+  const port = firstNode.respPort;
   const node = await RespConnection.open({ host: "127.0.0.1", port });
   onTestFinished(() => node.destroy());
   const run = (...lines: readonly string[]) => Promise.all(lines.map((line) => ask(node, line)));
@@ -43,7 +46,7 @@ async function succeeds(...args: readonly string[]): Promise<void> {
 }
 
 test("sparse values keep their stored size in exports, backups and copies", async () => {
-  const [source, target] = await Promise.all([start(), start()]);
+  const [source, target] = [await connect(), await connect(await TestCluster.start({ nodes: 1, shards: 1 }))];
   const [file, backups] = [join(newDirectory(), "keys.jsonl"), newDirectory()];
   await source.run(...WRITES);
   await succeeds("export", file, ...source.at);
@@ -69,7 +72,7 @@ test("sparse values keep their stored size in exports, backups and copies", asyn
 });
 
 test("a user who may not run scripts or SETRANGE can import a short sparse string", async () => {
-  const [{ run, at }, file] = [await start(), join(newDirectory(), "keys.jsonl")];
+  const [{ run, at }, file] = [await connect(), join(newDirectory(), "keys.jsonl")];
   await run("SETRANGE short 900000 x");
   await succeeds("export", file, ...at);
   for (const rule of ["-setrange", "-eval"]) {
@@ -80,7 +83,7 @@ test("a user who may not run scripts or SETRANGE can import a short sparse strin
 });
 
 test("values with thousands of holes stay within the limits of a script", async () => {
-  const [{ run, at }, file] = [await start(), join(newDirectory(), "keys.jsonl")];
+  const [{ run, at }, file] = [await connect(), join(newDirectory(), "keys.jsonl")];
   const numbers = Array.from({ length: 2_100 }, (_, number) => number + 1);
   const items = numbers.slice(0, 300);
   await run("BF.RESERVE seen 0.01 100000000", ...items.map((item) => `BF.ADD seen ${item}`));

@@ -3,7 +3,10 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../harness/cluster.ts";
+import { clusterForFile } from "../harness/file-cluster.ts";
+
+const named = clusterForFile({ nodes: 1, shards: 1 });
+const bystander = clusterForFile({ nodes: 1, shards: 1 });
 
 async function tunnel(from: { host: string; port: number }, to: { host: string; port: number }): Promise<string> {
   const server = createServer((socket) => pipeline(socket, connect(to), socket, () => socket.destroy()));
@@ -13,13 +16,13 @@ async function tunnel(from: { host: string; port: number }, to: { host: string; 
 }
 
 test("a tunnel leads to the node's other ports, and never to another cluster", async () => {
-  const { host, respPort, httpPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  const { host, respPort, httpPort } = named().firstNode;
   const resp = await tunnel({ host, port: 0 }, { host, port: respPort });
   const http = await tunnel({ host, port: 0 }, { host, port: httpPort });
   expect(await sherd("put", "k", "v", "--protocol", "grpc", "--url", resp)).toEqual({ code: 0, output: "" });
   expect(await sherd("get", "k", "--url", `http://${http}`)).toEqual({ code: 0, output: "v" });
 
-  const other = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  const other = bystander().firstNode;
   const mixed = await tunnel({ host: "127.0.0.2", port: respPort }, { host, port: respPort });
   await tunnel({ host: "127.0.0.2", port: httpPort }, { host, port: other.httpPort });
   expect(await sherd("status", "--url", mixed)).toEqual({
@@ -29,8 +32,8 @@ test("a tunnel leads to the node's other ports, and never to another cluster", a
 });
 
 test("a tunnel that keeps the number of the HTTP port never leads a write to another server", async () => {
-  const { host, respPort, httpPort } = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
-  const other = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode;
+  const { host, respPort, httpPort } = named().firstNode;
+  const other = bystander().firstNode;
   const http = await tunnel({ host: "127.0.0.2", port: httpPort }, { host, port: httpPort });
   await tunnel({ host: "127.0.0.2", port: respPort }, { host, port: other.respPort });
   expect(await sherd("put", "k", "v", "--url", `http://${http}`)).toEqual({
