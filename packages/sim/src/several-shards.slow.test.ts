@@ -118,6 +118,24 @@ describe("the coordinator's shard", () => {
     expect(JSON.stringify(scenario.cluster.hosts[0]?.node?.map)).not.toMatch(/readOnly|standby/i);
   });
 
+  test("a replica that lags in the middle of a standby's load serves no stale read", () => {
+    const scenario = threeShards();
+    const [follower, reader] = [new Client(scenario, 0), new Client(scenario, 2)];
+    const [first, , lagging] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
+    for (const command of ["sherd.standby writer", "sherd.standby begin", "mset a half b half"])
+      expect(follower.ask(command)).toBe("OK");
+    scenario.runFor(1_000);
+    scenario.isolate(lagging);
+    scenario.runFor(4_000);
+    for (const command of ["sherd.standby report 0", "mset a whole b whole", "sherd.standby report 1"])
+      expect(follower.ask(command)).toBe("OK");
+    lagging.process?.run(() => lagging.node?.components.map.receive(first.node!.map));
+    expect(reader.ask("readonly")).toBe("OK");
+    reader.send("get a");
+    scenario.runFor(15_000);
+    expect(reader.replies.at(-1)).toContain("CLUSTERDOWN");
+  });
+
   test.each([4, 5])("orders by slot and reports saturation only from level 5 on: level %i", (level) => {
     const scenario = threeShards({ ...NEW_DIRECTORY, directoryLevel: level, createdLevel: level });
     const { hosts } = scenario.cluster;

@@ -59,9 +59,14 @@ test("a reply says whether the command was not executed, executed, or executed l
   for (const answer of answers) expect(received(encodeForwardReply(answer), decodeForwardReply)).toEqual(answer);
 });
 
+test("a reply carries the fence of a standby", () => {
+  const sent = { id: 1, reply: { type: "nil" }, late: false, standbyFence: 9 } as const;
+  expect(received(encodeForwardReply(sent), decodeForwardReply)).toEqual(sent);
+});
+
 test("a reply of an unknown kind is rejected", () => {
   const message = encodeForwardReply({ id: 1, reply: { type: "nil" } });
-  message[9] = 6;
+  message[9] = 7;
   expect(() => received(message, decodeForwardReply)).toThrow(RangeError);
 });
 
