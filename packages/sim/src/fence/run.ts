@@ -1,6 +1,7 @@
 import { type GroupId, slot } from "sherd/core/base";
 import { encodeFence, SET_FENCE } from "sherd/core/execution/commands";
 import { ShardStateMachine } from "sherd/core/execution/state-machine";
+import type { Node } from "sherd/core/node";
 import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
 import { Cluster } from "../cluster.ts";
@@ -16,6 +17,8 @@ const KIB = 1024;
 const ROUNDS = 3;
 const WRITERS = 4;
 const PATIENCE_MS = 120_000;
+/** The second byte of a Raft message is its type. */
+const MSG_APPEND = 3;
 const REPORTS_MAX = 240;
 const WRITE_IF_PERMITTED = "if redis.call('get', KEYS[2]) then redis.call('set', KEYS[1], KEYS[1]) end";
 const HOLDS = "no write is acknowledged beyond the fence";
@@ -159,11 +162,19 @@ class Run {
     return readers.served;
   }
 
-  /** A node gets no maps for a while, or until the returned function is called. */
+  /** A node gets neither maps nor entries for a while, or until the returned function is called. */
   #delayMaps(): () => void {
-    const map = this.#liveHost().node?.components.map ?? {};
-    const release = (): void => void Reflect.deleteProperty(map, "update");
-    Reflect.set(map, "update", () => {});
+    const {
+      raft,
+      components: { map },
+    } = this.#liveHost().node as Node;
+    const [update, step] = [map.update.bind(map), raft.step.bind(raft)];
+    let isDelayed = true;
+    map.update = (newer) => (isDelayed ? undefined : update(newer));
+    raft.step = (group, message) => (isDelayed && message[1] === MSG_APPEND ? undefined : step(group, message));
+    const release = (): void => {
+      isDelayed = false;
+    };
     this.#world.after(3_000, release);
     return release;
   }
