@@ -1,10 +1,11 @@
 /**
  * Measures a standby that follows an archive in a directory. It needs Linux, and about five times the size in TMPDIR.
  *
- *   npm run bench -- standby [--only lag,element,memory] [--nodes 1] [--shards 5] [--rate 5000] [--seconds 30]
+ *   npm run bench -- standby [--only lag,backlog,element,memory] [--nodes 1] [--shards 5] [--rate 5000] [--seconds 30]
  *                            [--elements 1000000] [--mib 2048]
  *
  *   lag      the lag at --rate writes a second, and then the pause of a planned switch under that load
+ *   backlog  the highest rate: how fast the follower applies a backlog of SETs of distinct keys
  *   element  the cost of one changed field in a hash of --elements fields, beside that of a small key
  *   memory   peak memory of the follower, with a base of --mib and a tenth as much log
  */
@@ -22,6 +23,7 @@ import { withCluster } from "../with-cluster.ts";
 import { get, type Standby, trySet, withStandby } from "./standby.ts";
 
 const KEYS = 100_000;
+const BACKLOG_KEYS = 300_000;
 const VALUE = "x".repeat(90);
 const STEP_MS = 10;
 const STEP_WRITES_MAX = 5_000;
@@ -31,7 +33,7 @@ const LARGE_COMMANDS_IN_FLIGHT = 32;
 
 const { values } = parseArgs({
   options: {
-    only: { type: "string", default: "lag,element,memory" },
+    only: { type: "string", default: "lag,backlog,element,memory" },
     nodes: { type: "string", default: "1" },
     shards: { type: "string", default: "5" },
     rate: { type: "string", default: "5000" },
@@ -93,6 +95,25 @@ const lag = (cluster: ProcessCluster): Promise<void> =>
     print(`planned switch under that load: no writes for ${figure(pauseMs / 1_000)} s`);
   });
 
+const backlog = (cluster: ProcessCluster): Promise<void> =>
+  withStandby(cluster, async (standby) => {
+    process.kill(standby.followerPid, "SIGSTOP");
+    try {
+      await pipeline(
+        cluster.firstNode.respPort,
+        BACKLOG_KEYS,
+        (at) => ["SET", `key:${at}`, VALUE],
+        (reply) => reply === "OK",
+      );
+    } finally {
+      process.kill(standby.followerPid, "SIGCONT");
+    }
+    const startMs = performance.now();
+    await standby.caughtUp();
+    const perSecond = (BACKLOG_KEYS * 1_000) / (performance.now() - startMs);
+    print(`highest rate, from a backlog of ${figure(BACKLOG_KEYS)} SETs of distinct keys: ${figure(perSecond)}/s`);
+  });
+
 async function element(cluster: ProcessCluster): Promise<void> {
   const port = cluster.firstNode.respPort;
   const fieldAt = (at: number): string => `field:${String(at % elements).padStart(10, "0")}`;
@@ -143,7 +164,7 @@ async function memory(cluster: ProcessCluster): Promise<void> {
   });
 }
 
-const PARTS = new Map(Object.entries({ lag, element, memory }));
+const PARTS = new Map(Object.entries({ lag, backlog, element, memory }));
 for (const name of values.only.split(",")) {
   const part = PARTS.get(name);
   if (part === undefined) throw new RangeError(`--only takes ${[...PARTS.keys()].join(", ")}`);
