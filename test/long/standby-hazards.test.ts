@@ -11,7 +11,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { CHECKPOINT, expectEnd, followedCluster, PATIENT } from "../harness/followed.ts";
 import { startRedis } from "../harness/redis.ts";
-import { startCommand } from "../harness/standby.ts";
+import { startCommand, urlAt } from "../harness/standby.ts";
 import { dial } from "../harness/users.ts";
 
 const numbered = (length: number): string[] => Array.from({ length }, (_, at) => `element-${at}`);
@@ -154,7 +154,7 @@ test("a standby can be the source of another one, which knows the lag and the lo
   const last = middle.follow(port);
   await middle.reaches(port);
   const proxy = await proxyTo(middle.port);
-  proxy.fault = { text: "rpush", startsOutage: true };
+  proxy.fault = { text: '"loading"', startsOutage: true };
   source.follow(proxy.port);
   await expect.poll(() => last.output, PATIENT).toContain("that is being loaded");
   const promotion = startCommand("restore", middle.directory, "--promote", "--without-source", "--port", `${port}`);
@@ -164,6 +164,8 @@ test("a standby can be the source of another one, which knows the lag and the lo
   await source.run("RPUSH list x", "SWAPDB 0 1");
   await source.reaches(port);
   await expectEnd(source.follow(port), 2, "SHERD_NOT_RESTORABLE");
+  const planned = ["restore", middle.directory, "--promote", "--source", urlAt(middle.port), "--port", `${port}`];
+  await expectEnd(startCommand(...planned), 2, "is itself a standby");
   await source.archiver.signal("SIGKILL");
   last.output = "";
   await expect.poll(() => last.output, PATIENT).toMatch(/lag ([5-9]|\d\d)\.\d s.*\n$/);
@@ -208,6 +210,38 @@ test("a Valkey gets a transaction above the follower's memory limit whole, also 
   await source.run("SET after x");
   await expect.poll(() => ask(connection, "GET after"), PATIENT).toBe("x");
   expect(await ask(connection, "DBSIZE")).toBe(40_003);
+});
+
+test("a transaction above a Valkey's limit stops the follower until the limit is raised", async () => {
+  const source = await followedCluster(1);
+  const { port, connection } = await startRedis("valkey-server", ["--client-query-buffer-limit", "4mb"]);
+  const follower = source.follow(port);
+  await source.reaches(port);
+  const keys = numbered(2_000);
+  await source.node.call(["EVAL", FILL, "2000", ...keys, "3500"]);
+  await expectEnd(follower, 3, "client-query-buffer-limit");
+  await ask(connection, "CONFIG SET client-query-buffer-limit 16mb");
+  source.follow(port);
+  expect(await countsUntil(connection, 2_000, keys)).toEqual([0, 2_000]);
+});
+
+test("the repeated report of a replaced follower does not reveal its successor's load", async () => {
+  const source = await followedCluster(1, LONG_LIST);
+  const cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  const [target, port] = [await dial(cluster, "node-1"), cluster.firstNode.respPort];
+  const [first, second] = [await proxyTo(port), await proxyTo(port)];
+  const replaced = source.follow(first.port);
+  await source.reaches(port);
+  first.fault = { text: "REPORT", startsOutage: true };
+  await expect.poll(() => first.isDown, PATIENT).toBe(true);
+  second.fault = { text: "rpush", startsOutage: true };
+  source.follow(second.port, "--start-over");
+  await expect.poll(() => second.isDown, PATIENT).toBe(true);
+  first.isDown = false;
+  await expectEnd(replaced, 0, "another follower has taken over");
+  await expect(ask(target, "LLEN list")).rejects.toThrow("LOADING");
+  second.isDown = false;
+  await source.reaches(port);
 });
 
 test("a function arrives in the transaction of its keys", async () => {

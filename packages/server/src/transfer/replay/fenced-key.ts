@@ -88,6 +88,16 @@ export class FencedKey<State extends object> {
     return this.commit({ ...(this.current as State), ...fields }, commands);
   }
 
+  /** Sends an idempotent command outside a transaction. Each attempt first checks the key, on the same connection. */
+  callIfUnchanged(command: Command): Promise<Outcome> {
+    return this.store.retry(async () => {
+      const obstacle = await this.#watch(this.#text);
+      if (obstacle !== undefined) return obstacle;
+      const replies = await this.#send([command]);
+      return firstError(replies) ?? { replies };
+    });
+  }
+
   /** Runs reads in any databases, outside a transaction. */
   async query(reads: readonly TargetCommand[]): Promise<RespValue[]> {
     const commands = reads.flatMap(({ database, command }) => [["SELECT", String(database)], command]);

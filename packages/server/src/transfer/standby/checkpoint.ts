@@ -53,7 +53,7 @@ const POSITION = z.object({
   timeMs: z.number(),
   bases: z.array(z.string()),
   doubt: z.string().optional(),
-  upstream: z.object({ timeMs: z.number(), isPartial: z.boolean() }).optional(),
+  upstream: z.object({ timeMs: z.number(), isPartial: z.boolean(), doubt: z.string().optional() }).optional(),
 });
 export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   format: z.literal(1),
@@ -89,6 +89,8 @@ export function whyIncomplete({ phase, pending, diverged, position }: StandbyChe
 /** The time up to which a position has all writes of clients. In a chain, they have written to the first cluster. */
 export const completeToMs = ({ timeMs, upstream }: MirrorPosition): number =>
   Math.min(timeMs, upstream?.timeMs ?? timeMs);
+
+export const doubtOf = ({ doubt, upstream }: MirrorPosition): string | undefined => doubt ?? upstream?.doubt;
 
 export const CHECKPOINT_KEY: string = `${CHECKPOINT_PREFIX}standby`;
 /** A list in database 0, whose elements come from `encodeNames`. */

@@ -1,6 +1,6 @@
 import { timeText } from "../../terminal/output.ts";
 import { countOfKeys } from "../data/index.ts";
-import { completeToMs } from "./checkpoint.ts";
+import { completeToMs, doubtOf } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 
 /** Receives a message without a line end, and its figures. */
@@ -27,7 +27,7 @@ export class ProgressReporter {
   }
 
   onPosition(position: MirrorPosition): void {
-    const isNews = this.#position === undefined || this.#position.doubt !== position.doubt;
+    const isNews = this.#position === undefined || doubtOf(this.#position) !== doubtOf(position);
     this.#position = position;
     if (
       isNews ||
@@ -46,8 +46,8 @@ export class ProgressReporter {
       if (loadedKeys !== undefined) this.#notify(`loading: ${countOfKeys(loadedKeys)} so far`, { loadedKeys });
       return;
     }
-    const [timeMs, { doubt, upstream }] = [completeToMs(position), position];
-    if (upstream?.isPartial === true)
+    const [timeMs, doubt] = [completeToMs(position), doubtOf(position)];
+    if (position.upstream?.isPartial === true)
       return this.#notify("waiting for the source, which is a standby that is being loaded");
     const lagMs = Math.max(0, Date.now() - timeMs);
     this.#isBehind = lagMs >= CAUGHT_UP_MS;

@@ -12,6 +12,7 @@ import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 import { divergedError, START_OVER, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
+import { wasStandby } from "./target-checks.ts";
 import { mustSuit, setUpTarget } from "./target-setup.ts";
 import { TargetWriter } from "./target-writer.ts";
 
@@ -125,8 +126,8 @@ class Follower {
       await mustSuit(store, startsOver);
       const first = await this.#firstMirror();
       this.#options.signal.throwIfAborted();
-      await setUpTarget(store, first, { owner: this.#owner, startsOver, notify });
-      [this.#epoch, this.#hasSeenCheckpoint] = [1, true];
+      this.#epoch = await setUpTarget(store, first, { owner: this.#owner, startsOver, notify });
+      this.#hasSeenCheckpoint = true;
     }
     const target = await StandbyTarget.claim(store, this.#owner, (latest) => {
       if (this.#endAt(latest) !== undefined) throw new StaleCheckpoint(`Another process has claimed ${store.name}.`);
@@ -236,9 +237,10 @@ const adviseStartOver =
     throw new Failure(cause.code, cause.detail, { cause, advice: `The target keeps its data. ${START_OVER}` });
   };
 
-/** A promotion deletes the checkpoint. So does a Redis that loses its keys, which clients of a sherd standby cannot cause. */
+/** A promotion and --start-over delete the checkpoint. So does a Redis that loses its keys. */
 async function endWithoutCheckpoint(store: Store): Promise<FollowEnd> {
-  if (store.topology.kind === "sherd" || (await databasesToRead(store)).length > 0) return "promoted";
+  if (store.topology.kind === "sherd") return (await wasStandby(store)) ? "promoted" : "replaced";
+  if ((await databasesToRead(store)).length > 0) return "promoted";
   const detail = `${store.name} is empty. It was flushed, or the server has restarted without its data.`;
   throw new SherdError("SHERD_REPLAY_STOPPED", detail, {
     advice: "Unless it was promoted, run the command again to load it.",

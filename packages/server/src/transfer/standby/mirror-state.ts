@@ -1,7 +1,7 @@
 /* Offers a mirror's views and rounds to code that works with promises. */
 
 import type { MirrorView, RoundChanges } from "../../core/archive/index.ts";
-import { bytesEqual, DATABASES, databasesIn, latin1Bytes, NO_DATABASES, SLOT_COUNT } from "../../core/base/index.ts";
+import { bytesEqual, DATABASES, latin1Bytes, SLOT_COUNT } from "../../core/base/index.ts";
 import type { KeyedRow } from "../../core/storage/store/index.ts";
 import { PageLoader, type StoredKey } from "../data/index.ts";
 import { pageName } from "../data/page-name.ts";
@@ -40,13 +40,12 @@ function readersOf(view: MirrorView): Pick<MirrorState, "row" | "pages"> {
 export function stateOf(view: MirrorView): MirrorState {
   const { shards } = view;
   const { scripts, functions } = extrasOf(shards, undefined);
-  const suspended = shards.reduce((set, { machine }) => set | machine.keyspace.suspended, NO_DATABASES);
   return {
     ...readersOf(view),
     // A shard orders its scripts by their last use.
     scripts: scripts.toSorted((one, other) => Buffer.compare(one, other)),
     functions,
-    expirySuspended: databasesIn(suspended),
+    isStandby: shards.some(({ machine }) => machine.fence.current?.isStandby === true),
   };
 }
 

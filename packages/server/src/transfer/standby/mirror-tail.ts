@@ -4,6 +4,7 @@ import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { asDamage } from "../archive/frames.ts";
 import { readAhead } from "../archive/read-ahead.ts";
 import { type Head, type Segment, Timeline } from "../archive/timeline.ts";
+import { LastingFailure } from "./changes/index.ts";
 
 /** The head is read at most this often, and the listings of timelines and doubts at most this often. */
 const HEAD_EVERY_MS = 500;
@@ -78,7 +79,7 @@ export class TimelineTail {
     if (number < (await this.timeline.start()))
       return cannotContinue(`the archive's retention has removed segment ${number}, which it needs next`);
     const advice = "Put the object back, or run the archiver with --new-base and then the follower with --start-over.";
-    return new SherdError("SHERD_BACKUP_CORRUPT", damage.detail, { advice });
+    return new LastingFailure("SHERD_BACKUP_CORRUPT", damage.detail, { advice });
   }
 
   async #refresh(): Promise<void> {

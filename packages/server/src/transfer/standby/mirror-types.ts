@@ -12,8 +12,10 @@ export interface MirrorPosition extends MirrorPoint {
   readonly bases: readonly string[];
   /** Why the values may be those of a wrong replica, as a clause that follows "because". Only a new load removes it. */
   readonly doubt?: string | undefined;
-  /** If the source is itself a standby: the time of its data, and whether it is in the middle of a load. */
-  readonly upstream?: { readonly timeMs: number; readonly isPartial: boolean } | undefined;
+  /** If the source is itself a standby: the time of its data, whether it is in the middle of a load, and its own doubt. */
+  readonly upstream?:
+    | { readonly timeMs: number; readonly isPartial: boolean; readonly doubt?: string | undefined }
+    | undefined;
 }
 
 export interface MirrorKey {
@@ -31,8 +33,8 @@ export interface MirrorState {
   pages(database: number): PageLoader;
   readonly scripts: readonly Uint8Array[];
   readonly functions: readonly Uint8Array[];
-  /** The databases in which the source itself has suspended expiry. */
-  readonly expirySuspended: readonly number[];
+  /** The source is itself a standby. */
+  readonly isStandby: boolean;
 }
 
 export interface ChangedKey extends MirrorKey {

@@ -2,7 +2,7 @@ import { keySlot } from "@sherd/client";
 import { slot } from "../../core/base/index.ts";
 import { textOf } from "../data/index.ts";
 import { LastingFailure, readValue } from "./changes/index.ts";
-import { CHECKPOINT, CHECKPOINT_KEY, completeToMs } from "./checkpoint.ts";
+import { CHECKPOINT, CHECKPOINT_KEY, completeToMs, doubtOf, type StandbyCheckpoint } from "./checkpoint.ts";
 import type { MirrorKey, MirrorPosition, MirrorState } from "./mirror-types.ts";
 
 const NAME = Buffer.from(CHECKPOINT_KEY);
@@ -10,14 +10,26 @@ const KEY: MirrorKey = { database: 0, slot: slot(keySlot(NAME)), key: NAME };
 
 /** Reads the source's own checkpoint, which it has if it is a standby in a chain. */
 export async function upstreamOf(state: MirrorState): Promise<MirrorPosition["upstream"]> {
-  // A standby has suspended expiry. In any other cluster, the key is a leftover or a copy.
-  const row = state.expirySuspended.includes(KEY.database) ? await state.row(KEY) : undefined;
-  if (row === undefined) return undefined;
+  if (!state.isStandby) return undefined;
+  const row = await state.row(KEY);
+  // A load begins by emptying the cluster.
+  if (row === undefined) return { timeMs: 0, isPartial: true };
   const value = await readValue("string", KEY.slot, { ...row, pages: state.pages(KEY.database) });
+  const { phase, inParts, position, held, diverged } = parse(textOf(value as Uint8Array));
+  if (held !== "suspended")
+    throw new LastingFailure("SHERD_REPLAY_STOPPED", "The source is a standby whose TTLs are 1,100 years too long.", {
+      advice: "Give its follower the permission +sherd.expiry, and load both standbys again with --start-over.",
+    });
+  return {
+    timeMs: completeToMs(position),
+    isPartial: phase === "loading" || inParts === true || position.upstream?.isPartial === true,
+    doubt: diverged === undefined ? doubtOf(position) : "the source is a standby that is no longer an exact copy",
+  };
+}
+
+function parse(text: string): StandbyCheckpoint {
   try {
-    const { phase, inParts, position } = CHECKPOINT.parse(JSON.parse(textOf(value as Uint8Array)));
-    const isPartial = phase === "loading" || inParts === true || position.upstream?.isPartial === true;
-    return { timeMs: completeToMs(position), isPartial };
+    return CHECKPOINT.parse(JSON.parse(text));
   } catch (cause) {
     const detail = `The source's key ${CHECKPOINT_KEY} is not a checkpoint of this release.`;
     throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, { cause, advice: "Upgrade this follower." });

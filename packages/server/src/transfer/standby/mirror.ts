@@ -8,6 +8,7 @@ import type { Store } from "../../core/storage/store/index.ts";
 import { rowsOf } from "../archive/catalog.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { type ReplayOptions, ReplayRunner } from "../restore/replay-runner.ts";
+import { LastingFailure } from "./changes/index.ts";
 import { newestStart, noBaseYet, startBefore } from "./mirror-start.ts";
 import { keysOf, roundOf, stateOf } from "./mirror-state.ts";
 import { openMirrorStore } from "./mirror-store.ts";
@@ -37,7 +38,7 @@ function rethrow(error: unknown): never {
   if (!(error instanceof SherdError && ["SHERD_ENTRY_UNREADABLE", "SHERD_DATA_FORMAT"].includes(error.code)))
     throw error;
   const advice = "Upgrade the follower to the source's release. It then continues from the target's checkpoint.";
-  throw new SherdError(error.code, error.detail, { advice, cause: error });
+  throw new LastingFailure(error.code, error.detail, { advice, cause: error });
 }
 
 async function build(

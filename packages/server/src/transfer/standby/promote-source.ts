@@ -30,6 +30,11 @@ export class PromotionSource {
         `${this.name} has been recovered or has skipped a command, so the target cannot catch up with it.`,
         "Load the target again with --follow --start-over.",
       );
+    if (map.standby !== undefined)
+      throw notPromoted(
+        `${this.name} is itself a standby, so clients write to another cluster, which this command cannot drain.`,
+        "Promote that standby first, or give up the later writes with --without-source.",
+      );
     return map;
   }
 

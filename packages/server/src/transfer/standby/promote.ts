@@ -13,7 +13,7 @@ import { describeUsers, type RetryOptions, Store, storeUsers } from "../data/ind
 import type { Monitor } from "../driver/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { resumeExpiry } from "../replay/index.ts";
-import { completeToMs, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import { completeToMs, doubtOf, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { archiveEnd, Drain, mustBeNewestTimeline, promotableCheckpoint } from "./promote-drain.ts";
 import { advising, callOrThrow, notPromoted } from "./promote-errors.ts";
@@ -116,7 +116,7 @@ class Promotion {
     await archiveEnd(objects, found.position);
     const drain = await this.#startDrain(found, objects);
     const current = await this.#catchUp(drain, source);
-    const { doubt } = current.position;
+    const doubt = doubtOf(current.position);
     if (doubt !== undefined)
       throw notPromoted(`${this.#store.name} may have wrong values, because ${doubt}.`, START_OVER);
     await checkSource(current);
@@ -208,7 +208,7 @@ class Promotion {
   async #release(target: StandbyTarget): Promise<Promoted> {
     const [store, { monitor }, { users, keptUsers, settings }] = [this.#store, this.#job, this.#extras];
     const { position, held } = target.checkpoint;
-    const [timeMs, { doubt }] = [completeToMs(position), position];
+    const [timeMs, doubt] = [completeToMs(position), doubtOf(position)];
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
     await resumeExpiry(store, { only: undefined }, [held]);
     if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());

@@ -4,7 +4,7 @@ import { identityOf } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterMap, clusterSettingsOf, decodeMap } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { type Command, listOf, type Store, textOf } from "../data/index.ts";
+import { type Command, fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
 import { describeLostSuspension, type TargetCommand } from "../replay/index.ts";
 import type { Counters, StandbyCheckpoint } from "./checkpoint.ts";
 
@@ -19,8 +19,10 @@ export const READ_COUNTERS: TargetCommand = {
 };
 /** Between two readings, the checkpoint is set and deleted. */
 const OWN_CHANGES = 2;
+export const QUEUE_LIMIT = "client-query-buffer-limit";
+const DEFAULT_QUEUED_BYTES_MAX = 2 ** 30;
 
-/** Runs an idempotent command without keys, and throws if it is refused. */
+/** Runs an idempotent command, and throws if it is refused. */
 export async function askTarget(store: Store, ...command: Command): Promise<RespValue> {
   const reply = await store.call(Buffer.alloc(0), command);
   if (!(reply instanceof RespError)) return reply;
@@ -59,6 +61,13 @@ export async function currentMapOf(store: Store): Promise<ClusterMap> {
 /** Whether a sherd cluster has been promoted. A Redis has no place for such a mark that FLUSHALL would spare. */
 export const wasStandby = async (store: Store): Promise<boolean> =>
   store.topology.kind === "sherd" && (await currentMapOf(store)).wasStandby === true;
+
+/** A Redis closes a connection whose queued commands exceed this size. Hosted ones often refuse CONFIG. */
+export async function queuedBytesMaxOf(store: Store): Promise<number> {
+  const reply = await store.call(Buffer.alloc(0), ["CONFIG", "GET", QUEUE_LIMIT]);
+  const configured = reply instanceof RespError ? undefined : fieldsOf(reply).get(QUEUE_LIMIT);
+  return configured === undefined ? DEFAULT_QUEUED_BYTES_MAX : Number(textOf(configured));
+}
 
 const describePolicy = (limitBytes: number, policy: string | undefined): string | undefined =>
   limitBytes > 0 && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;

@@ -1,9 +1,9 @@
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
-import { databasesToRead, readFunctions, type Store } from "../data/index.ts";
+import { databasesToRead, readFunctions, type Store, textOf } from "../data/index.ts";
 import { suspendExpiry } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
-import { checkpointKeyOf } from "./checkpoint.ts";
+import { CHECKPOINT_KEY, checkpointKeyOf } from "./checkpoint.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
 import { askTarget, currentMapOf, describeEviction, wasStandby } from "./target-checks.ts";
 
@@ -35,25 +35,36 @@ async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<v
   });
 }
 
-/** Gives the target its first checkpoint. The mirror proves that there is something to load, before any key is deleted. */
+/** Deletes the checkpoint, which may be of any release, and returns its epoch. */
+async function fenceFollower(store: Store): Promise<number> {
+  const text = textOf(await askTarget(store, "GET", CHECKPOINT_KEY));
+  await askTarget(store, "DEL", CHECKPOINT_KEY);
+  return Number(/"epoch":(\d+)/.exec(text)?.[1] ?? 0);
+}
+
+/**
+ * Gives the target its first checkpoint, and returns its epoch. The mirror proves that there is something to load, before
+ * any key is deleted.
+ */
 export async function setUpTarget(
   store: Store,
   { position }: ArchiveMirror,
   { owner, startsOver, notify }: { owner: string; startsOver: boolean; notify: (line: string) => void },
-): Promise<void> {
+): Promise<number> {
   // Building the mirror may have taken long.
   await mustSuit(store, startsOver);
   if (store.topology.kind === "sherd") {
     await mustNotBeSource(store, position.cluster);
     await askTarget(store, "SHERD.STANDBY", "BEGIN");
-    await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
   }
+  const epoch = startsOver ? (await fenceFollower(store)) + 1 : 1;
+  if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
   const key = checkpointKeyOf(store);
-  // FLUSHALL also deletes the checkpoint, which fences any follower.
   if (startsOver) await askTarget(store, "FLUSHALL", "ASYNC");
   const held = await suspendExpiry(store, { only: undefined }, () =>
     notify(`${store.name} cannot suspend expiry, so its TTLs are 1,100 years too long until it is promoted`),
   );
   const history = store.topology.kind === "sherd" ? identityOf(await currentMapOf(store)).history : undefined;
-  await key.commit({ format: 1, phase: "loading", owner, epoch: 1, position, held, history });
+  await key.commit({ format: 1, phase: "loading", owner, epoch, position, held, history });
+  return epoch;
 }

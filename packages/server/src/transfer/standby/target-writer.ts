@@ -9,7 +9,7 @@ import { commandsOfChange, LastingFailure } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
 import { START_OVER, type StandbyTarget, TransactionTooLarge } from "./target.ts";
-import { askTarget } from "./target-checks.ts";
+import { askTarget, QUEUE_LIMIT, queuedBytesMaxOf } from "./target-checks.ts";
 
 const MIB = 1024 * 1024;
 /** The sizes count this much more for each word, as the input memory of a node does. */
@@ -18,8 +18,6 @@ const WORD_BYTES = 100;
 const BATCH_BYTES = 2 * MIB;
 /** It limits this process' memory, and is near the most that sherd accepts. */
 const TRANSACTION_BYTES_MAX = 128 * MIB;
-/** Redis closes a connection whose queued commands exceed `client-query-buffer-limit`, which is 1 GiB by default. */
-const STREAMED_BYTES_MAX = 1000 * MIB;
 /** A key with larger changes is staged. The second limit applies if the round is too large with the first. */
 const KEY_BYTES_MAX = 8 * MIB;
 /** With this limit, a round of 5,000 keys fits into the input memory of the smallest node. */
@@ -155,6 +153,9 @@ export class TargetWriter {
       }
       if (fallible.length > 0) transaction.add(markPending(fallible));
     }
+    const { store } = this.#target;
+    const mayCloseConnection = store.topology.kind === "single" && transaction.bytes > BATCH_BYTES;
+    if (mayCloseConnection && transaction.bytes > (await queuedBytesMaxOf(store))) return false;
     await this.#sendStaged();
     const isCertain = transaction.commands.every(cannotFail);
     try {
@@ -176,9 +177,12 @@ export class TargetWriter {
     for await (const part of this.#partsOf(round)) {
       await this.#target.mustHaveDatabases(part.map(({ database }) => database));
       for (const command of part) bytes += bytesOf(command);
-      if (bytes <= STREAMED_BYTES_MAX) continue;
-      const detail = `The changes after ${timeText(checkpoint.position.timeMs)} exceed the ${STREAMED_BYTES_MAX / MIB} MiB of one transaction at ${store.name}.`;
-      throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, { advice: `The target keeps its data. ${START_OVER}` });
+    }
+    if (bytes > (await queuedBytesMaxOf(store))) {
+      const detail = `The changes after ${timeText(checkpoint.position.timeMs)} need a transaction of ${Math.ceil(bytes / MIB)} MiB, which exceeds ${QUEUE_LIMIT} of ${store.name}.`;
+      throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, {
+        advice: `Raise that setting, and run the command again. Otherwise ${START_OVER}`,
+      });
     }
     await this.#target.updateStreaming({ position: round.position, pending: true }, this.#partsOf(round));
     await this.#confirm();

@@ -7,7 +7,14 @@ import { describeBytes, sentence } from "../../remote/types.ts";
 import { firstError, outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
 import { type Committed, type FencedKey, type TargetCommand, TtlHolder } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
-import { type Counters, checkpointKeyOf, completeToMs, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import {
+  type Counters,
+  checkpointKeyOf,
+  completeToMs,
+  doubtOf,
+  type StandbyCheckpoint,
+  whyIncomplete,
+} from "./checkpoint.ts";
 import {
   askTarget,
   countersOf,
@@ -171,16 +178,16 @@ export class StandbyTarget {
   }
 
   /** Makes a sherd cluster answer reads with LOADING until the next `report`. A Redis has no such means. */
-  async refuseReads(): Promise<void> {
-    if (this.store.topology.kind === "sherd") await askTarget(this.store, "SHERD.STANDBY", "REPORT", "0");
+  refuseReads(): Promise<void> {
+    return this.#report("0");
   }
 
   /** Tells a sherd cluster how old its data is, and lets it serve reads if that is complete. */
-  async report(): Promise<void> {
+  report(): Promise<void> {
+    if (whyIncomplete(this.checkpoint) !== undefined) return this.refuseReads();
     const { position } = this.checkpoint;
-    if (this.store.topology.kind !== "sherd" || whyIncomplete(this.checkpoint) !== undefined) return this.refuseReads();
-    const doubt = position.doubt === undefined ? [] : ["DOUBTFUL"];
-    await askTarget(this.store, "SHERD.STANDBY", "REPORT", String(Math.floor(completeToMs(position))), ...doubt);
+    const doubt = doubtOf(position) === undefined ? [] : ["DOUBTFUL"];
+    return this.#report(String(Math.floor(completeToMs(position))), ...doubt);
   }
 
   /** Deletes the checkpoint. */
@@ -207,6 +214,19 @@ export class StandbyTarget {
       }
       this.#knownDatabases.add(database);
     }
+  }
+
+  /** A process that was replaced must not end its successor's load, even by a retry. */
+  async #report(...words: readonly string[]): Promise<void> {
+    const { name, topology } = this.store;
+    if (topology.kind !== "sherd") return;
+    const outcome = await this.#key.callIfUnchanged(["SHERD.STANDBY", "REPORT", ...words]);
+    if (outcome === "changed") throw new StaleCheckpoint(`The checkpoint at ${name} has changed.`);
+    if (outcome instanceof RespError)
+      throw new SherdError(
+        "SHERD_OPERATION_FAILED",
+        `${name} refused SHERD.STANDBY REPORT: ${sentence(outcome.message)}`,
+      );
   }
 
   #repliesOf(replies: Committed | "changed", hasCommands: boolean): readonly RespValue[] {
