@@ -27,4 +27,4 @@ export const NO_EXTRAS: Extras = { scripts: [], functions: [], users: [] };
 export const describeSuspension = (databases: readonly number[]): string =>
   databases.length === 0
     ? ""
-    : `warning: expiry is suspended in ${describeDatabases(databaseSetOf(databases))}, so the keys are those of an unfinished migration\n`;
+    : `warning: expiry is suspended in ${describeDatabases(databaseSetOf(databases))}, so the keys are those of a standby or an unfinished migration\n`;

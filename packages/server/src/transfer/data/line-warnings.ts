@@ -18,8 +18,8 @@ const EARLY_FIELD =
   '"fieldsExpireAtMs" has a time before September 2001, so that field has expired. ' +
   "Each must be a Unix time in milliseconds, or 0 for a field without a TTL.";
 const SUSPENDED_EXPIRY =
-  "the export was taken during a migration, while expiry was suspended. It may lack some of the source's keys, and " +
-  "the migration cannot continue from it, so its checkpoints are skipped. The imported keys expire at their real times.";
+  "the export was taken during a migration or from a standby, while expiry was suspended. It may lack some of the source's keys, and " +
+  "no follower can continue from it, so its checkpoints are skipped. The imported keys expire at their real times.";
 const otherDatabase = (database: number): string =>
   `"database" is ignored on the line of a key, so the key goes to database ${database}. ` +
   "Put the keys of each database into a section whose first line names it.";

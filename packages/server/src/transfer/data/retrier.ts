@@ -37,6 +37,15 @@ export function outageOf(outcome: unknown): string | undefined {
   return outcome.message.replace(clientErrorCatalogue[outcome.code], "").trim();
 }
 
+function adviceOn(cause: string): string {
+  if (cause.includes("SHERD_APPLY_FAILED")) return "Bring the stopped shard back.";
+  if (/\bLOADING\b/.test(cause)) return "Wait until it has loaded its data.";
+  return (
+    "Check that its servers are running. In sherd, each shard needs a quorum of its replicas, and `sherd status` shows which nodes are down. " +
+    "If they are lost for good, see `sherd cluster recover`."
+  );
+}
+
 /** A store was unavailable for the whole timeout. */
 export class OutageTimeout extends SherdError {}
 
@@ -132,12 +141,8 @@ export class Retrier {
   #unavailable(cause: string, elapsedMs: number): void {
     const { timeoutMs, notify } = this.#options;
     if (elapsedMs >= timeoutMs) {
-      const advice = cause.includes("SHERD_APPLY_FAILED")
-        ? "Bring the stopped shard back."
-        : "Check that its servers are running. In sherd, each shard needs a quorum of its replicas, and `sherd status` shows which nodes are down. " +
-          "If they are lost for good, see `sherd cluster recover`.";
       const detail =
-        `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ${advice} ` +
+        `${this.#name} was unavailable for ${timeoutMs / 1000} s: ${cause} ${adviceOn(cause)} ` +
         "Then run the command again, or wait longer with --timeout.";
       this.#failure = new OutageTimeout("SHERD_OPERATION_FAILED", detail);
       for (const { reject } of this.#pending) reject(this.#failure);

@@ -117,7 +117,8 @@ class Follower {
       if (found.diverged !== undefined) throw divergedError(store, found.diverged);
       const end = this.#endAt(found);
       if (end !== undefined) return end;
-      if (found.phase === "following") this.#progress.onPosition(found.position);
+      if (found.inParts === true) this.#progress.onLoad(0);
+      else if (found.phase === "following") this.#progress.onPosition(found.position);
       this.#hasSeenCheckpoint = true;
       // A follower with the wrong archive fails here, before it has fenced the right one.
       await this.#mirrorAt(found.position);
@@ -136,7 +137,7 @@ class Follower {
     });
     this.#epoch = target.checkpoint.epoch;
     await target.mustBeIntact();
-    const writer = new TargetWriter(target, await Source.open(store), notify);
+    const writer = new TargetWriter(target, await Source.open(store), notify, (keys) => this.#progress.onLoad(keys));
     const mirror = await this.#mirrorAt(target.checkpoint.position);
     const missed = stateOf(mirror.position) === stateOf(target.checkpoint.position) ? undefined : this.#last?.round;
     await writer.repair(missed?.before ?? mirror.state);
@@ -163,11 +164,7 @@ class Follower {
   async #load(mirror: ArchiveMirror, target: StandbyTarget, writer: TargetWriter): Promise<void> {
     this.#options.notify(`loading ${target.store.name}`);
     this.#loadedFrom = mirror;
-    let loaded = 0;
-    await writer.load(mirror.keys(), mirror.state, target.checkpoint.loadedKeys ?? 0, (keys) => {
-      loaded = keys;
-      this.#progress.onLoad(keys);
-    });
+    const loaded = await writer.load(mirror.keys(), mirror.state, target.checkpoint.loadedKeys ?? 0);
     this.#options.notify(`loaded ${countOfKeys(loaded)}`);
   }
 

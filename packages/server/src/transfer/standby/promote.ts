@@ -210,6 +210,7 @@ class Promotion {
     const { position, held } = target.checkpoint;
     const [timeMs, doubt] = [completeToMs(position), doubtOf(position)];
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
+    if (held !== "suspended") monitor.notify(`correcting the TTLs of ${store.name}\n`);
     await resumeExpiry(store, { only: undefined }, [held]);
     if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());
     for (const [name, value] of settings) monitor.notify(`set ${name} ${value || '""'}\n`);

@@ -63,37 +63,37 @@ export class TargetWriter {
   readonly #target: StandbyTarget;
   readonly #server: Source;
   readonly #notify: (line: string) => void;
+  /** Receives the number of stored keys during a load, or a round in parts. */
+  readonly #onLoad: (keys: number) => void;
   #scripts: ReadonlySet<string> = new Set();
   /** The unsent commands on staging keys, and the keys that they begin. */
   #staged: { names: MirrorKey[]; batch: CommandList } = { names: [], batch: new CommandList() };
 
-  constructor(target: StandbyTarget, server: Source, notify: (line: string) => void) {
+  constructor(target: StandbyTarget, server: Source, notify: (line: string) => void, onLoad: (keys: number) => void) {
     this.#target = target;
     this.#server = server;
     this.#notify = notify;
+    this.#onLoad = onLoad;
   }
 
-  /** Stores all keys but the first `skipped`. */
-  async load(
-    parts: AsyncIterable<readonly ChangedKey[]>,
-    state: MirrorState,
-    skipped: number,
-    onProgress: (keys: number) => void,
-  ): Promise<void> {
+  /** Stores all keys but the first `skipped`, and returns the number of all keys. */
+  async load(parts: AsyncIterable<readonly ChangedKey[]>, state: MirrorState, skipped: number): Promise<number> {
     let loadedKeys = 0;
     for await (const part of parts) {
       if (loadedKeys + part.length > skipped) await this.#replace(withoutOwnKeys(part), state, { loadedKeys });
       loadedKeys += part.length;
-      onProgress(loadedKeys);
+      this.#onLoad(loadedKeys);
     }
     await this.#confirm();
     await this.#target.update({ phase: "following", loadedKeys: undefined });
+    return loadedKeys;
   }
 
   /** Stores the pending keys, the scripts and the functions. `state` must be at the checkpoint's position. */
   async repair(state: MirrorState): Promise<void> {
     const { store, checkpoint } = this.#target;
     const length = Number(await askTarget(store, "LLEN", PENDING_KEY));
+    let stored = 0;
     for (let at = 0; at < length; at += 1) {
       const element = await askTarget(store, "LINDEX", PENDING_KEY, String(at));
       // If another process has deleted the list, the next transaction fails.
@@ -105,6 +105,8 @@ export class TargetWriter {
         bytes += row?.payload.length ?? 0;
         if (bytes < BATCH_BYTES && name !== names.at(-1)) continue;
         await this.#replace(keys, state);
+        stored += keys.length;
+        if (checkpoint.inParts === true) this.#onLoad(stored);
         [keys, bytes] = [[], 0];
       }
     }

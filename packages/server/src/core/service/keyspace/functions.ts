@@ -22,7 +22,7 @@ import { ALL_SHARDS, NOT_BUSY } from "./scripts.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 const NEEDS_UPGRADE = err(
-  "functions cannot be loaded while the cluster works with the formats of an older version. Upgrade all nodes and finish the upgrade, or use EVAL.",
+  "functions cannot be loaded while a new cluster is starting, or while the cluster works with the formats of an older version. Wait until it is ready, or upgrade all nodes and finish the upgrade.",
 );
 
 /** Until the cluster has a coordinator, it has no libraries either. */
