@@ -1,4 +1,6 @@
+import { TICK_MS } from "../../base/index.ts";
 import type { LinkReport } from "../../replication/messages/index.ts";
+import { QUIESCENT_TICK_INTERVAL } from "../tick-schedule.ts";
 import type { ProcessStalls } from "./process-stalls.ts";
 
 /** The receiver relies on this interval, so it is part of the protocol. */
@@ -9,8 +11,12 @@ const DELAYS = { lateMs: 180, count: 5, windowMs: 30_000 } as const;
 const OUTAGES = { lateMs: 1_000, count: 2, windowMs: 120_000 } as const;
 /** A link is faulty for this long after the delay that has reached one of those counts. */
 const FAULTY_MS = 20_000;
-/** A reconnection may follow a stall, so a stall excuses a delay of this many times its length. */
+/** Stalls excuse a delay of up to this many times their measured length. */
 const STALL_FACTOR = 3;
+/** The measurement misses at most this much: in each of the two processes, the time until its next tick. */
+const UNMEASURED_STALL_MS_MAX = 2 * QUIESCENT_TICK_INTERVAL * TICK_MS;
+/** A stall of this length can close the connection, and reconnecting takes longer than that. */
+const CLOSING_STALL_MS = 3_000;
 /** A stall shows only as far as it overlaps a tick, so even this little may explain a short delay. */
 const DOUBTFUL_STALL_MS = 25;
 /** A link that carries this much, which is 1 Mbit/s, may be full. */
@@ -23,6 +29,11 @@ interface Delay {
   /** The total of both processes' stalls before the delay. */
   readonly stalledMs: number;
 }
+
+const excusedMsOf = (stalledMs: number): number =>
+  stalledMs >= CLOSING_STALL_MS
+    ? STALL_FACTOR * stalledMs
+    : Math.min(STALL_FACTOR * stalledMs, stalledMs + UNMEASURED_STALL_MS_MAX);
 
 const countOf = (delays: readonly Delay[], kind: typeof DELAYS | typeof OUTAGES, nowMs: number): number =>
   delays.filter(({ atMs, lateMs }) => lateMs >= kind.lateMs && nowMs - atMs < kind.windowMs).length;
@@ -82,7 +93,7 @@ export class LinkRecord {
     while ((this.#suspected[0]?.atMs ?? this.heardMs) < this.heardMs) {
       const delay = this.#suspected.shift() as Delay;
       const stalledMs = this.#stalledMs - delay.stalledMs;
-      const unexplainedMs = delay.lateMs - STALL_FACTOR * stalledMs;
+      const unexplainedMs = delay.lateMs - excusedMsOf(stalledMs);
       if (unexplainedMs <= 0) continue;
       const isShort = delay.lateMs < OUTAGES.lateMs && unexplainedMs < DELAYS.lateMs;
       const isDoubtful = isShort && stalledMs >= DOUBTFUL_STALL_MS;
