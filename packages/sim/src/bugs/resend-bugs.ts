@@ -25,4 +25,10 @@ export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
     make: () => patched(FullLinks, () => ({ timeoutExtensionMs: () => 0 })),
     breaks: NO_ERROR,
   },
+  {
+    name: "late-heartbeat-starts-election",
+    what: "a follower's election timer runs while the heartbeats are behind the data in flight",
+    make: () => patched(FullLinks, () => ({ affectsLeaderOf: () => false })),
+    breaks: "a full link causes no election",
+  },
 ]);

@@ -1,4 +1,5 @@
 import { assert, groupId, REQUEST_MS_MAX } from "sherd/core/base";
+import { Role } from "sherd/core/raft";
 import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import type { Argv } from "../checkers/model/index.ts";
 import { Cluster } from "../cluster.ts";
@@ -18,6 +19,7 @@ const KIB = 1024;
 const CLIENTS = 6;
 const VALUE_BYTES = 900 * KIB;
 const NO_RESEND = "nothing is resent over a connection that still has it";
+const KEEPS_LEADERS = "a full link causes no election";
 const NO_ERROR = "a full link only slows its clients down";
 
 const valueFor = (key: string): string => key.padEnd(VALUE_BYTES);
@@ -46,7 +48,7 @@ function startCluster(world: World, sabotage: Sabotage): Cluster {
 }
 
 /** Sends each command on a connection of its own, all at once, and checks the replies. */
-function runAll(world: World, host: SimHost, commands: readonly Argv[]): void {
+function runAll(world: World, host: SimHost, commands: readonly Argv[], afterEvent?: () => void): void {
   const setup = [["sherd.option", "atomic-multi-key-commands", "yes"]];
   let left = commands.length;
   for (const command of commands) {
@@ -59,7 +61,10 @@ function runAll(world: World, host: SimHost, commands: readonly Argv[]): void {
     }
     new ProgramRunner(world, { name, setup, next }, () => [host]).run(() => {});
   }
-  world.run(world.nowMs + 6 * REQUEST_MS_MAX, () => left === 0);
+  world.run(world.nowMs + 6 * REQUEST_MS_MAX, () => {
+    afterEvent?.();
+    return left === 0;
+  });
   if (left > 0) throw new Violation(NO_ERROR, `${left} requests have no reply`);
 }
 
@@ -88,10 +93,16 @@ export function playResends(world: World, { seed, sabotage }: { seed: bigint; sa
     for (const to of hosts) if (to !== from) network.slow(from.info.id, to.info.id, 0, bytesPerMs);
   world.trace.event(`fault: ${situation} (${entry.name})`);
   world.coverage.count(`fault: ${situation}`);
+  let campaigner: SimHost | undefined;
   const startMs = world.nowMs;
-  runAll(world, entry, commands);
+  runAll(world, entry, commands, () => {
+    campaigner ??= hosts.find(({ node }) =>
+      [...(node?.replicas() ?? [])].some(({ role }) => role === Role.preCandidate),
+    );
+  });
   if (Object.values(counter.resent).some((count) => count > 0))
     throw new Violation(NO_RESEND, JSON.stringify(counter.resent));
+  if (campaigner !== undefined) throw new Violation(KEEPS_LEADERS, `${campaigner.name} has begun to campaign`);
   assert(world.nowMs - startMs > REQUEST_MS_MAX && counter.compared > 0, "the values have waited for a link");
   return commands.length;
 }

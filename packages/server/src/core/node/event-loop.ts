@@ -278,7 +278,9 @@ export class EventLoop {
       const isLeaderless = replica.leader === NO_REPLICA;
       if (isLeaderless) slowdown ??= this.#deps.diskMonitor.electionSlowdown;
       const skipsTick = isLeaderless && this.#ticks.processed % (slowdown ?? 1) !== 0;
-      const isActive = skipsTick || raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
+      const hasLateHeartbeats = fullLinks.affectsLeaderOf(replica.group);
+      const idleTicks = quiescence.quiesceAfterTicks(replica, nowMs, hasLateHeartbeats);
+      const isActive = skipsTick || raft.tick(replica.group, idleTicks) || hasLateHeartbeats;
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
       if (isActive || this.#ticks.isTurnOf(replica.group))

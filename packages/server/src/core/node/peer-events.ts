@@ -84,6 +84,7 @@ export class PeerEvents implements PeerLinksHandler {
   /** A link is loaded long before a large message is complete. */
   onFragment(from: NodeId, bytes: number): void {
     this.#deps.networkMonitor.countBytes(from, bytes);
+    this.#deps.fullLinks.onFragment(from);
   }
 
   #receive(from: NodeId, bytes: Uint8Array): void {

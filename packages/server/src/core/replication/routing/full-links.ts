@@ -33,6 +33,8 @@ export class FullLinks {
   readonly #fullMs: Map<NodeId, number> = new Map();
   /** For each link with queued messages, a position in its queue whose wait is being measured. */
   readonly #samples: Map<NodeId, { readonly mark: number; readonly takenMs: number }> = new Map();
+  /** The time of each peer's last report or fragment, for REPORT_VALID_MS. */
+  readonly #heardMs: Map<NodeId, number> = new Map();
   readonly #leaderlessSinceMs: Map<GroupId, number> = new Map();
   #anyFullMs = NEVER;
   #reportedMs = NEVER;
@@ -70,12 +72,26 @@ export class FullLinks {
     return this.#tickMs - sinceMs < LEADER_WAIT_MS ? ms : 0;
   }
 
+  /** Whether the group's leader is on another node, which has just had a full link. */
+  affectsLeaderOf(group: GroupId): boolean {
+    const leader = this.#heardMs.size === 0 ? undefined : this.#deps.hints.reachableLeader(group);
+    return leader !== undefined && this.#heardMs.has(leader);
+  }
+
   onReport(from: NodeId): void {
-    this.#noteFull(from, this.#deps.env.monotonicMs());
+    const nowMs = this.#deps.env.monotonicMs();
+    this.#heardMs.set(from, nowMs);
+    this.#noteFull(from, nowMs);
+  }
+
+  /** A fragment shows that its sender's window is full, before a report can get through that window. */
+  onFragment(from: NodeId): void {
+    this.#heardMs.set(from, this.#tickMs);
   }
 
   onLinkDown(node: NodeId): void {
     this.#fullMs.delete(node);
+    this.#heardMs.delete(node);
     this.#samples.delete(node);
   }
 
@@ -89,6 +105,7 @@ export class FullLinks {
     }
     this.#extension.advance(nowMs - this.#tickMs, nowMs - this.#anyFullMs < REPORT_VALID_MS);
     this.#tickMs = nowMs;
+    for (const [node, heardMs] of this.#heardMs) if (nowMs - heardMs >= REPORT_VALID_MS) this.#heardMs.delete(node);
     for (const group of this.#leaderlessSinceMs.keys())
       if (this.#extension.ms === 0 || hints.reachableLeader(group) !== undefined) this.#leaderlessSinceMs.delete(group);
   }
