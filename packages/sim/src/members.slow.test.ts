@@ -69,6 +69,19 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
   );
 });
 
+test("an idle shard keeps its quorum if the power fails just after a replica has moved", () => {
+  const scenario = new Scenario(33n, undefined, {}, 1);
+  const [[spare], leader] = [scenario.cluster.spares as [SimHost], scenario.leader()];
+  const [leaving, lost] = scenario.others(leader) as [SimHost, SimHost];
+  join(scenario, spare);
+  scenario.changeMembers(leader, (draft) => drainNode(draft, leaving.name, "removed"));
+  scenario.waitUntil("the move", () => leaving.node?.replicaOf(scenario.group) === undefined, 60_000);
+  for (const host of [leader, leaving, lost, spare]) host.process?.crash("power");
+  for (const host of [leader, spare]) host.start();
+  scenario.waitUntil("a leader", () => [leader, spare].some(({ node }) => node?.replicaOf(scenario.group)?.leads));
+  expect(leader.node?.replicaOf(scenario.group)?.stateMachine.applied.confState.votersOutgoing).toEqual([]);
+});
+
 test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {
   const scenario = new Scenario(32n, undefined, {}, 2);
   const [first, second, third] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];

@@ -112,6 +112,7 @@ class World {
       id: replicaId(1),
       leads: true,
       term: term(5),
+      removals: { isPending: false },
       configurations: 0,
       stateMachine,
       reconfigure,

@@ -212,7 +212,7 @@ export class MembershipController {
           previousLast !== undefined && matched >= previousLast && active.includes(peer) && isUp(peer),
       )
       .map(({ peer }) => peer);
-    const joint = votersOutgoing.length > 0;
+    const joint = votersOutgoing.length > 0 || replica.removals.isPending;
     return { group, leader: id, term, changes: configurations, voters, learners, joint, active, caughtUp };
   }
 

@@ -28,7 +28,7 @@ export interface GroupReport extends ConfigurationVersion {
   readonly leader: ReplicaId;
   readonly voters: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /** True during joint consensus, while two configurations are in effect. */
+  /** True during joint consensus, and while a restart could bring back a configuration with a removed voter. */
   readonly joint: boolean;
   /** Members that replied recently, including the leader. */
   readonly active: readonly ReplicaId[];

@@ -18,6 +18,7 @@ import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import { LogHistory } from "./log-history.ts";
 import { ReadLease } from "./read-lease.ts";
+import { RemovalBarrier } from "./removal-barrier.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
@@ -71,6 +72,7 @@ export class Replica implements ReplicaView, StateEvents {
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
   /** When this replica last lost its leadership. */
   steppedDownMs: number = Number.NEGATIVE_INFINITY;
+  readonly removals: RemovalBarrier;
   readonly #node: HostingNode;
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
@@ -85,6 +87,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.history = new LogHistory(node.env);
     this.lease = new ReadLease(node, this);
     this.requests = new ReplicaRequests(node, this, this.lease);
+    this.removals = new RemovalBarrier(this.requests);
     this.transfers = new SnapshotTransfers(node, this);
     this.#state = new ReplicaState(node, this, this.requests, keyspace);
     this.#state.attach();
@@ -224,6 +227,7 @@ export class Replica implements ReplicaView, StateEvents {
     if (this.corruption !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
+    if (this.leads) this.removals.tick();
     this.lease.tick(this.requests);
     this.requests.tick(nowMs, timeoutExtensionMs);
     // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
@@ -305,9 +309,11 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onConfState(confState: ConfState): void {
+    const before = this.stateMachine.applied.confState;
     const at = this.#state.applier.onConfChangeApplied(confState);
     if (at === undefined) return;
     this.configurations += 1;
+    if (this.role === Role.leader) this.removals.onConfChange(before, confState);
     this.#node.raft.applied(this.group, at);
     // The Raft core leaves a joint configuration when it gets this report, which does not ask for a call by itself.
     this.#node.env.requestIteration();
