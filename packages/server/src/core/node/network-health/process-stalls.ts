@@ -3,14 +3,15 @@ import { QUIESCENT_TICK_INTERVAL } from "../tick-schedule.ts";
 
 /** Timers are this late even on a host with idle cores. */
 const JITTER_MS = 10;
-const OVERLAPPING_SECONDS = 10;
+const INTERVALS = 10;
+/** A short stall shows only if it overlaps a tick, so a busy process can seem calm in this many of the intervals. */
+const CALM_INTERVALS_MAX = 2;
 
 /** Measures by the lateness of its ticks for how long this process was busy or did not run. */
 export class ProcessStalls {
   totalMs = 0;
   #longestMs = 0;
-  #previousLongestMs = 0;
-  readonly #longestOfSecondsMs: number[] = [];
+  readonly #longestOfIntervalsMs: number[] = [];
   #tickedMs: number | undefined;
   #count = 0;
 
@@ -25,14 +26,12 @@ export class ProcessStalls {
   }
 
   /**
-   * Call this twice a second. It returns the longest stall in the calmest of the last five seconds. A link's round trip
-   * is the shortest of five pings, one in each second, so occasional stalls do not lengthen it.
+   * Call this twice a second. It returns a length that stalls have reached in nearly every interval of the last five
+   * seconds. A link's round trip is the shortest of five pings, and rarer stalls are unlikely to delay all of them.
    */
   takeRecurringMs(): number {
-    this.#longestOfSecondsMs.push(Math.max(this.#previousLongestMs, this.#longestMs));
-    if (this.#longestOfSecondsMs.length > OVERLAPPING_SECONDS) this.#longestOfSecondsMs.shift();
-    this.#previousLongestMs = this.#longestMs;
+    if (this.#longestOfIntervalsMs.push(this.#longestMs) > INTERVALS) this.#longestOfIntervalsMs.shift();
     this.#longestMs = 0;
-    return Math.min(...this.#longestOfSecondsMs);
+    return this.#longestOfIntervalsMs.toSorted((one, other) => one - other)[CALM_INTERVALS_MAX] ?? 0;
   }
 }
