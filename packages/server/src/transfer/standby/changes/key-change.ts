@@ -1,4 +1,4 @@
-import { bytesEqual, type Slot } from "../../../core/base/index.ts";
+import { bytesEqual, SherdError, type Slot } from "../../../core/base/index.ts";
 import { valueTypeOfKind } from "../../../core/execution/commands/index.ts";
 import type { ValueType } from "../../../core/rdb/index.ts";
 import { idOf, unsharedIdOf } from "../../../core/storage/btree/index.ts";
@@ -36,7 +36,7 @@ const largeValues = new WeightedSemaphore(IN_FLIGHT_BYTES_MAX);
 const expiryOf = ({ expiresAtMs }: KeyVersion): number => (expiresAtMs === NEVER_MS ? 0 : expiresAtMs);
 
 const refusal = (key: Uint8Array, reason: string): LastingFailure =>
-  new LastingFailure("SHERD_OPERATION_FAILED", `The key ${describeBytes(key)} cannot be copied: ${reason}.`, {
+  new LastingFailure("SHERD_OPERATION_FAILED", `Cannot copy the key ${describeBytes(key)}: ${reason}.`, {
     advice:
       "Upgrade the target or load its module, and run the command again. Or delete the key at the source, and pass --start-over.",
   });
@@ -61,7 +61,11 @@ export async function* commandsOfChange(change: KeyChange, target: ChangeTarget)
       yield* replace(key, value, target);
     }
   } catch (error) {
-    throw error instanceof UnreadableKey ? refusal(key, error.message) : error;
+    if (!(error instanceof UnreadableKey)) throw error;
+    throw new SherdError("SHERD_OPERATION_FAILED", `Cannot read the key ${describeBytes(key)}: ${error.message}.`, {
+      advice:
+        "Run the command again, which rebuilds the mirror. If that fails too, check the archive with `sherd backup --verify`.",
+    });
   }
   // An unchanged TTL is sent too, because a collection loses it if it is empty between two commands.
   if (expiry !== undefined) yield ["pexpireat", key, expiry];
