@@ -5,7 +5,7 @@ import { ask } from "./contents.ts";
 
 /**
  * Starts one cluster for all tests of a file, and resets its keys, scripts and users before each test. Call it outside
- * of any test. A test that injects a fault, changes a setting or locks the default user out needs its own cluster.
+ * of any test. A test that injects a fault, changes a setting or restricts the default user needs its own cluster.
  */
 export function clusterForFile(options: TestClusterOptions = {}): () => TestCluster {
   let cluster: TestCluster;
