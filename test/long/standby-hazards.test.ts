@@ -89,6 +89,20 @@ test("a command that fails in EXEC is repaired, also if its reply is lost, and a
   await source.reaches(port);
 });
 
+test("a standby refuses reads from a failed command until the repair", async () => {
+  const [source, cluster] = [await followedCluster(2, LONG_LIST), await TestCluster.start({ nodes: 1, shards: 2 })];
+  const [target, port] = [await dial(cluster, "node-1"), cluster.firstNode.respPort];
+  const proxy = await proxyTo(port);
+  const follower = source.follow(proxy.port);
+  await source.reaches(port);
+  proxy.fault = { text: "rpush", replacement: "pfadd" };
+  await source.run("MULTI", "RPUSH list failed", "SET length 3001", "EXEC");
+  await expectEnd(follower, 2, 'RPUSH "list" failed');
+  await expect(ask(target, "GET length")).rejects.toThrow("LOADING");
+  source.follow(port);
+  await expect.poll(() => ask(target, "LLEN list"), PATIENT).toBe(3_001);
+});
+
 test("a killed load resumes, a second follower fences the first, and a target that lost writes catches up", async () => {
   const source = await followedCluster(2, LONG_LIST, "MSET a 1 b 2");
   const { port, connection } = await startRedis("valkey-server", ["--enable-debug-command", "yes"]);

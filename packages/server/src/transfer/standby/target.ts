@@ -152,7 +152,7 @@ export class StandbyTarget {
     const replies = this.#repliesOf(result, sent.length > 0);
     if (isWatched) await this.#compareCounters(replies);
     else this.#counters = undefined;
-    this.#mustHaveSucceeded(sent, replies);
+    await this.#mustHaveSucceeded(sent, replies);
   }
 
   /**
@@ -259,9 +259,11 @@ export class StandbyTarget {
     throw divergedError(this.store, diverged);
   }
 
-  #mustHaveSucceeded(commands: readonly TargetCommand[], replies: readonly RespValue[]): void {
+  async #mustHaveSucceeded(commands: readonly TargetCommand[], replies: readonly RespValue[]): Promise<void> {
     const at = replies.findIndex((reply) => reply instanceof RespError);
     if (at < 0) return;
+    // The other commands have run, so readers would see a part of a transaction until the repair.
+    if (this.checkpoint.pending === true) await this.refuseReads();
     const { database, command } = commands[at] as TargetCommand;
     const key = command.find((word) => typeof word !== "string");
     const what = textOf(command[0]).toUpperCase() + (key === undefined ? "" : ` ${describeBytes(key)}`);
