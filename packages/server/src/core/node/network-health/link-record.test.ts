@@ -35,6 +35,7 @@ test("a fault lasts while its delays go on beside short stalls", () => {
 
 test("the stalls of a busy host do not hide outages, unless they can close the connection", () => {
   expect(isFaultyAfter([2_600, 950])).toBe(true);
+  expect(isFaultyAfter([9_000, 3_300])).toBe(true);
   expect(isFaultyAfter([2_600, 2_200])).toBe(false);
   expect(isFaultyAfter([8_000, 5_000])).toBe(false);
 });

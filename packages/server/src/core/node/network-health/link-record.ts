@@ -15,8 +15,10 @@ const FAULTY_MS = 20_000;
 const STALL_FACTOR = 3;
 /** The measurement misses at most this much: in each of the two processes, the time until its next tick. */
 const UNMEASURED_STALL_MS_MAX = 2 * QUIESCENT_TICK_INTERVAL * TICK_MS;
-/** A stall of this length can close the connection, and reconnecting takes longer than that. */
+/** A stall of this length can close the connection. */
 const CLOSING_STALL_MS = 3_000;
+/** The backoff, the dial and the handshake that follow take at most this long on a working link. */
+const RECONNECT_MS_MAX = 4_000;
 /** A stall shows only as far as it overlaps a tick, so even this little may explain a short delay. */
 const DOUBTFUL_STALL_MS = 25;
 /** A link that carries this much, which is 1 Mbit/s, may be full. */
@@ -32,7 +34,7 @@ interface Delay {
 
 const excusedMsOf = (stalledMs: number): number =>
   stalledMs >= CLOSING_STALL_MS
-    ? STALL_FACTOR * stalledMs
+    ? stalledMs + RECONNECT_MS_MAX
     : Math.min(STALL_FACTOR * stalledMs, stalledMs + UNMEASURED_STALL_MS_MAX);
 
 const countOf = (delays: readonly Delay[], kind: typeof DELAYS | typeof OUTAGES, nowMs: number): number =>
