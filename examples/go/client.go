@@ -16,7 +16,7 @@ import (
 	pb "sherd/examples/sherdpb"
 )
 
-// Calls are balanced round-robin. The library retries reads on UNAVAILABLE; Session retries writes.
+// Calls are balanced round-robin. The library retries Get on UNAVAILABLE, and the other calls use Retry.
 const serviceConfig = `{
 	"loadBalancingConfig": [{"round_robin": {}}],
 	"methodConfig": [{
@@ -66,12 +66,16 @@ type Session struct {
 const (
 	// The maximum span of sequence numbers in use.
 	window = 1024
-	// The delay before a write is retried.
+	// The delay before a retry.
 	pause = 100 * time.Millisecond
 )
 
 func OpenSession(ctx context.Context, store pb.StoreClient) (*Session, error) {
-	reply, err := store.OpenSession(ctx, &pb.OpenSessionRequest{})
+	var reply *pb.OpenSessionReply
+	err := Retry(ctx, func() (err error) {
+		reply, err = store.OpenSession(ctx, &pb.OpenSessionRequest{})
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +88,13 @@ func OpenSession(ctx context.Context, store pb.StoreClient) (*Session, error) {
 func (s *Session) Once(ctx context.Context, write func(*pb.Once) error) error {
 	once := s.begin()
 	defer s.end(once.Number)
+	return Retry(ctx, func() error { return write(once) })
+}
+
+// Retry repeats an idempotent call until its outcome is known or ctx is done.
+func Retry(ctx context.Context, call func() error) error {
 	for {
-		err := write(once)
+		err := call()
 		switch status.Code(err) {
 		case codes.Unavailable, codes.Unknown, codes.DeadlineExceeded:
 			select {

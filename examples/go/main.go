@@ -65,10 +65,11 @@ func tour(ctx context.Context, addresses []string) error {
 	if err := count(ctx, store, session); err != nil {
 		return err
 	}
-	if err := list(ctx, store, []byte("go:")); err != nil {
+	// A stream ends with its node, so a retry starts it again, and may print a key twice.
+	if err := Retry(ctx, func() error { return list(ctx, store, []byte("go:")) }); err != nil {
 		return err
 	}
-	return leaders(ctx, pb.NewClusterClient(connection))
+	return Retry(ctx, func() error { return leaders(ctx, pb.NewClusterClient(connection)) })
 }
 
 func increment(ctx context.Context, store pb.StoreClient, key []byte, once *pb.Once) error {

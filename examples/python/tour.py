@@ -16,7 +16,7 @@ from grpc_status import rpc_status
 import sherd_pb2 as sherd
 from sherd_pb2_grpc import ClusterStub, StoreStub
 
-# Calls are balanced round-robin. The library retries reads on UNAVAILABLE; Session retries writes.
+# Calls are balanced round-robin. The library retries Get on UNAVAILABLE, and the other calls use `retry`.
 SERVICE_CONFIG = {
     "loadBalancingConfig": [{"round_robin": {}}],
     "methodConfig": [
@@ -35,6 +35,7 @@ SERVICE_CONFIG = {
 # Statuses that leave the outcome of a write unknown.
 IN_DOUBT = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNKNOWN, grpc.StatusCode.DEADLINE_EXCEEDED}
 SECONDS = 60
+PAUSE = 0.1  # The delay before a retry, in seconds.
 INCREMENTS = 1000
 
 
@@ -58,36 +59,40 @@ def reason(error: grpc.RpcError) -> str:
     return info.reason
 
 
+def retry(call, argument, seconds: float = SECONDS):
+    """Repeats an idempotent call while its outcome is unknown, until `seconds` have passed."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            return call(argument, timeout=max(0.001, deadline - time.monotonic()))
+        except grpc.RpcError as error:
+            if error.code() not in IN_DOUBT or time.monotonic() + PAUSE > deadline:
+                raise
+        time.sleep(PAUSE)
+
+
 class Session:
     """Gives each write a sequence number, so that it takes effect once however often it is retried. Thread-safe."""
 
     WINDOW = 1024  # The maximum span of sequence numbers in use.
-    PAUSE = 0.1  # The delay before a write is retried, in seconds.
 
     def __init__(self, store: StoreStub):
         self._store = store
-        self._token = store.OpenSession(sherd.OpenSessionRequest(), timeout=SECONDS).session
+        self._token = retry(store.OpenSession, sherd.OpenSessionRequest()).session
         self._answered = threading.Condition()
         self._last = 0
         self._open: set[int] = set()
 
     def write(self, method, request, seconds: float = SECONDS):
         """Returns the reply. Retries on UNKNOWN, UNAVAILABLE and DEADLINE_EXCEEDED until `seconds` have passed."""
-        deadline = time.monotonic() + seconds
         request.once.CopyFrom(self._begin())
         try:
-            while True:
-                try:
-                    return method(request, timeout=max(0.001, deadline - time.monotonic()))
-                except grpc.RpcError as error:
-                    if error.code() not in IN_DOUBT or time.monotonic() + self.PAUSE > deadline:
-                        raise
-                time.sleep(self.PAUSE)
+            return retry(method, request, seconds)
         finally:
             self._end(request.once.number)
 
     def close(self) -> None:
-        self._store.CloseSession(sherd.CloseSessionRequest(session=self._token), timeout=SECONDS)
+        retry(self._store.CloseSession, sherd.CloseSessionRequest(session=self._token))
 
     def _begin(self) -> sherd.Once:
         with self._answered:
@@ -103,6 +108,25 @@ class Session:
 
     def _oldest(self) -> int:
         return min(self._open, default=self._last + 1)
+
+
+def read_values(store: StoreStub, timeout: float) -> dict[bytes, bytes]:
+    """Scans the keys with a prefix, and reads their values with one Batch call per page."""
+    values = {}
+    for page in store.Scan(sherd.ScanRequest(prefix=b"python:"), timeout=timeout):
+        gets = [sherd.Operation(get=sherd.GetRequest(key=key)) for key in page.keys]
+        reply = store.Batch(sherd.BatchRequest(operations=gets), timeout=timeout)
+        values.update(zip(page.keys, (result.get.value for result in reply.results)))
+    return values
+
+
+def read_map(cluster: ClusterStub, timeout: float):
+    """Returns the first map that Watch sends. Watch sends another map after each change."""
+    maps = cluster.Watch(sherd.WatchRequest(), timeout=timeout)
+    try:
+        return next(maps)
+    finally:
+        maps.cancel()
 
 
 def tour(channel: grpc.Channel) -> None:
@@ -124,18 +148,11 @@ def tour(channel: grpc.Channel) -> None:
     with ThreadPoolExecutor(10) as threads:
         list(threads.map(increment, [b"python:count"] * INCREMENTS))
 
-    # Scan the keys with a prefix, and read their values with one Batch call per page.
-    for page in store.Scan(sherd.ScanRequest(prefix=b"python:")):
-        gets = [sherd.Operation(get=sherd.GetRequest(key=key)) for key in page.keys]
-        reply = store.Batch(sherd.BatchRequest(operations=gets), timeout=SECONDS)
-        for key, result in zip(page.keys, reply.results):
-            print(key.decode(), "=", result.get.value.decode())
-
-    # Read only the first map that Watch sends. Watch sends another map after each change.
-    maps = ClusterStub(channel).Watch(sherd.WatchRequest())
-    for shard in next(maps).shards:
+    # A stream ends with its node, so a retry starts it again.
+    for key, value in retry(read_values, store).items():
+        print(key.decode(), "=", value.decode())
+    for shard in retry(read_map, ClusterStub(channel)).shards:
         print(f"shard {shard.id} is led by {shard.leader}")
-    maps.cancel()
     session.close()
 
 
