@@ -233,7 +233,7 @@ export const bugs: readonly Bug[] = [
     what: "the engine loses an older write batch while newer ones survive",
     make: () => olderBatchLost,
     profile: "crashes",
-    breaks: { assertion: "every referenced page exists" },
+    breaks: { error: "SHERD_STORE_DAMAGED" },
   },
   {
     name: "replies-overwritten",
