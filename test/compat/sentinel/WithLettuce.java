@@ -36,7 +36,7 @@ public class WithLettuce {
   static StatefulRedisConnection<String, String> connect(RedisURI uri, String readFrom) {
     var client = RedisClient.create();
     var socket = SocketOptions.builder()
-        .connectTimeout(Duration.ofSeconds(1))
+        .connectTimeout(Duration.ofMillis(500))
         .tcpUserTimeout(SocketOptions.TcpUserTimeoutOptions.builder().enable().tcpUserTimeout(Duration.ofSeconds(2)).build())
         .build();
     client.setOptions(ClientOptions.builder().socketOptions(socket).build());

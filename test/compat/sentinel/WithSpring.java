@@ -14,7 +14,7 @@ import org.springframework.data.redis.core.StringRedisTemplate;
 public class WithSpring {
   public static void main(String[] args) throws InterruptedException {
     var socket = SocketOptions.builder()
-        .connectTimeout(Duration.ofSeconds(1))
+        .connectTimeout(Duration.ofMillis(500))
         .tcpUserTimeout(SocketOptions.TcpUserTimeoutOptions.builder().enable().tcpUserTimeout(Duration.ofSeconds(2)).build())
         .build();
     var client = LettuceClientConfiguration.builder()
