@@ -16,7 +16,7 @@ import (
 	pb "sherd/examples/sherdpb"
 )
 
-// Calls are balanced round-robin. The library retries Get on UNAVAILABLE, and the other calls use Retry.
+// Calls are balanced round-robin. The library retries Get on UNAVAILABLE, and Retry repeats other calls.
 const serviceConfig = `{
 	"loadBalancingConfig": [{"round_robin": {}}],
 	"methodConfig": [{
@@ -91,7 +91,7 @@ func (s *Session) Once(ctx context.Context, write func(*pb.Once) error) error {
 	return Retry(ctx, func() error { return write(once) })
 }
 
-// Retry repeats an idempotent call until its outcome is known or ctx is done.
+// Retry repeats a call until its outcome is known or ctx is done. The call must be safe to repeat.
 func Retry(ctx context.Context, call func() error) error {
 	for {
 		err := call()

@@ -60,7 +60,7 @@ def reason(error: grpc.RpcError) -> str:
 
 
 def retry(call, argument, seconds: float = SECONDS):
-    """Repeats an idempotent call while its outcome is unknown, until `seconds` have passed."""
+    """Repeats a call while its outcome is unknown, until `seconds` have passed. The call must be safe to repeat."""
     deadline = time.monotonic() + seconds
     while True:
         try:

@@ -4,8 +4,8 @@ import { TestCluster, type TestClusterOptions } from "./cluster.ts";
 import { ask } from "./contents.ts";
 
 /**
- * Starts one cluster for all tests of a file, and resets its keys, scripts and users before each test. Call it outside
- * of any test. A test that injects a fault, changes a setting or restricts the default user needs its own cluster.
+ * Starts one cluster for all tests of a file, and resets its keys, scripts and users before each test. Call it at the top
+ * level. Tests that inject faults, change settings or restrict the default user must start a separate cluster.
  */
 export function clusterForFile(options: TestClusterOptions = {}): () => TestCluster {
   let cluster: TestCluster;
