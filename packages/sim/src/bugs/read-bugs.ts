@@ -1,5 +1,6 @@
+import { META_GROUP } from "sherd/core/base";
 import { Traffic } from "sherd/core/replication/leadership";
-import { ReadLease, ReplicaRequests } from "sherd/core/replication/replica";
+import { ReadLease, Replica, ReplicaRequests } from "sherd/core/replication/replica";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -20,6 +21,24 @@ const forwardedReadAtOnce: Sabotage = patched(ReplicaRequests, (original) => ({
     serve.call(this, request, args, arrivedMs);
   },
 }));
+
+const TICKS_PER_APPLY = 8;
+
+/** A shard's followers and new leaders apply entries only now and then, so a new leader lacks acknowledged writes. */
+function laggingSuccessors(): Sabotage {
+  const ticks = new WeakMap<Replica, number>();
+  return patched(Replica, (original) => ({
+    tick(...args) {
+      ticks.set(this, (ticks.get(this) ?? 0) + 1);
+      original.tick.apply(this, args);
+    },
+    applyAndServe() {
+      const isCurrentLeader = this.leads && this.stateMachine.applied.term === this.term;
+      const isDue = (ticks.get(this) ?? 0) % TICKS_PER_APPLY === 0;
+      return (this.group === META_GROUP || isCurrentLeader || isDue) && original.applyAndServe.call(this);
+    },
+  }));
+}
 
 /** Bugs in the reads that need no ReadIndex round, and in the placement of leaders near their clients. */
 export const readBugs: readonly Bug[] = [
@@ -43,6 +62,7 @@ export const readBugs: readonly Bug[] = [
     name: "forwarded-read-at-once",
     what: "a read that its sender confirms is served at once, before earlier reads and before committed entries are applied",
     make: () => forwardedReadAtOnce,
+    timing: laggingSuccessors,
     profile: "leases",
     startsNew: true,
     breaks: "linearizability",
