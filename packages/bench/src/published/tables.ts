@@ -206,7 +206,8 @@ function headlineTable(loads: readonly LoadResult[]): string {
   return shown.length === 0 ? "" : table(["", ...headsOf(systems)], rows);
 }
 
-function headlines(results: Results, parts: readonly Part[]): string {
+function headlines(results: Results): string {
+  const parts = [results["applications"], results["failover"]].filter((part) => part !== undefined);
   const distinct = (values: readonly unknown[]): string => [...new Set(values)].join(" and ");
   const applications = loadsIn(results, "applications");
   const failover = results["failover"]?.failovers?.[0];
@@ -232,6 +233,6 @@ export function blocksOf(results: Results, chartFile: string): Record<string, st
     curve: curveTable(results["curve"]?.curve),
     commands: commandsTable(results["commands"]?.commands ?? []),
     failover: failoverTable(results["failover"]?.failovers ?? []),
-    headlines: headlines(results, Object.values(results)),
+    headlines: headlines(results),
   };
 }
