@@ -13,6 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	pb "sherd/examples/sherdpb"
 )
 
@@ -116,7 +119,13 @@ func list(ctx context.Context, store pb.StoreClient, prefix []byte) error {
 			return err
 		}
 		for at, result := range reply.Results {
-			fmt.Printf("%s = %s\n", page.Keys[at], result.GetGet().GetValue())
+			// Each operation can fail by itself.
+			if failure := result.GetError(); failure != nil {
+				return status.Errorf(codes.Code(failure.Code), "%s: %s", page.Keys[at], failure.Message)
+			}
+			if read := result.GetGet(); read.GetFound() {
+				fmt.Printf("%s = %s\n", page.Keys[at], read.Value)
+			}
 		}
 	}
 }

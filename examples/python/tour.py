@@ -116,7 +116,11 @@ def read_values(store: StoreStub, timeout: float) -> dict[bytes, bytes]:
     for page in store.Scan(sherd.ScanRequest(prefix=b"python:"), timeout=timeout):
         gets = [sherd.Operation(get=sherd.GetRequest(key=key)) for key in page.keys]
         reply = store.Batch(sherd.BatchRequest(operations=gets), timeout=timeout)
-        values.update(zip(page.keys, (result.get.value for result in reply.results)))
+        for operation, result in zip(gets, reply.results):
+            # Each operation can fail by itself. A separate call retries it, and raises an error that lasts.
+            read = store.Get(operation.get, timeout=timeout) if result.HasField("error") else result.get
+            if read.found:
+                values[operation.get.key] = read.value
     return values
 
 

@@ -101,7 +101,10 @@ async function pythonStubs(): Promise<{ made: Run; python: string; stubs: string
   return { made, python: join(stubs, ".venv", "bin", "python"), stubs };
 }
 
-/** Runs an example that counts to 1,000, and meanwhile kills two nodes, one after the other. */
+/**
+ * Runs an example that counts to 1,000, and meanwhile kills two nodes, one after the other. A second run must report a
+ * key that it cannot read.
+ */
 async function tour(language: string, start: (addresses: readonly string[]) => Promise<Run>): Promise<string> {
   const cluster = await TestCluster.start();
   const addresses = cluster.names.map((name) => `127.0.0.1:${cluster.node(name).grpcPort}`);
@@ -121,5 +124,8 @@ async function tour(language: string, start: (addresses: readonly string[]) => P
   expect(ended, ended.output).toMatchObject({ code: 0 });
   for (const line of ["greeting: hello", `${language}:count = 1000`]) expect(ended.output).toContain(line);
   expect(ended.output).toMatch(/shard 1 is led by node-\d/);
+
+  await client.call("Command", { words: ["SADD", `${language}:set`, "member"].map((word) => Buffer.from(word)) });
+  expect(await start(addresses)).toMatchObject({ code: 1, output: expect.stringContaining("wrong kind of value") });
   return ended.output;
 }
