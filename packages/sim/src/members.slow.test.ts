@@ -9,7 +9,9 @@ import {
   placementsOf,
   replaceNode,
 } from "sherd/core/replication/cluster";
-import { expect, test } from "vitest";
+import { RemovalBarrier } from "sherd/core/replication/replica";
+import { expect, onTestFinished, test } from "vitest";
+import { patched } from "./bugs/cross-shard-bugs.ts";
 import { replaceMethods, type Sabotage, type SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
@@ -69,7 +71,8 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
   );
 });
 
-test("an idle shard keeps its quorum if the power fails just after a replica has moved", () => {
+/** Returns the outgoing voters that the old leader knows, once a quorum of the new members has elected a leader. */
+function losePowerAfterMove(): readonly ReplicaId[] | undefined {
   const scenario = new Scenario(33n, undefined, {}, 1);
   const [[spare], leader] = [scenario.cluster.spares as [SimHost], scenario.leader()];
   const [leaving, lost] = scenario.others(leader) as [SimHost, SimHost];
@@ -78,8 +81,17 @@ test("an idle shard keeps its quorum if the power fails just after a replica has
   scenario.waitUntil("the move", () => leaving.node?.replicaOf(scenario.group) === undefined, 60_000);
   for (const host of [leader, leaving, lost, spare]) host.process?.crash("power");
   for (const host of [leader, spare]) host.start();
-  scenario.waitUntil("a leader", () => [leader, spare].some(({ node }) => node?.replicaOf(scenario.group)?.leads));
-  expect(leader.node?.replicaOf(scenario.group)?.stateMachine.applied.confState.votersOutgoing).toEqual([]);
+  scenario.waitUntil("a new leader", () => [leader, spare].some(({ node }) => node?.replicaOf(scenario.group)?.leads));
+  return leader.node?.replicaOf(scenario.group)?.stateMachine.applied.confState.votersOutgoing;
+}
+
+test("an idle shard keeps its quorum if the power fails just after a replica has moved", () => {
+  expect(losePowerAfterMove()).toEqual([]);
+});
+
+test("a deliberate bug is found: a removed voter is deleted before its removal is durable", () => {
+  onTestFinished(patched(RemovalBarrier, () => ({ onConfChange() {} })).patch!());
+  expect(losePowerAfterMove).toThrow("a new leader: not within");
 });
 
 test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {

@@ -57,6 +57,7 @@ export { PendingRead } from "./pending-read.ts";
 export { ReadIndexQueue } from "./read-index-queue.ts";
 export { ReadLease } from "./read-lease.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
+export { RemovalBarrier } from "./removal-barrier.ts";
 export { type HostingNode, Replica } from "./replica.ts";
 export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
