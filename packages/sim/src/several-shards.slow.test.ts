@@ -9,6 +9,7 @@ import {
   META_GROUP,
   type NodeId,
   observeCoverage,
+  REQUEST_MS_MAX,
 } from "sherd/core/base";
 import { slotOfKey } from "sherd/core/execution/commands";
 import { coordinatorOf, LEVEL_1_DIRECTORY, NEW_DIRECTORY, type RecordedLevels } from "sherd/core/replication/cluster";
@@ -684,3 +685,20 @@ test.each(["a >", "b a > >"])(
     expect(repliesOf(shared, clients)[3]).toContain("NOGROUP");
   },
 );
+
+test("a commit record that takes longer to log than a large write may wait is committed", () => {
+  const largeRequests = { wholeBytesMax: 1_000, partBytes: 24, extraMs: 0 };
+  const scenario = new Scenario(8n, undefined, {}, 0, NEW_DIRECTORY, { largeRequests }, 3, () => ({
+    diskWriteMs: [100, 100],
+  }));
+  const { hosts } = scenario.cluster;
+  expect(new Client(scenario, 0).ask("mset a 0 b 0")).toBe("OK");
+  // The commit record contains the reply only if another node has forwarded the request.
+  const away = hosts.findIndex(({ node }) => node?.replicaOf(coordinatorOf(node.map)!)?.leads === false);
+  const script = "redis.call('mset',KEYS[1],1,KEYS[2],1);return(string.rep('x',12000))";
+  const [client, sentMs] = [new Client(scenario, away).send(`eval ${script} 2 a b`), scenario.world.nowMs];
+  scenario.waitUntil("the reply", () => client.replies.length > 0, 5 * REQUEST_MS_MAX);
+  expect(client.replies[0]).toContain("xxx");
+  expect(scenario.world.nowMs - sentMs).toBeGreaterThan(REQUEST_MS_MAX);
+  expect([client.ask("incr a"), client.ask("incr b")]).toEqual(["2", "2"]);
+});

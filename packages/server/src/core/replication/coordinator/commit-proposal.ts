@@ -75,7 +75,7 @@ export class CommitProposal {
     const args = this.#args;
     const complete = (reply?: Reply): void => this.#onOutcome(reply);
     const request = { spec: DECIDE, args, slot: NO_SLOT, redirect: false, allowStale: false, complete };
-    this.#replica.requests.submitWrite({ ...request, returnToSender: complete }, args);
+    this.#replica.requests.submitWrite({ ...request, isRetriedForever: true, returnToSender: complete }, args);
   }
 
   leadershipLost(): void {

@@ -27,10 +27,15 @@ class Leader {
   term: Term = BOOTSTRAP.term;
   readonly #clocks = { monotonicMs: () => 0, timeMs: () => 1_000 };
 
-  submit(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader?: SessionHeader): void {
+  submit(
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    sessionHeader?: SessionHeader,
+    isRetriedForever = false,
+  ): void {
     const complete = (reply: Reply): void => void this.replies.push(reply);
     const request: Request = { spec, args, slot: SLOT, sessionHeader, redirect: false, allowStale: false, complete };
-    this.proposals.add(request, args, this.#clocks, LEVEL_3, false, false);
+    this.proposals.add({ ...request, isRetriedForever }, args, this.#clocks, LEVEL_3, false, false);
   }
 
   write(line: string, sessionHeader?: SessionHeader): void {
@@ -181,6 +186,20 @@ test("a command that lacks a part has no effect", () => {
   const replica = appliedBy(leader);
   expect([...replica.replies.values()].at(-1)).toContain("had no effect");
   expect(replica.read("exists key")).toBe("0");
+});
+
+test("a write that is retried forever keeps its progress, while the one behind it times out", () => {
+  const leader = new Leader();
+  const args = ["key", VALUE].map(latin1Bytes);
+  leader.submit(commandByName(latin1Bytes("append"))!, args, undefined, true);
+  leader.write(`append other ${VALUE}`);
+  for (let tick = 0; tick < 20; tick += 1) {
+    leader.commit(1);
+    leader.proposals.expire(REQUEST_MS_MAX);
+    expect(leader.replies).toMatchObject([{ kind: "CLUSTERDOWN" }]);
+  }
+  const replica = appliedBy(leader);
+  expect([replica.read("strlen key"), replica.read("exists other")]).toEqual(["300", "0"]);
 });
 
 test("a write that is given up is rerouted whole or fails without effect, and the leader drops its parts", () => {

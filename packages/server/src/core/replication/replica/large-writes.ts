@@ -147,9 +147,14 @@ export class LargeWrites {
 
   /** Fails the writes that have waited too long. `arrivedBeforeMs` is the limit for ordinary writes. */
   expire(arrivedBeforeMs: number, reply: ErrorReply): void {
-    while ((this.#waiting[0]?.arrivedMs ?? Number.POSITIVE_INFINITY) < arrivedBeforeMs - this.#limits.extraMs) {
-      for (const { request } of this.#removeFirst(1)) rejectUnproposed(request, reply);
-    }
+    if (this.isEmpty) return;
+    const expired = this.#waiting.filter(
+      ({ request, arrivedMs }) =>
+        request.isRetriedForever !== true && arrivedMs < arrivedBeforeMs - this.#limits.extraMs,
+    );
+    if (expired[0] === this.#waiting[0]) this.#removeFirst(1);
+    this.#waiting = this.#waiting.filter((write) => !expired.includes(write));
+    for (const { request } of expired) rejectUnproposed(request, reply);
   }
 
   hasOverdue(check: OverdueCheck): boolean {

@@ -73,6 +73,11 @@ export interface Request {
    * learns from them which keys a script has read.
    */
   readonly traced?: boolean;
+  /**
+   * The sender repeats this write until it succeeds. If it is large, logging its parts has no timeout, because each
+   * attempt would start with the first part and time out again.
+   */
+  readonly isRetriedForever?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */
   complete(reply: Reply): void;
   /**
