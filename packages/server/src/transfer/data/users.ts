@@ -29,4 +29,17 @@ export async function storeUsers(store: Store, lines: readonly string[]): Promis
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
   }
+  if (lines.length > 0 && store.address.credentials !== undefined) warnOfDefaultUser(store, lines);
+}
+
+/** Call this if the target took a password. Its operator must learn what now happens to clients that have none. */
+function warnOfDefaultUser({ name, notify }: Store, lines: readonly string[]): void {
+  const rules = lines.find((line) => line.startsWith("user default "))?.split(" ");
+  const advice = "ACL SETUSER default changes that.";
+  if (rules === undefined)
+    notify(
+      `warning: ${name} keeps its own user \`default\`, so it may refuse the source's clients that have no password. ${advice}\n`,
+    );
+  else if (rules.includes("on") && rules.includes("nopass"))
+    notify(`warning: like the source, ${name} accepts the user \`default\` without a password. ${advice}\n`);
 }

@@ -35,7 +35,7 @@ const RETRY_MS = 1_000;
 const CHECK_MS = 1_000;
 /** A stop waits this long for the current round, so that it leaves a target that can be promoted at once. */
 const STOP_MS_MAX = 3_000;
-const FOLLOW = essential("follow the archive");
+const FOLLOW = essential("update the target");
 const OUTAGES: readonly string[] = ["SHERD_UNREACHABLE", "SHERD_STORAGE_UNAVAILABLE"];
 
 /** Loads the target unless it has a checkpoint, and keeps it current. */

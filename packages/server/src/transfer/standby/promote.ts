@@ -215,7 +215,7 @@ class Promotion {
     if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());
     for (const [name, value] of settings) monitor.notify(`set ${name} ${value || '""'}\n`);
     if (users.length > 0)
-      monitor.notify(`storing the users; from now on, ${store.name} needs the source's passwords\n`);
+      monitor.notify(`storing the users; from now on, they need the source's passwords at ${store.name}\n`);
     await storeUsers(store, users);
     if (this.#job.wanted.users) monitor.notify(describeUsers(users.length) || "The source has no users.\n");
     if (store.topology.kind === "sherd") await callOrThrow(store, "CONFIG", "SET", "read-only", "no");
