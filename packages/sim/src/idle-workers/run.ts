@@ -226,6 +226,8 @@ class Run {
     this.#expect(AS_REDIS, worker, "integer", "a first");
     this.#expect(AS_REDIS, consumer, "simple", "simple");
     this.#transfer(this.#shardOf("b"), victim);
+    // An idle coordinator fetches first. A batch that skipped its fetch would lock the keys, and run before the push.
+    this.#runFor(2_000);
     const others = hosts.filter((host) => host !== victim);
     for (const { info } of others) network.block(info.id, victim.info.id);
     worker.send("blpop a b 1");
