@@ -35,11 +35,12 @@ export async function storeUsers(store: Store, lines: readonly string[]): Promis
 /** Call this if the target took a password. Its operator must learn what now happens to clients that have none. */
 function warnOfDefaultUser({ name, notify }: Store, lines: readonly string[]): void {
   const rules = lines.find((line) => line.startsWith("user default "))?.split(" ");
-  const advice = "ACL SETUSER default changes that.";
   if (rules === undefined)
     notify(
-      `warning: ${name} keeps its own user \`default\`, so it may refuse the source's clients that have no password. ${advice}\n`,
+      `warning: ${name} keeps its own user \`default\`, so it may refuse the source's clients that have no password. To admit them, send \`ACL SETUSER default on nopass\`.\n`,
     );
   else if (rules.includes("on") && rules.includes("nopass"))
-    notify(`warning: like the source, ${name} accepts the user \`default\` without a password. ${advice}\n`);
+    notify(
+      `warning: like the source, ${name} accepts the user \`default\` without a password. To require one, send \`ACL SETUSER default >PASSWORD\`.\n`,
+    );
 }
