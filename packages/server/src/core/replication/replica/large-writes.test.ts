@@ -202,6 +202,20 @@ test("a write that is retried forever keeps its progress, while the one behind i
   expect([replica.read("strlen key"), replica.read("exists other")]).toEqual(["300", "0"]);
 });
 
+test.each([undefined, term(BOOTSTRAP.term + 1)])(
+  "a logged write that is retried forever times out only after a step-down (leader term %s)",
+  (later) => {
+    const leader = new Leader();
+    leader.submit(SESSION_OPEN, [], undefined, true);
+    leader.next();
+    leader.proposals.accepted(1, leader.term, index(100));
+    leader.proposals.expire(REQUEST_MS_MAX, leader.term);
+    expect(leader.replies).toEqual([]);
+    leader.proposals.expire(REQUEST_MS_MAX, later);
+    expect(leader.replies).toMatchObject([{ kind: "INDETERMINATE" }]);
+  },
+);
+
 test("a write that is given up is rerouted whole or fails without effect, and the leader drops its parts", () => {
   const leader = new Leader();
   leader.write(`append key ${VALUE}`);

@@ -111,6 +111,12 @@ export class Proposal implements ReplySink {
     for (const request of this.requests) rejectUnproposed(request, reply);
   }
 
+  /** Whether to stop waiting for this entry in the log. `leaderTerm` is the current term if the replica leads. */
+  hasTimedOut(arrivedBeforeMs: number, leaderTerm: Term | undefined): boolean {
+    const isRetriedForever = this.requests.length === 1 && this.requests[0]?.isRetriedForever === true;
+    return this.arrivedMs < arrivedBeforeMs && !(isRetriedForever && this.term === leaderTerm);
+  }
+
   hasOverdue(check: OverdueCheck): boolean {
     if (this.#isCompleted) return false;
     return check.matchesEntry(

@@ -248,16 +248,16 @@ export class Proposals {
 
   /**
    * Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect.
+   * `leaderTerm` is the current term if this replica leads.
    */
-  expire(arrivedBeforeMs: number): void {
+  expire(arrivedBeforeMs: number, leaderTerm?: Term): void {
     // The waiting writes had no effect. They were never proposed, for example because the memtable is full.
     for (const proposal of this.#builder.takeOlder(arrivedBeforeMs)) proposal.rejectAll(TIMED_OUT_WITHOUT_EFFECT);
     this.#largeWrites.expire(arrivedBeforeMs, TIMED_OUT_WITHOUT_EFFECT);
     // The other writes are in the log, so they may still take effect.
-    if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
-      this.#applying.completeAll(INDETERMINATE);
+    if (this.#applying?.hasTimedOut(arrivedBeforeMs, leaderTerm) === true) this.#applying.completeAll(INDETERMINATE);
     for (const proposal of this.#inLog) {
-      if (proposal.arrivedMs >= arrivedBeforeMs) continue;
+      if (!proposal.hasTimedOut(arrivedBeforeMs, leaderTerm)) continue;
       coverageProbe("replica: write timed out");
       proposal.completeAll(INDETERMINATE);
     }

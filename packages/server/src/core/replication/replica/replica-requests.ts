@@ -280,7 +280,7 @@ export class ReplicaRequests {
   tick(nowMs: number, timeoutExtensionMs: number): void {
     this.#readServer.tick(nowMs, timeoutExtensionMs);
     const arrivedBeforeMs = nowMs - timeoutExtensionMs - REQUEST_MS_MAX;
-    this.proposals.expire(arrivedBeforeMs);
+    this.proposals.expire(arrivedBeforeMs, this.leads ? this.#replica.term : undefined);
     this.#waitedTicks = this.proposals.empty ? 0 : this.#waitedTicks + 1;
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);
   }

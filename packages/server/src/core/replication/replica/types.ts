@@ -74,8 +74,8 @@ export interface Request {
    */
   readonly traced?: boolean;
   /**
-   * The sender repeats this write until it succeeds. If it is large, logging its parts has no timeout, because each
-   * attempt would start with the first part and time out again.
+   * The sender repeats this write for as long as the local replica leads. Until then its replication has no timeout,
+   * because each attempt would be just as slow. An entry that it shares with other writes still times out.
    */
   readonly isRetriedForever?: boolean;
   /** Called exactly once, possibly inside the call that submits the request. */
