@@ -161,7 +161,8 @@ class Run {
       for (const pop of ["blpop a 0.01", "blpop c a 0.01"]) {
         this.#expect(AS_REDIS, this.#send(leader, "rpush a x", "pexpire a 3500"), "integer", "integer");
         const expiresAtMs = logTimeMs() + 3_500;
-        this.#runFor(3_550);
+        // The host's clock may be 2 % slow.
+        this.#runFor(3_600);
         this.#expect(AS_REDIS, this.#send(leader, pop), "nil");
         if (logTimeMs() < expiresAtMs)
           throw new Violation(
