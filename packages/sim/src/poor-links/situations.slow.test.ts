@@ -1,7 +1,9 @@
 import { META_GROUP } from "sherd/core/base";
 import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
+import { FullLinks } from "sherd/core/replication/routing";
 import { RouteTable } from "sherd/core/transport";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { patched } from "../bugs/cross-shard-bugs.ts";
 import type { SimHost } from "../node/index.ts";
 import { runSeed } from "../run.ts";
 import { ask } from "../testing/ask.ts";
@@ -32,6 +34,30 @@ function slowDown(
 test.each(SITUATIONS.slice(7))("%s", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);
   expect(runSeed({ seed, steps: 0, nodes: 3, shards: 2, profile: POOR_LINKS }).violation).toBeUndefined();
+});
+
+/** Returns the number of elections while the followers send bulk data to the leader, in bursts that delay all else. */
+function electionsWithLateResponses(): number {
+  const scenario = newScenario();
+  const { network, elections } = scenario.cluster;
+  const leader = scenario.leader();
+  scenario.runFor(5_000);
+  const before = elections.length;
+  for (const follower of scenario.others(leader)) {
+    network.slow(follower.info.id, leader.info.id, 0, 100);
+    for (let at = 0; at < 10; at += 1) scenario.send(follower, "set", `key:${at}`, false, 100_000);
+  }
+  scenario.runFor(15_000);
+  return elections.length - before;
+}
+
+test("a leader stays although the responses to its heartbeats wait behind bulk data", () => {
+  expect(electionsWithLateResponses()).toBe(0);
+});
+
+test("a deliberate bug is found: the quorum check ignores the peers' full links", () => {
+  onTestFinished(patched(FullLinks, () => ({ affectsAnyPeer: () => false })).patch!());
+  expect(electionsWithLateResponses()).toBeGreaterThan(0);
 });
 
 test("all sentinels of an idle cluster stop naming a distant node", () => {

@@ -78,6 +78,11 @@ export class FullLinks {
     return leader !== undefined && this.#heardMs.has(leader);
   }
 
+  /** Whether another node has just had a full link, so that its responses to heartbeats may be late. */
+  affectsAnyPeer(): boolean {
+    return this.#heardMs.size > 0;
+  }
+
   onReport(from: NodeId): void {
     const nowMs = this.#deps.env.monotonicMs();
     this.#heardMs.set(from, nowMs);
