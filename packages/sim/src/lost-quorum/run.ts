@@ -119,7 +119,9 @@ class LostQuorumRun {
   play(): number {
     const [world, clients] = [this.#world, this.#clients];
     this.#cluster.start();
-    this.#until("the start of the cluster", () => this.#hosts.every(({ node }) => node?.status().ready === true));
+    this.#until("the start of the cluster", () =>
+      this.#cluster.hosts.every(({ node }) => node?.status().ready === true),
+    );
     clients.start();
     if (this.#scenario === undefined) this.#keepMoving();
     this.#until("the first writes", () => clients.areServedSince(0, SERVED_WRITES));
