@@ -261,10 +261,12 @@ class OldCopyRun {
   }
 
   #upgradeAndCompare(): void {
+    // A change of leader can reveal the split meanwhile. If two replicas stop, the shard has no leader any more.
+    const hasQuorum = (): boolean => this.cluster.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
     this.#runFor(3_000);
-    this.#onLeader((node) => node.finishUpgrade([]));
+    if (hasQuorum()) this.#onLeader((node) => node.finishUpgrade([]));
     this.#runFor(3_000);
-    this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
+    if (hasQuorum()) this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
   }
 
   #onLeader(action: (node: Node) => void): void {
