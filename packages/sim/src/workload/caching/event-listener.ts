@@ -11,7 +11,8 @@ const COMPLETE_MS = 3_000;
 
 /**
  * Turns all notifications on, so that every workload of the run records events, and counts those of the counters. None
- * may come twice, whatever the faults, and without faults none may be missing.
+ * may come twice from one node, whatever the faults, and without faults none may be missing. Another node may receive the
+ * same event later, after the client has reconnected to it.
  */
 export class EventListener extends PushClient {
   readonly #heard: Map<string, { new: number; incrby: number }> = new Map();
@@ -48,14 +49,18 @@ export class EventListener extends PushClient {
     if (!this.#isSubscribed && textOf(kind) === "invalidate") return;
     const [key, event] = [textOf(channel).slice(CHANNEL.length), textOf(message)];
     if (event === "keymiss") return;
-    const heard = this.#heard.get(key) ?? { new: 0, incrby: 0 };
-    this.#heard.set(key, heard);
+    const heard = this.#heard.get(this.#atHost(key)) ?? { new: 0, incrby: 0 };
+    this.#heard.set(this.#atHost(key), heard);
     this.counters.world.coverage.count("keyspace notification");
     if (event === "new" || event === "incrby") heard[event] += 1;
     else throw new Violation("a notification reports a write", `${key} had the event ${event}`);
     const { sent } = this.counters.of(key);
     if (heard.new <= 1 && heard.incrby <= sent) return;
     throw new Violation("a notification reports a write", `${key} had ${sent} writes, and ${JSON.stringify(heard)}`);
+  }
+
+  #atHost(key: string): string {
+    return `${this.hostName} ${key}`;
   }
 
   #check(): void {
@@ -67,7 +72,7 @@ export class EventListener extends PushClient {
     this.#sinceMs = isOn && this.#isSubscribed ? Math.min(this.#sinceMs, world.nowMs) : Number.POSITIVE_INFINITY;
     for (const [key, { createdMs, acknowledged }] of all) {
       if (createdMs <= this.#sinceMs || world.nowMs - createdMs < COMPLETE_MS) continue;
-      const events = this.#heard.get(key)?.incrby ?? 0;
+      const events = this.#heard.get(this.#atHost(key))?.incrby ?? 0;
       if (events >= acknowledged) continue;
       throw new Violation(
         "without faults, every write is notified",

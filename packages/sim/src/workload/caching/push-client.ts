@@ -13,6 +13,8 @@ export abstract class PushClient {
   protected readonly counters: Counters;
   protected readonly random: Random;
   protected connection: ClientConnection | undefined;
+  /** The name of the host of the latest connection. */
+  protected hostName = "";
   protected isStopped = false;
   /** The handlers of the outstanding replies. */
   #waiting: ((reply: Reply) => void)[] = [];
@@ -52,7 +54,9 @@ export abstract class PushClient {
   #connect(): void {
     if (this.isStopped) return;
     const { world, hosts } = this.counters;
-    this.connection = ClientConnection.open(world, this.random, this.random.pick(hosts), false, {
+    const host = this.random.pick(hosts);
+    this.hostName = host.name;
+    this.connection = ClientConnection.open(world, this.random, host, false, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#reconnect(),
     });
