@@ -74,7 +74,7 @@ export interface Request {
    */
   readonly traced?: boolean;
   /**
-   * The sender repeats this write for as long as the local replica leads. Until then its replication has no timeout,
+   * The sender repeats this write for as long as the local replica leads. Meanwhile its replication has no timeout,
    * because each attempt would be just as slow. An entry that it shares with other writes still times out.
    */
   readonly isRetriedForever?: boolean;
