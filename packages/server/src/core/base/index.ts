@@ -56,6 +56,7 @@ export {
   LEVEL_4,
   LEVEL_5,
   LEVEL_6,
+  LEVEL_7,
   LEVEL_NEWEST,
   LEVELS,
   type Level,
