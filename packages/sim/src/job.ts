@@ -18,6 +18,7 @@ export function optionsOf(job: Job): RunOptions {
     ...(bug && { ...settingOf(bug), sabotage: hooksOf(job.withoutBug === true ? withoutBug(bug) : bug) }),
     ...(job.profile !== undefined && { profile: job.profile }),
     ...(job.engine !== undefined && { engine: job.engine }),
+    ...(job.isOld !== undefined && { isOld: job.isOld }),
     ...(regression && optionsOfRegression(regression, BigInt(job.seed))),
     ...(job.onlyFaults === undefined ? {} : { onlyFaults: new Set(job.onlyFaults) }),
   };
@@ -28,6 +29,7 @@ export function commandOf(job: Job): string {
   const argv = ["npm run sim -- --seed", job.seed, "--steps", job.steps, "--nodes", job.nodes, "--shards", job.shards];
   if (job.profile !== undefined) argv.push("--profile", job.profile);
   if (job.engine !== undefined) argv.push("--engine", job.engine);
+  if (job.isOld !== undefined) argv.push("--age", job.isOld ? "old" : "new");
   if (job.bug !== undefined) argv.push("--bug", job.bug);
   if (job.withoutBug === true) argv.push("--without-bug");
   if (job.regression !== undefined) argv.push("--regression", job.regression);

@@ -11,6 +11,7 @@ export interface Job {
   readonly nodes: number;
   readonly shards: number;
   readonly profile: string | undefined;
+  readonly isOld?: boolean | undefined;
   readonly engine: EngineKind | undefined;
   readonly bug: string | undefined;
   /** The run has the options of `bug`, but not the bug itself. */

@@ -27,6 +27,7 @@ Options:
   --steps N         The number of commands that clients send before the faults stop (default: ${STEPS}; with --bug, ${BUG_STEPS}).
   --nodes N         The number of nodes (default: 3).
   --shards N        The number of shards (default: 2).
+  --age old|new     Whether counters and clocks start just below their limits (default: chosen by the seed).
   --engine NAME     The storage engine, ${ENGINE_KINDS.join(" or ")} (default: chosen by the seed).
   --faults N,N,...  Inject only the faults with these ordinals, or "none".
   --minimize        Shrink a failing run to the fewest faults that cause the same violation.
@@ -56,6 +57,7 @@ const readOptions = () =>
       nodes: { type: "string", default: "3" },
       shards: { type: "string", default: "2" },
       profile: { type: "string" },
+      age: { type: "string" },
       engine: { type: "string" },
       minutes: { type: "string" },
       workers: { type: "string" },
@@ -212,6 +214,7 @@ function readJob(): Job {
   if (seed !== undefined && !/^\d{1,19}$/.test(seed))
     throw new RangeError("--seed must be a non-negative integer of at most 19 digits.");
   if (profile !== undefined && !(profile in PROFILES)) throw new RangeError(`Unknown profile "${profile}".`);
+  if (![undefined, "old", "new"].includes(values.age)) throw new RangeError(`Unknown age "${values.age}".`);
   if (values.engine !== undefined && engine === undefined) throw new RangeError(`Unknown engine "${values.engine}".`);
   if (faults !== undefined && !/^(none|\d+(,\d+)*)$/.test(faults)) {
     throw new RangeError('--faults must be a comma-separated list of fault ordinals, or "none".');
@@ -236,6 +239,7 @@ function readJob(): Job {
     shards: count(values.shards, "shards"),
     profile,
     engine,
+    isOld: values.age === undefined ? undefined : values.age === "old",
     bug,
     withoutBug: values["without-bug"],
     regression,

@@ -1,4 +1,4 @@
-import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt } from "sherd/core/base";
+import { LEVEL_NEWEST, META_GROUP, observeCoverage, rulesAt, setCounterSource } from "sherd/core/base";
 import { type ClusterMap, NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { ARCHIVE, ARCHIVE_UPGRADE, playArchive, STANDBY } from "./archive/index.ts";
 import { BROKEN_LINKS, playBrokenLinks, SPARSE_LINKS } from "./broken-links/index.ts";
@@ -50,7 +50,7 @@ import {
   slotOf,
   TransactionClients,
 } from "./workload/index.ts";
-import { type Coverage, Violation, World } from "./world/index.ts";
+import { type Coverage, Random, Violation, World } from "./world/index.ts";
 import { playWrongClocks, WRONG_CLOCKS } from "./wrong-clocks/index.ts";
 
 export interface RunOptions {
@@ -68,6 +68,8 @@ export interface RunOptions {
   readonly commandNames?: readonly string[] | undefined;
   /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
   readonly startsNew?: boolean;
+  /** Whether counters and clocks start just below their boundaries. Drawn from the seed by default. */
+  readonly isOld?: boolean;
   /** If false, a run with pipelines has no clients for the modes of `ordered-pipelines`. */
   readonly hasOrderModes?: boolean;
   /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
@@ -148,7 +150,16 @@ export function runSeed(options: RunOptions): RunResult {
   } finally {
     restore?.();
     observeCoverage(undefined);
+    setCounterSource(undefined);
   }
+}
+
+/** Creates the world of a run, and gives its age to core. */
+function createWorld({ seed, print, isOld = new Random(seed).stream("is old").chance(0.5) }: RunOptions): World {
+  const world = new World(seed, print, isOld);
+  if (isOld) world.coverage.count("run of an old cluster");
+  setCounterSource((...counter) => world.age.startOf(...counter));
+  return world;
 }
 
 /** Such a run has its own clients and faults. `play` returns the number of operations, and may list its faults. */
@@ -156,7 +167,7 @@ function runScripted(
   options: RunOptions,
   play: (world: World, options: RunOptions, faults: FaultStep[]) => number,
 ): RunResult {
-  const world = new World(options.seed, options.print);
+  const world = createWorld(options);
   observeCoverage((name) => world.coverage.count(`${PROBE_PREFIX}${name}`));
   let [operations, violation]: [number, Violation | undefined] = [0, undefined];
   const faults: FaultStep[] = [];
@@ -197,7 +208,7 @@ class Run {
 
   constructor(options: RunOptions) {
     this.#options = options;
-    this.#world = new World(options.seed, options.print);
+    this.#world = createWorld(options);
     this.#profile = drawProfile(this.#world.random.stream("profile"), options.profile);
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
     const members = this.#profile.members && nodes === COPIES;

@@ -21,6 +21,8 @@ export interface Bug {
   readonly commandNames?: readonly string[];
   /** The bug exists only at the newest format level, so its runs start there. */
   readonly startsNew?: true;
+  /** The bug needs an old cluster. The runs of other bugs have a new one. */
+  readonly isOld?: true;
   /** The bug needs the clients for the modes of `ordered-pipelines`. */
   readonly hasOrderModes?: true;
   /** For the profile "lost-quorum": the scripted situation that exposes the bug. */
@@ -32,6 +34,7 @@ export interface Bug {
 /** What a bug's runs have in common, with and without the bug. */
 export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & {
   readonly startsNew: boolean;
+  readonly isOld: boolean;
   readonly hasOrderModes: boolean;
   readonly scenario: ScenarioName | undefined;
 };
@@ -41,6 +44,7 @@ export const settingOf = ({
   engine = "memory",
   commandNames = USUAL,
   startsNew,
+  isOld,
   hasOrderModes,
   scenario,
 }: Bug): BugSetting => ({
@@ -48,6 +52,7 @@ export const settingOf = ({
   engine,
   commandNames,
   startsNew: startsNew === true,
+  isOld: isOld === true,
   hasOrderModes: hasOrderModes === true,
   scenario,
 });

@@ -52,7 +52,7 @@ export class SimEnv implements Env {
   }
 
   wallMs(): number {
-    return this.#clocks.wallOffsetMs + this.#world.nowMs * this.#clocks.steadyRate;
+    return this.#world.age.wallStartMs + this.#clocks.wallOffsetMs + this.#world.nowMs * this.#clocks.steadyRate;
   }
 
   random32(): number {

@@ -209,7 +209,9 @@ export class SimHost {
     assert(!this.alive, "a host runs one process of the node");
     this.#starts += 1;
     this.refusal = undefined;
-    this.clocks.steadyOffsetMs = this.#random.between(0, 1e6);
+    const { isOld, uptimeMs } = this.#world.age;
+    this.clocks.steadyOffsetMs =
+      uptimeMs - (isOld ? this.#world.nowMs : 0) + this.#random.between(0, isOld ? 1e3 : 1e6);
     const process = new SimProcess(this.name, this.#world, {
       ended: (kind) => this.#ended(kind),
       mayEnd: (error) => error instanceof SherdError && this.#mayEnd(error),

@@ -92,6 +92,7 @@ export const optionsOfRegression = ({ run, timing }: Regression, seed: bigint): 
   steps: 500,
   nodes: 3,
   shards: 2,
+  isOld: false,
   ...run,
   seed,
   ...(timing && { sabotage: timing() }),

@@ -1,4 +1,5 @@
 import { assert } from "sherd/core/base";
+import { Age } from "./age.ts";
 import { Coverage } from "./coverage.ts";
 import { EventQueue } from "./queue.ts";
 import { Random } from "./random.ts";
@@ -12,6 +13,7 @@ const EVENTS_MAX = 5_000_000;
 export class World {
   readonly seed: bigint;
   readonly random: Random;
+  readonly age: Age;
   readonly trace: Trace;
   readonly coverage: Coverage = new Coverage();
   eventsMax: number = EVENTS_MAX;
@@ -20,9 +22,10 @@ export class World {
   #events = 0;
   #moments = 0;
 
-  constructor(seed: bigint, print?: (line: string) => void) {
+  constructor(seed: bigint, print?: (line: string) => void, isOld = false) {
     this.seed = seed;
     this.random = new Random(seed);
+    this.age = new Age(this.random.stream("age"), isOld);
     this.trace = new Trace(() => this.#nowMs, print);
   }
 

@@ -25,7 +25,7 @@ export class Timeline {
   }
 
   get nowMs(): number {
-    return START_MS + this.skippedMs + this.#world.nowMs;
+    return this.#world.age.wallStartMs + START_MS + this.skippedMs + this.#world.nowMs;
   }
 }
 

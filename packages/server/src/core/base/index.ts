@@ -37,6 +37,7 @@ export {
   u64At,
 } from "./bytes.ts";
 export { cachedChecksum } from "./checksum-cache.ts";
+export { counterStart, setCounterSource } from "./counter-start.ts";
 export { COVERAGE_PROBES, type CoverageProbe, coverageProbe, observeCoverage } from "./coverage-probes.ts";
 export { crc32 } from "./crc32.ts";
 export * from "./database-set.ts";
