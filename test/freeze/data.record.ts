@@ -65,6 +65,13 @@ async function storeScore(redis: Redis): Promise<void> {
   await redis.eval("redis.call('set', KEYS[1], redis.call('zscore', KEYS[1], 'm'))", 1, "score");
 }
 
+/** A lifted fence leaves a row in each shard. */
+async function fenceAndOpen(redis: Redis): Promise<void> {
+  await send(redis, "sherd.standby fence");
+  await expect(redis.set("fenced", "x")).rejects.toThrow("READONLY");
+  await send(redis, "config set read-only no");
+}
+
 async function exceedCeiling(redis: Redis): Promise<void> {
   await redis.select(2);
   await Promise.all(NUMBERS.slice(0, 40).map((id) => redis.set(`cache:${id}`, "x".repeat(10_000), "PXAT", FAR_MS)));
@@ -159,6 +166,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   onTestFinished(async () => void (await archiver.signal("SIGKILL")));
   await archivedTime(node);
   await exceedCeiling(redis);
+  await fenceAndOpen(redis);
   await fill(redis, 1);
   await succeed("cluster", "reshard", "--shards", "3", "--wait", ...http);
   await succeed("cluster", "verify", ...http);

@@ -7,6 +7,7 @@ import { Opcode } from "../../packages/server/src/core/execution/state-machine/i
 import { replay } from "../../packages/server/src/core/execution/state-machine/testing/replay.ts";
 import type { ShardLimits } from "../../packages/server/src/core/execution/state-machine/types.ts";
 import { chunkedJson, conflicts, scores } from "./level-5-workloads.ts";
+import { fences } from "./level-6-workloads.ts";
 import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
@@ -60,6 +61,7 @@ test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
     ...record("JSON documents in chunks", chunkedJson),
     ...record("conflicts", conflicts, 2),
     ...record("scores", scores),
+    ...record("write fences", fences, 2),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
   const commands = allCommands.map(({ name }) => name).sort();
