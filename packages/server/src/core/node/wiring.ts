@@ -143,6 +143,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
+  const streams = new UniqueNumbers(self.bootCounter, 0);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
   const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)), new ClockVotes(map));
   return {
@@ -164,7 +165,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     numbers,
     broadcast,
     leaderEvents: new LeaderEvents({ name: self.name, env, map, replicas }),
-    keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, broadcast }),
+    keyChanges: new KeyChangeLinks({ self: self.id, env, links, map, replicas, warnings, numbers, streams, broadcast }),
     dataSize: new DataSize({ self: self.id, env, links, map, replicas }),
     history: new HistoryGuard(options, { map, links, replicas }),
     recovery: new RecoveryAgent(options, { map, links, replicas, persistQueues, hasLeader }),

@@ -6,7 +6,12 @@ import { ChangeSender, type ChangeSenderDependencies } from "./change-sender.ts"
 import { EventBroadcast, type EventBroadcastDependencies } from "./event-broadcast.ts";
 import { QUEUED_BYTES_MAX } from "./limits.ts";
 
-type Dependencies = EventBroadcastDependencies & Omit<ChangeSenderDependencies, "send"> & { readonly env: Env };
+type Dependencies = EventBroadcastDependencies &
+  Omit<ChangeSenderDependencies, "send"> & {
+    readonly env: Env;
+    /** Numbers the streams of changes, which receivers compare by order. */
+    readonly streams: ChangeSenderDependencies["numbers"];
+  };
 
 /**
  * Creates the senders and the receiver of this folder, and delivers their messages: over the links to other nodes, and
@@ -25,7 +30,7 @@ export class KeyChangeLinks {
     this.#deps = deps;
     this.events = new EventBroadcast(deps);
     this.receiver = new ChangeReceiver({ ...deps, send });
-    this.#sender = new ChangeSender({ ...deps, send });
+    this.#sender = new ChangeSender({ ...deps, numbers: deps.streams, send });
   }
 
   #send(to: Iterable<NodeId>, message: KeyChangeMessage): void {
