@@ -6,6 +6,7 @@ import {
   checkAborts,
   checkFaultFreeLiveness,
   checkKey,
+  checkNarrowFields,
   checkStaleReads,
   checkStream,
   checkSurveys,
@@ -127,6 +128,7 @@ const isFinal = ({ client }: Operation): boolean => client === FINAL;
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
 export function runSeed(options: RunOptions): RunResult {
   const restore = options.sabotage?.patch?.();
+  const endFieldCheck = checkNarrowFields();
   try {
     if (options.profile === THROWING_REQUESTS) return runScripted(options, playThrowingRequests);
     if ([ARCHIVE, ARCHIVE_UPGRADE, STANDBY].includes(options.profile ?? "")) return runScripted(options, playArchive);
@@ -148,6 +150,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === WRONG_CLOCKS) return runScripted(options, playWrongClocks);
     return options.profile === LOST_QUORUM ? runScripted(options, playLostQuorum) : new Run(options).result();
   } finally {
+    endFieldCheck();
     restore?.();
     observeCoverage(undefined);
     setCounterSource(undefined);

@@ -14,6 +14,7 @@ export { Handovers } from "./handovers.ts";
 export { Histories, type PlannedOperation } from "./histories.ts";
 export { type Command, describe, isRead, type Operation, type Outcome, type Watched } from "./history.ts";
 export { checkKey } from "./linearizability.ts";
+export { checkNarrowFields } from "./narrow-fields.ts";
 export { type DatabaseKey, PossibleStates } from "./possible-states.ts";
 export { checkQueue, checkServingOrder, type Push, type Take } from "./queues.ts";
 export { checkFaultFreeLiveness, FAULT_FREE_REPLY_MS_MAX } from "./quiescence.ts";

@@ -1,4 +1,4 @@
-import { type GroupId, TICK_MS } from "../base/index.ts";
+import { counterStart, type GroupId, TICK_MS } from "../base/index.ts";
 
 /**
  * Called with the monotonic time, every TICK_MS or, while the node is quiescent, every few ticks. Returns the time by
@@ -17,7 +17,7 @@ export const QUIESCENT_TICK_INTERVAL = 5;
  */
 export class TickSchedule {
   /** The number of ticks since the node started, including skipped ones. */
-  sinceStart = 0;
+  sinceStart: number = counterStart("tick", 200);
   /** The number of processed ticks. */
   processed = 0;
   /** True if the next iteration has to process a tick. */

@@ -1,4 +1,11 @@
-import { assert, ByteWriter, markImmutable, UNSHARED_MESSAGE_BYTES_MIN, ZeroCopyWriter } from "../base/index.ts";
+import {
+  assert,
+  ByteWriter,
+  counterStart,
+  markImmutable,
+  UNSHARED_MESSAGE_BYTES_MIN,
+  ZeroCopyWriter,
+} from "../base/index.ts";
 import { writeVarint } from "./varint.ts";
 
 /** The protobuf tags (field number and wire type) of the relevant fields of `eraftpb.Message` and `eraftpb.Entry`. */
@@ -21,8 +28,8 @@ const TWO_32 = 0x1_0000_0000;
 export class PayloadStore {
   readonly #bytesMin: number;
   readonly #data: Map<number, Uint8Array> = new Map();
-  #next = 1;
-  #announcedBelow = 1;
+  #next: number = 1 + counterStart("payload id", 10);
+  #announcedBelow: number = this.#next;
 
   /** Payloads shorter than `bytesMin` are passed into the Raft core. */
   constructor(bytesMin: number) {

@@ -1,4 +1,4 @@
-import { assert, PEER_FRAME_BYTES_TARGET, PEER_QUEUE_BYTES_MAX } from "../base/index.ts";
+import { assert, counterStart, PEER_FRAME_BYTES_TARGET, PEER_QUEUE_BYTES_MAX } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { URGENT_LANE } from "../replication/messages/index.ts";
 import { encodeAck, encodeFragment, FRAGMENT_BYTES_MIN, type OutgoingMessage } from "./fragments.ts";
@@ -43,7 +43,7 @@ export class SendQueue {
   /** A message counts in full until its last fragment has left. */
   #waitingBytes = 0;
   #overtakingBytes = 0;
-  #lastId = 0;
+  #lastId: number = counterStart("queued message", 10);
 
   constructor(env: Pick<Env, "checksum" | "monotonicMs">) {
     this.#env = env;

@@ -1,4 +1,4 @@
-import { assert, coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
+import { assert, counterStart, coverageProbe, type GroupId, rulesAt } from "../../base/index.ts";
 import { type ErrorReply, err } from "../../execution/commands/index.ts";
 import {
   type BatchDependencies,
@@ -69,7 +69,7 @@ export class BatchLoop {
   readonly #tasks: readonly TaskRunner[];
   readonly #fetchPolicy: FetchPolicy;
   readonly #validator: ReadValidator;
-  #batchCounter = 0;
+  #batchCounter: number = counterStart("cross-shard batch", 20);
   /** The lower bound for the next batch's time. It is dropped when it turns out to be far ahead of the clocks. */
   #timeMs = 0;
   #passMs = PASS_MS_MIN;

@@ -1,4 +1,4 @@
-import { hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
+import { counterStart, hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   ABORTED,
@@ -87,7 +87,7 @@ export class BlockedClients implements ReadyKeyTracker {
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
   readonly #waitersById: Map<number, Waiter> = new Map();
-  #pollCount = 0;
+  #pollCount: number = counterStart("blocked client", 5);
   /** The time that reads used at the last tick. Log time alone would stand still in an idle shard. */
   #clockMs = 0;
   /** The keys that the last command has written, in order. */

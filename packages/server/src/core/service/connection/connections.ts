@@ -1,4 +1,4 @@
-import { LEADER_WAIT_MS } from "../../base/index.ts";
+import { counterStart, LEADER_WAIT_MS } from "../../base/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { ServerInfo } from "../admin/index.ts";
 import { allowsSubscriptions, checkPermission } from "./checks/index.ts";
@@ -18,7 +18,7 @@ export class Connections extends SharedState {
   readonly reaper: ClientReaper = new ClientReaper(this);
   readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.reaper));
   readonly #stranded: StrandedClients = new StrandedClients(this);
-  #lastId = 0;
+  #lastId: number = counterStart("connection id", 20);
   /**
    * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
    */

@@ -1,4 +1,4 @@
-import { mapKeyOf } from "../../base/index.ts";
+import { counterStart, mapKeyOf } from "../../base/index.ts";
 import { NO_WRITER, type WriterId } from "../../execution/state-machine/index.ts";
 import type { Tracker } from "./tracker.ts";
 
@@ -26,7 +26,7 @@ interface Change {
  */
 export class RecentChanges {
   /** The number of changes so far. A read remembers this number when it starts. */
-  changeCount = 0;
+  changeCount: number = counterStart("tracked change", 50);
   /** Any key may have changed up to this number. */
   #unknownUntil = 0;
   #newer: Map<string, Change> = new Map();

@@ -1,4 +1,4 @@
-import type { PrefixId } from "../../../base/index.ts";
+import { counterStart, type PrefixId } from "../../../base/index.ts";
 import type { Block } from "./block-pool.ts";
 import { KeyIndex } from "./key-index.ts";
 import { KEY_INDEX_NUMBER_MAX, keyIndexNumberAt } from "./row-layout.ts";
@@ -8,7 +8,7 @@ import type { TableMemory } from "./table-memory.ts";
 export class KeyIndexes {
   readonly #tables: TableMemory;
   readonly #byNumber: Map<number, KeyIndex> = new Map();
-  #lastNumber = 0;
+  #lastNumber: number = counterStart("key index", 20, KEY_INDEX_NUMBER_MAX);
 
   constructor(tables: TableMemory) {
     this.#tables = tables;
