@@ -107,6 +107,7 @@ async function openNode(
     },
     {
       onMessage: () => onMessage(peers),
+      onFragment: () => {},
       onUp,
       onDown: () => undefined,
       onRefused: (code, detail) => {

@@ -64,20 +64,17 @@ const UNKNOWN_OPCODE = 0x7abc;
 test("a leader that does not know a forwarded command says so at once; the session goes on", () => {
   let rewrite = false;
   const scenario = new Scenario(13n, {
-    links: (links) => ({
-      send(to: NodeId, message: Uint8Array) {
-        const view = new DataView(message.buffer, message.byteOffset);
-        // The message that opens the session stays unchanged.
-        if (rewrite && message[0] === FORWARD && view.getUint16(OPCODE_AT, true) < 0xff00) {
-          view.setUint16(OPCODE_AT, UNKNOWN_OPCODE, true);
-        }
-        links.send(to, message);
-      },
-      sendParts: (to, parts) => links.sendParts(to, parts),
-      writeQueued: () => links.writeQueued(),
-      queuedBytes: (node) => links.queuedBytes(node),
-      isUp: (node) => links.isUp(node),
-    }),
+    links: (links) =>
+      replaceMethods(links, {
+        send(to: NodeId, message: Uint8Array) {
+          const view = new DataView(message.buffer, message.byteOffset);
+          // The message that opens the session stays unchanged.
+          if (rewrite && message[0] === FORWARD && view.getUint16(OPCODE_AT, true) < 0xff00) {
+            view.setUint16(OPCODE_AT, UNKNOWN_OPCODE, true);
+          }
+          links.send(to, message);
+        },
+      }),
   });
   const [other] = scenario.others(scenario.leader()) as [SimHost];
   rewrite = true;

@@ -2,6 +2,7 @@ import { clusterSettingsOf } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { readWithoutRound } from "./bugs/raft-bugs.ts";
 import { checkKey } from "./checkers/index.ts";
+import { replaceMethods } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 
 test("a leader that lost several entries to another leader accepts writes when it leads again", () => {
@@ -98,20 +99,17 @@ test("a later process of a node reuses no request id of a forwarded command", ()
   const FORWARD = 3;
   const used = new Map<string, unknown>();
   const scenario = new Scenario(5n, {
-    links: (links, { process }) => ({
-      send(to, message) {
-        const id = `${process.name} ${Buffer.from(message.subarray(1, 9)).toString("hex")}`;
-        if (message[0] === FORWARD) {
-          expect(used.get(id) ?? process).toBe(process);
-          used.set(id, process);
-        }
-        links.send(to, message);
-      },
-      sendParts: (to, parts) => links.sendParts(to, parts),
-      writeQueued: () => links.writeQueued(),
-      queuedBytes: (node) => links.queuedBytes(node),
-      isUp: (node) => links.isUp(node),
-    }),
+    links: (links, { process }) =>
+      replaceMethods(links, {
+        send(to, message) {
+          const id = `${process.name} ${Buffer.from(message.subarray(1, 9)).toString("hex")}`;
+          if (message[0] === FORWARD) {
+            expect(used.get(id) ?? process).toBe(process);
+            used.set(id, process);
+          }
+          links.send(to, message);
+        },
+      }),
   });
   const [other] = scenario.others(scenario.leader());
   for (let boot = 1; boot <= 3; boot += 1) {

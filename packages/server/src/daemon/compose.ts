@@ -311,7 +311,7 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#components?.logEvents.onSlowWrite(runningMs);
   readonly onFlushNeeded: LogHandler["onFlushNeeded"] = (groups) => this.#components?.logEvents.onFlushNeeded(groups);
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
-  readonly onFragment: Required<PeersHandler>["onFragment"] = (from, bytes) =>
+  readonly onFragment: PeersHandler["onFragment"] = (from, bytes) =>
     this.#components?.peerEvents.onFragment(from, bytes);
   readonly onUp: PeersHandler["onUp"] = (peer) => this.#components?.peerEvents.onUp(peer);
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#components?.peerEvents.onDown(peer, gone);

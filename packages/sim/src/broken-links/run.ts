@@ -98,7 +98,7 @@ function mustServe({ hosts }: Cluster, pattern: readonly BrokenPath[], node: num
 
 function awaitDirectLinks(world: World, hosts: readonly SimHost[], transports: readonly PeerLinks[]): void {
   const isDirect = (links: PeerLinks): boolean =>
-    hosts.filter(({ info }) => links.healthOf?.(info.id)?.state === "direct").length === hosts.length - 1;
+    hosts.filter(({ info }) => links.healthOf(info.id)?.state === "direct").length === hosts.length - 1;
   const untilMs = world.nowMs + DIRECT_MS_MAX;
   while (!transports.every(isDirect)) {
     if (world.nowMs >= untilMs)

@@ -89,13 +89,13 @@ export class FaultyCluster {
         },
       links: (links, { process }) =>
         replaceMethods(links, {
-          send: (to, message) => {
+          send: (to, message, ...options) => {
             const isLost = this.drops?.(
               decodeMessage(withoutHistory(message)),
               process.name,
               this.hosts.find(({ info }) => info.id === to),
             );
-            if (isLost !== true) links.send(to, message);
+            if (isLost !== true) links.send(to, message, ...options);
           },
         }),
     };

@@ -17,9 +17,9 @@ export class Traffic {
 
   watch(links: PeerLinks): PeerLinks {
     return replaceMethods(links, {
-      send: (to, message, queuedBytesMax) => {
+      send: (to, message, ...options) => {
         if (links.isUp(to)) this.#add(message);
-        links.send(to, message, queuedBytesMax);
+        links.send(to, message, ...options);
       },
     });
   }

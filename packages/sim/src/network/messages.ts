@@ -40,7 +40,7 @@ export function faultyLinks(
     );
   };
   return {
-    send(to, message) {
+    send(to, message, ...options) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
       const factor = message[0] === MessageTag.changes ? CHANGES_LOSS_FACTOR : 1;
       if (random.chance(factor * lossProbability)) return world.coverage.count("message lost");
@@ -57,7 +57,7 @@ export function faultyLinks(
         world.coverage.count("message reordered");
         sendLater(to, message);
       } else {
-        links.send(to, message);
+        links.send(to, message, ...options);
       }
     },
     sendParts(to, parts) {
@@ -65,14 +65,16 @@ export function faultyLinks(
       if (isPiece && random.chance(network.options.lossProbability)) world.coverage.count("message lost");
       else links.sendParts(to, parts);
     },
+    sendBusy: (message, isBlocked) => links.sendBusy(message, isBlocked),
     writeQueued: () => links.writeQueued(),
     queuedBytes: (node, lane) => links.queuedBytes(node, lane),
-    sendMark: (node) => links.sendMark?.(node) ?? 0,
-    hasSent: (node, mark) => links.hasSent?.(node, mark) ?? true,
+    sendMark: (node) => links.sendMark(node),
+    hasSent: (node, mark) => links.hasSent(node, mark),
+    droppedMessages: (node) => links.droppedMessages(node),
     isUp: (node) => links.isUp(node),
-    healthOf: (node) => links.healthOf?.(node),
-    peersWithMoreLinks: () => links.peersWithMoreLinks?.() ?? [],
-    hasBetterConnectedPeer: () => links.hasBetterConnectedPeer?.() === true,
+    healthOf: (node) => links.healthOf(node),
+    peersWithMoreLinks: () => links.peersWithMoreLinks(),
+    hasBetterConnectedPeer: () => links.hasBetterConnectedPeer(),
   };
 }
 

@@ -360,7 +360,7 @@ class LateEvents implements LogHandler, PeersHandler {
 
   readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
 
-  readonly onFragment: Required<PeersHandler>["onFragment"] = (from, bytes) =>
+  readonly onFragment: PeersHandler["onFragment"] = (from, bytes) =>
     this.#components?.peerEvents.onFragment(from, bytes);
 
   readonly onUp: PeersHandler["onUp"] = (peer) => {

@@ -281,7 +281,7 @@ export function observeLinks(
 ): PeerLinks {
   const sent = new Set<string>();
   return {
-    send: (to, message) => {
+    send: (to, message, ...options) => {
       process.request("links send");
       coverage.count(MESSAGE_COUNTERS[message[0] ?? 0] ?? "message: ?");
       const forward =
@@ -290,20 +290,25 @@ export function observeLinks(
       const numbered = forward && numberOf(forward);
       if (numbered !== undefined && sent.has(numbered)) coverage.count("forwarded write sent again");
       else if (numbered !== undefined) sent.add(numbered);
-      links.send(to, message);
+      links.send(to, message, ...options);
     },
     sendParts: (to, parts) => links.sendParts(to, parts),
+    sendBusy: (message, isBlocked) => {
+      coverage.count("message: busy notice");
+      links.sendBusy(message, isBlocked);
+    },
     writeQueued: () => {
       process.request("links flush");
       links.writeQueued();
     },
     queuedBytes: (node, lane) => links.queuedBytes(node, lane),
-    sendMark: (node) => links.sendMark?.(node) ?? 0,
-    hasSent: (node, mark) => links.hasSent?.(node, mark) ?? true,
+    sendMark: (node) => links.sendMark(node),
+    hasSent: (node, mark) => links.hasSent(node, mark),
+    droppedMessages: (node) => links.droppedMessages(node),
     isUp: (node) => links.isUp(node),
-    healthOf: (node) => links.healthOf?.(node),
-    peersWithMoreLinks: () => links.peersWithMoreLinks?.() ?? [],
-    hasBetterConnectedPeer: () => links.hasBetterConnectedPeer?.() === true,
+    healthOf: (node) => links.healthOf(node),
+    peersWithMoreLinks: () => links.peersWithMoreLinks(),
+    hasBetterConnectedPeer: () => links.hasBetterConnectedPeer(),
   };
 }
 

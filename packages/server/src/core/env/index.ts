@@ -7,6 +7,7 @@
  * - A completion means success. A disk failure goes to `Env.fatal`, which does not return. A failed write or sync is
  *   never retried on the same file, because the kernel may have dropped the pages and cleared the error.
  * - All nondeterminism passes through these interfaces, so the simulator can derive it from its seed.
+ * - No method is optional, because a wrapper that omitted one would silently turn its feature off.
  *
  * This folder has no implementations. `platform/` has those for real nodes, and `packages/sim` the simulated ones.
  */

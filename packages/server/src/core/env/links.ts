@@ -24,28 +24,28 @@ export interface PeerLinks {
    * With `isBlocked`, the receivers tolerate silence for longer, until the next call without it. A message with
    * `isBlocked` may be lost. The last one without it arrives unless the link goes down.
    */
-  sendBusy?(message: Uint8Array, isBlocked: boolean): void;
+  sendBusy(message: Uint8Array, isBlocked: boolean): void;
   /**
    * The bytes for the node that the network has not yet accepted, including those queued since `writeQueued`. With
    * `lane`, it counts only what a message of that lane cannot overtake.
    */
   queuedBytes(to: NodeId, lane?: number): number;
   /** Returns a mark for `hasSent`, which stands for all messages that have been queued for the node so far. */
-  sendMark?(to: NodeId): number;
+  sendMark(to: NodeId): number;
   /** True if those messages no longer wait for room on the link, because they are on their way or were dropped. */
-  hasSent?(to: NodeId, mark: number): boolean;
+  hasSent(to: NodeId, mark: number): boolean;
   /** The total number of messages for the node that were dropped because the queue was full. It is only reported. */
-  droppedMessages?(to: NodeId): number;
+  droppedMessages(to: NodeId): number;
   /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */
   writeQueued(): void;
   /** True if the link is usable in both directions. */
   isUp(node: NodeId): boolean;
   /** Returns undefined for a node to which this one keeps no link. */
-  healthOf?(node: NodeId): LinkHealth | undefined;
+  healthOf(node: NodeId): LinkHealth | undefined;
   /** True if a connected peer has links to more members than this node, or to better connected ones. Relays count. */
-  hasBetterConnectedPeer?(): boolean;
+  hasBetterConnectedPeer(): boolean;
   /** Returns the connected peers that have links to more members than this node. */
-  peersWithMoreLinks?(): readonly NodeId[];
+  peersWithMoreLinks(): readonly NodeId[];
 }
 
 export interface LinkHealth {
@@ -69,7 +69,7 @@ export interface PeerLinksHandler {
    */
   onMessage(from: NodeId, message: Uint8Array): void;
   /** This many bytes of a message have arrived, which is not complete yet. */
-  onFragment?(from: NodeId, bytes: number): void;
+  onFragment(from: NodeId, bytes: number): void;
   /** The link is usable in both directions. A peer that restarted is reported down before it is reported up again. */
   onUp(node: NodeId): void;
   /**

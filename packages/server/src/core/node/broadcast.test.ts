@@ -16,12 +16,9 @@ interface Sent {
 function broadcastOf(nodes: readonly NodeId[]): { broadcast: Broadcast; sent: Sent[]; counts: Record<string, number> } {
   const sent: Sent[] = [];
   const counts = { flushes: 0, passes: 0 };
-  const links: PeerLinks = {
+  const links: Pick<PeerLinks, "send" | "writeQueued"> = {
     send: (to, message, queuedBytesMax) => void sent.push({ to, message: message.slice(), queuedBytesMax }),
-    sendParts: () => undefined,
     writeQueued: () => void (counts.flushes += 1),
-    queuedBytes: () => 0,
-    isUp: () => true,
   };
   const map = { current: { nodes: new Map(nodes.map((node) => [node, {}])) } as unknown as ClusterMap };
   const requestIteration = (): void => void (counts.passes += 1);

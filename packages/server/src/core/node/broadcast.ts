@@ -14,7 +14,7 @@ export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 interface BroadcastDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "requestIteration">;
-  readonly links: PeerLinks;
+  readonly links: Pick<PeerLinks, "send" | "writeQueued">;
   readonly map: CurrentMap;
 }
 

@@ -26,16 +26,16 @@ export class RepeatedAppends {
   isStillQueued(to: NodeId, group: GroupId, term: Term, message: OutMessage): boolean {
     const last = this.#last.get(to)?.get(group);
     if (last?.term !== term || last.previous !== previousIndexOf(message)) return false;
-    return last.bytes === bytesOf(message) && this.#links.hasSent?.(to, last.mark) === false;
+    return last.bytes === bytesOf(message) && !this.#links.hasSent(to, last.mark);
   }
 
   /** Call this after a Raft message has been given to its link. */
   onSent(to: NodeId, group: GroupId, term: Term, message: OutMessage): void {
     const previous = previousIndexOf(message);
     if (previous === undefined) return;
-    const mark = this.#links.sendMark?.(to);
+    const mark = this.#links.sendMark(to);
     const groups = this.#last.get(to);
-    if (mark === undefined || this.#links.hasSent?.(to, mark) !== false) return void groups?.delete(group);
+    if (this.#links.hasSent(to, mark)) return void groups?.delete(group);
     const append = { term, previous, bytes: bytesOf(message), mark };
     this.#last.set(to, (groups ?? new Map<GroupId, SentAppend>()).set(group, append));
   }

@@ -12,7 +12,7 @@ test.each([
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(2_000);
-  for (const isBlocked of notices) b.peers?.sendBusy?.(Uint8Array.of(7), isBlocked);
+  for (const isBlocked of notices) b.peers?.sendBusy(Uint8Array.of(7), isBlocked);
   cluster.world.run();
   expect(a.messages.map(({ bytes }) => [...bytes])).toEqual(notices.map(() => [7]));
   // No event is delivered from here on, so all peers are silent. One of the two observers has dialed the carrier.
@@ -29,7 +29,7 @@ test("a peer of release 0.2.0 gets no busy frame", () => {
   a.newest = LEVEL_2;
   startAll(all);
   cluster.pass(2_000);
-  b.peers?.sendBusy?.(Uint8Array.of(7), true);
+  b.peers?.sendBusy(Uint8Array.of(7), true);
   cluster.world.run();
   expect([a.messages.length, c.messages.length]).toEqual([0, 1]);
 });

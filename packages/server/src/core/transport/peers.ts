@@ -410,7 +410,7 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   onFragment(stream: PeerStream, bytes: number): void {
-    this.#handler.onFragment?.((stream.peer as NodeInfo).id, bytes);
+    this.#handler.onFragment((stream.peer as NodeInfo).id, bytes);
   }
 
   onAckDue(stream: PeerStream): void {

@@ -1,5 +1,5 @@
 import type { BootCounter, ClusterId, DirectoryId, ErrorCode, NodeId } from "../base/index.ts";
-import type { Disk, LinkHealth, PeerLinks, PeerLinksHandler } from "../env/index.ts";
+import type { Disk, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type {
   ClusterMap,
   DirectoryLevels,
@@ -54,8 +54,6 @@ export interface Peers extends PeerLinks {
   update(map: PeersMap): void;
   /** A live view of the other known nodes, with their latest known addresses. */
   known(): NodeAddressBook;
-  droppedMessages(to: NodeId): number;
-  healthOf(node: NodeId): LinkHealth | undefined;
   /** Closes all connections. No events are delivered afterwards. */
   close(): void;
 }

@@ -75,15 +75,11 @@ class World {
   readonly members: MembershipController;
 
   constructor() {
-    const links: PeerLinks = {
+    const links: Pick<PeerLinks, "send"> = {
       send: (_to, bytes) => {
         const message = decodeMessage(bytes);
         if (message.tag === MessageTag.members) this.sent.push(message.members);
       },
-      sendParts: () => undefined,
-      writeQueued: () => undefined,
-      queuedBytes: () => 0,
-      isUp: () => true,
     };
     this.members = new MembershipController({
       self: SELF,

@@ -34,7 +34,7 @@ interface ControllerDependencies {
   readonly env: Pick<Env, "monotonicMs" | "log" | "requestIteration">;
   readonly raft: RaftCore;
   readonly log: Pick<Log, "last">;
-  readonly links: PeerLinks;
+  readonly links: Pick<PeerLinks, "send">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;

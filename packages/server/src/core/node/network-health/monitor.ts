@@ -83,7 +83,7 @@ export class NetworkMonitor {
     this.#stalls.tick(count, nowMs);
     if ((count * TICK_MS) % REPORT_INTERVAL_MS !== 0 || !rulesAt(upgrade.levels.inForce).reportsLinkHealth) return;
     this.#findPeers();
-    for (const [node, record] of this.#records) record.update(nowMs, links.healthOf?.(node)?.roundTripMs);
+    for (const [node, record] of this.#records) record.update(nowMs, links.healthOf(node)?.roundTripMs);
     this.#quorumMs = this.costOfQuorum((node) => {
       const record = this.#recentRecordOf(node);
       return record?.isReliable(nowMs) === true ? record.roundTripMs : NO_QUORUM;
@@ -92,12 +92,12 @@ export class NetworkMonitor {
     this.#backoff.tick(nowMs, found !== "ok");
     const isBackingOff = this.#backoff.remainingMs > 0;
     // A leader must be reached by every node that forwards to it. This needs no backoff, because the comparison is exact.
-    this.#missingLinkIntervals = links.hasBetterConnectedPeer?.() === true ? this.#missingLinkIntervals + 1 : 0;
+    this.#missingLinkIntervals = links.hasBetterConnectedPeer() ? this.#missingLinkIntervals + 1 : 0;
     const lacksLinks = this.#missingLinkIntervals >= MISSING_LINK_INTERVALS;
     if (found !== "ok") this.#setState(found);
     else if (!isBackingOff) this.#setState(lacksLinks ? "partial" : "ok");
     eligibility.linksUnhealthy = this.#state !== "ok";
-    eligibility.peersWithMoreLinks = lacksLinks ? (links.peersWithMoreLinks?.() ?? []) : [];
+    eligibility.peersWithMoreLinks = lacksLinks ? links.peersWithMoreLinks() : [];
     for (const node of this.#peers) this.sendReport(node);
   }
 

@@ -224,8 +224,8 @@ export class StatusCollector {
       node: id,
       name,
       up: hints.isUp(id),
-      link: links.healthOf?.(id),
-      droppedMessages: links.droppedMessages?.(id) ?? 0,
+      link: links.healthOf(id),
+      droppedMessages: links.droppedMessages(id),
     }));
   }
 

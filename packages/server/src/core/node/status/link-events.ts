@@ -50,7 +50,7 @@ export class LinkEvents {
     const known = this.#known;
     this.#known = new Map();
     for (const { id, name } of nodes.values()) {
-      const [before, now] = [known.get(id), this.#deps.links.healthOf?.(id)];
+      const [before, now] = [known.get(id), this.#deps.links.healthOf(id)];
       if (now === undefined || (before === undefined && now.state === "down")) continue;
       this.#known.set(id, now);
       if (!hasChanged(before, now)) continue;

@@ -100,7 +100,7 @@ export class BusyNodes {
     this.#isBlocked = isBlocked;
     this.#wasBusy = true;
     const leads = [...this.#deps.replicas.values()].filter((replica) => replica.leads);
-    this.#deps.links.sendBusy?.(encodeBusyNotice({ isBlocked, leads }), isBlocked);
+    this.#deps.links.sendBusy(encodeBusyNotice({ isBlocked, leads }), isBlocked);
   }
 
   receive(from: NodeId, notice: BusyNotice): void {

@@ -119,10 +119,9 @@ export class FullLinks {
   #isFull(node: NodeId, nowMs: number): boolean {
     const { links } = this.#deps;
     const sample = this.#samples.get(node);
-    if (sample !== undefined && links.hasSent?.(node, sample.mark) === false)
-      return nowMs - sample.takenMs >= FULL_WAIT_MS;
-    const mark = links.sendMark?.(node);
-    if (mark === undefined || links.hasSent?.(node, mark) !== false) this.#samples.delete(node);
+    if (sample !== undefined && !links.hasSent(node, sample.mark)) return nowMs - sample.takenMs >= FULL_WAIT_MS;
+    const mark = links.sendMark(node);
+    if (links.hasSent(node, mark)) this.#samples.delete(node);
     else this.#samples.set(node, { mark, takenMs: nowMs });
     return false;
   }

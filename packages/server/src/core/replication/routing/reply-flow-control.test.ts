@@ -16,7 +16,7 @@ const MIB = 1024 * 1024;
 const bytes = new Uint8Array(LEVEL_2_VALUE_BYTES_MAX);
 
 /** Links that keep what is sent until the test takes it. */
-class Links implements PeerLinks {
+class Links {
   readonly queues: Map<NodeId, Uint8Array[]> = new Map();
   flushes = 0;
 
@@ -24,18 +24,12 @@ class Links implements PeerLinks {
     this.queues.set(to, [...(this.queues.get(to) ?? []), message]);
   }
 
-  sendParts(): void {}
-
   queuedBytes(to: NodeId): number {
     return (this.queues.get(to) ?? []).reduce((sum, message) => sum + message.length, 0);
   }
 
   writeQueued(): void {
     this.flushes += 1;
-  }
-
-  isUp(): boolean {
-    return true;
   }
 
   /** Empties the link's queue, and returns the ids of the replies. A negative id means that the reply was too large. */
@@ -160,14 +154,12 @@ test("a node that reads such notices is told of a dropped reply, behind the wait
 
 test("a backlog in other lanes holds no reply back", () => {
   let sent = 0;
-  const links: PeerLinks = {
+  const links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued"> = {
     queuedBytes: (_, lane) => (lane === undefined ? 2 ** 26 : 0),
     send: () => {
       sent += 1;
     },
-    sendParts: () => {},
     writeQueued: () => {},
-    isUp: () => true,
   };
   new ReplyFlowControl(links, () => true).send("a".repeat(40) as NodeId, { id: 1, reply: undefined }, false);
   expect(sent).toBe(1);

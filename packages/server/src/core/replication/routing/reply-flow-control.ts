@@ -55,12 +55,15 @@ export class ReplyFlowControl {
   /** Counters since the start of the process. */
   dropped = 0;
   postponed = 0;
-  readonly #links: PeerLinks;
+  readonly #links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued">;
   readonly #readsDropNotices: (node: NodeId) => boolean;
   readonly #waiting: Map<NodeId, Waiting> = new Map();
   #heldBytes = 0;
 
-  constructor(links: PeerLinks, readsDropNotices: (node: NodeId) => boolean) {
+  constructor(
+    links: Pick<PeerLinks, "send" | "queuedBytes" | "writeQueued">,
+    readsDropNotices: (node: NodeId) => boolean,
+  ) {
     this.#readsDropNotices = readsDropNotices;
     this.#links = links;
   }

@@ -182,6 +182,7 @@ export class TestNode {
         this.messages.push({ from: nameOf(from), bytes: message.slice() });
         this.onMessage?.(from, message);
       },
+      onFragment: () => {},
       onUp: (node) => this.events.push(`up ${nameOf(node)}`),
       onDown: (node, refused) => this.events.push(`${refused ? "gone" : "down"} ${nameOf(node)}`),
       onAddresses: (info) =>

@@ -109,6 +109,7 @@ export class RealNode {
           this.messages.push(message.slice());
           this.events.onDrain();
         },
+        onFragment: () => {},
         onUp: (node) => this.#report(`up ${node.slice(0, 1)}`),
         onDown: (node, refused) => this.#report(`${refused ? "gone" : "down"} ${node.slice(0, 1)}`),
         onRefused: (code) => this.#report(code),
