@@ -20,7 +20,8 @@ PROGRAMS=(
   helpers/memenv/memenv_test issues/issue{178,200,320}_test table/{filter_block,table}_test
   util/{arena,bloom,cache,coding,crc32c,env,hash,logging,no_destructor,status}_test
 )
-# These run a second time with Options::tolerate_corruption, prefix_bytes, wide_filters and LZ4.
+# These run a second time with Options::tolerate_corruption, prefix_bytes, wide_filters, LZ4 and frequent rewrites of
+# the manifest.
 DATABASE_PROGRAMS=(corruption_test db_test fault_injection_test recovery_test)
 
 # These tests cannot run in this environment.

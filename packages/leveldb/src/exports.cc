@@ -74,7 +74,7 @@ EXPORT("outputSize") size_t OutputSize() { return output.size(); }
 // Input: the path. Output: an error message, or a description of the writes that recovery found missing from the logs.
 EXPORT("open")
 int Open(size_t path_size, size_t block_cache_bytes, size_t memtable_bytes, size_t table_bytes, int max_open_files,
-         size_t table_cache_bytes, int bloom_bits, int prefix_bytes) {
+         size_t table_cache_bytes, int bloom_bits, int prefix_bytes, size_t manifest_rewrite_bytes) {
   Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
@@ -90,6 +90,7 @@ int Open(size_t path_size, size_t block_cache_bytes, size_t memtable_bytes, size
   options.max_open_files = max_open_files;
   options.table_cache_bytes = table_cache_bytes;
   options.prefix_bytes = prefix_bytes;
+  options.manifest_rewrite_bytes = manifest_rewrite_bytes;
   options.block_cache = NewLRUCache(block_cache_bytes);
   options.filter_policy = NewBloomFilterPolicy(bloom_bits);
   DB* opened = nullptr;

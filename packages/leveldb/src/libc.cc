@@ -1,7 +1,17 @@
 // Replaces functions of wasi-libc that are too slow for LevelDB, and stubs the WASI imports that it would otherwise
-// need.
+// need. It also makes every failed allocation fatal.
 #include <cstddef>
 #include <cstdint>
+#include <new>
+
+// The host throws. Without C++ exceptions, a failed `new` would return null, which is a writable address in
+// WebAssembly, and LevelDB would go on with corrupt memory.
+extern "C" __attribute__((import_module("host"), import_name("outOfMemory"), noreturn)) void host_out_of_memory();
+
+// malloc() refuses sizes from 2 GiB without calling sbrk().
+__attribute__((constructor)) static void SetNewHandler() {
+  std::set_new_handler([] { host_out_of_memory(); });
+}
 
 __attribute__((target("bulk-memory"), noinline)) static void CopyByInstruction(void* to, const void* from, size_t n) {
   __builtin_memmove(to, from, n);
@@ -48,12 +58,11 @@ void* sbrk(intptr_t increment) {
   constexpr uint64_t kPage = 1 << 16;
   const uint64_t pages = __builtin_wasm_memory_size(0);
   if (heap_end == 0) heap_end = pages * kPage;
-  void* const failed = reinterpret_cast<void*>(-1);
-  if (increment < 0) return failed;
+  if (increment < 0) return reinterpret_cast<void*>(-1);
   const uint64_t needed = (heap_end + increment + kPage - 1) / kPage;
   if (needed > pages && __builtin_wasm_memory_grow(0, needed + needed / 8 - pages) == SIZE_MAX &&
       __builtin_wasm_memory_grow(0, needed - pages) == SIZE_MAX)
-    return failed;
+    host_out_of_memory();
   heap_end += increment;
   return reinterpret_cast<void*>(heap_end - increment);
 }

@@ -62,6 +62,7 @@ leveldb::Options* __wrap__ZN7leveldb7OptionsC1Ev(leveldb::Options* options) {
   options->prefix_bytes = options->tolerate_corruption ? 4 : 0;
   options->wide_filters = options->tolerate_corruption;
   if (options->tolerate_corruption) options->compression = leveldb::kLZ4Compression;
+  if (options->tolerate_corruption) options->manifest_rewrite_bytes = 0;
   return options;
 }
 }

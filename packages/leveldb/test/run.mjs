@@ -108,6 +108,9 @@ const host = {
   mayRead: () => 1,
   mayOpen: () => 1,
   yield: () => undefined,
+  outOfMemory() {
+    throw new Error("out of memory");
+  },
 };
 
 const [program, ...programArguments] = process.argv.slice(2);

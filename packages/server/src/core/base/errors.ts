@@ -45,6 +45,8 @@ export const errorCatalogue = {
   SHERD_ROW_DAMAGED:
     "A row's checksum does not match. Leave the node running: it rebuilds the replica from the other nodes, which serve the shard meanwhile.",
   SHERD_ENGINE_FAILED: "The storage engine failed and the node has stopped. Check the disk, then start the node again.",
+  SHERD_ENGINE_OUT_OF_MEMORY:
+    "The node has stopped, and its files are intact. Check the memory limits of the host and of the process, then start the node again. If the engine was near its own limit of 4096 MiB, lower the setting memoryMib, which makes its caches smaller, and please report it.",
   SHERD_REPLICA_DIVERGED:
     "The group's history has split, probably because another node was restored from an old copy. This node may have the only copy of acknowledged writes, and keeps its files. Stop it, save its data with `sherd export FILE --data DIRECTORY`, and then choose a side (docs/run/verify.md, A split history).",
   SHERD_REPLICA_MISMATCH:

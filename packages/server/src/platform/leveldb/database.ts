@@ -1,7 +1,8 @@
-import { assert, type ErrorCode, SherdError } from "../../core/base/index.ts";
+import { type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Corruption } from "../../core/env/index.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { Files } from "./files.ts";
+import { OutOfMemoryError } from "./out-of-memory.ts";
 import type { ReclaimEffort } from "./reclaim-policy.ts";
 
 /** What `packages/leveldb/src/exports.cc` exports. Pointers are byte offsets into `memory`. */
@@ -23,6 +24,7 @@ interface Exports {
     tableCacheBytes: number,
     filterBits: number,
     prefixBytes: number,
+    manifestRewriteBytesMin: number,
   ): number;
   close(): void;
   hasBackgroundWork(): number;
@@ -66,6 +68,8 @@ export interface DatabaseOptions {
   readonly filterBits: number;
   /** Keys that differ within this many leading bytes never share a block. */
   readonly prefixBytes: number;
+  /** The manifest is rewritten once it has this size, and four times the size with which it began. */
+  readonly manifestRewriteBytesMin: number;
 }
 
 export interface LsmState {
@@ -124,6 +128,7 @@ const REPLY_BYTES_MAX = 16 << 20;
  * all calls, and a write never starts inside another write.
  *
  * @throws SherdError SHERD_STORE_DAMAGED, SHERD_DISK_FULL or SHERD_ENGINE_FAILED, from each call
+ * @throws OutOfMemoryError from each call
  */
 export class Database {
   readonly #exports: Exports;
@@ -152,9 +157,18 @@ export class Database {
   open(options: DatabaseOptions): string {
     const db = this.#exports;
     const path = this.#copyIn(Buffer.from(options.path));
-    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, tableCacheBytes, filterBits, prefixBytes } = options;
     this.#check(
-      db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, tableCacheBytes, filterBits, prefixBytes),
+      db.open(
+        path,
+        options.cacheBytes,
+        options.memtableBytes,
+        options.tableBytes,
+        options.openTablesMax,
+        options.tableCacheBytes,
+        options.filterBits,
+        options.prefixBytes,
+        options.manifestRewriteBytesMin,
+      ),
     );
     return this.#text();
   }
@@ -246,7 +260,7 @@ export class Database {
    */
   copyPiece(piece: Uint8Array): CopiedPiece {
     const at = this.#exports.malloc(piece.length) >>> 0;
-    assert(at !== 0, "a batch fits into the engine's memory");
+    if (at === 0) throw new OutOfMemoryError(this.memoryBytes);
     this.#bytes().set(piece, at);
     return { address: at, length: piece.length };
   }
@@ -449,11 +463,14 @@ export class Database {
       mayOpen: (at: number, bytes: number, fileBytes: number) => this.#gate.mayOpen(text(at, bytes), fileBytes),
       micros: () => performance.now() * 1000,
       yield: onYield,
+      outOfMemory: () => {
+        throw new OutOfMemoryError(this.memoryBytes);
+      },
     };
   }
 
   #hostError(error: NodeJS.ErrnoException, reading = false): number {
-    // This is a bug, not a system error. Neither the database nor its caller can continue.
+    // This is a bug or an `OutOfMemoryError`, not a system error. Neither the database nor its caller can continue.
     if (error.code === undefined) throw error;
     // LevelDB often expects a file to be missing.
     if (error.code === "ENOENT") return MISSING;

@@ -219,7 +219,7 @@ export class LevelEngine implements Engine {
 
   /** Sends a request without waiting for a reply. Returns its id. */
   #send(body: RequestBody): number {
-    this.#lastId = (this.#lastId % UINT32_MAX) + 1;
+    this.#lastId += 1;
     this.#transport.send({ ...body, id: this.#lastId } as Request);
     return this.#lastId;
   }

@@ -15,7 +15,7 @@
  * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. On a nearly full
  *   disk, that needs no pause, and few such rows.
  * - No block is compressed before `setCompression`, so opening a database keeps it readable for older releases.
- * - A failed write, or background work that fails, ends the node.
+ * - A failed write or allocation, or background work that fails, ends the node.
  *
  * `Database` and `Service` depend on neither threads nor a real disk, so the simulator can run them.
  *

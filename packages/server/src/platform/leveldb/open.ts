@@ -62,6 +62,8 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   filterBits: 10,
   /** The length of a key prefix, so that a corrupt block affects only one replica. */
   prefixBytes: 4,
+  /** This holds the records of hundreds of tables, so the four additional syncs of a rewrite are rare. */
+  manifestRewriteBytesMin: 64 << 10,
 };
 
 /**
@@ -91,7 +93,8 @@ const YOUNG_GENERATION_MIB = 3;
 
 /**
  * Opens or creates the database in a thread of its own. Rejects with SHERD_STORE_DAMAGED if it is corrupt, and
- * with SHERD_ENGINE_FAILED or SHERD_DISK_FULL otherwise. The caller holds the lock of the directory.
+ * with SHERD_ENGINE_FAILED, SHERD_ENGINE_OUT_OF_MEMORY or SHERD_DISK_FULL otherwise. The caller holds the lock of the
+ * directory.
  */
 export async function openLevelEngine(env: Env, given: LevelEngineOptions): Promise<ThreadEngine> {
   const memtableBytes = given.writeBufferBytes ?? DATABASE_DEFAULTS.memtableBytes;

@@ -13,6 +13,7 @@ import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 import { REWRITE_FREE_BYTES_MIN } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
+import { OutOfMemoryError } from "./out-of-memory.ts";
 import { Service } from "./service.ts";
 import { publishMemoryBytes, type SharedState, Sleeper } from "./wake.ts";
 
@@ -145,7 +146,12 @@ const files: Files = {
 const loader = new DiskLoader(files, diskWorker);
 const coldReads = new ColdReads(loader.files, loader, () => performance.now());
 const database = new Database(module, coldReads.files, onYield, serve);
-if (open()) run(service as unknown as Service);
+try {
+  if (open()) run(service as unknown as Service);
+} catch (error) {
+  if (!(error instanceof OutOfMemoryError)) throw error;
+  reply({ kind: "failed", id: 0, failure: { code: "SHERD_ENGINE_OUT_OF_MEMORY", detail: error.message } });
+}
 finishLoads();
 diskWorker.end();
 port.close();

@@ -46,7 +46,7 @@ export class MemoryFiles implements Files {
     this.contents.set(open.path, target.subarray(0, open.written));
   }
 
-  sync(): void {}
+  sync(_file: number, _created: boolean): void {}
 
   close(file: number): void {
     this.#open.delete(file);
