@@ -1,11 +1,14 @@
 import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { connect, type SecureContextOptions } from "node:tls";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import { Cluster } from "ioredis";
 import { expect, test } from "vitest";
-import type { IssuedFiles } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { sendHttpRequest } from "../../packages/server/src/daemon/http-request.ts";
+import { type IssuedFiles, TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import type { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
 import { flagsOf, NODES, place } from "../harness/tls-cluster.ts";
@@ -50,7 +53,37 @@ test("three nodes serve load while all their certificates are replaced, and reje
 
   await foreignClients(cluster, client, tls);
   await plainText(cluster);
+  await expiringAuthority(cluster, authority, client, tls);
 });
+
+async function expiringAuthority(
+  cluster: TestCluster,
+  keyOf: TestAuthority,
+  client: IssuedFiles,
+  tls: SecureContextOptions,
+): Promise<void> {
+  const seconds = Math.floor(Date.now() / 1_000) + 86_400;
+  const { text } = await TestAuthority.create("test authority", undefined, { keyOf, notAfterMs: seconds * 1_000 });
+  writeFileSync(client.ca, text);
+  for (const name of NODES) process.kill(cluster.process(name).pid, "SIGHUP");
+  const { host, httpPort: port } = cluster.node("node-1");
+  const loaded = `SHA-256 ${createHash("sha256").update(text).digest("hex").slice(0, 12)} on ${NODES.join(", ")}.`;
+  const status = await eventually("the new CA file on all ports", 60_000, async () => {
+    const { output } = await sherd("status", "--http-port", `${port}`, ...flagsOf(client));
+    return output.includes(`clients: ${loaded}`) && output.includes(`peers: ${loaded}`) ? output : undefined;
+  });
+  expect(status).toContain(`expires soon: "CN=test authority" in ${client.ca}`);
+  const metrics = await sendHttpRequest({
+    host,
+    port,
+    path: "/metrics",
+    tls,
+    timeoutMs: 30_000,
+    replyBytesMax: 2 ** 22,
+  });
+  expect(metrics.text).toContain(`sherd_tls_certificate_expiry_timestamp_seconds{ports="peers"} ${seconds}`);
+  expect(metrics.text).toContain('sherd_tls_first_to_expire_info{ports="peers",subject="CN=test authority"');
+}
 
 async function foreignClients(cluster: TestCluster, client: IssuedFiles, tls: SecureContextOptions): Promise<void> {
   const { host, clusterPort, respPort, grpcPort, httpPort } = cluster.node("node-3");
@@ -109,5 +142,7 @@ test("a node refuses to start and says what to do if it is exposed without authe
   expect(await refused(...flagsOf(expired))).toMatch(
     /SHERD_TLS_CERTIFICATE: .*expired\.pem: the certificate expired on/,
   );
+  const rootless = await (await TestAuthority.create("issuing", authority)).issue("node");
+  expect(await refused(...flagsOf(rootless))).toMatch(/SHERD_TLS_CERTIFICATE: .*"CN=issuing" is not a root CA/);
   expect(await refused("--tls-cert", cert)).toMatch(/SHERD_CONFIG_INVALID: tlsCert is set, but not tlsKey/);
 });

@@ -257,9 +257,20 @@ groups:
           summary: "{{ $labels.instance }} is rejecting connections"
           description: The number of client connections has reached `maxclients`.
       - alert: SherdCertificateExpires
-        expr: sherd_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        # The last line covers the nodes of releases that do not name the certificate.
+        expr: >-
+          (sherd_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400)
+          * ignoring (subject, file) group_left (subject, file) sherd_tls_first_to_expire_info
+          or ignoring (subject, file) (sherd_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400)
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: The certificate of {{ $labels.instance }} for {{ $labels.ports }} expires in {{ $value | humanizeDuration }}
-          description: Replace the certificate and key files. The node reloads them within 10 s, or immediately on SIGHUP.
+          description: Renew the certificate{{ if $labels.file }} "{{ $labels.subject }}" in {{ $labels.file }}{{ end }}. The node reloads its files within 10 s, or immediately on SIGHUP.
+      - alert: SherdCertificateUnusable
+        expr: sherd_tls_files_unusable == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate files of {{ $labels.instance }} for {{ $labels.ports }} fail its checks
+          description: Correct the file that `sherd status` names before you restart the node.

@@ -15,6 +15,7 @@ import { EXIT } from "../terminal/exit-codes.ts";
 import { describeRange, describeSize } from "../terminal/output.ts";
 import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
+import { certificateLines } from "./admin/certificate-lines.ts";
 import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
@@ -103,6 +104,7 @@ export function formatStatus(status: ClusterStatus): string {
     `cluster ${status.clusterId}, map version ${status.mapVersion}${levelOf(status)}`,
     "",
     ...nodeTable(status),
+    ...certificateLines(status.nodes),
     ...(problems.length === 0 ? [] : ["", ...problems]),
     "",
     ...table([

@@ -79,6 +79,7 @@ export const startNode: StartNode = async (config) => {
   try {
     const parts = await openParts(config, cleanup);
     const compaction = controlCompression(parts.node, parts.config.levels, parts.store, parts.engine);
+    parts.node.components.collector.tlsStatus = () => parts.tls.status();
     const node = new ComposedNode(parts, cleanup);
     const fronts = await openFronts(config, parts.node, parts.tls, parts.memory, parts.env.eventLog, compaction);
     cleanup.add("the client ports", () => fronts.close());
@@ -88,6 +89,15 @@ export const startNode: StartNode = async (config) => {
     throw error;
   }
 };
+
+/** Checks that the node's ports are protected, and loads its certificates. */
+async function secure(config: NodeConfig, map: ClusterMap, log: Env["log"]): Promise<NodeTls> {
+  const exposure = { ...config, passwords: hasPasswords(map.users?.list ?? []) };
+  await checkExposure(exposure);
+  const warning = await exposureWarning(exposure);
+  if (warning !== undefined) log("warn", warning);
+  return NodeTls.open(config.tls ?? {}, log, { isAlone: map.nodes.size === 1 && config.seeds.length === 0 });
+}
 
 /**
  * Cleans up after a failed start. Cleanup errors are only logged, so that they do not hide the cause of the failure.
@@ -117,11 +127,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   const savedMap = new SavedMap(disk);
   const savedUsers = new SavedUsers(disk);
   const usersOf = (plan: ClusterMap): ClusterMap => savedUsers.startFrom(savedMap.startFrom(plan), given.users);
-  const exposure = { ...given, passwords: hasPasswords(usersOf(given.plan).users?.list ?? []) };
-  await checkExposure(exposure);
-  const warning = await exposureWarning(exposure);
-  if (warning !== undefined) envOf("tls", env).log("warn", warning);
-  const tls = await NodeTls.open(given.tls ?? {}, envOf("tls", env).log);
+  const tls = await secure(given, usersOf(given.plan), envOf("tls", env).log);
   cleanup.add("the certificates", () => tls.close());
   // Bind early, so that an address in use is detected before the log and the store are opened.
   const network = await bindNetwork({

@@ -16,7 +16,8 @@ export async function checkSharedSettings(
   const { aclFile, requirePass, insecure } = values;
   const users = usersOfSettings({ aclFile, requirePass }, warn);
   const tls = tlsSettings(values);
-  const opened = await NodeTls.open(tls, () => undefined);
+  // Only a node knows whether it has peers.
+  const opened = await NodeTls.open(tls, () => undefined, { isAlone: true });
   opened.close();
   if (newClusterHost !== undefined) {
     await checkExposure({ listenHost: newClusterHost, tls, passwords: hasPasswords(users ?? []), insecure });

@@ -1,3 +1,4 @@
+import { writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { TestAuthority } from "../platform/tls/testing/authority.ts";
 import { checkExposure, exposureWarning } from "./exposure.ts";
@@ -58,6 +59,41 @@ test("client and peer certificates are loaded, reloaded and reported, and an inv
   });
   const missing = { clients: { files: clients, clientAuth: "no" as const }, peers: { ...peers, key: "/no/such.key" } };
   await expect(NodeTls.open(missing, () => undefined)).rejects.toMatchObject({ code: "SHERD_TLS_CERTIFICATE" });
+});
+
+const kindsOf = (tls: NodeTls): string[] => [...new Set(tls.status().problems.map(({ kind }) => kind))];
+
+test("a change to an intermediate CA is refused on all ports until its root is there", async () => {
+  const [old, root] = [await TestAuthority.create("old"), await TestAuthority.create("root")];
+  const [issuing, files] = [await TestAuthority.create("issuing", root), await old.issue("before")];
+  const settings = { clients: { files, clientAuth: "require" as const }, peers: files };
+  const tls = await NodeTls.open(settings, () => undefined);
+  onTestFinished(() => tls.close());
+  const trusting = async (...authorities: TestAuthority[]) => {
+    writeFileSync(files.ca, authorities.map(({ text }) => text).join(""));
+    await tls.reload();
+    return [tls.facts.clients?.subject, tls.facts.peers?.subject, ...kindsOf(tls)];
+  };
+  expect(await trusting(old, issuing)).toEqual(["CN=before", "CN=before"]);
+  await issuing.replace(files, "after");
+  expect(await trusting(old, issuing)).toEqual(["CN=before", "CN=before", "certificate-unusable"]);
+  await expect(NodeTls.open(settings, () => undefined)).rejects.toThrow(/is not a root CA/);
+  expect(await trusting(old, issuing, root)).toEqual(["CN=after", "CN=after"]);
+  expect(await trusting(issuing, root)).toEqual(["CN=after", "CN=after"]);
+});
+
+test("a single node without its root CA starts and renews its certificate, and reports the flaw", async () => {
+  const issuing = await TestAuthority.create("issuing", await TestAuthority.create("root"));
+  const files = await issuing.issue("before");
+  const tls = await NodeTls.open({ clients: { files, clientAuth: "no" }, peers: files }, () => undefined, {
+    isAlone: true,
+  });
+  onTestFinished(() => tls.close());
+  await issuing.replace(files, "after");
+  await tls.reload();
+  await tls.clients?.identity.check();
+  expect(tls.facts.clients).toMatchObject({ subject: "CN=after", reloads: 1 });
+  expect(kindsOf(tls)).toEqual(["certificate-unusable"]);
 });
 
 // --- Exposure

@@ -1,4 +1,5 @@
 import { SherdError } from "../core/base/index.ts";
+import type { CertificateStatus, Problem } from "../core/node/index.ts";
 import {
   type CertificateFacts,
   type ClientAuth,
@@ -67,15 +68,24 @@ export class NodeTls {
   readonly clients: TlsPort | undefined;
   readonly peers: TlsIdentity | undefined;
 
-  /** Rejects with SHERD_TLS_CERTIFICATE. */
-  static async open({ clients, peers }: TlsSettings, log: TlsLog): Promise<NodeTls> {
+  /** Rejects with SHERD_TLS_CERTIFICATE. A node that `isAlone` starts even if other nodes could not connect to it. */
+  static async open(
+    { clients, peers }: TlsSettings,
+    log: TlsLog,
+    { isAlone = false }: { readonly isAlone?: boolean } = {},
+  ): Promise<NodeTls> {
+    const asNode = { use: "node", toleratesFlaws: isAlone } as const;
+    const asServer = {
+      use: clients?.clientAuth === "no" ? "server" : "verifying-server",
+      toleratesFlaws: true,
+    } as const;
+    // Files that serve all ports are accepted or refused for all of them.
+    const checks = clients?.files.cert === peers?.cert && clients?.files.ca === peers?.ca ? asNode : asServer;
     const forClients =
-      clients === undefined
-        ? undefined
-        : await TlsIdentity.open({ files: clients.files, use: "server", name: "client ports", log });
+      clients && (await TlsIdentity.open({ files: clients.files, ...checks, name: "client ports", log }));
     try {
       const forPeers =
-        peers === undefined ? undefined : await TlsIdentity.open({ files: peers, use: "node", name: "peer port", log });
+        peers === undefined ? undefined : await TlsIdentity.open({ files: peers, ...asNode, name: "peer port", log });
       return new NodeTls(
         forClients === undefined || clients === undefined
           ? undefined
@@ -96,6 +106,24 @@ export class NodeTls {
   /** The certificates in use, for metrics. */
   get facts(): Readonly<Record<"clients" | "peers", CertificateFacts | undefined>> {
     return { clients: this.clients?.identity.facts, peers: this.peers?.facts };
+  }
+
+  /** No problem makes the node unready: all nodes tend to have it at once, and their open connections still work. */
+  status(): { certificates: CertificateStatus[]; problems: Problem[] } {
+    const certificates: CertificateStatus[] = [];
+    const problems: Problem[] = [];
+    for (const ports of ["clients", "peers"] as const) {
+      const facts = this.facts[ports];
+      if (facts === undefined) continue;
+      const { expiry, caSha256, expiryWarning, filesWarning } = facts;
+      certificates.push({ ports, expiry, caSha256 });
+      if (filesWarning !== undefined)
+        problems.push({ kind: "certificate-unusable", unready: false, text: filesWarning });
+      if (expiryWarning === undefined) continue;
+      const kind = expiryWarning.hasExpired ? "certificate-expired" : "certificate-expiring";
+      problems.push({ kind, unready: false, text: expiryWarning.text });
+    }
+    return { certificates, problems };
   }
 
   /** Reloads all files. An invalid file is logged, and the old certificate stays in use. */

@@ -106,6 +106,7 @@ export interface NodeSummary {
   readonly leads: number;
   /** Undefined if the node did not reply, or runs release 0.1.0, which has no format levels. */
   readonly levels: LevelsStatus | undefined;
+  readonly certificates?: NodeStatus["certificates"] | undefined;
 }
 
 export interface GroupSummary {
@@ -293,6 +294,7 @@ function summarizeNodes(
       replicas,
       leads: leads.get(info.id) ?? 0,
       levels: reply?.levels,
+      certificates: reply?.certificates,
       problems:
         reply === undefined ? [unreachable(why)] : [...problemsOf(reply, replies), ...askedIndirectly(reply, why)],
     };

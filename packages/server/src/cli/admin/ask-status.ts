@@ -67,6 +67,15 @@ const replySchema = z.looseObject({
   ),
   peers: z.array(z.looseObject({ node: z.string(), up: z.boolean(), link: linkSchema.optional() })).default([]),
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
+  certificates: z
+    .array(
+      z.looseObject({
+        ports: z.string(),
+        expiry: z.looseObject({ subject: z.string(), file: z.string(), notAfterMs: z.number() }),
+        caSha256: z.string().optional(),
+      }),
+    )
+    .optional(),
   numbers: z.record(z.string(), z.number()).default({}),
   restorableToMs: integer.optional(),
   standby: z.object({ lagMs: integer, isLoading: z.boolean() }).optional(),

@@ -53,3 +53,24 @@ test("an unusable file is named with its cause", async () => {
   writeFileSync(files.key, key.export({ type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "secret" }));
   expect(() => clientTls(files)).toThrow(`${files.key}: the key is encrypted`);
 });
+
+test("renewed files that no server would accept do not replace files that work", async () => {
+  const authority = await TestAuthority.create();
+  const files = await authority.issue("client");
+  const tls = clientTls(files);
+  const earlier = { ...tls };
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const expectRefusal = (why: string): void => {
+    expect({ ...tls }).toEqual(earlier);
+    expect(write).toHaveBeenLastCalledWith(expect.stringContaining(why));
+  };
+  writeFileSync(files.ca, (await TestAuthority.create("old", undefined, { notAfterMs: Date.now() - 1_000 })).text);
+  expectRefusal('"CN=old" expired');
+  writeFileSync(files.ca, (await TestAuthority.create("issuing", authority)).text);
+  expectRefusal("is not a root CA");
+  writeFileSync(files.ca, authority.text);
+  await authority.replace(files, "client", { notBeforeMs: Date.now() + 3_600_000 });
+  expectRefusal("is not valid before");
+  await authority.replace(files, "client", { usage: "server" });
+  expectRefusal("is not for clients");
+});

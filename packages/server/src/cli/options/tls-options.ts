@@ -1,9 +1,10 @@
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { ACCESS_VARIABLES } from "../../daemon/client-variables.ts";
-import { pemOf } from "../../platform/tls/index.ts";
+import { clientFlaw, pemOf } from "../../platform/tls/index.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { type ClientTls } from "../../remote/address.ts";
 import { connectionOption, type Side, sidePrefix, variableText } from "./credentials.ts";
@@ -81,7 +82,10 @@ function reloading(options: TlsOptions, initial: ClientTls): ClientTls {
       isCurrent = false;
     });
     try {
-      files = readAll(options);
+      const next = readAll(options);
+      const flaw = isDeepStrictEqual(next, files) ? undefined : flawOf(options, next);
+      if (flaw !== undefined && flawOf(options, files) === undefined) throw flaw;
+      files = next;
       lastFailure = undefined;
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
@@ -95,6 +99,15 @@ function reloading(options: TlsOptions, initial: ClientTls): ClientTls {
   for (const name of Object.keys(initial) as (keyof ClientTls)[])
     Object.defineProperty(fields, name, { enumerable: true, get: () => current()[name] });
   return fields;
+}
+
+function flawOf(options: TlsOptions, files: ClientTls): SherdError | undefined {
+  try {
+    return clientFlaw(options, files, Date.now());
+  } catch (error) {
+    if (error instanceof SherdError) return error;
+    throw error;
+  }
 }
 
 function readAll({ ca, cert, key }: TlsOptions): ClientTls {

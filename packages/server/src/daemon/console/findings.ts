@@ -53,6 +53,9 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "network-slow": ["notice", "Check the node's network, unless the node is meant to be far from the others."],
   "network-partial": ["warning", "Check the routes and firewalls of the node's broken links."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
+  "certificate-expiring": ["warning", "Renew that certificate. The node reloads its files by itself."],
+  "certificate-expired": ["critical", "Renew that certificate, and restart no node until then."],
+  "certificate-unusable": ["warning", "Correct that file. The node reloads it by itself."],
   "older-release": ["notice", "Upgrade the node. Until then, `sherd status` shows its state."],
 };
 

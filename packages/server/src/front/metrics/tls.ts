@@ -21,10 +21,32 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_certificate_expiry_timestamp_seconds",
     type: "gauge",
     heading: "TLS",
-    help: "Expiry time of the certificate in use, as a Unix timestamp. The label ports is clients for the client ports, or peers for the port between nodes.",
+    help: "Earliest expiry in the certificate chain in use, including its CAs, as a Unix timestamp. The label ports is clients for the client ports, or peers for the port between nodes.",
     labels: ["ports"],
     collect: (scrape) =>
       perCertificate(scrape, ({ notAfterMs }, ports) => [{ labels: { ports }, value: notAfterMs / 1000 }]),
+  },
+  {
+    name: "sherd_tls_first_to_expire_info",
+    type: "gauge",
+    heading: "TLS",
+    help: "Always 1. The labels name the certificate that has the earliest expiry.",
+    labels: ["ports", "subject", "file"],
+    collect: (scrape) =>
+      perCertificate(scrape, ({ expiry: { subject, file } }, ports) => [
+        { labels: { ports, subject, file }, value: 1 },
+      ]),
+  },
+  {
+    name: "sherd_tls_files_unusable",
+    type: "gauge",
+    heading: "TLS",
+    help: "1 if the certificate files on disk fail the node's checks, otherwise 0.",
+    labels: ["ports"],
+    collect: (scrape) =>
+      perCertificate(scrape, ({ filesWarning }, ports) => [
+        { labels: { ports }, value: Number(filesWarning !== undefined) },
+      ]),
   },
   {
     name: "sherd_tls_certificate_reads_total",

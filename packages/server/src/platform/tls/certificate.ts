@@ -1,8 +1,21 @@
-import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { open } from "node:fs/promises";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { SherdError } from "../../core/base/index.ts";
+import {
+  type Chain,
+  chainAt,
+  type FiledCertificate,
+  firstToExpire,
+  lapseOf,
+  limitOf,
+  notAfterMsOf,
+  subjectOf,
+} from "./chain.ts";
+import { authoritiesFlaw, CLIENT_AUTH, lapseIn, lastRootOf, missingRootOf, SERVER_AUTH, usagesOf } from "./flaws.ts";
 import { TLS_FILE_BYTES_MAX } from "./limits.ts";
-import { pemOf, unusable } from "./pem.ts";
+import { certificatesIn, parsed, pemOf, unusable } from "./pem.ts";
+import { trialHandshake } from "./trial-handshake.ts";
 
 /** Paths of PEM files. */
 export interface TlsFiles {
@@ -23,15 +36,25 @@ export interface Certificate {
   readonly subject: string;
   /** SHA-256 of the certificate, as `openssl x509 -fingerprint -sha256` prints it. */
   readonly fingerprint: string;
-  readonly notAfterMs: number;
+  /** The certificate that expires first in the chain in use. It may be a CA's. */
+  readonly expiry: { readonly subject: string; readonly file: string; readonly notAfterMs: number };
+  /** SHA-256 of the CA file, as `sha256sum` prints it. */
+  readonly caSha256: string | undefined;
+  /** Why handshakes are expected to fail. `TlsIdentity` decides whether such files are used. */
+  readonly flaw: SherdError | undefined;
 }
 
-/** `server`: presented to clients. `node`: presented to other nodes, as both TLS server and TLS client. */
-export type CertificateUse = "server" | "node";
+/**
+ * - `server`: presented to clients.
+ * - `verifying-server`: the same, and the CAs verify the clients' certificates.
+ * - `node`: presented to other nodes, as both TLS server and TLS client.
+ */
+export type CertificateUse = "server" | "verifying-server" | "node";
 
-/** The OIDs of extended key usages. */
-export const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
-const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+interface Verdict {
+  readonly limit: FiledCertificate;
+  readonly flaw: SherdError | undefined;
+}
 
 /**
  * Reads and validates a certificate. Throws SHERD_TLS_CERTIFICATE with the file and the problem. It also checks for
@@ -41,95 +64,93 @@ export async function readCertificate(files: TlsFiles, use: CertificateUse, nowM
   const [cert, key, ca] = await Promise.all([
     readPem(files.cert),
     readPem(files.key),
-    files.ca === undefined ? undefined : readPem(files.ca),
+    files.ca === undefined ? undefined : readAuthorities(files.ca),
   ]);
-  const leaf = parsed(files.cert, () => new X509Certificate(cert));
+  const presented = certificatesIn(files.cert, cert);
+  const [leaf] = presented;
   const privateKey = parsed(files.key, (): KeyObject => createPrivateKey(key));
-  if (!leaf.checkPrivateKey(privateKey)) {
+  if (!leaf.x509.checkPrivateKey(privateKey)) {
     throw unusable(files.key, `it is not the key of the certificate in ${files.cert}`);
   }
-  checkTime(files.cert, leaf, nowMs);
-  checkUsage(files.cert, leaf, use);
-  if (ca !== undefined && files.ca !== undefined) {
-    const authorities = parseAuthorities(files.ca, ca);
-    if (use === "node")
-      checkIssuer(files.cert, [leaf, ...certificatesIn(files.cert, cert).slice(1)], authorities, files.ca);
-  }
-  const options: SecureContextOptions = { cert, key, minVersion: "TLSv1.2", ...(ca !== undefined && { ca }) };
+  const lapse = lapseOf(leaf, nowMs);
+  if (lapse !== undefined) throw unusable(files.cert, `the certificate ${lapse}`);
+  checkUsage(files.cert, leaf.x509, use);
+  const options: SecureContextOptions = { cert, key, minVersion: "TLSv1.2", ...(ca !== undefined && { ca: ca.pem }) };
+  const context = parsed(files.cert, () => createSecureContext(options));
+  const isMutual = use === "node" && ca !== undefined;
+  const failure = await trialHandshake(options, context, isMutual);
+  const { limit, flaw } = isMutual
+    ? judgeForNodes(presented, ca.authorities, failure !== undefined, nowMs)
+    : judgeForClients(presented, ca?.authorities, use, nowMs);
+  const partner = isMutual ? `a node that trusts ${files.ca}` : "a client";
   return {
     options,
-    context: parsed(files.cert, () => createSecureContext(options)),
+    context,
     subject: subjectOf(leaf),
-    fingerprint: leaf.fingerprint256,
-    notAfterMs: Date.parse(leaf.validTo),
+    fingerprint: leaf.x509.fingerprint256,
+    expiry: { subject: subjectOf(limit), file: limit.file, notAfterMs: notAfterMsOf(limit) },
+    caSha256: ca?.sha256,
+    flaw:
+      flaw ??
+      (failure === undefined ? undefined : unusable(files.cert, `a handshake with ${partner} fails (${failure})`)),
   };
 }
 
-function subjectOf(certificate: X509Certificate): string {
-  // Despite its declared type, `subject` is undefined if the certificate's subject is empty.
-  const subject = certificate.subject as string | undefined;
-  return subject?.replaceAll("\n", ", ") ?? certificate.subjectAltName ?? "";
+/** All nodes use the same CAs, so the trial handshake decides. The chain only explains its failure. */
+function judgeForNodes(presented: Chain, authorities: Chain, hasFailed: boolean, nowMs: number): Verdict {
+  const limit = limitOf(presented, authorities, nowMs);
+  if (!hasFailed) return { limit, flaw: undefined };
+  const chain = chainAt(presented, authorities, nowMs);
+  if (!chain.some(({ x509 }) => authorities.some((one) => one.x509.raw.equals(x509.raw)))) {
+    const why = `no authority of ${authorities[0].file} has signed it, so other nodes would refuse it`;
+    throw unusable(presented[0].file, why);
+  }
+  return { limit, flaw: lapseIn(chain, nowMs) ?? missingRootOf(chain) };
 }
 
-function checkTime(file: string, leaf: X509Certificate, nowMs: number): void {
-  if (Date.parse(leaf.validTo) <= nowMs) throw unusable(file, `the certificate expired on ${leaf.validTo}`);
-  if (Date.parse(leaf.validFrom) > nowMs) throw unusable(file, `the certificate is not valid before ${leaf.validFrom}`);
+/** The clients' own files are unknown. They are assumed to trust the public CAs and the CA file. */
+function judgeForClients(
+  presented: Chain,
+  authorities: Chain | undefined,
+  use: CertificateUse,
+  nowMs: number,
+): Verdict {
+  const own = authorities ?? [];
+  const trusted = [...publicRootsFor(chainAt(presented, own, nowMs), nowMs), ...own];
+  const limit = limitOf(presented, trusted, nowMs);
+  const flaw = lapseIn(chainAt(presented, trusted, nowMs), nowMs);
+  if (use !== "verifying-server" || authorities === undefined) return { limit, flaw };
+  return {
+    limit: firstToExpire([limit, lastRootOf(authorities) ?? limit]),
+    flaw: flaw ?? authoritiesFlaw(authorities, nowMs),
+  };
+}
+
+/** A public chain often ends with a cross-signed copy of one of these, whose expiry then does not matter. */
+function publicRootsFor(chain: Chain, nowMs: number): FiledCertificate[] {
+  // Parsing all roots would block the node, so only those are parsed that contain the start of an issuer's last name.
+  const names = chain.flatMap(({ x509 }) => /=([\w .-]+).*$/.exec(x509.issuer)?.[1] ?? []);
+  return rootCertificates
+    .map((pem) => Buffer.from(pem.replace(/-----.*-----/g, ""), "base64"))
+    .filter((der) => names.some((name) => der.includes(name)))
+    .map((der) => ({ x509: new X509Certificate(der), file: "the public CAs of Node.js" }))
+    .filter((root) => lapseOf(root, nowMs) === undefined);
 }
 
 function checkUsage(file: string, leaf: X509Certificate, use: CertificateUse): void {
   const usages = usagesOf(leaf);
   if (usages === undefined) return;
   const server = usages.includes(SERVER_AUTH);
-  if (use === "server" && !server) throw unusable(file, "the certificate is not for servers (extended key usage)");
+  if (use !== "node" && !server) throw unusable(file, "the certificate is not for servers (extended key usage)");
   if (use === "node" && !(server && usages.includes(CLIENT_AUTH))) {
     throw unusable(file, "between nodes a certificate must be for servers and for clients (extended key usage)");
   }
 }
 
-/** Returns the extended key usages, or undefined if the certificate's use is unrestricted. */
-export const usagesOf = (certificate: X509Certificate): readonly string[] | undefined =>
-  certificate.keyUsage as string[] | undefined;
-
-/**
- * Checks the chain against this node's CAs. All nodes use the same CAs, so peers would reject a chain that fails here.
- */
-function checkIssuer(
-  file: string,
-  chain: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
-  caFile: string,
-): void {
-  let current = chain[0] as X509Certificate;
-  // Each step consumes one certificate of the chain.
-  for (const _ of chain) {
-    const issued = (by: X509Certificate): boolean => current.checkIssued(by) && current.verify(by.publicKey);
-    if (authorities.some((by) => issued(by) || by.fingerprint256 === current.fingerprint256)) return;
-    const next = chain.find((by) => by !== current && issued(by));
-    if (next === undefined) break;
-    current = next;
-  }
-  throw unusable(file, `no authority of ${caFile} has signed it, so other nodes would refuse it`);
-}
-
-const CERTIFICATE = /^-----BEGIN CERTIFICATE-----\s*$[^-]*^-----END CERTIFICATE-----\s*$/gm;
-
-const parseAuthorities = (file: string, pem: Buffer): X509Certificate[] => {
-  const authorities = certificatesIn(file, pem);
-  if (authorities.length === 0) throw unusable(file, "it holds no certificate");
-  return authorities;
-};
-
-/**
- * Parses every certificate strictly. OpenSSL skips what it cannot read, and would then trust fewer CAs than intended.
- */
-function certificatesIn(file: string, pem: Buffer): X509Certificate[] {
-  const text = pem.toString("latin1");
-  const blocks = text.match(CERTIFICATE) ?? [];
-  const begun = text.split("BEGIN CERTIFICATE").length - 1;
-  if (begun !== blocks.length) {
-    throw unusable(file, "one of its certificates does not begin or end on a line of its own");
-  }
-  return blocks.map((block) => parsed(file, () => new X509Certificate(block)));
+async function readAuthorities(file: string): Promise<{ pem: Buffer; authorities: Chain; sha256: string }> {
+  const bytes = await readBounded(file);
+  const pem = pemOf(bytes, file);
+  return { pem, authorities: certificatesIn(file, pem), sha256: createHash("sha256").update(bytes).digest("hex") };
 }
 
 const readPem = async (file: string): Promise<Buffer> => pemOf(await readBounded(file), file);
@@ -147,14 +168,4 @@ async function readBounded(file: string): Promise<Buffer> {
     throw unusable(file, (cause as Error).message, cause);
   }
   throw unusable(file, `it is longer than ${TLS_FILE_BYTES_MAX} bytes`);
-}
-
-function parsed<T>(file: string, parse: () => T): T {
-  try {
-    return parse();
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    const encrypted = code === "ERR_MISSING_PASSPHRASE" || message.includes("interrupted or cancelled");
-    throw unusable(file, encrypted ? "the key is encrypted: provide an unencrypted key" : message, cause);
-  }
 }

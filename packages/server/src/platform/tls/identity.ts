@@ -11,17 +11,27 @@ export interface TlsIdentityOptions {
   /** What uses the certificate, for log messages: `client ports` or `peer port`. */
   readonly name: string;
   readonly log: TlsLog;
+  /**
+   * Set if a flaw may be harmless: clients can have other CAs than assumed, and a single node has no peers. Flawed files
+   * are then accepted at the start, and in place of files that are flawed or have expired.
+   */
+  readonly toleratesFlaws?: boolean;
   /** The interval between checks for changed files. Defaults to TLS_CHECK_MS. */
   readonly checkMs?: number;
   /** The wall clock against which validity periods are checked. */
   readonly nowMs?: () => number;
 }
 
-/** The state of a certificate, for metrics. */
-export interface CertificateFacts {
+/** The state of a certificate, for the status and metrics. */
+export interface CertificateFacts extends Pick<Certificate, "expiry" | "caSha256"> {
   readonly subject: string;
   readonly fingerprint: string;
+  /** The time of `expiry`. */
   readonly notAfterMs: number;
+  /** Set if `expiry` is near or has passed. */
+  readonly expiryWarning: { readonly hasExpired: boolean; readonly text: string } | undefined;
+  /** Set if the files on disk have been refused, or are in use despite a flaw. */
+  readonly filesWarning: string | undefined;
   /** Successful reloads since the process started. */
   readonly reloads: number;
   /** Reloads that failed because the files were unusable. */
@@ -45,6 +55,7 @@ export class TlsIdentity {
   readonly inFlightByAddress: Map<string, number> = new Map();
   readonly #files: TlsFiles;
   readonly #use: CertificateUse;
+  readonly #toleratesFlaws: boolean;
   readonly #nowMs: () => number;
   readonly #listeners = new Set<(certificate: Certificate) => void>();
   readonly #timer: NodeJS.Timeout;
@@ -62,6 +73,7 @@ export class TlsIdentity {
   static async open(options: TlsIdentityOptions): Promise<TlsIdentity> {
     const signature = await signatureOf(options.files);
     const certificate = await readCertificate(options.files, options.use, (options.nowMs ?? Date.now)());
+    if (certificate.flaw !== undefined && options.toleratesFlaws !== true) throw certificate.flaw;
     return new TlsIdentity(options, certificate, signature);
   }
 
@@ -70,6 +82,7 @@ export class TlsIdentity {
     this.log = options.log;
     this.#files = options.files;
     this.#use = options.use;
+    this.#toleratesFlaws = options.toleratesFlaws === true;
     this.#nowMs = options.nowMs ?? Date.now;
     this.#certificate = certificate;
     this.#signature = signature;
@@ -85,11 +98,15 @@ export class TlsIdentity {
   }
 
   get facts(): CertificateFacts {
-    const { subject, fingerprint, notAfterMs } = this.#certificate;
+    const { subject, fingerprint, expiry, caSha256 } = this.#certificate;
     return {
       subject,
       fingerprint,
-      notAfterMs,
+      expiry,
+      notAfterMs: expiry.notAfterMs,
+      caSha256,
+      expiryWarning: this.#expiryWarning(),
+      filesWarning: this.#filesWarning(),
       reloads: this.#reloads,
       failedReloads: this.#failedReloads,
       ...this.counts,
@@ -109,7 +126,10 @@ export class TlsIdentity {
   async check(): Promise<void> {
     this.#warnOfExpiry();
     if ((await signatureOf(this.#files)) !== this.#signature) await this.reload();
-    else if (this.#failure !== undefined) await this.#queueRead(this.#failure);
+    else {
+      const known = this.#failure ?? this.#certificate.flaw?.detail;
+      if (known !== undefined) await this.#queueRead(known);
+    }
   }
 
   /** Reloads the files. If they are unusable, the error is logged and the current certificate stays. */
@@ -130,17 +150,19 @@ export class TlsIdentity {
     return reading;
   }
 
-  /** An error with the message `knownFailure` has already been reported, and is neither logged nor counted again. */
+  /** An error with the detail `knownFailure` has already been reported, and is neither logged nor counted again. */
   async #read(knownFailure: string | undefined): Promise<void> {
+    const signature = this.#signature;
     // Take the signature first, so that the next check detects a change made during the read.
     this.#signature = await signatureOf(this.#files);
     let certificate: Certificate;
     try {
       certificate = await readCertificate(this.#files, this.#use, this.#nowMs());
+      if (certificate.flaw !== undefined && !this.#acceptsFlaw()) throw certificate.flaw;
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
-      this.#failure = error.message;
-      if (error.message === knownFailure) return;
+      this.#failure = error.detail;
+      if (error.detail === knownFailure) return;
       this.#failedReloads += 1;
       this.log("error", `TLS certificate of the ${this.name} not replaced: ${error.message}`, {
         code: error.code,
@@ -148,6 +170,8 @@ export class TlsIdentity {
       });
       return;
     }
+    const isRepeated = this.#failure === undefined && knownFailure !== undefined && signature === this.#signature;
+    if (isRepeated && certificate.flaw?.detail === knownFailure) return;
     this.#failure = undefined;
     this.#certificate = certificate;
     this.#reloads += 1;
@@ -157,23 +181,42 @@ export class TlsIdentity {
     for (const listener of this.#listeners) listener(certificate);
   }
 
+  #acceptsFlaw(): boolean {
+    const { flaw, expiry } = this.#certificate;
+    return this.#toleratesFlaws && (flaw !== undefined || expiry.notAfterMs <= this.#nowMs());
+  }
+
   #say(what: string): void {
-    const { subject, fingerprint, notAfterMs } = this.#certificate;
-    const notAfter = new Date(notAfterMs).toISOString();
-    this.log("info", `${what} (${this.name}), valid until ${notAfter}`, { subject, fingerprint, notAfter });
+    const { subject, fingerprint, expiry, caSha256 } = this.#certificate;
+    const notAfter = new Date(expiry.notAfterMs).toISOString();
+    const fields = { subject, fingerprint, notAfter, expiresFirst: expiry.subject, caSha256 };
+    this.log("info", `${what} (${this.name}), valid until ${notAfter}`, fields);
+    const warning = this.#filesWarning();
+    if (warning !== undefined) this.log("warn", warning, { code: "SHERD_TLS_CERTIFICATE" });
+  }
+
+  #filesWarning(): string | undefined {
+    if (this.#failure !== undefined)
+      return `the new TLS files of the ${this.name} are refused, so correct them before a restart: ${this.#failure}`;
+    const { flaw } = this.#certificate;
+    return flaw && `handshakes on the ${this.name} may fail: ${flaw.detail}`;
+  }
+
+  #expiryWarning(): CertificateFacts["expiryWarning"] {
+    const { subject, file, notAfterMs } = this.#certificate.expiry;
+    const leftMs = notAfterMs - this.#nowMs();
+    if (leftMs > TLS_EXPIRY_WARN_MS) return undefined;
+    const state = leftMs > 0 ? "expires soon" : "has expired: handshakes fail";
+    const which = `"${subject}" in ${file} is valid until ${new Date(notAfterMs).toISOString()}`;
+    return { hasExpired: leftMs <= 0, text: `the TLS certificate of the ${this.name} ${state}: ${which}` };
   }
 
   #warnOfExpiry(): void {
-    const nowMs = this.#nowMs();
-    const leftMs = this.#certificate.notAfterMs - nowMs;
-    if (leftMs > TLS_EXPIRY_WARN_MS || nowMs - this.#warnedMs < TLS_EXPIRY_WARN_AGAIN_MS) return;
+    const [nowMs, warning] = [this.#nowMs(), this.#expiryWarning()];
+    if (warning === undefined || nowMs - this.#warnedMs < TLS_EXPIRY_WARN_AGAIN_MS) return;
     this.#warnedMs = nowMs;
-    const notAfter = new Date(this.#certificate.notAfterMs).toISOString();
-    if (leftMs > 0) {
-      this.log("warn", `the TLS certificate of the ${this.name} expires soon: ${notAfter}`, { notAfter });
-    } else {
-      this.log("error", `the TLS certificate of the ${this.name} has expired: handshakes fail`, { notAfter });
-    }
+    const notAfter = new Date(this.#certificate.expiry.notAfterMs).toISOString();
+    this.log(warning.hasExpired ? "error" : "warn", warning.text, { notAfter });
   }
 }
 

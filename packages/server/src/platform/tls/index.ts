@@ -6,6 +6,7 @@
  *
  * Invariants
  * - Unusable files never replace the current certificate. At startup, they are an error.
+ * - Files that fail a trial handshake never replace files that work.
  * - A connection is passed on only after its handshake has completed and any required certificate has been verified.
  * - Handshakes in flight are limited in number and duration, and the failure of one never affects another.
  * - Failures are logged at a limited rate.
@@ -14,6 +15,7 @@
  */
 export { type Certificate, type CertificateUse, readCertificate, type TlsFiles } from "./certificate.ts";
 export { dialTls } from "./dial.ts";
+export { clientFlaw } from "./flaws.ts";
 export { type CertificateFacts, TlsIdentity, type TlsIdentityOptions, type TlsLog } from "./identity.ts";
 export { TLS_CHECK_MS, TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
 export { pemOf } from "./pem.ts";
@@ -23,6 +25,6 @@ export {
   guardTlsServer,
   type TlsPort,
   type TlsServer,
-  tlsFailureText,
   tlsServerOptions,
 } from "./server.ts";
+export { tlsFailureText } from "./trial-handshake.ts";

@@ -1,5 +1,7 @@
+import { X509Certificate } from "node:crypto";
 import { SherdError } from "../../core/base/index.ts";
 import { textOf } from "../text-file.ts";
+import type { Chain } from "./chain.ts";
 
 /** Any text is allowed outside the PEM blocks, and OpenSSL reports invalid content inside them. */
 const ANY_LINE = /(?:)/;
@@ -28,4 +30,32 @@ export function pemOf(bytes: Uint8Array, file: string): Buffer {
 
 export function unusable(file: string, why: string, cause?: unknown): SherdError {
   return new SherdError("SHERD_TLS_CERTIFICATE", `${file}: ${why}.`, { cause });
+}
+
+const CERTIFICATE = /^-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----\s*$[^-]*^-----END \1CERTIFICATE-----\s*$/gm;
+
+/**
+ * Parses every certificate strictly. OpenSSL skips what it cannot read, and would then trust fewer CAs than intended.
+ */
+export function certificatesIn(file: string, pem: Buffer): Chain {
+  const text = pem.toString("latin1");
+  const blocks = text.match(CERTIFICATE) ?? [];
+  // A line that is commented out begins no certificate, and neither does a certificate request.
+  const begun = text.match(/^(?!#).*BEGIN (TRUSTED |X509 )?CERTIFICATE(?! REQUEST)/gm) ?? [];
+  if (begun.length !== blocks.length) {
+    throw unusable(file, "one of its certificates does not begin or end on a line of its own");
+  }
+  const [first, ...rest] = blocks.map((block) => ({ file, x509: parsed(file, () => new X509Certificate(block)) }));
+  if (first === undefined) throw unusable(file, "it holds no certificate");
+  return [first, ...rest];
+}
+
+export function parsed<T>(file: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const encrypted = code === "ERR_MISSING_PASSPHRASE" || message.includes("interrupted or cancelled");
+    throw unusable(file, encrypted ? "the key is encrypted: provide an unencrypted key" : message, cause);
+  }
 }

@@ -1,9 +1,10 @@
 import type { ServerOpts, Socket } from "node:net";
 import { createServer, type Server, type TLSSocket, type TlsOptions } from "node:tls";
 import { RateLimitedLog } from "../../core/base/index.ts";
-import { SERVER_AUTH, usagesOf } from "./certificate.ts";
+import { SERVER_AUTH, usagesOf } from "./flaws.ts";
 import type { TlsIdentity } from "./identity.ts";
 import { TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
+import { tlsFailureText } from "./trial-handshake.ts";
 
 /**
  * The policy for client certificates.
@@ -180,7 +181,3 @@ function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: stri
     return { kind: "CLOSED", why: "a client left during the TLS handshake; perhaps it does not trust our certificate" };
   return { kind: "PROTOCOL", why: `a TLS handshake failed: ${tlsFailureText(error)}` };
 }
-
-/** Prefers OpenSSL's short `reason`, because its `message` is full of internal details. */
-export const tlsFailureText = (error: Error & { readonly reason?: unknown }): string =>
-  typeof error.reason === "string" ? error.reason : error.message;

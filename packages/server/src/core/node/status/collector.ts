@@ -112,6 +112,8 @@ export class StatusCollector {
   daemonProblems: readonly Problem[] = [];
   /** The state of a stop that the daemon delays. Other stopping nodes read it, to take turns. */
   stopProblems: readonly Problem[] = [];
+  /** Set by the daemon, which holds the certificates. */
+  tlsStatus: () => Pick<StatusModel, "certificates" | "problems"> = () => ({ problems: [] });
   readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly serving: ServingMonitor;
@@ -158,9 +160,10 @@ export class StatusCollector {
 
   collect(): StatusModel {
     const observed = this.#observe();
-    const problems = [...findProblems(observed), ...this.daemonProblems, ...this.stopProblems];
+    const tls = this.tlsStatus();
+    const problems = [...findProblems(observed), ...tls.problems, ...this.daemonProblems, ...this.stopProblems];
     const notServing = this.serving.reasonsAmong(problems);
-    return { ...observed, problems, notServing, ready: !problems.some(({ unready }) => unready) };
+    return { ...observed, ...tls, problems, notServing, ready: !problems.some(({ unready }) => unready) };
   }
 
   #observe(): NodeObservations {

@@ -22,6 +22,7 @@ import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { DiskHealth } from "../disk-health/index.ts";
 import type { NetworkHealth } from "../network-health/index.ts";
+import type { CertificateStatus } from "./certificates.ts";
 import type { DomainKind, QuorumRisk } from "./fault-tolerance.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { PathCounts } from "./path-counts.ts";
@@ -42,6 +43,7 @@ export interface StatusModel extends NodeObservations {
   /** Why clients are better off on another node. It is empty if they are not. See `ServingMonitor`. */
   readonly notServing: readonly NotServingReason[];
   readonly problems: readonly Problem[];
+  readonly certificates?: readonly CertificateStatus[];
 }
 
 export type NotServingReason = Problem["kind"] | "cut-off";
@@ -270,6 +272,9 @@ export interface Problem {
     | "data-full"
     | "disk-full"
     | "disk-low"
+    | "certificate-expiring"
+    | "certificate-expired"
+    | "certificate-unusable"
     | "disk-stuck"
     | "disk-slow"
     | "peer-disk"

@@ -7,6 +7,7 @@ import {
 } from "../../replication/cluster/index.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
+import type { CertificateStatus } from "./certificates.ts";
 import type { PeerStatus } from "./link-graph.ts";
 import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
@@ -38,6 +39,8 @@ export interface NodeStatus {
   readonly standby?: StandbyStatus;
   /** The differences between replicas that no operator has acknowledged, if there are any. */
   readonly mismatches?: readonly MismatchStatus[];
+  /** Only a node with TLS has this. */
+  readonly certificates?: readonly CertificateStatus[];
 }
 
 /** `NodeLevels` under the public names of its fields. */
@@ -52,6 +55,7 @@ export interface LevelsStatus {
 
 export function toNodeStatus(model: StatusModel): NodeStatus {
   const { mismatches } = comparisonOf(model.map);
+  const { certificates = [] } = model;
   return {
     id: model.id,
     name: model.name,
@@ -67,6 +71,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.restorableToMs !== undefined && { restorableToMs: model.restorableToMs }),
     ...(model.standby !== undefined && { standby: model.standby }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
+    ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };
 }

@@ -1,4 +1,5 @@
 /** Generates certificates for tests on demand. */
+import { createPublicKey } from "node:crypto";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { tmpdir } from "node:os";
@@ -30,17 +31,28 @@ export interface IssueOptions {
   readonly hasSubject?: boolean;
 }
 
+interface AuthorityOptions {
+  /** Default: in a year. */
+  readonly notAfterMs?: number;
+  /** Reuses the key of that CA, to renew or cross-sign it. */
+  readonly keyOf?: TestAuthority;
+  /** Restricts all certificates below the CA. */
+  readonly usage?: "client" | "server";
+}
+
 /** A CA with its own directory, which is removed after the test. */
 export class TestAuthority {
   readonly directory: string;
   /** PEM file of its certificate. */
   readonly ca: string;
+  readonly key: string;
   readonly #pair: Pair;
 
   private constructor(directory: string, pair: Pair) {
     this.directory = directory;
     this.#pair = pair;
     this.ca = this.write("ca.pem", pair.cert);
+    this.key = this.write("ca.key", pair.key);
   }
 
   /** The same, as text. */
@@ -49,14 +61,29 @@ export class TestAuthority {
   }
 
   /** `parent` is the CA that signs this one. Without it, the CA is self-signed. */
-  static async create(name = "test authority", parent?: TestAuthority): Promise<TestAuthority> {
+  static async create(
+    name = "test authority",
+    parent?: TestAuthority,
+    options: AuthorityOptions = {},
+  ): Promise<TestAuthority> {
+    const { notAfterMs = Date.now() + 365 * DAY_MS, keyOf, usage } = options;
+    const pairOf = (privateKey: string) => ({
+      privateKey,
+      publicKey: createPublicKey(privateKey).export({ type: "spki", format: "pem" }).toString(),
+    });
     const made = await generate([{ name: "commonName", value: name }], {
       keyType: "ec",
       algorithm: "sha256",
       ...(parent !== undefined && { ca: parent.#pair }),
+      ...(keyOf !== undefined && { keyPair: pairOf(keyOf.#pair.key) }),
+      notBeforeDate: new Date(Date.now() - 30 * DAY_MS),
+      notAfterDate: new Date(notAfterMs),
       extensions: [
+        ...(usage === undefined
+          ? []
+          : [{ name: "extKeyUsage" as const, serverAuth: usage === "server", clientAuth: usage === "client" }]),
         { name: "basicConstraints", cA: true, critical: true },
-        { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
+        { name: "keyUsage", digitalSignature: true, keyCertSign: true, cRLSign: true, critical: true },
       ],
     });
     const directory = mkdtempSync(join(tmpdir(), "sherd-tls-"));
