@@ -7,7 +7,7 @@ import { compressOption, usersOption } from "./copying/exporting.ts";
 import { addTransferOptions } from "./copying/transfer.ts";
 import { runSubcommand } from "./exit.ts";
 import { addConnectionOptions } from "./options/connection.ts";
-import { integerIn } from "./options/options.ts";
+import { decimalIn, integerIn } from "./options/options.ts";
 
 interface BackupOptions extends DatedOptions, FollowOptions {
   readonly follow?: true;
@@ -16,6 +16,8 @@ interface BackupOptions extends DatedOptions, FollowOptions {
 
 const KEEP_MAX = 1_000_000;
 const KEEP_DAYS = 7;
+/** The archiver copies two bases in each window, which at this limit is one every 43 seconds. */
+const KEEP_DAYS_MIN = 0.001;
 const KEEP_DAYS_MAX = 36_500;
 
 export function register(program: Command): void {
@@ -45,7 +47,7 @@ export function register(program: Command): void {
     .option(
       "--keep-days <days>",
       "with --follow: how long a time stays restorable",
-      integerIn(1, KEEP_DAYS_MAX),
+      decimalIn(KEEP_DAYS_MIN, KEEP_DAYS_MAX),
       KEEP_DAYS,
     )
     .option("--new-base", "with --follow: copy all data again now, for example after --verify has failed")

@@ -1,11 +1,19 @@
 import { expect, test } from "vitest";
-import { integerIn, parseMix, rangeIn } from "./options.ts";
+import { decimalIn, integerIn, parseMix, rangeIn } from "./options.ts";
 
 test("integers must be within bounds and have no trailing characters", () => {
   const parse = integerIn(1, 100);
   expect([parse("1"), parse("100"), parse("007")]).toEqual([1, 100, 7]);
   for (const text of ["0", "101", "", " 1", "1.5", "1e2", "-1", "0x10", "9".repeat(40)]) {
     expect(() => parse(text), text).toThrow("Expected an integer from 1 to 100.");
+  }
+});
+
+test("decimals may have a fraction, and must be within bounds", () => {
+  const parse = decimalIn(0.001, 100);
+  expect(["0.001", "1.5", "007", "100"].map(parse)).toEqual([0.001, 1.5, 7, 100]);
+  for (const text of ["0", "0.0009", "100.1", "", ".7", "7.", "0,5", "1e2", "-1"]) {
+    expect(() => parse(text), text).toThrow("Expected a number from 0.001 to 100.");
   }
 });
 

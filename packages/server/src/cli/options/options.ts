@@ -11,6 +11,15 @@ export function integerIn(min: number, max: number): (text: string) => number {
   };
 }
 
+/** Like `integerIn`, but it also accepts fractions such as `0.5`. */
+export function decimalIn(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
+    if (!(value >= min && value <= max)) throw new InvalidArgumentError(`Expected a number from ${min} to ${max}.`);
+    return value;
+  };
+}
+
 export const parsePort: (text: string) => number = integerIn(1, 65_535);
 
 /** Seeds have 32 bits, which is short enough to type. */
