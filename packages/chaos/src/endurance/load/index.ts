@@ -1,0 +1,29 @@
+/**
+ * load: applications whose live data has a constant size. They run at fixed rates, survive failovers, and report lost
+ * data. Their connections stay open until the process exits.
+ */
+import type { NodeSpec } from "@sherd/testkit";
+import { startJobs } from "./jobs.ts";
+import { startCache, startProfiles, startSessions } from "./keys.ts";
+import { Load } from "./load.ts";
+import { startStream } from "./stream.ts";
+import { startSessionVisitors, startVisitors } from "./visitors.ts";
+
+export { type Load, OUTAGE_MS_MAX } from "./load.ts";
+
+/** The cache reaches this ceiling in about a minute and a half. */
+const DATA_SIZE_MAX = "48mb";
+
+export async function startLoad(nodes: readonly NodeSpec[], fail: (message: string) => void): Promise<Load> {
+  const [first, second] = nodes as [NodeSpec, NodeSpec];
+  const load = new Load(fail);
+  await load.connect(first)("CONFIG", "SET", "max-data-size", DATA_SIZE_MAX, "maxmemory-policy", "volatile-lru");
+  await startStream(load, load.connect(first));
+  startJobs(load, first, second);
+  startSessions(load, load.connect(second));
+  startProfiles(load, load.connect(second));
+  startCache(load, load.connect(first));
+  startVisitors(load, nodes);
+  startSessionVisitors(load, nodes);
+  return load;
+}

@@ -1,0 +1,144 @@
+import { appendFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ProcessCluster, SherdProcess, sherd } from "@sherd/testkit";
+import { type Load, OUTAGE_MS_MAX, startLoad } from "./load/index.ts";
+import { diskUsage, metricsOf, processUsage } from "./measure.ts";
+import { ARCHIVER, type ProcessSample, RESTARTED_NODE, type RunRecord } from "./records.ts";
+
+/** The row cache is small, so that it fills early and cannot hide a leak by shrinking. */
+const NODE_ARGS = ["--memory-mib", "384", "--cache-mib", "16"];
+/** This is 86 seconds. */
+const KEEP_DAYS = "0.001";
+const SAMPLES = { countMax: 1_440, periodSecondsMin: 3 };
+const RESTARTS = { countMax: 36, periodSecondsMin: 90 };
+/** A fault tends to repeat itself in every step. */
+const FAILURES_MAX = 1_000;
+
+/** Runs the cluster, the archiver and the load, and writes the samples file. The caller must then end the process. */
+export async function runEndurance(directory: string, samplesPath: string, durationSeconds: number): Promise<void> {
+  const file = await ProcessCluster.plan({ nodes: 3, shards: 3 });
+  await new Run(new ProcessCluster(file, { directory, args: () => NODE_ARGS }), samplesPath).run(durationSeconds);
+}
+
+class Run {
+  readonly #cluster: ProcessCluster;
+  readonly #samplesPath: string;
+  readonly #archive: string;
+  readonly #startedMs = performance.now();
+  #archiver: SherdProcess | undefined;
+  #failures = 0;
+
+  constructor(cluster: ProcessCluster, samplesPath: string) {
+    this.#cluster = cluster;
+    this.#samplesPath = samplesPath;
+    this.#archive = join(cluster.directory, "backup");
+    // Unlike the nodes, the archiver would outlive this process.
+    process.on("exit", () => void this.#archiver?.signal("SIGKILL"));
+  }
+
+  get #seconds(): number {
+    return Math.round(performance.now() - this.#startedMs) / 1_000;
+  }
+
+  async run(durationSeconds: number): Promise<void> {
+    this.#record({ kind: "start", durationSeconds, nodeVersion: process.version });
+    try {
+      await this.#cluster.startAll();
+      const load = await startLoad(this.#cluster.file.nodes, (message) => this.#fail(message));
+      await this.#restartArchiver();
+      await this.#observe(load, durationSeconds);
+      await this.#finish(load);
+    } catch (error) {
+      this.#fail((error as Error).stack ?? String(error));
+    }
+    await this.#stopArchiver("SIGKILL");
+    await this.#cluster.killRunning();
+  }
+
+  async #observe(load: Load, durationSeconds: number): Promise<void> {
+    const sampleSeconds = Math.max(SAMPLES.periodSecondsMin, durationSeconds / SAMPLES.countMax);
+    const restartSeconds = Math.max(RESTARTS.periodSecondsMin, durationSeconds / RESTARTS.countMax);
+    let nextRestartSeconds = restartSeconds;
+    while (this.#seconds < durationSeconds) {
+      if (this.#seconds >= nextRestartSeconds) {
+        nextRestartSeconds += restartSeconds;
+        await this.#restartNode(RESTARTED_NODE);
+      }
+      await sleep(sampleSeconds * 1_000);
+      await this.#sample(load);
+    }
+  }
+
+  /** The old processes restart under the same load as the young one did, and before the last checks for lost data. */
+  async #finish(load: Load): Promise<void> {
+    await this.#restartArchiver();
+    for (const name of this.#cluster.names) if (name !== RESTARTED_NODE) await this.#restartNode(name);
+    await load.stop();
+    await this.#awaitRestorable();
+    await this.#stopArchiver("SIGTERM");
+    const { code, output } = await sherd("backup", this.#archive, "--verify");
+    if (code !== 0) this.#fail(`the archive failed its verification: ${output}`);
+    const exception = this.#cluster.loggedException();
+    if (exception !== undefined) this.#fail(`a command threw an exception: ${exception}`);
+    this.#record({ kind: "end", seconds: this.#seconds });
+  }
+
+  async #sample({ progress, tolerated }: Load): Promise<void> {
+    const processes: Record<string, ProcessSample> = {};
+    for (const node of this.#cluster.file.nodes) {
+      const usage = { ...processUsage(this.#pidOf(node.name)), ...diskUsage(this.#cluster.dataOf(node.name)) };
+      processes[node.name] = { ...usage, metrics: await metricsOf(node) };
+    }
+    processes[ARCHIVER] = { ...processUsage(this.#pidOf(ARCHIVER)), ...diskUsage(this.#archive), metrics: {} };
+    this.#record({ kind: "sample", seconds: this.#seconds, progress, tolerated, processes });
+  }
+
+  #pidOf(name: string): number {
+    const child = name === ARCHIVER ? (this.#archiver as SherdProcess) : this.#cluster.process(name);
+    if (!child.running) throw new Error(`${name} has exited:\n${child.output}`);
+    return child.pid;
+  }
+
+  async #restartNode(name: string): Promise<void> {
+    await this.#cluster.kill(name);
+    const [seconds, disk] = [this.#seconds, diskUsage(this.#cluster.dataOf(name))];
+    const isLate = await Promise.race([this.#cluster.start(name), sleep(OUTAGE_MS_MAX, true)]);
+    if (isLate === true) throw new Error(`${name} was not ready after ${OUTAGE_MS_MAX} ms`);
+    this.#record({ kind: "restart", seconds, name, ...disk, ...processUsage(this.#pidOf(name)) });
+  }
+
+  async #restartArchiver(): Promise<void> {
+    await this.#stopArchiver("SIGTERM");
+    const [seconds, disk] = [this.#seconds, diskUsage(this.#archive)];
+    const { host, respPort } = this.#cluster.firstNode;
+    const options = ["--follow", "--keep-days", KEEP_DAYS, "--url", `${host}:${respPort}`];
+    this.#archiver = new SherdProcess(["backup", this.#archive, ...options]);
+    await this.#awaitRestorable();
+    this.#record({ kind: "restart", seconds, name: ARCHIVER, ...disk, ...processUsage(this.#pidOf(ARCHIVER)) });
+  }
+
+  async #stopArchiver(signal: NodeJS.Signals): Promise<void> {
+    if (this.#archiver === undefined) return;
+    await this.#archiver.signal(signal);
+    writeFileSync(join(this.#cluster.directory, `archiver-${this.#archiver.pid}.log`), this.#archiver.output);
+  }
+
+  /** Waits until the time of the call is restorable. */
+  async #awaitRestorable(): Promise<void> {
+    for (const fromMs = Date.now(); Date.now() < fromMs + OUTAGE_MS_MAX; await sleep(500)) {
+      const metrics = await metricsOf(this.#cluster.firstNode);
+      if ((metrics["sherd_archive_restorable_timestamp_seconds"] ?? 0) * 1_000 > fromMs) return;
+    }
+    throw new Error(`the archive did not catch up in ${OUTAGE_MS_MAX} ms:\n${this.#archiver?.output}`);
+  }
+
+  #fail(message: string): void {
+    this.#failures += 1;
+    if (this.#failures <= FAILURES_MAX) this.#record({ kind: "failure", seconds: this.#seconds, message });
+  }
+
+  #record(record: RunRecord): void {
+    appendFileSync(this.#samplesPath, `${JSON.stringify(record)}\n`);
+  }
+}
