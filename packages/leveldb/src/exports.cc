@@ -14,6 +14,7 @@
 #include "leveldb/cache.h"
 #include "leveldb/filter_policy.h"
 #include "module.h"
+#include "range_step.h"
 #include "read_gate.h"
 #include "reclaim.h"
 #include "sizes.h"
@@ -28,6 +29,7 @@ std::string output;
 // The write batch that the host is filling.
 std::unique_ptr<WriteBatch> batch;
 std::unique_ptr<FullCompaction> full_compaction;
+EmptyRanges empty_ranges;
 
 enum ResultCode { kOk = 0, kCorrupt = 1, kFailed = 2 };
 
@@ -36,6 +38,8 @@ int ToResultCode(const Status& status) {
   output = status.ToString();
   return status.IsCorruption() || status.IsNotFound() ? kCorrupt : kFailed;
 }
+
+enum RangeEnd { kComplete = 0, kMoreRows = 1, kYielded = 2 };
 
 // getMany() returns these instead of a value's length.
 constexpr uint32_t kAbsent = 0xffffffff, kUnreadable = 0xfffffffe, kNotRead = 0xfffffffd;
@@ -103,6 +107,7 @@ int Open(size_t path_size, size_t block_cache_bytes, size_t memtable_bytes, size
 EXPORT("close") void Close() {
   delete db;
   db = nullptr;
+  empty_ranges.Clear();
 }
 
 EXPORT("hasBackgroundWork") int HasBackgroundWork() { return IsScheduled(); }
@@ -151,6 +156,7 @@ EXPORT("write") int Write(int as_table) {
   WriteOptions options;
   options.sync = !as_table;
   options.as_table = as_table;
+  options.empty_ranges = &empty_ranges;
   return ToResultCode(db->Write(options, updates.get()));
 }
 
@@ -214,23 +220,30 @@ EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
   return kOk;
 }
 
-// Reads the rows in [from, to), until it reaches `rows_max` or `bytes_max`.
+// Reads the rows in [from, to), until it reaches `rows_max` or `bytes_max`, or yields at `work_max` (range_step.h).
 // Input: both keys.
 // Output, in this order:
-// - the number of rows, whether more rows follow, and the length of the location below
+// - the number of rows, the RangeEnd, and the length of the location below
 // - {key length, value length, key, value} for each row
 // - the location of a corruption in the range, which is empty if there is none
+// - if the read has yielded, the key after which it continues
 EXPORT("range")
 int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes_max, int with_values,
-             const Snapshot* snapshot) {
+             const Snapshot* snapshot, uint32_t work_max) {
   in_read = true;
   CorruptionCollector corruptions;
   output.assign(12, 0);
   const std::string from(input, 0, from_size), to(input, from_size, to_size);
-  Iterator* rows = db->NewIterator(MakeReadOptions(snapshot, false));
+  const SequenceNumber sequence =
+      snapshot == nullptr ? db->Versions().LastSequence() : static_cast<const SnapshotImpl*>(snapshot)->sequence_number();
+  RangeStep step(&empty_ranges, from, to, sequence, work_max);
+  ReadOptions options = MakeReadOptions(snapshot, false);
+  options.step = &step;
+  Iterator* rows = db->NewIterator(options);
   uint32_t count = 0, bytes = 0;
   bool more = false;
-  for (rows->Seek(from); rows->Valid() && rows->key().compare(to) < 0; rows->Next()) {
+  for (rows->Seek(from); rows->Valid(); rows->Next()) {
+    const bool continues = step.Visit(rows->key(), with_values ? 0 : rows->value().size());
     if (count == rows_max || bytes >= bytes_max) {
       more = true;
       break;
@@ -242,8 +255,11 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
     output.append(value.data(), value.size());
     ++count;
     bytes += key.size() + value.size();
+    if (!continues) break;
   }
+  if (!rows->Valid()) step.OnIteratorEnd();
   const Status status = rows->status();
+  if (status.ok() && corruptions.found.empty()) step.SaveEmptyRanges();
   delete rows;
   in_read = false;
   if (!status.ok() && corruptions.found.empty()) return ToResultCode(status);
@@ -253,8 +269,10 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
   for (const Corruption& corruption : corruptions.found)
     if (corruption.from < to && from < corruption.to) where = corruption.where;
   output += where;
+  const RangeEnd end = more ? kMoreRows : step.yielded_after() ? kYielded : kComplete;
+  if (end == kYielded) output += *step.yielded_after();
   SetOutput(0, count);
-  SetOutput(4, more);
+  SetOutput(4, end);
   SetOutput(8, where.size());
   return kOk;
 }

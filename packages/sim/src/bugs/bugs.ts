@@ -51,6 +51,7 @@ import {
   refusedAfterPropose,
   someAppendedEarly,
 } from "./raft-bugs.ts";
+import { rangeBugs } from "./range-bugs.ts";
 import { readBatchBugs } from "./read-batch-bugs.ts";
 import { readBugs } from "./read-bugs.ts";
 import { resendBugs } from "./resend-bugs.ts";
@@ -466,6 +467,7 @@ export const bugs: readonly Bug[] = [
   ...sessionBugs,
   ...blockingReadBugs,
   ...keyIndexBugs,
+  ...rangeBugs,
   ...crossShardBugs,
   ...overlapBugs,
   ...readBatchBugs,

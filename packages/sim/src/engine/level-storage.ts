@@ -17,6 +17,7 @@ import type { EngineHost, Rows, Storage } from "./storage.ts";
 import { SimTransport } from "./transport.ts";
 
 const KIB = 1024;
+const RANGE_STEP_BYTES = [8 * KIB, 64 * KIB] as const;
 
 /**
  * The smallest sizes that LevelDB accepts, so that runs of a few seconds compact and read tables. Small sizes also
@@ -53,7 +54,10 @@ export class LevelStorage implements Storage {
     const transport = new SimTransport({
       files: this.#files,
       mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
-      database: this.#options,
+      database: {
+        ...this.#options,
+        ...(host.hasShortRangeSteps === true && { rangeStepBytes: random.pick(RANGE_STEP_BYTES) }),
+      },
       pacesWrites: host.pacesWrites,
       hasSlowReads: host.hasSlowReads,
       spoil: host.spoilDatabase,
@@ -124,9 +128,11 @@ function readRows(files: EngineFiles): Rows {
   const rows = new Map<string, Uint8Array>();
   const limits = { rowsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY, values: true };
   const everything = { from: new Uint8Array(0), to: new Uint8Array(64).fill(0xff), ...limits };
+  let isRead = false;
   engine.range(everything, (result: RangeResult) => {
+    isRead = true;
     for (const [key, value] of result.rows) rows.set(latin1(key), value.slice());
   });
-  service.serve();
+  while (!isRead) service.serve();
   return rows;
 }

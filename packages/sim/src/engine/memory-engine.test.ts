@@ -18,7 +18,7 @@ const under = (engine: MemoryEngine): EngineUnderTest => ({
 });
 
 describe("the memory engine", () => {
-  conformance(async () => under(new MemoryEngine(later)));
+  conformance(async () => under(Object.assign(new MemoryEngine(later), { tombstonesPerStep: 2 })));
 
   test("a batch that had not taken effect is entirely gone after a crash", async () => {
     const events: (() => void)[] = [];

@@ -8,6 +8,7 @@ import type {
   RangeOptions,
   RangeResult,
 } from "sherd/core/env";
+import { SteppedRangeRead } from "sherd/core/storage/store";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings, so string order equals byte order. */
@@ -15,6 +16,9 @@ type Rows = Map<string, Uint8Array>;
 
 /** The key prefix of the store's own rows. */
 const STORE_ROWS = "\0\0\0\0";
+
+/** Beyond this number, the oldest tombstone is dropped, as if by a compaction. */
+const TOMBSTONES_MAX = 200;
 
 /** The state that survives a crash. */
 export interface MemoryImage {
@@ -30,6 +34,9 @@ type Undo = ReadonlyMap<string, Uint8Array | undefined>;
  * scheduled step and completes in a later one, so other events can come in between, as with a real disk.
  */
 export class MemoryEngine implements Engine {
+  /** If set, deletions leave tombstones, and a step of a range read yields after this many. */
+  tombstonesPerStep: number | undefined;
+  readonly #tombstones: Set<string> = new Set();
   readonly #schedule: (run: () => void) => void;
   readonly #rows: Rows;
   readonly #batchesPerLog: number;
@@ -189,11 +196,38 @@ export class MemoryEngine implements Engine {
   }
 
   range(options: RangeOptions, done: (result: RangeResult) => void): void {
-    const bounds = copyBounds(options);
-    this.#request(() => {
+    this.#readInSteps(options, done, (bounds) => {
       this.#sort();
       return readRange(this.#sorted, this.#rows, this.#tables, bounds);
-    }, done);
+    });
+  }
+
+  #readInSteps(
+    options: RangeOptions,
+    done: (result: RangeResult) => void,
+    read: (bounds: Bounds) => RangeResult,
+  ): void {
+    const readStep = (step: RangeOptions, onStep: (result: RangeResult) => void): void => {
+      const bounds = copyBounds(step);
+      this.#request(() => {
+        const last = this.#lastKeyOfStep(bounds);
+        if (last === undefined) return read(bounds);
+        const result = read({ ...bounds, to: `${last}\0` });
+        return result.complete ? { ...result, complete: false, yieldedAfter: latin1Bytes(last) } : result;
+      }, onStep);
+    };
+    new SteppedRangeRead(readStep, options, done).start();
+  }
+
+  #lastKeyOfStep({ from, to }: Bounds): string | undefined {
+    if (this.tombstonesPerStep === undefined) return undefined;
+    return [...this.#tombstones].filter((key) => key >= from && key < to).sort()[this.tombstonesPerStep - 1];
+  }
+
+  #addTombstone(key: string): void {
+    this.#tombstones.add(key);
+    if (this.#tombstones.size > TOMBSTONES_MAX)
+      this.#tombstones.delete(this.#tombstones.values().next().value as string);
   }
 
   batch(): EngineBatch {
@@ -218,8 +252,7 @@ export class MemoryEngine implements Engine {
     return {
       range: (options, done) => {
         assert(open, "a closed snapshot is not read");
-        const bounds = copyBounds(options);
-        this.#request(() => readRange(sorted, rows, this.#tables, bounds), done);
+        this.#readInSteps(options, done, (bounds) => readRange(sorted, rows, this.#tables, bounds));
       },
       close: () => {
         open = false;
@@ -276,6 +309,7 @@ export class MemoryEngine implements Engine {
       this.#tables.written(key, this.#rows.get(key));
       if (value === undefined) {
         this.#rows.delete(key);
+        if (this.tombstonesPerStep !== undefined) this.#addTombstone(key);
         continue;
       }
       if (!this.#rows.has(key)) this.#added.push(key);

@@ -6,6 +6,7 @@ import type { EngineHost, Rows, Storage } from "./storage.ts";
 
 /** The engine moves its log into tables after this many write batches. LevelDB may keep thousands of small ones. */
 const BATCHES_PER_LOG = [4, 1_000] as const;
+const TOMBSTONES_PER_STEP = [2, 16] as const;
 /** Roughly the rows of one SSTable block. */
 const LOST_ROWS_MAX = 50;
 
@@ -22,10 +23,11 @@ export class MemoryStorage implements Storage {
     this.#random = random;
   }
 
-  open({ random, engineMs }: EngineHost): Engine {
+  open({ random, engineMs, hasShortRangeSteps }: EngineHost): Engine {
     const schedule = (run: () => void): void => this.#disk.request(random.between(...engineMs), run);
     this.#batchesPerLog = this.#random.pick(BATCHES_PER_LOG);
     this.#engine = new MemoryEngine(schedule, this.#image, this.#batchesPerLog);
+    if (hasShortRangeSteps === true) this.#engine.tombstonesPerStep = random.pick(TOMBSTONES_PER_STEP);
     return this.#engine;
   }
 

@@ -21,6 +21,8 @@ export interface EngineHost extends Pick<Env, "fatal"> {
   readonly pacesWrites?: boolean;
   /** Reads take long at times, so that LevelDB's requests are parked while their blocks are loaded. */
   readonly hasSlowReads?: boolean;
+  /** A range read yields after a few tombstones, as it does among the millions of an old store. */
+  readonly hasShortRangeSteps?: boolean;
   /** For a deliberate bug in LevelDB. */
   readonly spoilDatabase?: ((database: Database) => void) | undefined;
 }

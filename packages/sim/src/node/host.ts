@@ -407,6 +407,7 @@ export class SimHost {
       engineMs,
       pacesWrites: this.#options.sizes.store.throttlesWrites !== false,
       hasSlowReads: true,
+      hasShortRangeSteps: this.#world.age.isOld,
       spoilDatabase: sabotage?.database,
       request: (what) => process.request(what),
       count: (what) => this.#world.coverage.count(what),

@@ -162,6 +162,7 @@ export const COVERAGE_PROBES = [
   "store: key index scan finished",
   "store: key index scan on demand",
   "store: key scan queued",
+  "store: range read yields without rows",
   "store: keyspace replaced by a snapshot",
   "store: memtable full",
   "store: pinned pages need another engine read",

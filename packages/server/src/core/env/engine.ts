@@ -30,6 +30,10 @@ export interface Engine {
    * if that has returned false, or if the value cannot be read; `getMany` then reports why.
    */
   getNow(key: Uint8Array, keepWaiting: () => boolean): Uint8Array | "absent" | "unread";
+  /**
+   * The engine reads in steps of limited work, and serves other requests between them. A write may therefore be seen by
+   * only the later steps. Read a snapshot if all rows must be from one moment.
+   */
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   batch(): EngineBatch;
   /** Returns a view of the engine's current state that later writes do not affect. */
@@ -97,12 +101,19 @@ export interface RangeOptions extends KeyBounds {
   readonly bytesMax: number;
   /** If false, only keys are read and every value is empty. */
   readonly values: boolean;
+  /**
+   * Ends the read after this many steps, even if it has found only tombstones. The caller must then handle
+   * `yieldedAfter`. Without this option, tombstones affect only how long a read takes.
+   */
+  readonly stepsMax?: number;
 }
 
 export interface RangeResult {
   readonly rows: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
   /** False if a limit ended the result early. The caller continues after the last key. */
   readonly complete: boolean;
+  /** Set if `stepsMax` ended the result, which may have no rows. The caller continues after this key instead. */
+  readonly yieldedAfter?: Uint8Array;
   /** If set, the range contains corrupt data and rows are missing. The text describes the file and offset. */
   readonly corruption: string | undefined;
 }

@@ -44,7 +44,15 @@ interface Exports {
   currentLog(): number;
   oldestLog(): number;
   getMany(count: number, bytesMax: number): number;
-  range(from: number, to: number, rowsMax: number, bytesMax: number, values: number, snapshot: number): number;
+  range(
+    from: number,
+    to: number,
+    rowsMax: number,
+    bytesMax: number,
+    values: number,
+    snapshot: number,
+    workMax: number,
+  ): number;
   rangeSizes(count: number): void;
   snapshot(): number;
   releaseSnapshot(snapshot: number): void;
@@ -70,6 +78,8 @@ export interface DatabaseOptions {
   readonly prefixBytes: number;
   /** The manifest is rewritten once it has this size, and four times the size with which it began. */
   readonly manifestRewriteBytesMin: number;
+  /** A range read yields after this much work. See `packages/leveldb/src/range_step.h`. */
+  readonly rangeStepBytes: number;
 }
 
 export interface LsmState {
@@ -134,6 +144,7 @@ export class Database {
   readonly #exports: Exports;
   /** A view of the module's memory. Growing the memory detaches the view, which makes it empty. */
   #memory = new Uint8Array(0);
+  #rangeStepBytes = 0;
   /**
    * The last error from the system, because LevelDB's own messages name only the file. A successful call clears it. A
    * failed call keeps it, because LevelDB repeats a failure for all later writes.
@@ -155,6 +166,7 @@ export class Database {
 
   /** Opens or creates the database. Returns a description of what its logs have lost, or "" if they lost nothing. */
   open(options: DatabaseOptions): string {
+    this.#rangeStepBytes = options.rangeStepBytes;
     const db = this.#exports;
     const path = this.#copyIn(Buffer.from(options.path));
     this.#check(
@@ -329,7 +341,9 @@ export class Database {
     this.#bytes().set(to, at + from.length);
     const { rowsMax, bytesMax, values } = limits;
     this.#failure = undefined;
-    this.#check(this.#exports.range(from.length, to.length, rowsMax, bytesMax, values ? 1 : 0, snapshot));
+    this.#check(
+      this.#exports.range(from.length, to.length, rowsMax, bytesMax, values ? 1 : 0, snapshot, this.#rangeStepBytes),
+    );
     this.#checkNoFailure();
     return this.#output();
   }

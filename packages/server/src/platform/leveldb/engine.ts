@@ -12,6 +12,7 @@ import type {
   RangeOptions,
   RangeResult,
 } from "../../core/env/index.ts";
+import { SteppedRangeRead } from "../../core/storage/store/index.ts";
 import { LevelBatch } from "./batch.ts";
 import type { Reply, Request } from "./messages.ts";
 
@@ -26,6 +27,12 @@ const RENEWED_AFTER = 64;
 
 type RequestBody = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
 type Done = (reply: Reply) => void;
+
+/** A range read in flight, and the callbacks that wait for its last step. */
+interface RangeRead {
+  readonly snapshot: number;
+  readonly waiters: (() => void)[];
+}
 
 /** Carries requests to the engine's thread or, in the simulator, to a `Service` in this thread. */
 export interface Transport {
@@ -47,6 +54,7 @@ export class LevelEngine implements Engine {
   readonly #transport: Transport;
   readonly #path: string;
   #waiting: Map<number, Done> = new Map();
+  readonly #rangeReads: Set<RangeRead> = new Set();
   #lastId = 0;
   #batches = 0;
   #writing = false;
@@ -114,7 +122,18 @@ export class LevelEngine implements Engine {
     this.#range(options, 0, done);
   }
 
-  #range(
+  #range(options: RangeOptions, snapshot: number, done: (result: RangeResult) => void): void {
+    const read: RangeRead = { snapshot, waiters: [] };
+    this.#rangeReads.add(read);
+    const finish = (result: RangeResult): void => {
+      this.#rangeReads.delete(read);
+      for (const waiter of read.waiters) waiter();
+      done(result);
+    };
+    new SteppedRangeRead((step, onStep) => this.#rangeStep(step, snapshot, onStep), options, finish).start();
+  }
+
+  #rangeStep(
     { from, to, rowsMax, bytesMax, values }: RangeOptions,
     snapshot: number,
     done: (r: RangeResult) => void,
@@ -184,10 +203,10 @@ export class LevelEngine implements Engine {
         assert(!closed, "a closed snapshot is not read");
         this.#range(options, snapshot, done);
       },
-      // Reads and releases run in order, so earlier reads of the snapshot still complete.
       close: () => {
         closed = true;
-        this.#send({ kind: "release", snapshot });
+        const reads = [...this.#rangeReads].filter((read) => read.snapshot === snapshot);
+        afterReads(reads, () => this.#send({ kind: "release", snapshot }));
       },
     };
   }
@@ -208,7 +227,10 @@ export class LevelEngine implements Engine {
   close(done: () => void): void {
     if (this.#closed) return done();
     this.#closing.push(done);
-    if (this.#closing.length > 1) return;
+    if (this.#closing.length === 1) afterReads([...this.#rangeReads], () => this.#requestClose());
+  }
+
+  #requestClose(): void {
     this.#request({ kind: "close" }, () =>
       this.#transport.end(() => {
         this.#closed = true;
@@ -226,6 +248,17 @@ export class LevelEngine implements Engine {
 
   #request(body: RequestBody, done: Done): void {
     this.#waiting.set(this.#send(body), done);
+  }
+}
+
+function afterReads(reads: readonly RangeRead[], run: () => void): void {
+  let left = reads.length;
+  if (left === 0) return run();
+  for (const { waiters } of reads) {
+    waiters.push(() => {
+      left -= 1;
+      if (left === 0) run();
+    });
   }
 }
 
@@ -271,8 +304,12 @@ export function decodeValues(
 
 const NOTHING = new Uint8Array(0);
 
-/** The header holds the number of rows, whether more follow, and the length of the corruption report after the rows. */
-function decodeRange(bytes: Uint8Array): RangeResult {
+/** Values of `RangeEnd` in `exports.cc`. */
+const COMPLETE = 0;
+const YIELDED = 2;
+
+/** The header holds the number of rows, why they end, and the length of the corruption report after the rows. */
+export function decodeRange(bytes: Uint8Array): RangeResult {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const count = view.getUint32(0, true);
   const rows = new Array<readonly [Uint8Array, Uint8Array]>(count);
@@ -283,8 +320,14 @@ function decodeRange(bytes: Uint8Array): RangeResult {
     rows[i] = [bytes.subarray(at + 8, value), value === end ? NOTHING : bytes.subarray(value, end)];
     at = end;
   }
-  const corruption = view.getUint32(8, true) === 0 ? undefined : textOf(bytes.subarray(at));
-  return { rows, complete: view.getUint32(4, true) === 0, corruption };
+  const [ending, keyAt] = [view.getUint32(4, true), at + view.getUint32(8, true)];
+  const corruption = keyAt === at ? undefined : textOf(bytes.subarray(at, keyAt));
+  return {
+    rows,
+    complete: ending === COMPLETE,
+    corruption,
+    ...(ending === YIELDED && { yieldedAfter: bytes.subarray(keyAt) }),
+  };
 }
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -47,6 +47,8 @@ const MIB = 1 << 20;
 
 export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   cacheBytes: 32 * MIB,
+  // This is about 15,000 tombstones.
+  rangeStepBytes: 4 * MIB,
   memtableBytes: 16 * MIB,
   /** This needs fewer open files than LevelDB's default of 2 MiB, and does not increase write amplification. */
   tableBytes: 8 * MIB,

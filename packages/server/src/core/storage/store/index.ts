@@ -41,6 +41,7 @@
 export { RowClass } from "./engine-format.ts";
 export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from "./pinned-rows.ts";
 export { successor } from "./range-reader.ts";
+export { SteppedRangeRead } from "./range-steps.ts";
 export {
   checksumOfRaw,
   classOfRaw,

@@ -3,7 +3,7 @@ import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import { KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
+import { KEY_SCAN_ENGINE_STEPS_MAX, KEY_SCANS_IN_FLIGHT_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
 import { newRow, RowKind, type RowMetadata } from "./row.ts";
@@ -108,7 +108,7 @@ export class KeyScanner {
     this.#reading += 1;
     const values = withExpiries || valueBytesMax !== undefined;
     const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? SCAN_STEP_BYTES, values };
-    snapshot.range({ from, to, ...limits }, (result) => {
+    snapshot.range({ from, to, ...limits, stepsMax: KEY_SCAN_ENGINE_STEPS_MAX }, (result) => {
       snapshot.close();
       this.#reading -= 1;
       const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
@@ -119,7 +119,7 @@ export class KeyScanner {
         return this.#startWaiting();
       }
       const complete = result.complete && !unflushed.truncated;
-      const upTo = result.complete ? last : nameOf((result.rows.at(-1) as RangeResult["rows"][number])[0]);
+      const upTo = lastNameOf(result) ?? last;
       done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : cursorOf(upTo) });
       this.#startWaiting();
     });
@@ -161,10 +161,11 @@ export class KeyScanner {
   /** Returns the merged keys, or undefined after reporting corruption. */
   #mergeWithUnflushed(
     request: ScanRequest,
-    { rows, complete, corruption }: RangeResult,
+    result: RangeResult,
     { rows: newer }: Unflushed,
     withExpiries: boolean,
   ): ScannedKey[] | undefined {
+    const { rows, corruption } = result;
     const keys: ScannedKey[] = [];
     let next = 0;
     const takeUpTo = (name: string | undefined): void => {
@@ -183,7 +184,7 @@ export class KeyScanner {
       keys.push(scannedKeyOf(name, row?.expiresAtMs ?? 0, request.range.withRows === true ? row : undefined));
     }
     if (corruption !== undefined) return this.#reportCorruption(request, "A key range", corruption);
-    if (complete) takeUpTo(undefined);
+    takeUpTo(lastNameOf(result));
     return keys;
   }
 
@@ -206,6 +207,10 @@ const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
 const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
 
 const nameOf = (key: Uint8Array): string => latin1(key.subarray(PREFIX_BYTES));
+
+/** Returns the name up to which the engine has read, or undefined if it has read the whole range. */
+const lastNameOf = ({ rows, complete, yieldedAfter }: RangeResult): string | undefined =>
+  complete ? undefined : nameOf(yieldedAfter ?? (rows.at(-1) as RangeResult["rows"][number])[0]);
 
 /** Returns the engine key for `name`, with the key prefix of the engine key `like`. */
 function keyOf(like: Uint8Array, name: string): Uint8Array {

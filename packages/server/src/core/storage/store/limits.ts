@@ -8,6 +8,8 @@ const MIB = 1024 * 1024;
  * memtable, which takes 10 ms if the memtable is full.
  */
 export const KEY_SCANS_IN_FLIGHT_MAX = 4;
+/** A step of a key scan ends after this many steps of the engine, so that its request cannot time out among tombstones. */
+export const KEY_SCAN_ENGINE_STEPS_MAX = 32;
 /** An engine read for a fetch stops once it has this many bytes, because value sizes are not known in advance. */
 export const ENGINE_READ_BYTES: number = 2 * MIB;
 /** Replicas stop proposing writes while this much is unflushed. */

@@ -6,7 +6,7 @@ export class RangeReader {
   readonly #options: RangeOptions;
   #from: Uint8Array;
 
-  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: RangeOptions) {
+  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: RangeOptions & { readonly stepsMax?: never }) {
     this.#source = source;
     this.#options = options;
     this.#from = options.from;

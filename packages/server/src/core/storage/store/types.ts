@@ -93,7 +93,7 @@ export interface ScannedKey extends RowKey {
 /** The result of one step of a key scan: a consistent view of the range's first keys, ordered by slot and key. */
 export interface ScannedKeys {
   readonly keys: readonly ScannedKey[];
-  /** True if the range has no further keys. */
+  /** True if the range has no further keys. Among deleted keys, a result can be empty and yet incomplete. */
   readonly complete: boolean;
   /** The result covers the range up to this position. It is the end of the range if `complete` is true. */
   readonly upTo: KeyCursor;

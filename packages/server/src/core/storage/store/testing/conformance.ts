@@ -58,6 +58,26 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect(await rangeText(engine, "", "\xff")).toEqual({ rows: [], complete: true });
   });
 
+  check(
+    "tombstones change no result, even if the snapshot and the engine close during the read",
+    async ({ engine }) => {
+      const deleted = (prefix: string) => Array.from({ length: 40 }, (_, at) => [`${prefix}${at}`, undefined] as const);
+      const large = "x".repeat(1 << 17);
+      const tombstones = [...deleted("a"), ...deleted("b"), ...deleted("c")];
+      await write(engine, { ...Object.fromEntries(tombstones.map(([key]) => [key, large])), b: "1", c: "2" });
+      await write(engine, Object.fromEntries(tombstones));
+      const snapshot = engine.snapshot();
+      await write(engine, { c: "later" });
+      const reads = [{ rowsMax: 2 }, { bytesMax: 1 }].map((limits) => rangeText(snapshot, "a", "z", limits));
+      snapshot.close();
+      await answer<void>((done) => engine.close(done));
+      expect(await Promise.all(reads)).toEqual([
+        { rows: ["b=1", "c=2"], complete: true },
+        { rows: ["b=1"], complete: false },
+      ]);
+    },
+  );
+
   check("values come in the order of the keys asked for", async ({ engine }) => {
     await write(engine, { a: "1", b: "2", c: "3" });
     expect(await getText(engine, "c", "x", "a", "a")).toEqual(["3", undefined, "1", "1"]);
