@@ -229,12 +229,12 @@ class Run {
     return runner;
   }
 
-  /** After the faults, the hosts' clocks show virtual time. A later restorable time comes from a clock that was wrong. */
+  /** After the faults, the hosts' clocks are right. A later restorable time comes from a clock that was wrong. */
   #awaitArchived(): void {
     const world = this.#world;
     const sinceMs = world.nowMs + this.#skewMs;
     const isArchived = (): boolean => {
-      const toMs = this.#archiver.restorableToMs ?? 0;
+      const toMs = (this.#archiver.restorableToMs ?? 0) - world.age.wallStartMs;
       return toMs > sinceMs && toMs <= world.nowMs;
     };
     world.run(sinceMs + LIVENESS_MS, isArchived);
