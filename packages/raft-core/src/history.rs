@@ -9,8 +9,8 @@ use raft::Raft;
 
 use crate::storage::GroupStorage;
 
-/// A doubtful probe counts once the leader has repeated it for this many election timeouts. A leader that has been
-/// deposed without knowing it steps down within two.
+/// A doubtful probe counts once the leader has repeated it for this many election timeouts, which rules out a
+/// delayed message. It does not rule out a deposed leader, which may take any time to step down.
 const DOUBTFUL_ELECTION_TIMEOUTS: usize = 5;
 
 pub enum Verdict<'a> {
@@ -74,7 +74,7 @@ impl HistoryCheck {
             self.doubtful = (0, 0);
             return Verdict::Consistent;
         }
-        // Only the term's leader can have committed those entries, so its new messages have that commit index.
+        // Unless it has been deposed, the term's leader committed those entries, so its new messages have that index.
         if m.commit < log.committed && self.persists(raft, m) {
             return Verdict::Diverged;
         }
@@ -87,7 +87,7 @@ impl HistoryCheck {
     /// Counts a doubtful append, but at most one per heartbeat interval. A leader repeats an unanswered probe after
     /// every ReadIndex round too, so a link that has stalled can deliver any number of old copies at once.
     fn persists(&mut self, raft: &Raft<GroupStorage>, m: &Message) -> bool {
-        if self.pause_ticks > 0 {
+        if self.pause_ticks > 0 || may_be_deposed(raft, m) {
             return false;
         }
         self.pause_ticks = raft.heartbeat_timeout();
@@ -95,6 +95,13 @@ impl HistoryCheck {
         self.doubtful = (m.term, if term == m.term { count + 1 } else { 1 });
         self.doubtful.1 * raft.heartbeat_timeout() > DOUBTFUL_ELECTION_TIMEOUTS * raft.election_timeout()
     }
+}
+
+/// Whether a later term can have a leader although neither the sender nor this replica has reached that term. That is
+/// impossible if the two are a quorum. The configuration is current only once all committed entries are applied.
+fn may_be_deposed(raft: &Raft<GroupStorage>, m: &Message) -> bool {
+    let pair = [raft.id, m.from].iter().copied().collect();
+    raft.raft_log.applied < raft.raft_log.committed || !raft.prs().has_quorum(&pair)
 }
 
 /// A heartbeat's commit index is committed, and is at most what this replica has acknowledged to this leader in this

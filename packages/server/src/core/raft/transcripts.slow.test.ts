@@ -24,3 +24,14 @@ test("a repeated old append shows a split only if it keeps arriving for several 
   expect(outputOf(append).includes("has diverged")).toBe(false);
   expect(outputOf(`${append}tick 2 1\n`)).toContain("has diverged");
 });
+
+test.each(["1->2 Append term=2 index=1 logTerm=1 commit=2", "3->2 Append term=3 index=2 logTerm=3 commit=1"])(
+  "%s shows no split, however often it is repeated, if the other members may have deposed its sender",
+  (append) => {
+    const start = "quietly campaign 1\nquietly propose 1 apple\nquietly tick 1 2\n";
+    const steps = `forge ${append}\ntick 2 1\n`.repeat(200);
+    const diverges = (members: string): boolean =>
+      runTranscript(`bootstrap ${members}\n${start}${steps}----\nok\n`).actual.includes("has diverged");
+    expect([diverges("1 2 3"), diverges("1 2 3 4 5")]).toEqual([true, false]);
+  },
+);
