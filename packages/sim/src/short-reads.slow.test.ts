@@ -37,9 +37,9 @@ function countingRounds(): { rounds: number } & Sabotage {
     rounds: 0,
     raft(core: Parameters<NonNullable<Sabotage["raft"]>>[0]) {
       const readIndex = core.readIndex.bind(core);
-      core.readIndex = (group, context) => {
+      core.readIndex = (...args) => {
         counter.rounds += 1;
-        readIndex(group, context);
+        readIndex(...args);
       };
       return core;
     },

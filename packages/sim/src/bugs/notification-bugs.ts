@@ -1,5 +1,6 @@
 import { KeyNotifier, NO_WRITER } from "sherd/core/execution/state-machine";
 import { ChangeReceiver } from "sherd/core/node";
+import { BackgroundRounds } from "sherd/core/replication/replica";
 import { Tracker, Tracking } from "sherd/core/service/tracking";
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -62,6 +63,18 @@ export const notificationBugs: readonly Bug[] = [
       })),
     ...CACHES,
     profile: "network",
+    breaks: "no client keeps a stale value unnoticed",
+  },
+  {
+    name: "deposed-leader-vouches",
+    what: "a leader vouches for cached keys without waiting for its ReadIndex round",
+    make: () =>
+      patched(BackgroundRounds, () => ({
+        advance(nowMs) {
+          this.currentAsOfMs = nowMs;
+        },
+      })),
+    profile: "cut-off",
     breaks: "no client keeps a stale value unnoticed",
   },
   {

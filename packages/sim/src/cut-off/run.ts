@@ -1,7 +1,9 @@
 import { type GroupId, groupId, META_GROUP } from "sherd/core/base";
+import { FEED_SILENCE_MS } from "sherd/core/node";
 import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { Cluster } from "../cluster.ts";
+import { beginLongCommand } from "../faults/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import { makePlan } from "../plan.ts";
 import { Violation, type World } from "../world/index.ts";
@@ -19,6 +21,7 @@ export const SITUATIONS = [
   "leaders change",
   "a shard is down for everyone",
   "a minority keeps its own links",
+  "a follower is busy while clients cache",
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
@@ -27,6 +30,7 @@ const LAYOUTS: Partial<Record<Situation, { readonly nodes: number; readonly shar
   "processes stall": { nodes: 4, shards: 1 },
   "a shard is down for everyone": { nodes: 4, shards: 2 },
   "a minority keeps its own links": { nodes: 4, shards: 1 },
+  "a follower is busy while clients cache": { nodes: 4, shards: 1 },
 };
 
 const KIB = 1024;
@@ -180,7 +184,29 @@ class Run {
       this.#await(LETS_GO, "the end of the connections", 12_000, () => clients.every(({ isClosed }) => isClosed));
       this.#checkSentinels(minority);
     },
+    "a follower is busy while clients cache": () => this.#cutOffCaches(),
   };
+
+  /** The leader never hears that the long command has ended, so it goes on substituting heartbeat responses. */
+  #cutOffCaches(): void {
+    const leader = this.#leaderOf(SHARD);
+    const minority = [leader, ...this.#cluster.hosts.filter(({ node }) => node?.replicaOf(SHARD) === undefined)];
+    const follower = this.#others(...minority)[0] as SimHost;
+    this.#ask(leader, "set key old");
+    const caches = minority.map((host) => this.#send(host, "hello 3", "client tracking on", "get key"));
+    beginLongCommand(follower);
+    this.#runFor(1_000);
+    check("the value is cached", caches, ({ replies }) => replies.at(-1) === "old");
+    this.#isolate(...minority);
+    follower.process?.resume();
+    const leads = ({ node }: SimHost): boolean => node?.replicaOf(SHARD)?.leads === true;
+    this.#await("every group gets a leader", "the successor", 5_000, () => this.#others(leader).some(leads));
+    const writer = this.#ask(this.#others(leader).find(leads) as SimHost, "set key new");
+    check("a quorum accepts writes", [writer], ({ replies }) => replies[0] === "simple");
+    this.#runFor(FEED_SILENCE_MS);
+    this.#await("busy notices keep a leader from stepping down", leader.name, 0, () => leads(leader));
+    check("no client keeps a stale value unnoticed", caches, ({ replies }) => replies.at(-1) === "push");
+  }
 
   #cutOffMaster(): void {
     const victim = this.#leaderOf(META_GROUP);

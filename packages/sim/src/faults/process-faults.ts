@@ -55,20 +55,34 @@ export const processFaults: Readonly<Record<string, Fault>> = {
   }),
 
   /** Pauses the process, like SIGSTOP. */
-  pause: fault<{ node: string; forMs: number }>({
+  pause: fault<{ node: string; forMs: number; isLongCommand: boolean }>({
     draw: (random, inputs) => ({
       node: random.pick(inputs.nodes),
       forMs: random.chance(0.2) ? random.between(...LONG_PAUSE_MS) : random.between(...PAUSE_MS),
+      isLongCommand: random.chance(0.4),
     }),
-    inject(context, { node, forMs }) {
+    inject(context, { node, forMs, isLongCommand }) {
       const { process } = context.host(node);
       if (process === undefined) return false;
-      process.pause();
+      if (isLongCommand) beginLongCommand(context.host(node));
+      else process.pause();
       context.after(forMs, () => process.resume());
       return true;
     },
   }),
 };
+
+/** This much upcoming work causes a busy notice at once. */
+const LONG_WORK_BYTES = 2 ** 30;
+
+/** Makes the node send two busy notices, and pauses its process. The command ends when the caller resumes the process. */
+export function beginLongCommand({ process, node }: SimHost): void {
+  process?.run(() => {
+    node?.meter.step(LONG_WORK_BYTES);
+    node?.meter.step(LONG_WORK_BYTES);
+  });
+  process?.pause();
+}
 
 /** Crashes the node's process and sets its downtime. Returns false if no process is running. */
 export function crash(context: FaultContext, host: SimHost, how: CrashKind, awayMs: number): boolean {

@@ -104,9 +104,9 @@ export function observeRaft(core: RaftCore, watcher: RaftWatcher): RaftCore {
       watcher.onConfChange(group, entry);
       core.applyConfChange(group, entry);
     },
-    readIndex(group, context) {
+    readIndex(group, context, isBackground) {
       watcher.onRoundBegun(group, context);
-      core.readIndex(group, context);
+      core.readIndex(group, context, isBackground);
     },
   });
 }

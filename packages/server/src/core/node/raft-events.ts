@@ -93,7 +93,9 @@ export class RaftEventRouter implements RaftEvents {
   }
 
   onReadReady(group: GroupId, context: number, index: Index): void {
-    this.#deps.replicas.get(group)?.requests.onReadReady(context, index);
+    const replica = this.#deps.replicas.get(group);
+    replica?.backgroundRounds.onConfirmed(context, index);
+    replica?.requests.onReadReady(context, index);
   }
 
   onReadDropped(group: GroupId, context: number): void {

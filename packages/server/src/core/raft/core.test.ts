@@ -92,7 +92,7 @@ test("the groups of one Raft core are isolated, and a closed group is unknown", 
   core.propose(groupId(7), 20, utf8Bytes("seven"));
   core.close(groupId(7));
   core.propose(groupId(7), 21, utf8Bytes("late"));
-  core.readIndex(groupId(7), 3);
+  core.readIndex(groupId(7), 3, false);
   core.tick(groupId(7));
   const events = new Recorder();
   core.exec(events);

@@ -188,8 +188,10 @@ export class WasmRaftCore implements RaftCore {
     out.block(change);
   }
 
-  readIndex(group: GroupId, context: number): void {
+  readIndex(group: GroupId, context: number, isBackground: boolean): void {
+    const idle = isBackground ? this.#idleTicks.get(group) : undefined;
     this.#queueCommand(Command.readIndex, group).u64(context);
+    if (idle !== undefined) this.#idleTicks.set(group, idle);
   }
 
   step(group: GroupId, message: Uint8Array): void {

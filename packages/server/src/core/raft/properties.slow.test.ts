@@ -199,7 +199,7 @@ class World extends Cluster {
         break;
       case "read":
         this.checker.readBegins(proposalId);
-        core.readIndex(GROUP, proposalId);
+        core.readIndex(GROUP, proposalId, false);
         break;
       case "campaign":
         core.campaign(GROUP);

@@ -254,8 +254,11 @@ export interface RaftCore {
    * leaving an auto-leave joint configuration. The current leader does that, and so does any later leader.
    */
   proposeConfChange(group: GroupId, proposalId: number, change: Uint8Array): void;
-  /** Starts a ReadIndex round. `context` must be unique within the group for the lifetime of this Raft core. */
-  readIndex(group: GroupId, context: number): void;
+  /**
+   * Starts a ReadIndex round. `context` must be unique within the group for the lifetime of this Raft core. A background
+   * round does not wake a quiescent group, so its messages are not repeated unless the caller calls `wake`.
+   */
+  readIndex(group: GroupId, context: number, isBackground: boolean): void;
   /**
    * Delivers a message from a peer. A message that is malformed or not of an allowed type is dropped and counted, and
    * never causes a panic. MsgSnapshot is dropped too, because it must go through `stepSnapshot`.

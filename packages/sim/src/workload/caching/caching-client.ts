@@ -133,7 +133,7 @@ export class CachingClient extends PushClient {
   #check(): void {
     const { world } = this.counters;
     world.after(CHECK_MS, () => this.#check());
-    const isExcused = this.#cache.size === 0 || this.connection?.process.paused === true || this.#hasDeposedLeader();
+    const isExcused = this.#cache.size === 0 || this.connection?.process.paused === true;
     for (const [key, cached] of this.#cache) {
       const { acknowledged } = this.counters.of(key);
       cached.staleMs = isExcused || cached.value >= acknowledged ? 0 : cached.staleMs + CHECK_MS;
@@ -143,12 +143,5 @@ export class CachingClient extends PushClient {
         `${this.name} has ${key} = ${cached.value}, but it is ${acknowledged}`,
       );
     }
-  }
-
-  /** A leader that has been replaced and does not know it yet still tells other nodes that nothing changes. */
-  #hasDeposedLeader(): boolean {
-    const running = this.counters.hosts.filter(({ process }) => process?.paused === false);
-    const leaders = running.flatMap(({ node }) => [...(node?.replicas() ?? [])].filter(({ leads }) => leads));
-    return new Set(leaders.map(({ group }) => group)).size < leaders.length;
   }
 }

@@ -13,9 +13,13 @@ import { ITEM_BYTES, QUEUED_BYTES_MAX, splitIntoMessages } from "./limits.ts";
 
 /** A node that has not polled for this long gets no more changes. By then, that node has already timed the feed out. */
 const SUBSCRIPTION_MS: number = 2 * FEED_SILENCE_MS;
+/** The polls that arrive within this time share a ReadIndex round, so the cost does not grow with the subscribers. */
+const ROUND_INTERVAL_MS = 200;
+/** This many polls of a node are kept. An answer to an older one would come too late. */
+const POLLS_MAX = 8;
 
 export interface ChangeSenderDependencies {
-  readonly env: Pick<Env, "monotonicMs" | "latin1">;
+  readonly env: Pick<Env, "monotonicMs" | "latin1" | "requestIteration">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly numbers: { next(): number };
   /** The nodes may include this one. */
@@ -31,11 +35,25 @@ interface Source {
   readonly leaving: SlotRange | undefined;
 }
 
-/** Sends the keys that change in the shards that this node leads to the nodes that poll for them. */
+interface Poll {
+  /** When the poll was sent, on its sender's clock. */
+  readonly polledMs: number;
+  /** When it arrived, on this node's clock. */
+  readonly heardMs: number;
+  /** The stream in which it was last answered. */
+  answeredIn: number | undefined;
+}
+
+/**
+ * Sends the keys that change in the shards that this node leads to the nodes that poll for them. The answer to a poll
+ * vouches that all changes before the poll have been sent. It therefore waits, like a read, for a ReadIndex round.
+ */
 export class ChangeSender implements ChangeObserver {
   readonly #deps: ChangeSenderDependencies;
-  /** For each node, when it sent its last poll (on its own clock), and when the poll arrived (on this node's clock). */
-  readonly #subscribers: Map<NodeId, { readonly polledMs: number; readonly heardMs: number }> = new Map();
+  /** The last polls of each node, oldest first. */
+  readonly #subscribers: Map<NodeId, Poll[]> = new Map();
+  #lastPollMs = Number.NEGATIVE_INFINITY;
+  #lastSubscriptionMs = Number.NEGATIVE_INFINITY;
   #sources: readonly Source[] = [];
   #stream: number;
   #sequence = 0;
@@ -62,21 +80,30 @@ export class ChangeSender implements ChangeObserver {
   }
 
   onPoll(from: NodeId, polledMs: number): void {
-    this.#subscribers.set(from, { polledMs, heardMs: this.#deps.env.monotonicMs() });
-    this.#sendChanges();
-    if (!this.#updateSources()) this.#sendStatus(from, polledMs);
+    const heardMs = this.#deps.env.monotonicMs();
+    const earlier = this.#subscribers.get(from) ?? [];
+    this.#subscribers.set(from, [...earlier, { polledMs, heardMs, answeredIn: undefined }].slice(-POLLS_MAX));
+    this.#lastPollMs = heardMs;
+    if (earlier.length === 0) this.#lastSubscriptionMs = heardMs;
+    this.#deps.env.requestIteration();
   }
 
   endIteration(): void {
     if (this.#subscribers.size === 0) return;
     this.#sendChanges();
-    this.#updateSources();
+    const currentAsOfMs = this.#updateSources(this.#deps.env.monotonicMs());
+    for (const [node, polls] of this.#subscribers) {
+      const poll = polls.findLast(({ heardMs }) => heardMs <= currentAsOfMs);
+      if (poll === undefined || poll.answeredIn === this.#stream) continue;
+      poll.answeredIn = this.#stream;
+      this.#sendStatus(node, poll.polledMs);
+    }
   }
 
   tick(nowMs: number): void {
     if (this.#subscribers.size === 0) return;
-    for (const [node, { heardMs }] of this.#subscribers)
-      if (nowMs - heardMs > SUBSCRIPTION_MS) this.#subscribers.delete(node);
+    for (const [node, polls] of this.#subscribers)
+      if (nowMs - (polls.at(-1) as Poll).heardMs > SUBSCRIPTION_MS) this.#subscribers.delete(node);
     if (this.#subscribers.size === 0) this.#beginStream([]);
   }
 
@@ -100,19 +127,32 @@ export class ChangeSender implements ChangeObserver {
     }
   }
 
-  /** Begins a new stream if the shards or slots that this node leads have changed. Returns true in that case. */
-  #updateSources(): boolean {
+  /**
+   * Begins a new stream if the shards or slots for which this node can vouch have changed. Returns the time as of which
+   * all of them are current.
+   */
+  #updateSources(nowMs: number): number {
     const sources: Source[] = [];
-    for (const { leads, term, stateMachine } of this.#deps.replicas.values()) {
+    let currentAsOfMs = nowMs;
+    for (const { leads, term, stateMachine, backgroundRounds: rounds } of this.#deps.replicas.values()) {
       const owned = leads ? stateMachine.slotSource?.ownership.report.owned : undefined;
-      if (owned !== undefined && owned.length > 0)
-        sources.push({ stateMachine, term, owned, leaving: stateMachine.lockingBatch?.range });
+      if (owned === undefined || owned.length === 0) continue;
+      rounds.advance(nowMs);
+      if (this.#needsRound(rounds.lastBegunMs, nowMs)) rounds.begin(nowMs);
+      // A shard without a recent round is left out, so that it does not hold up the answers for the others.
+      if (nowMs - rounds.currentAsOfMs > FEED_SILENCE_MS) continue;
+      currentAsOfMs = Math.min(currentAsOfMs, rounds.currentAsOfMs);
+      sources.push({ stateMachine, term, owned, leaving: stateMachine.lockingBatch?.range });
     }
     const known = this.#sources;
-    if (sources.length === known.length && sources.every((source, at) => isSame(source, known[at] as Source)))
-      return false;
-    this.#beginStream(sources);
-    return true;
+    if (sources.length !== known.length || !sources.every((source, at) => isSame(source, known[at] as Source)))
+      this.#beginStream(sources);
+    return currentAsOfMs;
+  }
+
+  /** A node's first poll gets its round at once, because a client's CLIENT TRACKING waits for the answer. */
+  #needsRound(lastBegunMs: number, nowMs: number): boolean {
+    return lastBegunMs < (nowMs - lastBegunMs < ROUND_INTERVAL_MS ? this.#lastSubscriptionMs : this.#lastPollMs);
   }
 
   #beginStream(sources: readonly Source[]): void {
@@ -121,7 +161,6 @@ export class ChangeSender implements ChangeObserver {
     this.#sources = sources;
     this.#stream = this.#deps.numbers.next();
     this.#sequence = 0;
-    for (const [node, { polledMs }] of this.#subscribers) this.#sendStatus(node, polledMs);
   }
 
   #sendStatus(to: NodeId, polledMs: number): void {

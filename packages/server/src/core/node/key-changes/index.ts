@@ -11,6 +11,8 @@
  * - A keyspace event is delivered at most once. The events of one key arrive in order while its shard keeps its leader.
  * - If a slot is covered when a linearizable read begins, every later change of its keys is reported, or the listener
  *   is told that changes have been lost.
+ * - A poll, also the node's own, is answered for a shard only after a ReadIndex round that began after the poll arrived,
+ *   once that index is applied and its changes are sent.
  * - Nothing is recorded or sent while notifications are off and no node polls.
  *
  * This folder does not deliver anything to clients. `service/pubsub` and `service/tracking` do.

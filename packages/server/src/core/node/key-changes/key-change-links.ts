@@ -22,8 +22,6 @@ export class KeyChangeLinks {
   readonly receiver: ChangeReceiver;
   readonly #sender: ChangeSender;
   readonly #deps: Dependencies;
-  /** A node's poll of itself waits for the end of the iteration, so that no listener is called from within `renew`. */
-  #ownPoll: KeyChangeMessage | undefined;
 
   constructor(deps: Dependencies) {
     const send = (to: Iterable<NodeId>, message: KeyChangeMessage): void => this.#send(to, message);
@@ -40,8 +38,7 @@ export class KeyChangeLinks {
       if (node !== self) {
         bytes ??= encodeKeyChangeMessage(message);
         links.send(node, bytes, QUEUED_BYTES_MAX);
-      } else if (message.tag === MessageTag.feedPoll) this.#ownPoll = message;
-      else this.receive(self, message);
+      } else this.receive(self, message);
     }
     if (message.tag === MessageTag.feedPoll) env.requestIteration();
   }
@@ -57,9 +54,6 @@ export class KeyChangeLinks {
    * Call this before connections write their replies, so that a write's notifications are sent along with its reply.
    */
   endIteration(): void {
-    const poll = this.#ownPoll;
-    this.#ownPoll = undefined;
-    if (poll !== undefined) this.receive(this.#deps.self, poll);
     this.#sender.endIteration();
     this.events.endIteration();
   }

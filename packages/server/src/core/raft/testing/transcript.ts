@@ -111,7 +111,7 @@ class Run {
     }),
     leave: this.#with((replica) => replica.core.proposeConfChange(GROUP, ++this.#proposalId, leaveJoint())),
     read: this.#with((replica, contexts) => {
-      for (const context of contexts) replica.core.readIndex(GROUP, Number(context));
+      for (const context of contexts) replica.core.readIndex(GROUP, Number(context), false);
     }),
 
     // the disk

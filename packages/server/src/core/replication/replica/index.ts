@@ -41,6 +41,7 @@ export {
   readApplyFailures,
   stopsReplica,
 } from "./apply-failures.ts";
+export { BackgroundRounds } from "./background-rounds.ts";
 export { BlockedClients } from "./blocked-clients.ts";
 export {
   ClusterSnapshotPins,

@@ -172,7 +172,7 @@ export class ReplicaRequests {
     }
     if (context === undefined) return;
     this.#lease.onRoundBegun(context);
-    node.raft.readIndex(this.#replica.group, context);
+    node.raft.readIndex(this.#replica.group, context, false);
   }
 
   /** Whether `submitToRaft` has something to submit now. */

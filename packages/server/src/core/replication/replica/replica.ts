@@ -14,6 +14,7 @@ import { recordEvent } from "../../env/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type GroupStart, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
+import { BackgroundRounds } from "./background-rounds.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { type CommandStop, type FailureTracker } from "./failure-tracker.ts";
 import { LogHistory } from "./log-history.ts";
@@ -44,6 +45,7 @@ export class Replica implements ReplicaView, StateEvents {
   readonly requests: ReplicaRequests;
   readonly transfers: SnapshotTransfers;
   readonly lease: ReadLease;
+  readonly backgroundRounds: BackgroundRounds;
   readonly failures: FailureTracker;
   readonly history: LogHistory;
   /** The size of the committed entries that have arrived since the replica stopped at a command. They stay in memory. */
@@ -86,6 +88,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.id = keyspace.replica;
     this.history = new LogHistory(node.env);
     this.lease = new ReadLease(node, this);
+    this.backgroundRounds = new BackgroundRounds(node, this);
     this.requests = new ReplicaRequests(node, this, this.lease);
     this.removals = new RemovalBarrier(this.requests);
     this.transfers = new SnapshotTransfers(node, this);
@@ -279,6 +282,7 @@ export class Replica implements ReplicaView, StateEvents {
   #stepDown(): void {
     this.steppedDownMs = this.#node.env.monotonicMs();
     this.lease.onStepDown();
+    this.backgroundRounds.onStepDown();
     const requests = this.requests.takeOnStepDown();
     this.transfers.stopSending();
     this.#state.stopJobs();
