@@ -87,6 +87,7 @@ test("after kill -9 of a process, the network alone tells its peer that it is do
     },
     {
       onMessage: () => undefined,
+      onFragment: () => undefined,
       onUp: () => watched.add("up"),
       onDown: (_node, refused) => watched.add(refused ? "gone" : "down"),
       onRefused: (code) => {
