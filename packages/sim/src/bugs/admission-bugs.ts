@@ -9,7 +9,7 @@ export const slicedReadNotRestarted: Sabotage = {
     admission.enqueue = (work, ...rest) => {
       const runTimeSlice = work.runTimeSlice.bind(work);
       work.runTimeSlice = (workMax) => {
-        if (work instanceof PendingRead) work.slicesLsn = Number.MAX_SAFE_INTEGER;
+        if (work instanceof PendingRead) work.slicesVersion = Number.MAX_SAFE_INTEGER;
         return runTimeSlice(workMax);
       };
       wait(work, ...rest);

@@ -171,8 +171,8 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a new coordinator aborts its predecessor's last batch even if that has a commit record",
     make: () =>
       patched(ParticipantFeature, ({ finish }) => ({
-        finish({ upTo, committed }, lsn) {
-          return finish.call(this, { upTo, committed: upTo.counter === 0 ? upTo : committed }, lsn);
+        finish({ upTo, committed }, version) {
+          return finish.call(this, { upTo, committed: upTo.counter === 0 ? upTo : committed }, version);
         },
       })),
     ...MIXED,

@@ -46,8 +46,8 @@ export const recoveryBugs: readonly Bug[] = [
     what: "a shard remembers only its last cross-shard batch, so a recovery applies an earlier one in part",
     make: () =>
       patched(ParticipantFeature, (original) => ({
-        finish(message, lsn) {
-          return original.finish.call(this, { ...message, otherCommits: [] }, lsn);
+        finish(message, version) {
+          return original.finish.call(this, { ...message, otherCommits: [] }, version);
         },
       })),
     profile: LOST_QUORUM,

@@ -163,4 +163,4 @@ export const deliveryForgotten: Sabotage = {
 };
 
 /** Selects the same commands on every replica, because versions are log positions. */
-const isEighth = ({ version }: CommandContext): boolean => Math.floor(version / 8192) % 8 === 0;
+const isEighth = ({ version }: CommandContext): boolean => (version + Math.floor(version / 8192)) % 8 === 0;

@@ -12,10 +12,18 @@ import {
 import type { ShardLimits, SlotReport, StateMachine } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
-import type { ClusterMap } from "sherd/core/replication/cluster";
+import { allShardsOf, type ClusterMap } from "sherd/core/replication/cluster";
 import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
-import { ESCALATED, LSNS_PER_ENTRY, type Lsn, type NodeWatcher, type RowChange } from "../node/index.ts";
+import {
+  ESCALATED,
+  entryIndexOf,
+  LSNS_PER_ENTRY,
+  type Lsn,
+  type NodeWatcher,
+  nextLsnOf,
+  type RowChange,
+} from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
@@ -100,7 +108,7 @@ export class Agreement {
   }
 
   effects(group: GroupId, lsn: Lsn, what: string, by: string): void {
-    const where = `group ${group}, index ${Math.floor(lsn / LSNS_PER_ENTRY)}, position ${lsn % LSNS_PER_ENTRY}`;
+    const where = `group ${group}, index ${entryIndexOf(lsn)}, position ${lsn % LSNS_PER_ENTRY}`;
     this.#agree(this.#effects, "replicas apply entries identically", where, { by, what });
   }
 
@@ -255,7 +263,11 @@ class Watcher implements NodeWatcher {
       this.#conduct.check(replica, this.#world.nowMs);
       if (replica.stateMachine.allowsLeases === true) this.#agreement.rounds.allowsLeases(replica.group);
     }
-    if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);
+    if (map !== this.#map) {
+      this.#agreement.ownership.check(this.#name, map);
+      for (const { group, creation } of allShardsOf(map))
+        if (creation !== undefined) this.#agreement.sessions.firstLevels.set(group, creation.level);
+    }
     this.#map = map;
     this.#finish();
   }
@@ -265,7 +277,7 @@ class Watcher implements NodeWatcher {
     const { report } = slotSource.ownership;
     if (this.#reports.get(group) === report) return;
     this.#reports.set(group, report);
-    const end = (applied.index + 1) * LSNS_PER_ENTRY + applied.commandsApplied;
+    const end = nextLsnOf(applied);
     this.#agreement.handovers.checkReplica(this.#name, group, end, report);
   }
 
@@ -291,7 +303,7 @@ class Watcher implements NodeWatcher {
     if (step === undefined) return;
     const { group, lsn, level, commands } = step;
     this.#applying = undefined;
-    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, lsn / LSNS_PER_ENTRY, commands, this.#name);
+    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, entryIndexOf(lsn), commands, this.#name);
     else {
       const isEscalated = step.effects.endsWith(` ${ESCALATED}; `);
       this.#agreement.sessions.applied(

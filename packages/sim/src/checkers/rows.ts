@@ -8,7 +8,7 @@ import {
   type Slot,
   withDatabaseNumber,
 } from "sherd/core/base";
-import { LSNS_PER_ENTRY, type Lsn, type RowChange } from "../node/index.ts";
+import { LSNS_PER_ENTRY, type Lsn, lsnAt, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import type { Handover } from "./handovers.ts";
 import { StoredPages } from "./pages.ts";
@@ -202,7 +202,7 @@ export class AppliedRows {
       groups.add(group);
       if (applied === undefined) throw broken(`${node}: group ${group} has rows without an applied index`);
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
-      const end = (applied + 1) * LSNS_PER_ENTRY + done;
+      const end = lsnAt(applied + 1, done);
       checkDerived(where, keyspace);
       const { slots } = keyspace;
       keyspace.pages.check(where, slots);

@@ -1,5 +1,4 @@
-import type { GroupId } from "sherd/core/base";
-import { concatBytes, DATABASES, databaseOf, hasMultiSlotFlag, latin1 } from "sherd/core/base";
+import { concatBytes, DATABASES, databaseOf, type GroupId, hasMultiSlotFlag, LEVEL_1, latin1 } from "sherd/core/base";
 import { commandByOpcode } from "sherd/core/execution/commands";
 import {
   CLIENT_SESSION_LIMITS,
@@ -21,10 +20,11 @@ import {
   type ShardChanges,
 } from "sherd/core/execution/state-machine";
 import { BOOTSTRAP, type Entry, EntryKind } from "sherd/core/raft";
-import { LSNS_PER_ENTRY, type Lsn, type RowChange } from "../node/index.ts";
+import { entryIndexOf, LSNS_PER_ENTRY, type Lsn, lsnAt, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
 import { rowsOf, TwoPhaseModel } from "./two-phase.ts";
+import { VersionModel } from "./versions.ts";
 
 const RANDOM_BASE_MIN = 2 ** 32;
 
@@ -73,6 +73,7 @@ export interface Retry {
 }
 
 interface Group {
+  readonly versions: VersionModel;
   readonly limits: SessionLimits;
   readonly sessions: Map<number, Session>;
   readonly clients: ClientSessionModel;
@@ -117,6 +118,8 @@ interface Group {
  */
 export class SessionTable {
   readonly #groups: Map<GroupId, Group> = new Map();
+  /** The format level at which each shard starts that was added to the running cluster. */
+  readonly firstLevels: Map<GroupId, number> = new Map();
   readonly twoPhase: TwoPhaseModel = new TwoPhaseModel();
   readonly #limits: SessionLimits;
   readonly #clientLimits: ClientSessionLimits;
@@ -131,6 +134,7 @@ export class SessionTable {
     const state = this.#groupOf(group);
     const changes: EntryChanges = { flushes: [], batches: [], hasUncertainSwap: false };
     if (entry.index !== state.next) return changes;
+    if (entry.index > BOOTSTRAP.index + 1) state.versions.endEntry();
     state.next += 1;
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return changes;
     const commands = commandsOf(state, entry, (command, lsn) => {
@@ -142,7 +146,7 @@ export class SessionTable {
       const batch = this.twoPhase.committed(group, entry.term, command);
       if (batch === undefined) return;
       for (const database of batch.clearedDatabases) changes.flushes.push({ lsn, database: state.databases[database] });
-      changes.batches.push({ lsn, rows: rowsOf(batch, lsn, state.databases), changes: batch });
+      changes.batches.push({ lsn, rows: rowsOf(batch, state.versions.current, state.databases), changes: batch });
       for (const pair of batch.swaps) swap(state.databases, ...pair);
     });
     state.commands.set(entry.index, commands);
@@ -172,14 +176,13 @@ export class SessionTable {
   /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
   applied(group: GroupId, lsn: Lsn, command: string, by: string, before?: Lsn, isEscalated = false): void {
     const state = this.#groupOf(group);
-    const [index, position] = [Math.floor(lsn / LSNS_PER_ENTRY), lsn % LSNS_PER_ENTRY];
+    const [index, position] = [entryIndexOf(lsn), lsn % LSNS_PER_ENTRY];
     const logged = state.commands.get(index);
     if (logged === undefined) return;
     const ran = logged.find((one) => one.position === position);
     const last = logged.findLast((one) => one.position < position && mustRun(state, one));
     const follows =
-      before === undefined ||
-      (before < lsn && (last === undefined || before >= index * LSNS_PER_ENTRY + last.position));
+      before === undefined || (before < lsn && (last === undefined || before >= lsnAt(index, last.position)));
     if (ran?.name !== command || !mayRun(state, ran, lsn) || !follows) {
       throw broken(
         group,
@@ -213,6 +216,7 @@ export class SessionTable {
     if (group === undefined) {
       group = {
         limits: this.#limits,
+        versions: new VersionModel(this.firstLevels.get(id) ?? LEVEL_1),
         sessions: new Map(),
         clients: new ClientSessionModel(this.#clientLimits),
         commands: new Map(),
@@ -302,10 +306,11 @@ function commandsOf(group: Group, entry: Entry, onDue: (command: DecodedCommand,
   const commands: Logged[] = [];
   for (let position = 0; decoder.next(); position += 1) {
     const { command } = decoder;
+    group.versions.add(command);
     assemble(group, command);
     const { opcode, session, sequence, pipelineId, isFromClient } = command;
     const isDue = session === NO_SESSION || admit(group, entry.index, command);
-    if (isDue) onDue(command, entry.index * LSNS_PER_ENTRY + position);
+    if (isDue) onDue(command, lsnAt(entry.index, position));
     const name = commandByOpcode(opcode)?.name;
     const number = isFromClient ? `${session} ${sequence}` : undefined;
     if (name !== undefined)
@@ -332,8 +337,9 @@ function runOperation(
   changes: EntryChanges,
   mayBeRefused: boolean,
 ): void {
-  if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, lsn);
-  else if (opcode === Opcode.sessionOpen) group.clients.open(lsn, decodeSessionNumber(args[0] as Uint8Array));
+  if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, group.versions.current);
+  else if (opcode === Opcode.sessionOpen)
+    group.clients.open(group.versions.current, decodeSessionNumber(args[0] as Uint8Array));
   else if (opcode === Opcode.sessionClose) {
     const [id, base] = args.map(decodeSessionNumber);
     group.clients.close(id as number, base as number);

@@ -13,7 +13,7 @@ import {
   SNAPSHOT_STEP_CODEC,
   SnapshotAction,
 } from "sherd/core/execution/state-machine";
-import { type Lsn, type RowChange, storedRow } from "../node/index.ts";
+import { type RowChange, storedRow } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 
 interface Shard {
@@ -127,11 +127,11 @@ export class TwoPhaseModel {
 }
 
 /**
- * The rows that a batch writes at `lsn`. `databases` maps the clients' numbers of databases to those of the store.
+ * The rows that a batch writes with this version. `databases` maps the clients' numbers of databases to those of the store.
  */
-export const rowsOf = ({ rows }: ShardChanges, lsn: Lsn, databases: readonly number[]): RowChange[] =>
+export const rowsOf = ({ rows }: ShardChanges, version: number, databases: readonly number[]): RowChange[] =>
   rows.map(({ slot, key, row }) => ({
     slot: withDatabaseNumber(databases[databaseOf(slot)] as number, hashSlotOf(slot)),
     key: latin1(key),
-    row: row === null ? undefined : storedRow(row, lsn),
+    row: row === null ? undefined : storedRow(row, version),
   }));

@@ -4,6 +4,7 @@ import type { Node } from "sherd/core/node";
 import { type ClusterMap, clusterSettingsOf } from "sherd/core/replication/cluster";
 import { NEVER_MS, type RowMetadata } from "sherd/core/storage/store";
 import type { Cluster } from "../cluster.ts";
+import { nextLsnOf } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 
 /** No run writes this much. */
@@ -46,7 +47,7 @@ export class EvictionChecker {
       const reply = (original.evict.value as EvictionFeature["evict"]).call(this, slot, key, condition);
       agreement.effects(
         keyspace.group,
-        applied.lsn,
+        nextLsnOf(applied),
         `eviction ${JSON.stringify(reply)}`,
         `replica ${keyspace.replica}`,
       );
@@ -62,7 +63,7 @@ export class EvictionChecker {
     { slot, key, version }: EvictionCondition & { readonly slot: Slot; readonly key: Uint8Array },
     row: RowMetadata | null | undefined,
   ): void {
-    const [{ group }, { lsn }, name] = [state.keyspace, state.applied, latin1(key)];
+    const [{ group }, lsn, name] = [state.keyspace, nextLsnOf(state.applied), latin1(key)];
     const where = `shard ${group} evicts ${name} at position ${lsn}`;
     if (row && row.version !== version) throw new Violation("a key that was written since its choice stays", where);
     if (row && this.#isVolatile && [0, NEVER_MS].includes(row.expiresAtMs))

@@ -1,4 +1,4 @@
-import { META_GROUP } from "sherd/core/base";
+import { type Lsn, META_GROUP } from "sherd/core/base";
 import { ParticipantFeature } from "sherd/core/execution/state-machine";
 import { skippedFileOf } from "sherd/core/node";
 import { membersOf } from "sherd/core/replication/cluster";
@@ -39,17 +39,17 @@ function poison(run: FaultyCluster, faulty: readonly SimHost[]): void {
 }
 
 /** Returns the LSN. */
-function awaitStop(run: FaultyCluster, hosts: readonly SimHost[] = run.running): number {
-  const lsns = (): number[] => hosts.flatMap((host) => run.replicaAt(host)?.commandStop?.failed.lsn ?? []);
+function awaitStop(run: FaultyCluster, hosts: readonly SimHost[] = run.running): Lsn {
+  const lsns = (): Lsn[] => hosts.flatMap((host) => run.replicaAt(host)?.commandStop?.failed.lsn ?? []);
   run.until("the replicas stop", () => lsns().length === hosts.length, STOP_MS_MAX);
-  return lsns()[0] as number;
+  return lsns()[0] as Lsn;
 }
 
-const resume = (run: FaultyCluster, host: SimHost, step: string, lsn: number): Seen | undefined =>
+const resume = (run: FaultyCluster, host: SimHost, step: string, lsn: Lsn): Seen | undefined =>
   run.call(host, ["cluster", "resume", step, `${run.group}`, `${lsn}`]);
 
 /** Asks until the command is skipped, or is refused with these words. */
-function skip(run: FaultyCluster, lsn: number, refusal?: string): void {
+function skip(run: FaultyCluster, lsn: Lsn, refusal?: string): void {
   run.until("a decision on the skip", () => {
     const host = run.random.pick(run.running);
     const outcome = resume(run, host, "outcome", lsn);
@@ -59,7 +59,7 @@ function skip(run: FaultyCluster, lsn: number, refusal?: string): void {
   });
 }
 
-function retryWithFix(run: FaultyCluster, lsn: number): void {
+function retryWithFix(run: FaultyCluster, lsn: Lsn): void {
   run.faulty = [];
   run.until("every replica goes on", () => {
     for (const host of run.running) if (run.replicaAt(host)?.commandStop !== undefined) resume(run, host, "retry", lsn);
@@ -104,7 +104,7 @@ function checkContained(run: FaultyCluster): void {
 }
 
 /** The leader applies and acknowledges the command. The others stop, and do not hear that they could be rebuilt. */
-function poisonFollowers(run: FaultyCluster): { leader: SimHost; lsn: number } {
+function poisonFollowers(run: FaultyCluster): { leader: SimHost; lsn: Lsn } {
   run.clients.stop();
   run.until("idle clients", () => run.clients.areIdle);
   const leader = leaderOf(run);
@@ -212,14 +212,14 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     const finish = Reflect.get(prototype, "finish");
     const countPrepared = (): number =>
       run.hosts.filter((host) => run.replicaAt(host)?.stateMachine.lockingBatch?.prepared).length;
-    prototype.finish = function (message, lsn) {
+    prototype.finish = function (message, version) {
       const before = countPrepared();
-      const reply = finish.call(this, message, lsn);
+      const reply = finish.call(this, message, version);
       // The count changes only if the replica belongs to the faulty shard.
       if (countPrepared() < before) throw new PlantedException("planted mistake");
       return reply;
     };
-    let lsn: number;
+    let lsn: Lsn;
     try {
       run.call(leaderOf(run), ...TRANSACTION);
       lsn = awaitStop(run);

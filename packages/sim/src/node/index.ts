@@ -17,10 +17,13 @@ export { type CrashKind, PlantedException, type SimProcess } from "./process.ts"
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
 export {
   ESCALATED,
+  entryIndexOf,
   LSNS_PER_ENTRY,
   type Lsn,
+  lsnAt,
   NO_CHECKS,
   type NodeWatcher,
+  nextLsnOf,
   type RowChange,
   storedRow,
 } from "./watcher.ts";

@@ -1,4 +1,4 @@
-import { assert, crc32, type GroupId, LEVEL_1, latin1, type Slot } from "sherd/core/base";
+import { assert, crc32, LEVEL_1, latin1, type Slot } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
 import {
   ABORTED,
@@ -13,25 +13,26 @@ import {
 } from "sherd/core/execution/commands";
 import type { RowContext, ShardPages } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
+import type { Replica } from "sherd/core/replication/replica";
 import { abortCommand } from "sherd/core/storage/btree";
 import type { Row } from "sherd/core/storage/store";
 import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { CommandOf } from "./sabotage.ts";
-import { ESCALATED, LSNS_PER_ENTRY, type NodeWatcher, type RowChange, storedRow } from "./watcher.ts";
+import { ESCALATED, lsnAt, type NodeWatcher, nextLsnOf, type RowChange, storedRow } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
 type ComponentsOf = () => Node["components"] | undefined;
 
 /** Finds the shard that is running a command. The slot does not tell, because slots move. */
-function groupOf({ pages }: CommandContext, componentsOf: ComponentsOf): GroupId {
+function replicaOf({ pages }: CommandContext, componentsOf: ComponentsOf): Replica {
   const { ownership } = pages as ShardPages;
   const replicas = [...(componentsOf()?.replicas.values() ?? [])];
   const replica = replicas.find(({ stateMachine }) => stateMachine.slotSource?.ownership === ownership);
   assert(replica !== undefined, "a command runs on a replica of its node");
-  return replica.group;
+  return replica;
 }
 
 /** Wraps the command table so that the watcher sees the rows and the reply of every write. */
@@ -98,8 +99,9 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
     if (reply !== ABORTED || isRefused(context)) {
       const isEscalated = reply === ABORTED && isEscalatedBy(context);
       const effect = isEscalated ? ESCALATED : `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
-      const lsn = context.level === LEVEL_1 ? context.version * LSNS_PER_ENTRY : context.version;
-      watcher.onEffect(lsn, context.level, groupOf(context, componentsOf), name, effect, changes);
+      const { group, stateMachine } = replicaOf(context, componentsOf);
+      const lsn = context.level === LEVEL_1 ? lsnAt(context.version, 0) : nextLsnOf(stateMachine.applied);
+      watcher.onEffect(lsn, context.level, group, name, effect, changes);
     }
     return reply === ABORTED ? abortCommand() : reply;
   };

@@ -1,11 +1,12 @@
 import { crc32, type GroupId, type Level, type Slot } from "sherd/core/base";
+import type { AppliedState } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
+import { BOOTSTRAP } from "sherd/core/raft";
 import { nextExpiryOf } from "sherd/core/storage/btree";
 import { type Row, RowKind } from "sherd/core/storage/store";
 import type { Log } from "sherd/core/storage/wal";
 import type { RaftWatcher } from "./observed-raft.ts";
 
-/** Row versions and session ids are entry index × `LSNS_PER_ENTRY` + position in the entry (docs/formats/entry.md). */
 export const LSNS_PER_ENTRY = 8192;
 
 /**
@@ -13,6 +14,14 @@ export const LSNS_PER_ENTRY = 8192;
  * whole entry is one step and has the LSN of its first command.
  */
 export type Lsn = number;
+
+/** The checkers count indexes as if the log began at 1, so that their LSNs are numbers in an old cluster too. */
+export const lsnAt = (index: number, position: number): Lsn =>
+  (index - BOOTSTRAP.index + 1) * LSNS_PER_ENTRY + position;
+
+export const entryIndexOf = (lsn: Lsn): number => Math.floor(lsn / LSNS_PER_ENTRY) + BOOTSTRAP.index - 1;
+
+export const nextLsnOf = ({ index, commandsApplied }: AppliedState): Lsn => lsnAt(index + 1, commandsApplied);
 
 /** What one command did to one key. */
 export interface RowChange {

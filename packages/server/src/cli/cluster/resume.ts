@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { type GroupId, META_GROUP, SherdError } from "../../core/base/index.ts";
+import { compareLsns, entryIndexOf, type GroupId, META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { FailedCommand } from "../../core/replication/replica/index.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, type NodeSummary } from "../../status/status-summary.ts";
 import { print } from "../../terminal/output.ts";
@@ -92,7 +92,9 @@ async function resume(options: ResumeOptions): Promise<Outcome> {
 }
 
 function stoppedShardOf(status: ClusterStatus, { group, replicas }: GroupSummary): StoppedShard | undefined {
-  const [failed] = replicas.flatMap(({ failedCommand }) => failedCommand ?? []).sort((a, b) => b.lsn - a.lsn);
+  const [failed] = replicas
+    .flatMap(({ failedCommand }) => failedCommand ?? [])
+    .sort((a, b) => compareLsns(b.lsn, a.lsn));
   if (failed === undefined) return undefined;
   const stopped = replicas.filter(({ failedCommand }) => failedCommand?.lsn === failed.lsn);
   const [first, ...rest] = stopped.flatMap(({ node }) => status.nodes.find(({ name }) => name === node) ?? []);
@@ -105,7 +107,6 @@ const send = (client: AdminClient, node: NodeSummary, step: string, shard: Stopp
 
 /** Tries one replica first, so that another failure ends only one node. Returns the problem, if there is one. */
 async function retry(client: AdminClient, shard: StoppedShard, options: ResumeOptions): Promise<string | undefined> {
-  const { entryIndexOf } = await import("../../core/replication/replica/index.ts");
   const [first, ...rest] = shard.nodes;
   print(`Trying the command again on ${first.name}. If it fails, that node exits and must be restarted.`);
   const answer = await unlessDown(send(client, first, "RETRY", shard));

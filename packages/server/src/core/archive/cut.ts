@@ -1,11 +1,10 @@
 /** Decides where each group's log ends for a restore point. docs/inside/archive.md explains the rules. */
 
-import { ByteReader, type GroupId } from "../base/index.ts";
+import { ByteReader, type GroupId, LSN_END, type Lsn, lsnAt, minLsn } from "../base/index.ts";
 import {
   type BatchId,
   compareBatchIds,
   FINISH_CODEC,
-  LSNS_PER_ENTRY,
   NO_BATCH,
   Opcode,
   readBatchId,
@@ -24,7 +23,6 @@ import type { LogRun, Marker, RestorePoint } from "./types.ts";
  */
 const RECORDS_MAX = 262_144;
 const OPERATIONS_MAX = 8_192;
-const NO_END = Number.POSITIVE_INFINITY;
 const OPCODES = [Opcode.decide, Opcode.prepare, Opcode.prepareDenyOom, Opcode.finish, Opcode.clearKeys, Opcode.swap];
 const PREPARED_BATCH = { decode: (bytes: Uint8Array): BatchId => readBatchId(new ByteReader(bytes)) };
 
@@ -61,15 +59,15 @@ interface CommitRecord {
 class GroupLog {
   readonly reader: OperationReader;
   /** The LSN of the first command that is not in the base and has not been scanned. */
-  nextLsn: number;
+  nextLsn: Lsn;
   /** The prefix is the commands before this LSN. */
-  prefixEnd: number = NO_END;
+  prefixEnd: Lsn = LSN_END;
   /** The command with this LSN must not be applied, not even to complete a batch. */
-  stop: number = NO_END;
+  stop: Lsn = LSN_END;
   /** The highest batch that is prepared or finished before `stop`. */
   lastBeforeStop: BatchId;
   readonly prepares: Nearby<BatchId> = new Nearby(OPERATIONS_MAX);
-  readonly finishes: Nearby<{ readonly lsn: number; readonly committed: BatchId }> = new Nearby(OPERATIONS_MAX);
+  readonly finishes: Nearby<{ readonly lsn: Lsn; readonly committed: BatchId }> = new Nearby(OPERATIONS_MAX);
   /** The last included batch in which the shard takes part. */
   target: BatchId = NO_BATCH;
   /** False if the shard may only have been locked for `target`. */
@@ -126,21 +124,21 @@ export class Cut {
     const log = this.#logOf(group);
     for (const [at, entry] of entries.entries()) {
       const timeMs = timesMs[at] as number;
-      const lsn = entry.index * LSNS_PER_ENTRY;
-      if (timeMs > this.timeMs) log.prefixEnd = Math.min(log.prefixEnd, lsn);
-      if (lsn + LSNS_PER_ENTRY <= log.nextLsn) continue;
+      const lsn = lsnAt(entry.index);
+      if (timeMs > this.timeMs) log.prefixEnd = minLsn(log.prefixEnd, lsn);
+      if (lsnAt(entry.index + 1) <= log.nextLsn) continue;
       for (const operation of log.reader.read(entry, log.nextLsn)) {
         if (operation.opcode === Opcode.decide) this.#scanRecord(log, operation, entry);
         else if (operation.opcode !== Opcode.clearKeys && operation.opcode !== Opcode.swap)
           this.#scanParticipant(log, operation);
-        else if (this.#stopsBefore(group, operation.lsn, timeMs)) log.stop = Math.min(log.stop, operation.lsn);
+        else if (this.#stopsBefore(group, operation.lsn, timeMs)) log.stop = minLsn(log.stop, operation.lsn);
       }
-      log.nextLsn = lsn + LSNS_PER_ENTRY;
+      log.nextLsn = lsnAt(entry.index + 1);
     }
   }
 
   /** A flush on the cluster port reaches several shards, often in the same millisecond. Each stops before its part. */
-  #stopsBefore(group: GroupId, lsn: number, timeMs: number): boolean {
+  #stopsBefore(group: GroupId, lsn: Lsn, timeMs: number): boolean {
     const marker = this.#marker;
     if (marker === undefined || marker.group === this.#coordinator) return false;
     return group === marker.group ? lsn === marker.lsn : timeMs >= marker.timeMs;
@@ -207,7 +205,7 @@ export class Cut {
     if (marker !== undefined && this.#logOf(marker.group).stop !== marker.lsn)
       throw cannotReplay(`the log of shard ${marker.group} after the base does not have this ${marker.command}`);
     for (const [group, { machine }] of this.#base) {
-      if (machine.applied.index * LSNS_PER_ENTRY >= this.#logOf(group).prefixEnd)
+      if (lsnAt(machine.applied.index) >= this.#logOf(group).prefixEnd)
         throw cannotReplay(`the base of shard ${group} is newer than the restore point`);
     }
   }
@@ -215,7 +213,7 @@ export class Cut {
   #isAfterStop({ batch, participants }: CommitRecord): boolean {
     return participants.some((group) => {
       const { stop, lastBeforeStop } = this.#logOf(group);
-      return stop !== NO_END && isBefore(lastBeforeStop, batch);
+      return stop !== LSN_END && isBefore(lastBeforeStop, batch);
     });
   }
 
@@ -226,7 +224,7 @@ export class Cut {
   }
 
   /** Whether the group must apply its next command, which has this LSN. */
-  includes(group: ReplayedGroup, lsn: number): boolean {
+  includes(group: ReplayedGroup, lsn: Lsn): boolean {
     const { stop, prefixEnd } = this.#logOf(group.group);
     return lsn < stop && (lsn < prefixEnd || !this.hasReached(group));
   }

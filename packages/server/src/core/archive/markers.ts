@@ -5,6 +5,7 @@ import {
   EVERY_DATABASE,
   type GroupId,
   hasMultiSlotFlag,
+  type Lsn,
   NO_DATABASES,
 } from "../base/index.ts";
 import {
@@ -25,7 +26,7 @@ import type { LogRun, Marker } from "./types.ts";
 export class MarkerFinder {
   readonly #readers: Map<GroupId, OperationReader> = new Map();
   /** The coordinator may log the same commit record more than once. */
-  #last: { readonly batch: BatchId; readonly lsn: number } = { batch: NO_BATCH, lsn: 0 };
+  #last: { readonly batch: BatchId; readonly lsn: Lsn } = { batch: NO_BATCH, lsn: 0 };
 
   /** Each group's runs must be given in order. A run may be repeated. */
   find({ group, entries, timesMs }: LogRun): Marker[] {

@@ -1,5 +1,4 @@
-import type { GroupId } from "../base/index.ts";
-import { LSNS_PER_ENTRY } from "../execution/state-machine/index.ts";
+import { type GroupId, LSN_END, type Lsn, lsnAt } from "../base/index.ts";
 import type { Entry } from "../raft/index.ts";
 import { cannotReplay } from "./replay-error.ts";
 import type { RoundsState } from "./rounds.ts";
@@ -64,14 +63,14 @@ export class MirrorLog {
   }
 
   /** Returns the next entries, and the LSN at which they pass one of the limits. The first entry always fits. */
-  peek(toMs: number, bytesMax: number): { readonly entries: readonly Entry[]; readonly endLsn: number } {
+  peek(toMs: number, bytesMax: number): { readonly entries: readonly Entry[]; readonly endLsn: Lsn } {
     const entries = this.#entries.slice(this.#first, this.#first + STEP_ENTRIES_MAX);
     let bytes = 0;
     const beyond = entries.find(({ data }, at) => {
       bytes += data.length;
       return at > 0 && (bytes > bytesMax || (this.#timesMs[this.#first + at] as number) > toMs);
     });
-    return { entries, endLsn: (beyond?.index ?? Number.POSITIVE_INFINITY) * LSNS_PER_ENTRY };
+    return { entries, endLsn: beyond === undefined ? LSN_END : lsnAt(beyond.index) };
   }
 
   /** Removes the applied entries, and returns their size. */

@@ -1,12 +1,11 @@
 /** Replays a timeline without an end, in rounds that have whole transactions. docs/inside/archive.md explains the rules. */
 
-import { assert, type GroupId } from "../base/index.ts";
+import { assert, entryIndexOf, type GroupId, LSN_END, type Lsn, lsnAt, minLsn } from "../base/index.ts";
 import {
   type BatchId,
   compareBatchIds,
   type Decisions,
   FINISH_CODEC,
-  LSNS_PER_ENTRY,
   NO_BATCH,
   Opcode,
   tryDecode,
@@ -29,7 +28,7 @@ import type { LogRun } from "./types.ts";
 const UNAPPLIED_BYTES_MAX: number = 64 * 1024 * 1024;
 /** A round also ends at this many changed pages, because a small command can write many. */
 const ROUND_PAGES_MAX = 16_384;
-const FIRST_LSN: number = (BOOTSTRAP.index + 1) * LSNS_PER_ENTRY;
+const firstLsn = (): Lsn => lsnAt(BOOTSTRAP.index + 1);
 const NO_END = Number.POSITIVE_INFINITY;
 
 /** A round ends with the command or cross-shard batch that reaches a limit. */
@@ -40,7 +39,7 @@ export interface RoundLimits {
 
 export interface MirrorPoint {
   /** Each group, with the LSN of its first command that the state lacks. */
-  readonly lsns: readonly (readonly [group: number, lsn: number])[];
+  readonly lsns: readonly (readonly [group: number, lsn: Lsn])[];
   /** A group up to this id that has no LSN has been removed. */
   readonly lastGroup: number;
   /** The state has all writes that the source had acknowledged at this time, by the source's clocks. */
@@ -62,8 +61,8 @@ const earliestOf = (logs: readonly MirrorLog[]): MirrorLog | undefined =>
   logs.reduce((first, log) => (log.nextMs < (first as MirrorLog).nextMs ? log : first), logs[0]);
 
 /** Returns the LSN before which the group stops at the point. */
-export const endLsnOf = ({ lsns, lastGroup }: MirrorPoint, group: GroupId): number =>
-  lsns.find(([id]) => id === group)?.[1] ?? (group <= lastGroup ? NO_END : FIRST_LSN);
+export const endLsnOf = ({ lsns, lastGroup }: MirrorPoint, group: GroupId): Lsn =>
+  lsns.find(([id]) => id === group)?.[1] ?? (group <= lastGroup ? LSN_END : firstLsn());
 
 /**
  * The caller loads a base into the replay, and calls `advance` and `add` in turns. While the mirror `isWhole`, the
@@ -146,7 +145,7 @@ export class Mirror {
     );
     for (;;) {
       this.#forgetRemoved();
-      const logs = [...this.#logs.values()].filter(({ group }) => this.#lsnOf(group) < (ends.get(group) ?? NO_END));
+      const logs = [...this.#logs.values()].filter(({ group }) => this.#lsnOf(group) < (ends.get(group) ?? LSN_END));
       if ("point" in goal && logs.length === 0) return this.#arriveAt(goal.point);
       if (this.#lacksParticipant && !("point" in goal && goal.point.lastGroup <= this.#newest.lastGroup))
         return this.#unreadSegment;
@@ -170,7 +169,7 @@ export class Mirror {
       if (log.isEmpty) return log.nextSegment;
       if (!this.#replay.groups.has(log.group) && !(yield* this.#create(log.group))) return this.#unreadSegment;
       const toMs = earliestOf(candidates.filter((other) => other !== log))?.nextMs ?? NO_END;
-      yield* this.#step(log, goal, Math.min(toMs, "toMs" in goal ? goal.toMs : NO_END), ends.get(log.group) ?? NO_END);
+      yield* this.#step(log, goal, Math.min(toMs, "toMs" in goal ? goal.toMs : NO_END), ends.get(log.group) ?? LSN_END);
     }
   }
 
@@ -233,8 +232,8 @@ export class Mirror {
     return (this.#decisions?.highestParticipant ?? 0) > this.#newest.lastGroup;
   }
 
-  #lsnOf(group: GroupId): number {
-    return this.#replay.groups.get(group)?.machine.applied.lsn ?? FIRST_LSN;
+  #lsnOf(group: GroupId): Lsn {
+    return this.#replay.groups.get(group)?.machine.applied.lsn ?? firstLsn();
   }
 
   #hasReached(goal: MirrorGoal): boolean {
@@ -268,12 +267,12 @@ export class Mirror {
   }
 
   /** Applies at least one command, unless that would apply a batch. It stops after a commit record. */
-  *#step(log: MirrorLog, goal: MirrorGoal, toMs: number, goalLsn: number): StoreTask {
+  *#step(log: MirrorLog, goal: MirrorGoal, toMs: number, goalLsn: Lsn): StoreTask {
     const { entries, endLsn } = log.peek(toMs, "limits" in goal ? goal.limits.logBytesMax - this.#roundBytes : NO_END);
     const [startLsn, lastCommit] = [this.#lsnOf(log.group), this.#decisions?.lastCommit];
     const isUnfinished = this.unfinishedBatchOf(log.group) !== undefined;
     yield* this.#apply(log, entries, (shard, lsn) => {
-      if (lsn >= Math.min(endLsn, goalLsn) || this.#decisions?.lastCommit !== lastCommit) return false;
+      if (lsn >= minLsn(endLsn, goalLsn) || this.#decisions?.lastCommit !== lastCommit) return false;
       if (lsn > startLsn && this.#hasReached(goal)) return false;
       if (isUnfinished && this.unfinishedBatchOf(log.group) === undefined) return false;
       const entry = entries[shard.machine.applied.index + 1 - (entries[0] as Entry).index] as Entry;
@@ -290,15 +289,11 @@ export class Mirror {
     else yield* this.#apply(log, log.peek(0, 0).entries, (_shard, lsn) => lsn === startLsn);
   }
 
-  *#apply(
-    log: MirrorLog,
-    entries: readonly Entry[],
-    includes: (shard: ReplayedGroup, lsn: number) => boolean,
-  ): StoreTask {
+  *#apply(log: MirrorLog, entries: readonly Entry[], includes: (shard: ReplayedGroup, lsn: Lsn) => boolean): StoreTask {
     const { group } = log;
     const startLsn = this.#lsnOf(group);
     yield* this.#replay.apply({ group, entries }, { includes });
     this.#hasApplied ||= this.#lsnOf(group) > startLsn;
-    this.#roundBytes += log.dropThrough(Math.floor(this.#lsnOf(group) / LSNS_PER_ENTRY) - 1);
+    this.#roundBytes += log.dropThrough(entryIndexOf(this.#lsnOf(group)) - 1);
   }
 }

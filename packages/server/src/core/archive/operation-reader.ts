@@ -1,4 +1,4 @@
-import { bytesEqual, concatBytes, type GroupId, type Slot, u16At } from "../base/index.ts";
+import { bytesEqual, concatBytes, type GroupId, type Lsn, lsnAt, type Slot, u16At } from "../base/index.ts";
 import {
   type CommandPart,
   DECISION_CODEC,
@@ -6,14 +6,13 @@ import {
   decodeAssembledCommand,
   decodeCommandPart,
   EntryDecoder,
-  LSNS_PER_ENTRY,
   Opcode,
   tryDecode,
 } from "../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
 
 export interface LoggedOperation {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   readonly opcode: number;
   readonly slot: Slot;
   readonly args: readonly Uint8Array[];
@@ -34,12 +33,13 @@ export class OperationReader {
   }
 
   /** Skips the commands before `fromLsn`. */
-  read(entry: Entry, fromLsn = 0): LoggedOperation[] {
+  read(entry: Entry, fromLsn: Lsn = 0): LoggedOperation[] {
     const found: LoggedOperation[] = [];
     if (!hasCommands(entry)) return found;
     const decoder = this.#decoder;
     decoder.open(entry.data, `shard ${this.#group}, index ${entry.index}`);
-    for (let lsn = entry.index * LSNS_PER_ENTRY; decoder.next(); lsn += 1) {
+    for (let position = 0; decoder.next(); position += 1) {
+      const lsn = lsnAt(entry.index, position);
       if (lsn < fromLsn) continue;
       const { opcode, slot, args } = decoder.command;
       if (this.#opcodes.includes(opcode)) found.push({ lsn, opcode, slot, args });

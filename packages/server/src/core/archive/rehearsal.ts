@@ -1,5 +1,4 @@
-import { compareBytes, DATABASES, type GroupId } from "../base/index.ts";
-import { LSNS_PER_ENTRY } from "../execution/state-machine/index.ts";
+import { compareBytes, DATABASES, type GroupId, type Lsn, lsnAt } from "../base/index.ts";
 import { BOOTSTRAP } from "../raft/index.ts";
 import { comparedHashOf, describeRawRow } from "../replication/comparison/index.ts";
 import { type PinnedRows, type RawRow, type RawRows, successor } from "../storage/store/index.ts";
@@ -32,10 +31,9 @@ export class Rehearsal {
     this.#older = older;
     this.#newer = newer;
     const indexIn = ({ groups }: Replay, group: GroupId): number => groups.get(group)?.machine.applied.index ?? 0;
-    const endOf = (group: GroupId): number =>
-      (Math.max(indexIn(older, group), indexIn(newer, group)) + 2) * LSNS_PER_ENTRY;
+    const endOf = (group: GroupId): Lsn => lsnAt(Math.max(indexIn(older, group), indexIn(newer, group)) + 2);
     const ends = new Map(Array.from(newer.groups.keys(), (group) => [group, endOf(group)]));
-    this.#cut = { includes: ({ group }, lsn) => lsn < (ends.get(group) as number) };
+    this.#cut = { includes: ({ group }, lsn) => lsn < (ends.get(group) as Lsn) };
   }
 
   *apply(run: LogRun): StoreTask {

@@ -3,6 +3,7 @@ import {
   groupId,
   index,
   latin1Bytes,
+  positionInEntry,
   SLOT_COUNT,
   slot,
   term,
@@ -17,7 +18,6 @@ import {
   EntryEncoder,
   FINISH,
   LOCK_CODEC,
-  LSNS_PER_ENTRY,
   NO_CHANGES,
   Opcode,
   PREPARE_CODEC,
@@ -117,7 +117,7 @@ describe("a restore to a time", () => {
       kind: EntryKind.normal,
       data: encoder.finish(1),
     };
-    machine.apply(entry, undefined, undefined, (lsn) => (lsn % LSNS_PER_ENTRY < 2 ? "run" : "stop"));
+    machine.apply(entry, undefined, undefined, (lsn) => (positionInEntry(lsn) < 2 ? "run" : "stop"));
     keyspace.setAppliedIndex(machine.applied.index);
     expect(machine.applied.commandsApplied).toBe(2);
     cluster.base = cluster.copy();

@@ -1,4 +1,4 @@
-import type { GroupId, Index, Term } from "../base/index.ts";
+import type { GroupId, Index, Lsn, Term } from "../base/index.ts";
 import type { Entry } from "../raft/index.ts";
 
 /** What a node returns for one read of a group's log. */
@@ -32,7 +32,7 @@ export interface Marker {
   readonly timeMs: number;
   /** The position of the command. For a cross-shard batch, it is that of the commit record. */
   readonly group: GroupId;
-  readonly lsn: number;
+  readonly lsn: Lsn;
   /** Set on the last marker of a segment that has more such commands than it lists. */
   readonly omitsNext?: true;
 }

@@ -63,6 +63,7 @@ export {
   type Level,
 } from "./level.ts";
 export * from "./limits.ts";
+export * from "./lsn.ts";
 export { median } from "./median.ts";
 export * from "./memory-budget.ts";
 export { RateLimitedLog } from "./rate-limited-log.ts";

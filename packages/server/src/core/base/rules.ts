@@ -258,6 +258,9 @@ const FIRST_LEVELS = {
   // Level 6: standbys
   /** The setting `read-only` exists, shards can be fenced, and the cluster map records the time of a standby. */
   hasReadOnly: 6,
+  // Level 7: stored counters and scripts
+  /** Row versions and session ids come from a counter. As LSNs, they ran out after 2^39 entries. */
+  countsVersions: 7,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -1,8 +1,8 @@
-import type { GroupId } from "../base/index.ts";
+import type { GroupId, Lsn } from "../base/index.ts";
 
 export interface ApplyPosition {
   readonly group: GroupId;
-  readonly lsn: number;
+  readonly lsn: Lsn;
   readonly term: number;
 }
 

@@ -9,7 +9,7 @@
  * and entries (small outputs share a 64 KiB buffer). The receiver must therefore copy data that outlives a write or a
  * send, such as a value in the store.
  */
-import { type GroupId, type Index, index, type ReplicaId, type Term, term } from "../base/index.ts";
+import { counterStart, type GroupId, type Index, index, type ReplicaId, type Term, term } from "../base/index.ts";
 
 /** The EntryType of raft-rs. */
 export const EntryKind = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
@@ -40,7 +40,14 @@ export interface Entry {
 }
 
 /** The position at which the log of a newly bootstrapped group starts. No earlier entry ever existed. */
-export const BOOTSTRAP: { readonly index: Index; readonly term: Term } = { index: index(1), term: term(1) };
+export const BOOTSTRAP: { readonly index: Index; readonly term: Term } = {
+  get index() {
+    return index(1 + counterStart("Raft index", 200, 2 ** 40));
+  },
+  get term() {
+    return term(1 + counterStart("Raft term", 4));
+  },
+};
 
 /** The recovered state with which a group is opened. */
 export interface GroupStart {

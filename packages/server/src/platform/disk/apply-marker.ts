@@ -1,19 +1,21 @@
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { groupId } from "../../core/base/index.ts";
+import { entryIndexOf, groupId, LSNS_PER_ENTRY, lsnAt, positionInEntry } from "../../core/base/index.ts";
 import type { ApplyMarker, ApplyPosition, Env } from "../../core/env/index.ts";
 import { type SystemError, writeFailed } from "./errors.ts";
 
 const FILE = "applying";
 const CHECKSUM_AT = 20;
+/** If a double cannot hold the LSN, it holds that of the entry's first command, and this field has the rest. */
+const POSITION_AT = 24;
 
 /** An `ApplyMarker` in a file of the data directory (docs/formats/failed-commands.md). Errors go to `env.fatal`. */
 export class FileApplyMarker implements ApplyMarker {
   readonly previous: ApplyPosition | undefined;
   readonly #path: string;
   readonly #env: Pick<Env, "fatal">;
-  readonly #bytes = Buffer.alloc(CHECKSUM_AT + 4);
+  readonly #bytes = Buffer.alloc(POSITION_AT + 2);
   readonly #descriptor: number;
   #isClosed = false;
 
@@ -24,9 +26,10 @@ export class FileApplyMarker implements ApplyMarker {
     this.#descriptor = this.#attempt(() => openSync(this.#path, constants.O_RDWR | constants.O_CREAT, 0o644));
     this.#attempt(() => readSync(this.#descriptor, bytes, 0, bytes.length, 0));
     if (bytes.readUInt32LE(CHECKSUM_AT) === this.#checksum()) {
+      const stored = bytes.readDoubleLE(4);
       this.previous = {
         group: groupId(bytes.readUInt32LE(0)),
-        lsn: bytes.readDoubleLE(4),
+        lsn: lsnAt(entryIndexOf(stored), positionInEntry(stored) + bytes.readUInt16LE(POSITION_AT)),
         term: bytes.readDoubleLE(12),
       };
     }
@@ -35,7 +38,8 @@ export class FileApplyMarker implements ApplyMarker {
 
   set({ group, lsn, term }: ApplyPosition): void {
     this.#bytes.writeUInt32LE(group, 0);
-    this.#bytes.writeDoubleLE(lsn, 4);
+    this.#bytes.writeDoubleLE(typeof lsn === "number" ? lsn : LSNS_PER_ENTRY * entryIndexOf(lsn), 4);
+    this.#bytes.writeUInt16LE(typeof lsn === "number" ? 0 : positionInEntry(lsn), POSITION_AT);
     this.#bytes.writeDoubleLE(term, 12);
     this.#bytes.writeUInt32LE(this.#checksum(), CHECKSUM_AT);
     this.#write();

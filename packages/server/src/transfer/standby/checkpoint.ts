@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
+import { isLsn, type Lsn } from "../../core/base/index.ts";
 import { keyInSlot, type Store } from "../data/index.ts";
 import { CHECKPOINT_PREFIX, type ExpiryMode, FencedKey } from "../replay/index.ts";
 import type { MirrorKey, MirrorPosition } from "./mirror-types.ts";
@@ -44,7 +45,7 @@ const count = z.number().int().nonnegative();
 const POSITION = z.object({
   timeline: count,
   segment: z.object({ number: z.number(), id: z.string() }),
-  lsns: z.array(z.tuple([count, count])),
+  lsns: z.array(z.tuple([count, z.custom<Lsn>(isLsn)])),
   lastGroup: count,
   cluster: z.object({
     history: z.object({ cluster: z.string(), recovery: count, skip: count }),

@@ -1,8 +1,7 @@
 /* Chooses the timeline and the base from which a mirror is built. */
 
 import { type BaseManifest, endLsnOf, type SegmentHeader } from "../../core/archive/index.ts";
-import { SherdError } from "../../core/base/index.ts";
-import { LSNS_PER_ENTRY } from "../../core/execution/state-machine/index.ts";
+import { lsnAt, SherdError } from "../../core/base/index.ts";
 import { timeText } from "../../terminal/output.ts";
 import { asDamage } from "../archive/frames.ts";
 import { Timeline } from "../archive/timeline.ts";
@@ -49,8 +48,7 @@ export async function startBefore(objects: ObjectStore, position: MirrorPosition
     throw cannotContinue(`it was loaded from another archive than ${place}`);
   const usable = bases.filter(
     ({ fromMs, groups }) =>
-      fromMs <= position.timeMs &&
-      groups.every(({ group, index }) => (index + 1) * LSNS_PER_ENTRY <= endLsnOf(position, group)),
+      fromMs <= position.timeMs && groups.every(({ group, index }) => lsnAt(index + 1) <= endLsnOf(position, group)),
   );
   const doubtful = await timeline.idsWithDoubts();
   const base = usable.findLast((one) => !doubtful.includes(one.id)) ?? usable.at(-1);

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
-import { LSNS_PER_ENTRY } from "../../core/execution/state-machine/index.ts";
+import { type Lsn, lsnAt } from "../../core/base/index.ts";
 import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
 import { fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
@@ -54,7 +54,7 @@ export class PromotionSource {
       const applied = new Map(lsns);
       // A shard that the position lacks is new to it, or has been removed after the fence.
       const has = (group: number, index: number): boolean =>
-        applied.has(group) ? Number(applied.get(group)) >= (index + 1) * LSNS_PER_ENTRY : group <= lastGroup;
+        applied.has(group) ? (applied.get(group) as Lsn) >= lsnAt(index + 1) : group <= lastGroup;
       return pairs.every((group, at) => at % 2 === 1 || has(group, Number(pairs[at + 1])));
     };
   }

@@ -1,19 +1,17 @@
 /** Reads the commands of a stopped replica's log without running them. */
 
 import { hasCommands } from "../../core/archive/index.ts";
-import { databaseOf, index, type Slot } from "../../core/base/index.ts";
+import { databaseOf, entryIndexOf, index, type Lsn, lsnAt, type Slot } from "../../core/base/index.ts";
 import { commandByOpcode, isExec, isWrite, keysOf } from "../../core/execution/commands/index.ts";
 import {
   type BatchId,
   EntryDecoder,
   FINISH_CODEC,
-  LSNS_PER_ENTRY,
   Opcode,
   PREPARE_CODEC,
   type Prepare,
 } from "../../core/execution/state-machine/index.ts";
 import type { Entry } from "../../core/raft/index.ts";
-import { entryIndexOf } from "../../core/replication/replica/index.ts";
 import type { StoppedReplica } from "./stopped-node.ts";
 
 /** The entries that are read from the log at once. An entry can have megabytes. */
@@ -23,7 +21,7 @@ const OPERATION_NAMES: ReadonlyMap<number, string> = new Map(
 );
 
 interface Command {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   readonly timeMs: number;
   readonly opcode: number;
   readonly slot: Slot;
@@ -36,7 +34,7 @@ export interface WrittenKey {
 }
 
 /** Yields the entry that contains this LSN, and all later ones. */
-export function* entriesFrom({ node, keyspace, last }: StoppedReplica, lsn: number): Generator<Entry> {
+export function* entriesFrom({ node, keyspace, last }: StoppedReplica, lsn: Lsn): Generator<Entry> {
   for (let next = entryIndexOf(lsn); next <= last.index; ) {
     const entries = node.log.readNow(keyspace.group, next, index(Math.min(next + READ_ENTRIES, last.index + 1)));
     next = index(next + entries.length);
@@ -44,13 +42,15 @@ export function* entriesFrom({ node, keyspace, last }: StoppedReplica, lsn: numb
   }
 }
 
-export function* commandsFrom(replica: StoppedReplica, fromLsn: number): Generator<Command> {
+export function* commandsFrom(replica: StoppedReplica, fromLsn: Lsn): Generator<Command> {
   const decoder = new EntryDecoder();
   for (const entry of entriesFrom(replica, fromLsn)) {
     if (!hasCommands(entry)) continue;
     decoder.open(entry.data, `shard ${replica.keyspace.group}, index ${entry.index}`);
-    for (let lsn = entry.index * LSNS_PER_ENTRY; decoder.next(); lsn += 1)
+    for (let position = 0; decoder.next(); position += 1) {
+      const lsn = lsnAt(entry.index, position);
       if (lsn >= fromLsn) yield { ...decoder.command, lsn, timeMs: decoder.logTimeMs };
+    }
   }
 }
 

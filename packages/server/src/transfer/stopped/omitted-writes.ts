@@ -1,7 +1,6 @@
 /** Describes what a shard lacks because its replay has stopped before the end of its log. */
 
-import { latin1, mapKeyOf } from "../../core/base/index.ts";
-import { LSNS_PER_ENTRY } from "../../core/execution/state-machine/index.ts";
+import { latin1, mapKeyOf, positionInEntry } from "../../core/base/index.ts";
 import { describeBytes } from "../../remote/types.ts";
 import type { Sink } from "../data/index.ts";
 import { leaveOutUnknown } from "../scratch/index.ts";
@@ -16,7 +15,7 @@ export function describeStop({ replica, machine }: ReplayedShard, { lsn, cause }
   if (logged === undefined) return `the commit of a cross-shard transaction ${cause}`;
   // Only the state machine has the parts of a large write.
   const [entry] = entriesFrom(replica, logged.lsn);
-  const command = { ...logged, ...(entry && machine.commandAt(entry, logged.lsn % LSNS_PER_ENTRY)) };
+  const command = { ...logged, ...(entry && machine.commandAt(entry, positionInEntry(logged.lsn))) };
   const [first] = writtenKeysOf(command);
   const key = first === undefined ? "" : ` of key ${describeBytes(first.key)}`;
   return `${nameOf(command)}${key} at LSN ${command.lsn}, logged at ${new Date(command.timeMs).toISOString()}, ${cause}`;

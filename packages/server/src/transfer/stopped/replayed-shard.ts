@@ -1,12 +1,11 @@
 import { ReplayedGroup } from "../../core/archive/index.ts";
-import { SherdError } from "../../core/base/index.ts";
+import { type Lsn, lsnAt, SherdError } from "../../core/base/index.ts";
 import type { Reply } from "../../core/execution/commands/index.ts";
 import type { LuaRuntimes } from "../../core/execution/scripting/index.ts";
 import {
   type BatchId,
   type CommandGate,
   DESCRIBE_SHARD,
-  LSNS_PER_ENTRY,
   SHARD_DESCRIPTION_CODEC,
   type ShardDescription,
   type ShardStateMachine,
@@ -19,7 +18,7 @@ import type { StoppedReplica } from "./stopped-node.ts";
 
 /** The command before which a replay ends. */
 export interface Stop {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   /** Completes a sentence whose subject is the command. */
   readonly cause: string;
   /** Committing the shard's prepared cross-shard batch throws. */
@@ -52,7 +51,7 @@ export class ReplayedShard {
     const { node, keyspace } = replica;
     this.replica = replica;
     this.problem = replica.logProblem;
-    const skips = (lsn: number): boolean => isSkipped(map, keyspace.group, lsn);
+    const skips = (lsn: Lsn): boolean => isSkipped(map, keyspace.group, lsn);
     this.recordedFailures = node
       .failuresOf(keyspace)
       .filter((one) => stopsReplica(one) && one.lsn >= replica.rowsLsn && one.lsn < this.endLsn && !skips(one.lsn));
@@ -69,11 +68,11 @@ export class ReplayedShard {
   }
 
   /** The LSN after the log's last entry. */
-  get endLsn(): number {
-    return (this.replica.last.index + 1) * LSNS_PER_ENTRY;
+  get endLsn(): Lsn {
+    return lsnAt(this.replica.last.index + 1);
   }
 
-  #stopsAt(lsn: number): boolean {
+  #stopsAt(lsn: Lsn): boolean {
     return this.stop !== undefined && lsn >= this.stop.lsn;
   }
 

@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, readdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { type GroupId, META_GROUP, SherdError } from "../../core/base/index.ts";
+import { type GroupId, type Lsn, META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
 import { AppliedState } from "../../core/execution/state-machine/index.ts";
 import { mapOfWholeLog } from "../../core/node/index.ts";
@@ -22,7 +22,7 @@ export interface StoppedReplica {
   readonly node: StoppedNode;
   readonly keyspace: Keyspace;
   /** The LSN of the first command that the stored rows lack. */
-  readonly rowsLsn: number;
+  readonly rowsLsn: Lsn;
   /** The last entry that can be applied to the rows. */
   readonly last: Pick<AppliedState, "index" | "term">;
   /** Why the entries after the rows cannot be applied, if that is so. */

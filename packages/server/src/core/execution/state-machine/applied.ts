@@ -2,8 +2,12 @@ import {
   assert,
   ByteReader,
   ByteWriter,
+  counterStart,
   type Index,
   index,
+  LSNS_PER_ENTRY,
+  type Lsn,
+  lsnAt,
   type ReplicaId,
   replicaId,
   type Term,
@@ -17,12 +21,8 @@ const FORMAT = 1;
 /** The format for a partly applied entry: format 1, followed by how many of the entry's commands have been applied. */
 const FORMAT_PARTLY_APPLIED = 2;
 
-/**
- * The log sequence number (LSN) of a command is the index of its Raft entry × LSNS_PER_ENTRY + its position in that
- * entry. Session ids are LSNs, and so are row versions from level 2 on. That makes them unique in the group without a
- * counter.
- */
-export const LSNS_PER_ENTRY = 8192;
+/** The system row with the version of the next entry's first command. It exists once versions are counted. */
+const VERSION_ROW = "next-version";
 
 export interface AppliedPosition {
   readonly index: Index;
@@ -73,8 +73,13 @@ export class AppliedState {
   /** How often log time has been lowered. `LogTimeFeature` stores it. */
   lowerings = 0;
   confState: ConfState;
+  /** The value of `nextVersion` before the last entry that this process has applied at level 1. */
+  lastLevel1Version = 0;
+  /** The version of the next entry's first command, or 0 while versions are LSNs. */
+  #entryVersion: number;
 
-  constructor(row: Uint8Array) {
+  constructor(row: Uint8Array, versionRow?: Uint8Array) {
+    this.#entryVersion = versionRow === undefined ? 0 : new ByteReader(versionRow).u64();
     const input = new ByteReader(row);
     const format = input.u8();
     if (format !== FORMAT && format !== FORMAT_PARTLY_APPLIED) throw new RangeError(`applied row of format ${format}`);
@@ -88,12 +93,30 @@ export class AppliedState {
   static read(system: (name: string) => Uint8Array | undefined): AppliedState {
     const row = system(ROW);
     if (row === undefined) throw new RangeError("the keyspace has no applied row");
-    return new AppliedState(row);
+    return new AppliedState(row, system(VERSION_ROW));
   }
 
   /** The LSN of the first command that has not been applied. */
-  get lsn(): number {
-    return (this.index + 1) * LSNS_PER_ENTRY + this.commandsApplied;
+  get lsn(): Lsn {
+    return lsnAt(this.index + 1, this.commandsApplied);
+  }
+
+  /**
+   * The version of the first command that has not been applied. A command gives its version to the rows that it writes,
+   * and to a session that it opens. Versions rise along the log, and are the same on all replicas. They equal the LSNs
+   * until `startCountingVersions` is called. From then on, each command and each end of an entry adds 1.
+   */
+  get nextVersion(): number {
+    return (this.countsVersions ? this.#entryVersion : (this.index + 1) * LSNS_PER_ENTRY) + this.commandsApplied;
+  }
+
+  get countsVersions(): boolean {
+    return this.#entryVersion !== 0;
+  }
+
+  /** Call this between two entries. Further calls have no effect. */
+  startCountingVersions(): void {
+    this.#entryVersion = this.nextVersion;
   }
 
   /** Records that one more command of the next entry has been applied. */
@@ -106,6 +129,7 @@ export class AppliedState {
   advance(to: Index, inTerm: Term): void {
     assert(to === this.index + 1, "entries are applied in order, once each");
     assert(inTerm >= this.term, "terms of applied entries do not go back");
+    if (this.countsVersions) this.#entryVersion += this.commandsApplied + 1;
     this.index = to;
     this.term = inTerm;
     this.commandsApplied = 0;
@@ -113,7 +137,14 @@ export class AppliedState {
 
   write(put: (name: string, bytes: Uint8Array) => void): void {
     put(ROW, encodeApplied(this.index, this.term, this.logTimeMs, this.confState, this.commandsApplied));
+    if (this.countsVersions) put(VERSION_ROW, encodeVersion(this.#entryVersion));
   }
+}
+
+function encodeVersion(version: number): Uint8Array {
+  const out = new ByteWriter(8);
+  out.u64(version);
+  return out.copy();
 }
 
 export function encodeApplied(
@@ -136,7 +167,10 @@ export function encodeApplied(
 /** The system rows of a replica that bootstraps its group: the bootstrap position, and the first voters. */
 export function initialSystemRows(voters: readonly ReplicaId[]): Map<string, Uint8Array> {
   const confState: ConfState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-  return new Map([[ROW, encodeApplied(BOOTSTRAP.index, BOOTSTRAP.term, 0, confState)]]);
+  const rows = new Map([[ROW, encodeApplied(BOOTSTRAP.index, BOOTSTRAP.term, 0, confState)]]);
+  // An old shard of the simulator counts from the start. It stays above the indexes, which level 1 uses as versions.
+  const version = counterStart("row version", 1_000, 2 ** 48);
+  return version === 0 ? rows : rows.set(VERSION_ROW, encodeVersion(Math.max(version, 2 * BOOTSTRAP.index)));
 }
 
 /** The system rows of a replica that joins an existing group. It has no state and starts from a snapshot. */

@@ -119,16 +119,16 @@ test("a retried read learns of changes since its last attempt, also within an en
   const get = commandByOpcode(1) as CommandSpec;
   const changed = (key: string, since: number): boolean =>
     replica.machine.reads.changedSince(get, SLOT, [latin1Bytes(key)], since);
-  const before = replica.machine.applied.lsn;
+  const before = replica.machine.applied.nextVersion;
   replica.apply(log);
   log.add("set a 1", "set b 1", "set a 2");
   const places: number[] = [];
-  replica.apply(log, () => places.push(replica.machine.applied.lsn) === 0);
+  replica.apply(log, () => places.push(replica.machine.applied.nextVersion) === 0);
   const [first, second] = places as [number, number];
   expect(second).toBe(first + 1);
   expect([changed("a", first), changed("b", first), changed("b", second)]).toEqual([true, true, false]);
   expect([changed("old", before), changed("old", first)]).toEqual([true, false]);
-  expect(changed("a", replica.machine.applied.lsn)).toBe(false);
+  expect(changed("a", replica.machine.applied.nextVersion)).toBe(false);
 });
 
 test("an unknown opcode stops the replica after the earlier commands have been applied once", () => {

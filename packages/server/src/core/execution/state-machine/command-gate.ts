@@ -1,4 +1,4 @@
-import type { Slot } from "../../base/index.ts";
+import type { Lsn, Slot } from "../../base/index.ts";
 import { type ErrorReply, err } from "../commands/index.ts";
 
 /**
@@ -7,7 +7,7 @@ import { type ErrorReply, err } from "../commands/index.ts";
  * - `skip`: the command has no effect, and its reply is COMMAND_SKIPPED, which its session stores.
  * - `stop`: `apply` returns YIELDED before the command.
  */
-export type CommandGate = (lsn: number) => "run" | "skip" | "stop";
+export type CommandGate = (lsn: Lsn) => "run" | "skip" | "stop";
 
 /** Sessions store this reply, so its text is part of format level 4. */
 export const COMMAND_SKIPPED: ErrorReply = err(

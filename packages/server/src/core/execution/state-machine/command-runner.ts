@@ -1,4 +1,4 @@
-import { assert, type Index, rulesAt } from "../../base/index.ts";
+import { assert, type Index, LSNS_PER_ENTRY, rulesAt } from "../../base/index.ts";
 import {
   ABORTED,
   type CommandSpec,
@@ -10,7 +10,6 @@ import {
   runHandler,
   VALUES_TOO_LARGE,
 } from "../commands/index.ts";
-import { LSNS_PER_ENTRY } from "./applied.ts";
 import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
 import type { DecodedCommand } from "./entry.ts";
@@ -61,11 +60,9 @@ export class CommandRunner {
     if (!rulesAt(context.level).appliesCommandByCommand) return this.#runAtLevel1(spec, command, index, position);
     // `command.slot` includes the client's database number. Replace that number with the physical database.
     const slot = databases.physicalSlotOf(command.slot);
-    // The LSN is unique within the shard and the same on all replicas. It becomes the version of the written rows,
-    // which WATCH compares, and the seed for random choices, such as those of SPOP.
-    const lsn = index * LSNS_PER_ENTRY + position;
-    context.version = lsn;
-    context.seed = lsn | 0;
+    // WATCH compares the version of the written rows. The low 32 bits of the LSN seed random choices, as in SPOP.
+    context.version = this.#state.applied.nextVersion;
+    context.seed = (Math.imul(index, LSNS_PER_ENTRY) + position) | 0;
     context.begin(limits);
     // A cross-shard batch may have locked keys in this shard.
     context.locks = this.#state.participant.lockingBatch;
@@ -98,11 +95,11 @@ export class CommandRunner {
   }
 
   /** Runs a log operation. As in `run`, the result is ABORTED after a cache miss, whatever the handler has replied. */
-  runOperation(operation: OperationHandler, command: DecodedCommand, lsn: number): Reply | typeof ABORTED {
+  runOperation(operation: OperationHandler, command: DecodedCommand, version: number): Reply | typeof ABORTED {
     const { context, limits } = this.#state;
     // Even an operation without lookups needs this reset, because the context may hold the cache misses of a read.
     context.begin(limits);
-    const reply = runHandler(() => operation(command, lsn), context, command.slot, command.args);
+    const reply = runHandler(() => operation(command, version), context, command.slot, command.args);
     return reply === ABORTED ? context.resultOfAbort() : reply;
   }
 

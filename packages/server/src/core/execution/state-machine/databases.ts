@@ -27,11 +27,11 @@ export class Databases {
   #dirty = false;
   /** False as long as the mapping is the identity. */
   #swapped = false;
-  /** The LSN of the last SWAPDB that this process has applied. */
+  /** The version of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /**
-   * For each physical database, the LSN of the last SWAPDB that affected it at level 3, or 0. WATCH depends on these
-   * LSNs, so they are stored.
+   * For each physical database, the version of the last SWAPDB that affected it at level 3, or 0. WATCH depends on these
+   * versions, so they are stored.
    */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 
@@ -80,15 +80,15 @@ export class Databases {
     this.#dirty = true;
   }
 
-  swap(one: number, other: number, lsn: number, level: Level): void {
+  swap(one: number, other: number, version: number, level: Level): void {
     if (rulesAt(level).watchesIndirectChanges && one !== other) {
-      for (const database of [one, other]) this.#lastSwaps[this.physicalNumberOf(database)] = lsn;
+      for (const database of [one, other]) this.#lastSwaps[this.physicalNumberOf(database)] = version;
     }
     const numbers = this.#numbers;
     [numbers[one], numbers[other]] = [this.physicalNumberOf(other), this.physicalNumberOf(one)];
     this.#swapped = true;
     this.#dirty = true;
-    this.swappedAt = lsn;
+    this.swappedAt = version;
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
@@ -97,7 +97,8 @@ export class Databases {
     const out = new ByteWriter(DATABASES);
     out.bytes(this.#numbers);
     const hasSuspended = this.#suspended !== NO_DATABASES;
-    if (hasSuspended || this.#lastSwaps.some((lsn) => lsn > 0)) for (const lsn of this.#lastSwaps) out.u64(lsn);
+    if (hasSuspended || this.#lastSwaps.some((version) => version > 0))
+      for (const version of this.#lastSwaps) out.u64(version);
     if (hasSuspended) out.u16(this.#suspended);
     put(ROW, out.copy());
   }

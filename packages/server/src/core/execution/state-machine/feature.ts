@@ -36,11 +36,11 @@ export interface ShardFeature<Operation extends ShardOperation = never> {
 }
 
 /**
- * Applies one log operation. `lsn` is its log sequence number (see `LSNS_PER_ENTRY`). If the handler needs rows that
+ * Applies one log operation. `version` is its `AppliedState.nextVersion`. If the handler needs rows that
  * are not in memory, it must call `abortCommand` before it changes anything, and it is called again when they have been
  * fetched.
  */
-export type OperationHandler = (command: DecodedCommand, lsn: number) => Reply;
+export type OperationHandler = (command: DecodedCommand, version: number) => Reply;
 
 /**
  * A check that runs before every command and operation of an entry. It is on the hot path, so it must not allocate for

@@ -33,7 +33,7 @@
  * nothing of Raft roles, and does not talk to clients.
  */
 
-export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows, LSNS_PER_ENTRY } from "./applied.ts";
+export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
 export { type ApplyResult, type CacheMiss, ENTRY_APPLIED } from "./apply-result.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 export {

@@ -32,8 +32,8 @@ interface LookupCounts {
 }
 
 /**
- * Tells when a key last changed, as an LSN. An existing key has its row's version for that. A deleted key has no row,
- * so this class records the LSNs of deletions in a hash table. The answer may be too recent, but never too old.
+ * Tells when a key last changed, as a version. An existing key has its row's version for that. A deleted key has no row,
+ * so this class records the versions of deletions in a hash table. The answer may be too recent, but never too old.
  *
  * The table is not replicated, and exists only once a read has asked for it.
  */
@@ -44,15 +44,15 @@ export class ShardKeyHistory implements KeyHistory {
   readonly #counts: LookupCounts;
   readonly #ownership: Pick<SlotOwnership, "epochOf"> | undefined;
   #deletions: Float64Array | undefined;
-  /** This table differs from `#deletions` in that the removal of an expired row counts with its own LSN. */
+  /** This table differs from `#deletions` in that the removal of an expired row counts with its own version. */
   #removals: Float64Array | undefined;
   /**
-   * Deletions up to this LSN are not in the table, so any absent key is assumed to have been deleted at this LSN or
+   * Deletions up to this version are not in the table, so any absent key is assumed to have been deleted at this version or
    * later.
    */
   #anyDeletedAt = 0;
   /**
-   * The keys that WATCH has found absent and that have not been written since. It maps a key's hash to the WATCH's LSN.
+   * The keys that WATCH has found absent and that have not been written since. It maps a key's hash to the WATCH's version.
    */
   #absent: Map<number, number> = new Map();
   #olderAbsent: Map<number, number> = new Map();
@@ -71,23 +71,23 @@ export class ShardKeyHistory implements KeyHistory {
     this.#counts = counts;
   }
 
-  get lsn(): number {
-    return this.#applied.lsn;
+  get nextVersion(): number {
+    return this.#applied.nextVersion;
   }
 
   lastChangeOf(slot: Slot, key: Uint8Array): number {
     if (this.#deletions === undefined) {
       this.#deletions = new Float64Array(BUCKETS);
-      this.#anyDeletedAt = this.lsn - 1;
+      this.#anyDeletedAt = this.nextVersion - 1;
     }
     const row = this.#keyspace.metadata(slot, key);
     const changedAt = row?.version ?? Math.max(this.#anyDeletedAt, this.#deletions[bucketOf(slot, key)] as number);
     return Math.max(changedAt, this.#databases.lastSwapOf(databaseOf(slot)));
   }
 
-  /** Returns an LSN after which no command has removed a row of the key, not even an expired one. */
+  /** Returns a version after which no command has removed a row of the key, not even an expired one. */
   lastRemovalOf(slot: Slot, key: Uint8Array): number {
-    this.#removals ??= new Float64Array(BUCKETS).fill(this.lsn - 1);
+    this.#removals ??= new Float64Array(BUCKETS).fill(this.nextVersion - 1);
     const removedAt = this.#removals[bucketOf(slot, key)] as number;
     return Math.max(removedAt, this.#anyDeletedAt, this.#databases.lastSwapOf(databaseOf(slot)));
   }
@@ -97,7 +97,7 @@ export class ShardKeyHistory implements KeyHistory {
     let since = this.#absent.get(hash) ?? this.#olderAbsent.get(hash);
     if (since === undefined) {
       if (this.#absent.size >= ABSENT_KEYS_PER_MAP) [this.#olderAbsent, this.#absent] = [this.#absent, new Map()];
-      since = this.lsn;
+      since = this.nextVersion;
       this.#absent.set(hash, since);
     }
     return Math.max(since, this.#databases.lastSwapOf(databaseOf(slot)) + 1);
@@ -121,15 +121,15 @@ export class ShardKeyHistory implements KeyHistory {
 
   /** Call this before a row is deleted. Removing an expired row changes nothing that a client can see. */
   deleting(slot: Slot, key: Uint8Array, hasExpired: boolean): void {
-    if (this.#removals !== undefined) this.#removals[bucketOf(slot, key)] = this.lsn;
+    if (this.#removals !== undefined) this.#removals[bucketOf(slot, key)] = this.nextVersion;
     if (this.#deletions === undefined) return;
-    const changedAt = (hasExpired ? this.#keyspace.metadata(slot, key)?.version : undefined) ?? this.lsn;
+    const changedAt = (hasExpired ? this.#keyspace.metadata(slot, key)?.version : undefined) ?? this.nextVersion;
     const bucket = bucketOf(slot, key);
     this.#deletions[bucket] = Math.max(this.#deletions[bucket] as number, changedAt);
   }
 
   /** Call this when keys may have vanished without `deleting`: a database was cleared, or slots have arrived. */
   recordUnknownDeletions(): void {
-    this.#anyDeletedAt = this.lsn;
+    this.#anyDeletedAt = this.nextVersion;
   }
 }

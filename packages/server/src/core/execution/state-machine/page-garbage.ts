@@ -1,4 +1,12 @@
-import { assert, type ByteReader, type ByteWriter, databaseOf, hashSlotOf, type Slot } from "../../base/index.ts";
+import {
+  assert,
+  type ByteReader,
+  type ByteWriter,
+  counterStart,
+  databaseOf,
+  hashSlotOf,
+  type Slot,
+} from "../../base/index.ts";
 import { pagesBelow, type UnlinkedPage } from "../../storage/btree/index.ts";
 import { decodeGcItem, encodeGcItem, type GcItem, gcItemName, gcItemSlot } from "./gc-items.ts";
 
@@ -77,7 +85,8 @@ export class PageGarbage {
     const database = databaseOf(item.slot);
     if (!this.#queues.has(database)) this.#slots.set(database, new Set([hashSlotOf(gcItemSlot(database))]));
     this.#slots.get(database)?.add(hashSlotOf(item.slot));
-    const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
+    const start = counterStart("garbage collection item", 2);
+    const { first, next } = this.#queues.get(database) ?? { first: start, next: start };
     this.#rows.putItem(gcItemSlot(database), gcItemName(next), encodeGcItem(item));
     this.#setQueue(database, { first, next: next + 1 });
   }

@@ -128,7 +128,7 @@ export class RowContext extends RowLookups implements CommandContext, SlicedCont
   }
 
   /**
-   * WATCH adds this offset to row versions. Versions are LSNs of one shard, so after its slot has moved, a key could
+   * WATCH adds this offset to row versions. Versions belong to one shard, so after its slot has moved, a key could
    * get the same version again in the new shard. The offset therefore depends on the slot's epoch, a counter that
    * starts at 1 and increases with each move.
    */

@@ -3,6 +3,7 @@ import {
   ByteReader,
   ByteWriter,
   bytesEqual,
+  counterStart,
   LEVEL_2_COMMAND_ROWS_MAX,
   type Level,
   NO_PAGING,
@@ -98,7 +99,7 @@ export class ShardPages implements CollectionPages {
 
   // The replicated state
   /** Nothing is stored under this id or a higher one, except in the separate range of ids that the coordinator uses. */
-  #nextValueId = 1;
+  #nextValueId: number = 1 + counterStart("value id", 20);
   /** The ids from here on were given out at level 3, so each belongs to one value. */
   #firstUnsharedId: number = Number.POSITIVE_INFINITY;
   /** The key of the hash function that orders the members of collections. */

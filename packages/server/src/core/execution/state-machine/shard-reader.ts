@@ -1,4 +1,4 @@
-import { assert, type Index, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import { assert, LEVEL_NEWEST, LSNS_PER_ENTRY, type Slot } from "../../base/index.ts";
 import type { RowToFetch } from "../../storage/store/index.ts";
 import {
   ABORTED,
@@ -10,7 +10,7 @@ import {
   slotFor,
   transactions,
 } from "../commands/index.ts";
-import { LSNS_PER_ENTRY } from "./applied.ts";
+import { type AppliedState } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH, VALIDATE } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
@@ -172,11 +172,11 @@ export class ShardReader implements StateReader {
     spec: CommandSpec,
     slot: Slot,
     args: readonly Uint8Array[],
-    sinceLsn: number,
+    sinceVersion: number,
     ignoresExpiry = false,
   ): boolean {
     const { keyspace, databases, applied, ownership } = this.#state;
-    if (readsUnknownKeys(spec, args) || databases.swappedAt >= sinceLsn) return true;
+    if (readsUnknownKeys(spec, args) || databases.swappedAt >= sinceVersion) return true;
     // The check below knows only the declared keys, and looks for all of them in one database.
     for (const queued of spec.commandsIn?.(args) ?? []) {
       if (readsUnknownKeys(queued.spec, queued.args) || queued.database !== undefined) return true;
@@ -188,7 +188,7 @@ export class ShardReader implements StateReader {
       if (ownership.excludes(keySlot)) return true;
       const row = keyspace.metadata(keySlot, key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.
-      return !row || (row.expiresAtMs !== 0 && !ignoresExpiry) || isAtOrAfter(row.version, sinceLsn, applied.index);
+      return !row || (row.expiresAtMs !== 0 && !ignoresExpiry) || isAtOrAfter(row.version, sinceVersion, applied);
     });
   }
 }
@@ -197,8 +197,8 @@ const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec, arg
   hasUndeclaredKeys === true || (derivedKeysIn?.(args).length ?? 0) > 0;
 
 /**
- * Whether the row with this version was written at or after `sinceLsn`. A version is an LSN, but at level 1 it is an
- * entry's index, and a row does not say which. Both readings are tried, because a false positive only repeats a read.
+ * Whether the row with this version was written at or after `since`. At level 1, a row gets its entry's index instead
+ * of a version, and does not say so. Both readings are then tried, because a false positive only repeats a read.
  */
-const isAtOrAfter = (version: number, sinceLsn: number, applied: Index): boolean =>
-  version >= sinceLsn || (version * LSNS_PER_ENTRY >= sinceLsn - (sinceLsn % LSNS_PER_ENTRY) && version <= applied);
+const isAtOrAfter = (version: number, since: number, { index, lastLevel1Version }: AppliedState): boolean =>
+  version >= since || (since <= lastLevel1Version && version >= Math.floor(since / LSNS_PER_ENTRY) && version <= index);

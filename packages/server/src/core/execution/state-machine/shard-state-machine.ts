@@ -4,7 +4,7 @@ import type { Entry } from "../../raft/index.ts";
 import type { Keyspace, MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
 import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
-import { type AppliedState, LSNS_PER_ENTRY } from "./applied.ts";
+import { type AppliedState } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
 import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
 import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
@@ -202,6 +202,7 @@ export class ShardStateMachine implements StateMachine {
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (!rulesAt(context.level).appliesCommandByCommand) {
+      applied.lastLevel1Version = applied.nextVersion;
       // Format level 1 cannot pause inside an entry, so all rows must be in memory before the first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0)
@@ -215,6 +216,7 @@ export class ShardStateMachine implements StateMachine {
     applied.logTimeMs = nowMs;
     applied.advance(entry.index, entry.term);
     for (const feature of this.#entryFeatures) feature.endEntry?.();
+    if (rulesAt(this.level).countsVersions) applied.startCountingVersions();
     return ENTRY_APPLIED;
   }
 
@@ -342,8 +344,7 @@ export class ShardStateMachine implements StateMachine {
     const position = this.applied.commandsApplied;
     this.#runner.workBytes += COMMAND_BASE_WORK_BYTES;
     const operation = this.#features.operationOf(command.opcode);
-    if (operation !== undefined)
-      return this.#runner.runOperation(operation, command, entry.index * LSNS_PER_ENTRY + position);
+    if (operation !== undefined) return this.#runner.runOperation(operation, command, this.applied.nextVersion);
     return this.#runner.run(this.#specOf(command.opcode, entry), command, entry.index, position);
   }
 

@@ -131,12 +131,12 @@ export interface StateReader {
    * its side effects: keyspace notifications, and those of its scripts.
    */
   completeRead(): void;
-  /** Whether the read's reply may have changed since `applied.lsn` had the value `sinceLsn`. */
+  /** Whether the read's reply may have changed since `applied.nextVersion` had the value `sinceVersion`. */
   changedSince(
     spec: CommandSpec,
     slot: Slot,
     args: readonly Uint8Array[],
-    sinceLsn: number,
+    sinceVersion: number,
     ignoresExpiry?: boolean,
   ): boolean;
   /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */

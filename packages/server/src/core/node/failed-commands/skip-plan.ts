@@ -1,6 +1,6 @@
 /** The conditions under which a command may be skipped. */
 
-import { type GroupId, SherdError } from "../../base/index.ts";
+import { type GroupId, type Lsn, SherdError } from "../../base/index.ts";
 import { type ClusterMap, type CommandSkip, type MapEdit, membersOf } from "../../replication/cluster/index.ts";
 import type { StopReport } from "../../replication/messages/index.ts";
 import { mayPass, type ReachableMember } from "./stop-reports.ts";
@@ -10,7 +10,7 @@ const SKIPS_MAX = 128;
 
 export interface SkipOrder {
   readonly group: GroupId;
-  readonly lsn: number;
+  readonly lsn: Lsn;
 }
 
 /** Returns the reports of a quorum that has stopped at the command, or the reason why it must not be skipped. */

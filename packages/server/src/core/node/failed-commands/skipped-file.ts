@@ -1,7 +1,7 @@
-import { ByteWriter, databaseOf, type GroupId, latin1Bytes } from "../../base/index.ts";
+import { ByteWriter, databaseOf, type GroupId, type Lsn, latin1Bytes } from "../../base/index.ts";
 import type { LoggedCommand } from "../../execution/state-machine/index.ts";
 
-export const skippedFileOf = (group: GroupId, lsn: number): string => `skipped-${group}-${lsn}.resp`;
+export const skippedFileOf = (group: GroupId, lsn: Lsn): string => `skipped-${group}-${lsn}.resp`;
 
 /** Encodes a SELECT and the command in RESP, as an append-only file of Redis has them. */
 export function encodeSkippedCommand({ name, slot, args }: LoggedCommand): Uint8Array {

@@ -1,9 +1,17 @@
-import { type GroupId, LEVEL_1, META_GROUP, type NodeId, rulesAt } from "../../base/index.ts";
+import {
+  compareLsns,
+  entryIndexOf,
+  type GroupId,
+  LEVEL_1,
+  type Lsn,
+  META_GROUP,
+  type NodeId,
+  rulesAt,
+} from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { type ErrorReply, noEffectError } from "../../execution/commands/index.ts";
 import { type CurrentMap, isFenced, membersOf, type ReplicaInfo } from "../../replication/cluster/index.ts";
 import { encodeStopReports, type ReportedStop, type StopReport } from "../../replication/messages/index.ts";
-import { entryIndexOf } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 
 /** Reports older than this are ignored. Nodes repeat them twice a second. */
@@ -27,7 +35,7 @@ export interface ReachableMember extends ReplicaInfo {
 }
 
 /** Whether the member has applied the command, or may do so without the help of another replica. */
-export function mayPass({ report }: ReachableMember, lsn: number): boolean {
+export function mayPass({ report }: ReachableMember, lsn: Lsn): boolean {
   if (report === undefined) return true;
   if (report.stop !== undefined) return report.stop.lsn > lsn;
   return report.hasRows && report.lastIndex >= entryIndexOf(lsn);
@@ -85,7 +93,7 @@ export class StopReports {
     const groups = new Set([...this.#byNode.values()].flatMap(({ reports }) => reports.map(({ group }) => group)));
     for (const group of groups) {
       const members = this.reachableMembersOf(group);
-      const [stop] = members.flatMap(({ report }) => report?.stop ?? []).sort((a, b) => b.lsn - a.lsn);
+      const [stop] = members.flatMap(({ report }) => report?.stop ?? []).sort((a, b) => compareLsns(b.lsn, a.lsn));
       if (stop === undefined) continue;
       this.stops.set(group, stop);
       if (members.some((member) => mayPass(member, stop.lsn))) continue;

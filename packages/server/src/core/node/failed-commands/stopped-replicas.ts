@@ -1,17 +1,11 @@
-import { coverageProbe, type GroupId, NO_REPLICA, type NodeId, SherdError } from "../../base/index.ts";
+import { coverageProbe, entryIndexOf, type GroupId, NO_REPLICA, type NodeId, SherdError } from "../../base/index.ts";
 import { type Disk, type Env, recordEvent } from "../../env/index.ts";
 import { isClientCommand, NO_BATCH } from "../../execution/state-machine/index.ts";
 import { type RaftCore, Role } from "../../raft/index.ts";
 import { type CurrentMap, isFenced, isSkipped, membersOf, pendingSkipOf } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
 import type { ReportedStop, StopReport } from "../../replication/messages/index.ts";
-import {
-  type CommandStop,
-  commandAt,
-  entryIndexOf,
-  FAILURES_BEFORE_STOP,
-  type Replica,
-} from "../../replication/replica/index.ts";
+import { type CommandStop, commandAt, FAILURES_BEFORE_STOP, type Replica } from "../../replication/replica/index.ts";
 import type { Store } from "../../storage/store/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import type { SkipOrder } from "./skip-plan.ts";

@@ -1,6 +1,6 @@
 /** Validates a cluster map that has been parsed from JSON. A node that saved an invalid map could not start again. */
 
-import { SLOT_COUNT, type SlotRange } from "../../base/index.ts";
+import { isLsn, SLOT_COUNT, type SlotRange } from "../../base/index.ts";
 import { MISMATCH_OUTCOMES } from "./comparison.ts";
 import { type Check, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
@@ -27,7 +27,7 @@ export const areSkips: Check = listOf(
   objectWith({
     id: isCount,
     group: isCount,
-    lsn: isCount,
+    lsn: isLsn,
     state: (state) => state === "fencing" || state === "decided" || state === "refused",
     kept: listOf(objectWith({ replica: isCount, lastIndex: isCount })),
     fenced: listOf(isCount),

@@ -1,8 +1,8 @@
-import type { GroupId, ReplicaId } from "../../base/index.ts";
+import type { GroupId, Lsn, ReplicaId } from "../../base/index.ts";
 import type { ClusterMap, CommandSkip } from "./types.ts";
 
 /** Whether every replica of the group must skip the command with this LSN. */
-export const isSkipped = ({ skips }: ClusterMap, group: GroupId, lsn: number): boolean =>
+export const isSkipped = ({ skips }: ClusterMap, group: GroupId, lsn: Lsn): boolean =>
   skips?.some((skip) => skip.state === "decided" && skip.group === group && skip.lsn === lsn) === true;
 
 /** Whether the replica may have applied a command that its group has skipped, so that its rows must not be used. */

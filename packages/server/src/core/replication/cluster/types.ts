@@ -1,12 +1,13 @@
-import {
-  type BootCounter,
-  type ClusterId,
-  type DirectoryId,
-  type GroupId,
-  type Level,
-  type NodeId,
-  type ReplicaId,
-  type SlotRange,
+import type {
+  BootCounter,
+  ClusterId,
+  DirectoryId,
+  GroupId,
+  Level,
+  Lsn,
+  NodeId,
+  ReplicaId,
+  SlotRange,
 } from "../../base/index.ts";
 import type { ComparisonRecord } from "./comparison.ts";
 import type { ClusterSettings } from "./settings.ts";
@@ -188,7 +189,7 @@ export interface CommandSkip {
   /** The version of the map on which the request was based. It identifies the request. */
   readonly id: number;
   readonly group: GroupId;
-  readonly lsn: number;
+  readonly lsn: Lsn;
   /**
    * - `fencing`: the kept replicas ignore all Raft messages, so that the group cannot have a leader.
    * - `decided`: every replica skips the command. This is final.

@@ -1,11 +1,18 @@
-import { coverageProbe, type GroupId, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
+import {
+  coverageProbe,
+  entryIndexOf,
+  type GroupId,
+  latin1,
+  type NodeId,
+  type ReplicaId,
+  type Term,
+} from "../../base/index.ts";
 import { recordEvent } from "../../env/index.ts";
 import type { CommandSpec, Reply } from "../../execution/commands/index.ts";
 import {
   COMPARE_RANGE,
   COMPARED_RANGE_CODEC,
   InternalRequest,
-  LSNS_PER_ENTRY,
   type RowPosition,
 } from "../../execution/state-machine/index.ts";
 import { addMismatch, type ClusterMap, describeMismatch, type Mismatch, nodeOf } from "../cluster/index.ts";
@@ -86,9 +93,10 @@ export class RangeCheck {
     const { env, limits, counts } = this.#services;
     this.#id = (env.random32() >>> 12) * 2 ** 32 + (env.random32() >>> 0);
     const bytesMax = limits.rangeBytes * (to === undefined ? 1 : RECHECK_GROWTH_MAX);
-    const lsn = yield* this.propose(COMPARE_RANGE, COMPARED_RANGE_CODEC.encode({ id: this.#id, from, to, bytesMax }));
-    if (lsn?.type !== "integer") return undefined;
-    const request = { kind: "hash", index: Math.floor(Number(lsn.value) / LSNS_PER_ENTRY), isUrgent } as const;
+    const reply = yield* this.propose(COMPARE_RANGE, COMPARED_RANGE_CODEC.encode({ id: this.#id, from, to, bytesMax }));
+    if (reply?.type !== "integer" && reply?.type !== "bulk") return undefined;
+    const lsn = reply.type === "bulk" ? latin1(reply.bytes) : Number(reply.value);
+    const request = { kind: "hash", index: entryIndexOf(lsn), isUrgent } as const;
     const tally = new Tally(this.#voters, yield* this.#ask(this.#voters, () => request, "hashed"));
     if (tally.digests.size > 1) coverageProbe("comparison: range compared");
     if (tally.hasDifference) counts.differences += 1;

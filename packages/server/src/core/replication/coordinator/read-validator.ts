@@ -12,7 +12,7 @@ import type { Task } from "./tasks.ts";
 
 /** A batch with more keys is logged, because a shard validates its part without interruption. */
 const VALIDATED_KEYS_MAX = 16_384;
-/** The first round may only bring the LSNs that the second one needs for its absent keys. */
+/** The first round may only bring the versions that the second one needs for its absent keys. */
 const ROUNDS_MAX = 2;
 
 /** `needsLog` means that a shard has yet to store a script, and `failed` that a shard has not answered. */
@@ -28,13 +28,13 @@ interface Attempt {
 /**
  * Ends a batch of reads without locks or log entries, by optimistic validation. The batch takes effect at the moment at
  * which the validation is sent. Every cached row was written before that moment, and a linearizable read finds its
- * version unchanged afterwards. An absent key has no version, so its shard must not have removed it since an LSN that it
+ * version unchanged afterwards. An absent key has no version, so its shard must not have removed it since a version that it
  * has reported before that moment.
  */
 export class ReadValidator {
   readonly #shards: Participants;
-  /** The LSN in each shard's latest reply. */
-  readonly #reportedLsns: Map<GroupId, number> = new Map();
+  /** The version in each shard's latest reply. */
+  readonly #reportedVersions: Map<GroupId, number> = new Map();
 
   constructor(shards: Participants) {
     this.#shards = shards;
@@ -72,8 +72,8 @@ export class ReadValidator {
         attempt.noteLogTime(group, reply.logTimeMs);
         isCurrent &&= reply.isCurrent;
         hasScripts &&= reply.hasScripts;
-        isAbsenceProven &&= reply.absentSince <= (this.#reportedLsns.get(group) ?? 0);
-        this.#reportedLsns.set(group, reply.lsn);
+        isAbsenceProven &&= reply.absentSince <= (this.#reportedVersions.get(group) ?? 0);
+        this.#reportedVersions.set(group, reply.nextVersion);
       }
       if (!isCurrent) break;
       if (!hasScripts) return "needsLog";

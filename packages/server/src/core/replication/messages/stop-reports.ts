@@ -1,11 +1,11 @@
-import { ByteWriter, type GroupId, type ReplicaId, utf8Bytes } from "../../base/index.ts";
+import { ByteWriter, type GroupId, isLsn, type Lsn, type ReplicaId, utf8Bytes } from "../../base/index.ts";
 import type { BatchId } from "../../execution/state-machine/index.ts";
 import { fromJson, isCount, isText, listOf, objectWith, optional } from "../cluster/index.ts";
 import { MessageTag } from "./tags.ts";
 
 /** Where a replica has stopped, with the facts that decide whether the command may be skipped. */
 export interface ReportedStop {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   readonly command: string;
   /** Why this replica's state or log forbids skipping the command, if it does. */
   readonly obstacle?: string | undefined;
@@ -41,7 +41,7 @@ const areReports = listOf(
     lastIndex: isCount,
     stop: optional(
       objectWith({
-        lsn: isCount,
+        lsn: isLsn,
         command: isText,
         obstacle: optional(isText),
         voters: listOf(listOf(isCount)),

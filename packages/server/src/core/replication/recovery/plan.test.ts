@@ -1,6 +1,16 @@
 import { expect, test } from "vitest";
-import { bootCounter, clusterId, groupId, index, nodeId, replicaId, term, utf8, utf8Bytes } from "../../base/index.ts";
-import { LSNS_PER_ENTRY } from "../../execution/state-machine/index.ts";
+import {
+  bootCounter,
+  clusterId,
+  groupId,
+  index,
+  LSNS_PER_ENTRY,
+  nodeId,
+  replicaId,
+  term,
+  utf8,
+  utf8Bytes,
+} from "../../base/index.ts";
 import {
   type ClusterMap,
   decodeMap,

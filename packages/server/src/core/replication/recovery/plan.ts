@@ -1,5 +1,12 @@
-import { type ClusterId, type GroupId, META_GROUP, type NodeId, type ReplicaId } from "../../base/index.ts";
-import { type AppliedPosition, LSNS_PER_ENTRY, RECOVERIES_MAX } from "../../execution/state-machine/index.ts";
+import {
+  type ClusterId,
+  entryIndexOf,
+  type GroupId,
+  META_GROUP,
+  type NodeId,
+  type ReplicaId,
+} from "../../base/index.ts";
+import { type AppliedPosition, RECOVERIES_MAX } from "../../execution/state-machine/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import {
   type ClusterMap,
@@ -189,7 +196,7 @@ function skipAfterRecovery(skip: CommandSkip, groups: readonly GroupPlan[]): Com
   const plan = groups.find(({ group }) => group === skip.group);
   if (plan === undefined || plan.kind === "intact") return skip;
   const { survivor } = plan;
-  if (survivor === undefined || survivor.last.index < Math.floor(skip.lsn / LSNS_PER_ENTRY)) return undefined;
+  if (survivor === undefined || survivor.last.index < entryIndexOf(skip.lsn)) return undefined;
   return { ...skip, fenced: skip.fenced.filter((replica) => replica !== survivor.replica) };
 }
 

@@ -1,15 +1,14 @@
 /** The file in which a replica records the commands that it has failed to apply (docs/formats/failed-commands.md). */
 
-import { type GroupId, type Index, index, type ReplicaId, SherdError, utf8Bytes } from "../../base/index.ts";
+import { type GroupId, index, isLsn, type Lsn, type ReplicaId, SherdError, utf8Bytes } from "../../base/index.ts";
 import type { Disk } from "../../env/index.ts";
-import { LSNS_PER_ENTRY } from "../../execution/state-machine/index.ts";
 import { fromJson, isCount, isText, listOf, objectWith, optional } from "../cluster/index.ts";
 
 /** A replica stops before a command that has failed this often. */
 export const FAILURES_BEFORE_STOP = 2;
 
 export interface ApplyFailure {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   /** The term of the command's entry. */
   readonly term: number;
   /** How often the command has failed. It is 0 if the process has died at an unknown command of the entry. */
@@ -26,7 +25,7 @@ export interface ApplyFailure {
 
 /** The command before which a replica has stopped. The names of these fields are public. */
 export interface FailedCommand {
-  readonly lsn: number;
+  readonly lsn: Lsn;
   /** The name of a client's command in upper case, or the name of a log operation. */
   readonly command: string;
   /** `death` means that the process ended without an exception, for example because it ran out of memory. */
@@ -41,15 +40,13 @@ interface ReplicaName {
   readonly replica: ReplicaId;
 }
 
-export const entryIndexOf = (lsn: number): Index => index(Math.floor(lsn / LSNS_PER_ENTRY));
-
 export const stopsReplica = ({ count, isRetrying }: ApplyFailure): boolean =>
   count >= FAILURES_BEFORE_STOP && isRetrying !== true;
 
 export const applyFailuresFileOf = ({ group, replica }: ReplicaName): string => `failed-${group}-${replica}.json`;
 
 const isFile = objectWith({
-  failures: listOf(objectWith({ lsn: isCount, term: isCount, count: isCount, error: optional(isText) })),
+  failures: listOf(objectWith({ lsn: isLsn, term: isCount, count: isCount, error: optional(isText) })),
 });
 
 /** Returns the failures in the order of their LSNs. Throws SHERD_DATA_FORMAT if the file is unreadable. */

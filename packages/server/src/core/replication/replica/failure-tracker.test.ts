@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId } from "../../base/index.ts";
+import { groupId, index, LEVEL_NEWEST, LSNS_PER_ENTRY, latin1Bytes, replicaId } from "../../base/index.ts";
 import type { ApplyPosition } from "../../env/index.ts";
 import { commandByName, type Reply } from "../../execution/commands/index.ts";
-import { EntryEncoder, LSNS_PER_ENTRY, Opcode } from "../../execution/state-machine/index.ts";
+import { EntryEncoder, Opcode } from "../../execution/state-machine/index.ts";
 import { Entries, Replica, SLOT } from "../../execution/state-machine/testing/replica.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";

@@ -1,18 +1,22 @@
-import { type Index, index, rulesAt, SherdError } from "../../base/index.ts";
-import type { ApplyMarker, ApplyPosition, Disk, Env } from "../../env/index.ts";
 import {
-  type CommandGate,
-  type LoggedCommand,
-  LSNS_PER_ENTRY,
-  type StateMachine,
-} from "../../execution/state-machine/index.ts";
+  compareLsns,
+  entryIndexOf,
+  type Index,
+  index,
+  type Lsn,
+  lsnAt,
+  positionInEntry,
+  rulesAt,
+  SherdError,
+} from "../../base/index.ts";
+import type { ApplyMarker, ApplyPosition, Disk, Env } from "../../env/index.ts";
+import { type CommandGate, type LoggedCommand, type StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind, type GroupStart } from "../../raft/index.ts";
 import { type CurrentMap, isSkipped } from "../cluster/index.ts";
 import {
   type ApplyFailure,
   applyFailuresFileOf,
   encodeApplyFailures,
-  entryIndexOf,
   type FailedCommand,
   readApplyFailures,
   stopsReplica,
@@ -59,7 +63,7 @@ export class FailureTracker {
   readonly #lastAtStart: Index;
   #records: readonly ApplyFailure[];
   /** The last command that the gate has let through in the current call of `apply`. */
-  #gatedLsn: number | undefined;
+  #gatedLsn: Lsn | undefined;
 
   constructor(
     deps: TrackerDependencies,
@@ -121,7 +125,7 @@ export class FailureTracker {
     };
   }
 
-  #mark({ index: at, term }: Entry, lsn: number): void {
+  #mark({ index: at, term }: Entry, lsn: Lsn): void {
     if (at <= this.#lastAtStart) this.#deps.applyMarker?.set({ group: this.#name.group, lsn, term });
   }
 
@@ -130,7 +134,7 @@ export class FailureTracker {
     this.endApply(entry);
     // An exception just after a command is first attributed to the wrong one. The gate corrects that in the next attempt.
     const { applied } = machine;
-    const lsn = this.#gatedLsn ?? (applied.index < entry.index ? applied.lsn : entry.index * LSNS_PER_ENTRY);
+    const lsn = this.#gatedLsn ?? (applied.index < entry.index ? applied.lsn : lsnAt(entry.index));
     const error = String(cause).replace(/\s+/g, " ").slice(0, ERROR_LENGTH_MAX);
     const stack = cause instanceof Error ? cause.stack?.slice(0, STACK_LENGTH_MAX) : undefined;
     const command = nameOf(machine, entry, lsn);
@@ -164,14 +168,14 @@ export class FailureTracker {
     return this.#records.some((record) => isIn(record, entry));
   }
 
-  #countOf(lsn: number): number {
+  #countOf(lsn: Lsn): number {
     return this.#records.find((record) => record.lsn === lsn)?.count ?? 0;
   }
 
   #put(change: ApplyFailure): void {
     const record = { ...this.#records.find(({ lsn }) => lsn === change.lsn), ...change };
     const others = this.#records.filter(({ lsn }) => lsn !== change.lsn).sort((a, b) => b.count - a.count);
-    this.#save([record, ...others].slice(0, RECORDS_MAX).sort((a, b) => a.lsn - b.lsn));
+    this.#save([record, ...others].slice(0, RECORDS_MAX).sort((a, b) => compareLsns(a.lsn, b.lsn)));
   }
 
   #save(records: readonly ApplyFailure[]): void {
@@ -183,14 +187,14 @@ export class FailureTracker {
 }
 
 /** Returns the command at `lsn`, or undefined if there is none or if decoding it is what fails. */
-export function commandAt(machine: StateMachine, entry: Entry, lsn: number): LoggedCommand | undefined {
+export function commandAt(machine: StateMachine, entry: Entry, lsn: Lsn): LoggedCommand | undefined {
   try {
-    return machine.commandAt?.(entry, lsn % LSNS_PER_ENTRY);
+    return machine.commandAt?.(entry, positionInEntry(lsn));
   } catch {
     // The same exception has been recorded when the command was applied.
     return undefined;
   }
 }
 
-const nameOf = (machine: StateMachine, entry: Entry, lsn: number): string =>
+const nameOf = (machine: StateMachine, entry: Entry, lsn: Lsn): string =>
   commandAt(machine, entry, lsn)?.name ?? "an entry";

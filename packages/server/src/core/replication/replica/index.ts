@@ -35,7 +35,6 @@ export { readAllKeys } from "./all-keys.ts";
 export {
   type ApplyFailure,
   applyFailuresFileOf,
-  entryIndexOf,
   FAILURES_BEFORE_STOP,
   type FailedCommand,
   readApplyFailures,

@@ -13,10 +13,10 @@ export class PendingRead implements ScheduledWork {
   readonly read: PendingRequest;
   readonly allowStale: boolean;
   /**
-   * The applied LSN when the read first waited for anything other than admission. If the read's keys have changed since
+   * The applied version when the read first waited for anything other than admission. If the read's keys have changed since
    * then, the client's later requests may have run before it (see `Request.retried`).
    */
-  firstRunLsn: number | undefined = undefined;
+  firstRunVersion: number | undefined = undefined;
   /** The time against which the read checks TTLs. It is undefined until an attempt fixes it for all later attempts. */
   clockMs: number | undefined = undefined;
   /** The rows that have been fetched for the read. They stay in the cache until the read is done. */
@@ -29,8 +29,8 @@ export class PendingRead implements ScheduledWork {
   restarts: RestartTracker | undefined = undefined;
   /** The progress of a read-only transaction that runs in time slices. */
   slices: SlicedRead | undefined = undefined;
-  /** The applied LSN at which the replies in `slices` were last known to be valid. */
-  slicesLsn = 0;
+  /** The applied version at which the replies in `slices` were last known to be valid. */
+  slicesVersion = 0;
   /** The number of snapshots that the replica had installed when `slices` began. */
   slicesSnapshots = 0;
   slicedAttempts = 0;

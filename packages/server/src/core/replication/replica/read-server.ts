@@ -83,8 +83,8 @@ export class ReadServer {
   #awaitingAdmission = 0;
   /** A counter that, together with the time, gives each read its random seed. */
   #seed = 0;
-  /** The applied LSN of the last snapshot that was installed. */
-  #snapshotLsn = 0;
+  /** The applied version of the last snapshot that was installed. */
+  #snapshotVersion = 0;
   #snapshots = 0;
 
   constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
@@ -227,7 +227,7 @@ export class ReadServer {
   /** A snapshot has replaced the state. Reads in flight continue on the new one. */
   stateReplaced(): void {
     this.#snapshots += 1;
-    this.#snapshotLsn = this.#replica.stateMachine.applied.lsn;
+    this.#snapshotVersion = this.#replica.stateMachine.applied.nextVersion;
   }
 
   /** Takes back the reads that need a leader, because this replica no longer leads. */
@@ -364,8 +364,8 @@ export class ReadServer {
       pending.clockMs = clockMs;
       this.#waitForLogTime(pending);
     } else {
-      const { lsn } = stateMachine.applied;
-      if (this.#changedSince(pending, pending.firstRunLsn ?? lsn)) request.retried?.();
+      const { nextVersion } = stateMachine.applied;
+      if (this.#changedSince(pending, pending.firstRunVersion ?? nextVersion)) request.retried?.();
       stateMachine.reads.completeRead();
       unpin(pending);
       if (!pending.allowStale) this.#node.slotLoad.countReply(request, reply);
@@ -381,7 +381,7 @@ export class ReadServer {
     const { request, arrivedMs } = unpin(pending);
     const isLate = request.returnToSender !== undefined && env.monotonicMs() - arrivedMs >= FORWARDED_WAIT_MS;
     pending.needsMemorySinceMs ??= admission.replies.takeQueuePosition(request.client) ?? arrivedMs;
-    pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
+    pending.firstRunVersion ??= this.#replica.stateMachine.applied.nextVersion;
     if (admission.replies.isStuck) request.complete(REPLY_MEMORY_FULL);
     else if (isLate) this.#postpone(pending);
     else {
@@ -394,14 +394,14 @@ export class ReadServer {
     return true;
   }
 
-  /** Whether the read's keys may have changed since the applied LSN `sinceLsn`. */
-  #changedSince({ read: { request, args } }: PendingRead, sinceLsn: number, ignoresExpiry = false): boolean {
+  /** Whether the read's keys may have changed since the applied version `sinceVersion`. */
+  #changedSince({ read: { request, args } }: PendingRead, sinceVersion: number, ignoresExpiry = false): boolean {
     const { stateMachine } = this.#replica;
-    if (stateMachine.applied.lsn === sinceLsn) return false;
+    if (stateMachine.applied.nextVersion === sinceVersion) return false;
     // Changes from before a snapshot cannot be detected: SWAPDB, for example, changes no row's version.
     return (
-      sinceLsn < this.#snapshotLsn ||
-      stateMachine.reads.changedSince(request.spec, request.slot, args, sinceLsn, ignoresExpiry)
+      sinceVersion < this.#snapshotVersion ||
+      stateMachine.reads.changedSince(request.spec, request.slot, args, sinceVersion, ignoresExpiry)
     );
   }
 
@@ -413,13 +413,13 @@ export class ReadServer {
     const { stateMachine } = this.#replica;
     const { spec } = pending.read.request;
     if (!isExec(spec) && spec.runsInSlices !== true) return undefined;
-    const { lsn } = stateMachine.applied;
-    const sinceLsn = pending.slicesLsn;
-    pending.slicesLsn = lsn;
-    // A paused handler refers to the state in which it began. A snapshot can replace that without changing the LSN.
+    const { nextVersion } = stateMachine.applied;
+    const sinceVersion = pending.slicesVersion;
+    pending.slicesVersion = nextVersion;
+    // A paused handler refers to the state in which it began. A snapshot can replace that without changing the version.
     if (pending.slices !== undefined && pending.slicesSnapshots === this.#snapshots) {
       // A handler that runs in steps checks the expiry of its keys in its first step.
-      if (!this.#changedSince(pending, sinceLsn, !isExec(spec))) return pending.slices;
+      if (!this.#changedSince(pending, sinceVersion, !isExec(spec))) return pending.slices;
       coverageProbe("replica: sliced read restarts");
     }
     pending.slicesSnapshots = this.#snapshots;
@@ -439,7 +439,7 @@ export class ReadServer {
   #fetch(pending: PendingRead): void {
     coverageProbe("replica: read fetches its rows");
     const { stateMachine, keyspace } = this.#replica;
-    pending.firstRunLsn ??= stateMachine.applied.lsn;
+    pending.firstRunVersion ??= stateMachine.applied.nextVersion;
     pending.restarts = stateMachine.reads.recordCacheMiss?.(pending.restarts);
     this.#awaitingCallback.add(pending);
     keyspace.fetch(stateMachine.reads.missingRows, (pins) => {
@@ -481,7 +481,7 @@ export class ReadServer {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
     coverageProbe("replica: read waits for a cross-shard batch");
     const { applied, lockingBatch } = this.#replica.stateMachine;
-    pending.firstRunLsn ??= applied.lsn;
+    pending.firstRunVersion ??= applied.nextVersion;
     pending.awaitedBatch = lockingBatch;
     pending.lockWaits += 1;
     this.#locked.push(pending);
@@ -490,7 +490,7 @@ export class ReadServer {
   #waitForLogTime(pending: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([unpin(pending)]);
     coverageProbe("replica: read waits for log time");
-    pending.firstRunLsn ??= this.#replica.stateMachine.applied.lsn;
+    pending.firstRunVersion ??= this.#replica.stateMachine.applied.nextVersion;
     this.#logTimeWaits.add(pending);
   }
 

@@ -1,4 +1,4 @@
-import { groupId } from "../../base/index.ts";
+import { groupId, latin1, parseLsn } from "../../base/index.ts";
 import {
   AsyncReply,
   bulkText,
@@ -23,8 +23,9 @@ function outcomeOf({ map }: NodeApi, { group, lsn }: SkipOrder): Reply {
 }
 
 function resume(node: NodeApi, [step, ...numbers]: readonly Uint8Array[]): Reply | AsyncReply {
-  const [group = -1, lsn = -1] = numbers.map((bytes) => Number(parseInt64(bytes) ?? -1));
-  if (group < 0 || group > GROUP_MAX || lsn < 0 || !Number.isSafeInteger(lsn)) return NOT_AN_INTEGER;
+  const group = Number(parseInt64(numbers[0] as Uint8Array) ?? -1);
+  const lsn = parseLsn(latin1(numbers[1] as Uint8Array));
+  if (group < 0 || group > GROUP_MAX || lsn === undefined) return NOT_AN_INTEGER;
   const order = { group: groupId(group), lsn };
   switch (word(step as Uint8Array)) {
     case "retry": {

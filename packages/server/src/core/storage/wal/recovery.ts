@@ -1,5 +1,6 @@
 import {
   assert,
+  counterStart,
   coverageProbe,
   type GroupId,
   groupId,
@@ -85,14 +86,17 @@ export function scan(env: Env, disk: Disk, directory: string): { files: SegmentF
   };
 }
 
+const firstSegmentNumber = (): number => 1 + counterStart("WAL segment", 8, 2 ** 31);
+
 function emptyLog(files: SegmentFiles): Scanned {
   if (files.corruptPath !== undefined) {
     throw new SherdError("SHERD_LOG_DAMAGED", `${files.corruptPath} at offset 0: the segment header cannot be read.`);
   }
+  const firstLive = firstSegmentNumber();
   return {
     groups: new Map(),
-    firstLive: 1,
-    location: { segmentNumber: 1, start: SEGMENT_HEADER_BYTES, number: 1 },
+    firstLive,
+    location: { segmentNumber: firstLive, start: SEGMENT_HEADER_BYTES, number: 1 + counterStart("WAL frame", 500) },
     created: true,
   };
 }
@@ -118,7 +122,7 @@ class SegmentFiles {
   readonly unused: FreeFile[] = [];
   /** A file with an unreadable header. If no segment is missing, the file's creation was merely interrupted. */
   corruptPath: string | undefined;
-  nextFile = 1;
+  nextFile: number = 1 + counterStart("WAL file", 3, 10 ** 8);
 
   constructor(env: Env, disk: Disk, directory: string) {
     const header = new Uint8Array(SEGMENT_HEADER_BYTES);
@@ -212,7 +216,7 @@ class Replay {
    * frame, acknowledged frames are lost.
    */
   #findFirstLive(): number {
-    let firstLive = 1;
+    let firstLive = firstSegmentNumber();
     let newestSegment: FoundSegment | undefined;
     for (let segmentNumber = this.#newest; newestSegment === undefined; segmentNumber -= 1) {
       const segment = this.#segments.get(segmentNumber);

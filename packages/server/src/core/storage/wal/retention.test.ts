@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type GroupId, groupId, index } from "../../base/index.ts";
+import { type GroupId, groupId, index, setCounterSource } from "../../base/index.ts";
 import type { Log, LogHandler, LogOptions } from "./index.ts";
 import { entries, G1, G2, G3, hardState, held, NOOP, SMALL, texts, World } from "./testing/world.ts";
 
@@ -366,4 +366,15 @@ test("a log that is being written to keeps its unused files", () => {
     world.tick(log, 1);
   }
   expect(world.disk.paths().length).toBeGreaterThanOrEqual(5);
+});
+
+test("a restart finds the files whose numbers have outgrown eight digits", () => {
+  setCounterSource((name) => (name === "WAL file" ? 10 ** 8 - 2 : 0));
+  const { world, log } = opened();
+  setCounterSource(undefined);
+  fill(world, log, G1, 3, false);
+  const before = held(log, G1);
+  world.close(log);
+  expect(world.disk.paths().join()).toContain("100000000.segment");
+  expect(held(world.open(), G1)).toEqual(before);
 });

@@ -17,7 +17,7 @@ export interface FreeFile {
 const segmentPath = (directory: string, file: number): string =>
   `${directory}/${String(file).padStart(8, "0")}.segment`;
 
-const SEGMENT_NAME = /^(\d{8})\.segment$/;
+const SEGMENT_NAME = /^(\d{8,})\.segment$/;
 
 export function segmentFileNumber(name: string): number | undefined {
   const digits = SEGMENT_NAME.exec(name)?.[1];

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { LSNS_PER_ENTRY } from "../applied.ts";
+import { LSNS_PER_ENTRY } from "../../../base/index.ts";
 import { WriteTimes } from "./write-times.ts";
 
 function timesOf(entriesMs: readonly number[]): (entry: number) => number {
-  const applied = { lsn: 0, logTimeMs: 0 };
+  const applied = { countsVersions: false, nextVersion: 0, logTimeMs: 0 };
   const times = new WriteTimes(applied);
   for (const logTimeMs of entriesMs) {
     times.beginEntry(logTimeMs);
-    Object.assign(applied, { lsn: applied.lsn + LSNS_PER_ENTRY, logTimeMs });
+    Object.assign(applied, { nextVersion: applied.nextVersion + LSNS_PER_ENTRY, logTimeMs });
   }
   return (entry) => times.timeOf(entry * LSNS_PER_ENTRY);
 }

@@ -6,7 +6,7 @@ import {
   type ReplicaId,
   replicaId,
 } from "../../../base/index.ts";
-import { integer, OK } from "../../commands/index.ts";
+import { bulkText, integer, OK } from "../../commands/index.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { type Codec, codec, readList, readOptional, writeList, writeOptional } from "../two-phase/wire.ts";
@@ -93,18 +93,21 @@ export class ComparisonFeature implements ShardFeature<"compareRange" | "compare
   progress: CheckProgress;
   #saved: CheckProgress;
   #range: ComparedRange | undefined;
+  readonly #applied: ShardState["applied"];
 
-  constructor({ keyspace }: ShardState) {
+  constructor({ keyspace, applied }: ShardState) {
+    this.#applied = applied;
     const row = keyspace.system(ROW);
     this.progress = row === undefined ? NEVER_CHECKED : CHECK_PROGRESS_CODEC.decode(row);
     this.#saved = this.progress;
   }
 
   readonly operations: ShardFeature<"compareRange" | "compareProgress">["operations"] = {
-    compareRange: ({ args }, lsn) =>
+    compareRange: ({ args }) =>
       withDecoded(COMPARED_RANGE_CODEC, args[0] as Uint8Array, (range) => {
         this.#range = range;
-        return integer(lsn);
+        const { lsn } = this.#applied;
+        return typeof lsn === "number" ? integer(lsn) : bulkText(lsn);
       }),
     compareProgress: ({ args }) =>
       withDecoded(CHECK_PROGRESS_CODEC, args[0] as Uint8Array, (progress) => {

@@ -21,10 +21,10 @@ export function swapDatabases(
   { keyspace, databases, context, ownership }: CommandState,
   one: number,
   other: number,
-  lsn: number,
+  version: number,
 ): void {
   ownership.cancelImport();
-  databases.swap(one, other, lsn, context.level);
+  databases.swap(one, other, version, context.level);
   keyspace.observer?.swapped?.(one, other);
   context.readyKeys?.allWritten();
 }
@@ -35,11 +35,11 @@ export function swapDatabases(
  */
 export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "clearKeys"> => ({
   operations: {
-    swap({ args }, lsn) {
+    swap({ args }, version) {
       if (state.participant.lockingBatch !== undefined) return NEEDS_COORDINATOR;
       const [one, other] = args[0] as Uint8Array;
       state.context.notifier.observer?.allChanged();
-      swapDatabases(state, one as number, other as number, lsn);
+      swapDatabases(state, one as number, other as number, version);
       return OK;
     },
     clearKeys({ slot }) {

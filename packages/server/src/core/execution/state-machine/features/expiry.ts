@@ -33,10 +33,10 @@ export function expiryFeature(state: CommandState): ShardFeature<"time" | "expir
         // No event rule is needed, because removing an expired row always emits `expired`.
         return context.notifier.runOperation(context, { run, events: NO_EVENTS }, slot);
       },
-      expireFields({ slot, args }, lsn) {
+      expireFields({ slot, args }, version) {
         if (state.ownership.excludes(slot)) return OK;
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
-        context.version = lsn;
+        context.version = version;
         context.locks = state.participant.lockingBatch;
         const run = () => deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         return context.notifier.runOperation(context, { run, events: EXPIRED_FIELDS }, slot);

@@ -4,7 +4,7 @@ import { type Codec, codec } from "../two-phase/wire.ts";
 export interface Lowering {
   readonly toMs: number;
   readonly fromMs: number;
-  /** The LSN at which the shard last applied a cross-shard batch. */
+  /** The version at which the shard last applied a cross-shard batch. */
   readonly batchVersion: number;
   /** The version of the shard's `SlotReport`. */
   readonly slotsVersion: number;

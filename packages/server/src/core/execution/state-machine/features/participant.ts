@@ -66,7 +66,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     prepare: (command) => this.#onPrepare(command),
     // The same operation with the flag `denyoom`, for changes that may add data.
     prepareDenyOom: (command) => this.#onPrepare(command),
-    finish: ({ args }, lsn) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, lsn)),
+    finish: ({ args }, version) => withDecoded(FINISH_CODEC, args[0] as Uint8Array, (one) => this.finish(one, version)),
   };
 
   #onPrepare({ args }: DecodedCommand): Reply {
@@ -156,31 +156,31 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     return unfetched?.scripts.every((sha) => this.#state.texts.get(sha) !== undefined) ?? true;
   }
 
-  finish({ upTo, committed, otherCommits = [] }: Finish, lsn: number): Reply {
+  finish({ upTo, committed, otherCommits = [] }: Finish, version: number): Reply {
     const { context, participant } = this.#state;
     const { lockingBatch } = participant;
     if (lockingBatch !== undefined && compareBatchIds(lockingBatch.id, upTo) <= 0) {
       if (lockingBatch.prepared !== undefined && compareBatchIds(lockingBatch.id, committed) === 0) {
         const { changes } = lockingBatch.prepared;
         context.meter.add(twoPhaseCommitWorkOf(changes.rows.length));
-        if (!applyChanges(this.#state, changes, lsn)) abortCommand();
+        if (!applyChanges(this.#state, changes, version)) abortCommand();
         for (const reply of changes.replies) this.#sessions.recordForClient(reply);
         this.#moves.handOver(changes);
         if (changes.fence !== undefined) this.#fence.replace(changes.fence);
         context.notifier.committed(changes);
         participant.applied = lockingBatch.id;
-        participant.appliedVersion = lsn;
+        participant.appliedVersion = version;
         participant.otherCommits = otherCommits;
       }
       participant.lockingBatch = undefined;
     }
     if (compareBatchIds(upTo, participant.finished) > 0) participant.finished = upTo;
     participant.isDirty = true;
-    const { applied, appliedVersion: version } = participant;
+    const { applied, appliedVersion } = participant;
     return bulk(
       FINISH_REPLY_CODEC.encode({
         applied,
-        version,
+        version: appliedVersion,
         slots: this.#state.ownership.report,
         suspended: this.#state.databases.suspended,
         fence: this.#fence.current,

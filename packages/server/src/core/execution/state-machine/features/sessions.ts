@@ -1,4 +1,12 @@
-import { assert, hasMultiSlotFlag, rulesAt, type Slot, type SlotRange, utf8 } from "../../../base/index.ts";
+import {
+  assert,
+  hasMultiSlotFlag,
+  LSNS_PER_ENTRY,
+  rulesAt,
+  type Slot,
+  type SlotRange,
+  utf8,
+} from "../../../base/index.ts";
 import { LARGE_REPLY_LIMITS, type LargeReplyLimits } from "../../admission/index.ts";
 import {
   errorReply,
@@ -9,7 +17,6 @@ import {
   type Reply,
   replyBytes,
 } from "../../commands/index.ts";
-import { LSNS_PER_ENTRY } from "../applied.ts";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
@@ -72,15 +79,15 @@ export class SessionFeature implements ShardFeature<Operation>, CommandGuard {
 
   readonly operations: ShardFeature<Operation>["operations"] = {
     // A client passes its base, the random number after which its sequence numbers start. A node passes none.
-    sessionOpen: ({ args: [base], slot }, lsn) => {
+    sessionOpen: ({ args: [base], slot }, version) => {
       // The handover may have copied the sessions already. With the flag, the session is for this shard, not for a slot.
       if (base !== undefined && !hasMultiSlotFlag(slot) && this.#isLeftToOwner(slot)) return NEEDS_COORDINATOR;
       assert(this.#state.applied.commandsApplied < LSNS_PER_ENTRY, "an entry has fewer commands than LSNs");
       const { nowMs } = this.#state.context;
       const openedMs = rulesAt(this.#level.current).timesSessionsFromOpening ? nowMs : 0;
-      if (base !== undefined) return this.#clientSessions.open(lsn, decodeSessionNumber(base), openedMs);
-      this.#nodeSessions.open(lsn, nowMs);
-      return integer(lsn);
+      if (base !== undefined) return this.#clientSessions.open(version, decodeSessionNumber(base), openedMs);
+      this.#nodeSessions.open(version, nowMs);
+      return integer(version);
     },
     sessionClose: ({ args }) => {
       const [id, base] = numbersIn(args);

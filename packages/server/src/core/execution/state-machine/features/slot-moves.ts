@@ -57,9 +57,9 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
   }
 
   readonly operations: ShardFeature<Operation>["operations"] = {
-    importRows: (command, lsn) => this.#onImport(command, lsn),
+    importRows: (command, version) => this.#onImport(command, version),
     // The same operation with the flag `denyoom`, for the chunks of phase 1.
-    importRowsDenyOom: (command, lsn) => this.#onImport(command, lsn),
+    importRowsDenyOom: (command, version) => this.#onImport(command, version),
     seal: ({ args }) =>
       withDecoded(SEAL_CODEC, args[0] as Uint8Array, (wanted) =>
         (this.isEmpty || !wanted.isSealed) && this.seal.set(wanted) ? OK : NOT_SEALED,
@@ -71,9 +71,9 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     return owned.length === 0 && foreign.length === 0 && this.#state.participant.lockingBatch === undefined;
   }
 
-  #onImport({ args }: DecodedCommand, lsn: number): Reply {
+  #onImport({ args }: DecodedCommand, version: number): Reply {
     return withDecoded(TRANSFER_STEP_CODEC, args[0] as Uint8Array, (step) =>
-      withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, lsn)),
+      withDecoded(CHANGES_CODEC, args[1] as Uint8Array, (changes) => this.importRows(step, changes, version)),
     );
   }
 
@@ -95,7 +95,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
 
   // --- Imports, which also carry out the cleanup
 
-  importRows(step: TransferStep, changes: ShardChanges, lsn: number): Reply {
+  importRows(step: TransferStep, changes: ShardChanges, version: number): Reply {
     const { participant } = this.#state;
     const { ownership } = this;
     // Once the shard has voted for a handover, its rows must not change until the handover has finished.
@@ -108,7 +108,7 @@ export class SlotMoveFeature implements ShardFeature<Operation>, CommandGuard, S
     }
     if (step.chunk === progress.chunks + 1) {
       const rows = { ...NO_CHANGES, rows: changes.rows, values: changes.values };
-      if (!applyChanges(this.#state, rows, lsn)) abortCommand();
+      if (!applyChanges(this.#state, rows, version)) abortCommand();
       ownership.countChunk(progress);
       if (step.isCleanup && step.isFinal) ownership.endCleanup(progress.range);
     }

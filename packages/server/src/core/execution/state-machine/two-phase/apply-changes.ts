@@ -10,13 +10,13 @@ import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts
  * shards may already have applied their part. Returns false, without effect, if rows that it replaces are not in
  * memory.
  */
-export function applyChanges(state: CommandState, changes: ShardChanges, lsn: number): boolean {
+export function applyChanges(state: CommandState, changes: ShardChanges, version: number): boolean {
   const { context, databases, texts } = state;
   const rows = changes.rows.map(
     ({ slot, key, row }): RowChange => ({
       slot: databases.physicalSlotOf(slot),
       key,
-      row: row && newRow(row.kind, row.expiresAtMs, lsn, row.payload),
+      row: row && newRow(row.kind, row.expiresAtMs, version, row.payload),
     }),
   );
   if (!context.areCached(rows)) return false;
@@ -27,7 +27,7 @@ export function applyChanges(state: CommandState, changes: ShardChanges, lsn: nu
     context.pages.unlink(slot, valueId, unlinked);
   }
   context.applyRemoteChanges(rows);
-  for (const [one, other] of changes.swaps) swapDatabases(state, one, other, lsn);
+  for (const [one, other] of changes.swaps) swapDatabases(state, one, other, version);
   // SCRIPT FLUSH skips shards without slots. Such a shard drops its scripts before it adopts those of the source.
   if (changes.acquisition !== undefined && state.ownership.report.owned.length === 0) texts.clear();
   for (const change of changes.scripts) applyScriptChange(texts, change);

@@ -13,7 +13,7 @@ test("a validation has the documented bytes", () => {
 });
 
 test("its reply has the documented bytes", () => {
-  const reply = { isCurrent: true, hasScripts: false, logTimeMs: 1, lsn: 2, absentSince: 3 };
+  const reply = { isCurrent: true, hasScripts: false, logTimeMs: 1, nextVersion: 2, absentSince: 3 };
   const bytes = bytesOf(`01 00 ${u64(1)} ${u64(2)} ${u64(3)}`);
   expect([VALIDATION_REPLY_CODEC.encode(reply), VALIDATION_REPLY_CODEC.decode(bytes)]).toEqual([bytes, reply]);
 });

@@ -30,9 +30,9 @@ export interface ValidationReply {
   readonly isCurrent: boolean;
   readonly hasScripts: boolean;
   readonly logTimeMs: number;
-  /** The LSN of the first command that the shard has not applied. */
-  readonly lsn: number;
-  /** No command from this LSN on has removed a row of one of the absent keys. It is 0 if no key is absent. */
+  /** The version of the first command that the shard has not applied. */
+  readonly nextVersion: number;
+  /** No command from this version on has removed a row of one of the absent keys. It is 0 if no key is absent. */
   readonly absentSince: number;
 }
 
@@ -55,18 +55,18 @@ export const VALIDATION_CODEC: Codec<Validation> = codec<Validation>(
 );
 
 export const VALIDATION_REPLY_CODEC: Codec<ValidationReply> = codec<ValidationReply>(
-  (out, { isCurrent, hasScripts, logTimeMs, lsn, absentSince }) => {
+  (out, { isCurrent, hasScripts, logTimeMs, nextVersion, absentSince }) => {
     writeFlag(out, isCurrent);
     writeFlag(out, hasScripts);
     out.u64(logTimeMs);
-    out.u64(lsn);
+    out.u64(nextVersion);
     out.u64(absentSince);
   },
   (input) => ({
     isCurrent: readFlag(input),
     hasScripts: readFlag(input),
     logTimeMs: input.u64(),
-    lsn: input.u64(),
+    nextVersion: input.u64(),
     absentSince: input.u64(),
   }),
 );

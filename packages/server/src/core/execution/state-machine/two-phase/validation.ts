@@ -29,7 +29,7 @@ export class ValidationRun {
         isCurrent: isUnchanged && !this.hasExpired(validation) && !this.hasLocks() && !this.isSuperseded(validation),
         hasScripts: validation.scripts.every((sha) => texts.get(sha) !== undefined),
         logTimeMs: applied.logTimeMs,
-        lsn: applied.lsn,
+        nextVersion: applied.nextVersion,
         absentSince: this.absentSince(validation),
       }),
     );

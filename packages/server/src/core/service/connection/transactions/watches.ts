@@ -58,7 +58,7 @@ class WatchedKeys {
   /** The earliest time at which a hash field of these keys expires, which counts as a change. Infinite if none does. */
   untilMs: number = Number.POSITIVE_INFINITY;
   /**
-   * The position in the shard's log (an LSN) since which the absent keys have been absent, or 0 if the shard does not
+   * The position in the shard's log (a version) since which the absent keys have been absent, or 0 if the shard does not
    * know. It is undefined if no key was absent, or if `confirm` has been called.
    */
   absentSince: number | undefined;

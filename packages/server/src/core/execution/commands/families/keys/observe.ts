@@ -14,9 +14,9 @@ import { ALL_KEYS, type CommandSpec, type Handler, type Reply } from "../../type
 
 /** What a shard has seen of some keys at one moment. */
 export interface Observation {
-  /** The LSN of the first command that the shard had not applied. */
-  readonly lsn: number;
-  /** No command after this LSN has written or deleted any of the keys. Expiry is not a command. */
+  /** The version of the first command that the shard had not applied. */
+  readonly nextVersion: number;
+  /** No command after this version has written or deleted any of the keys. Expiry is not a command. */
   readonly lastChange: number;
   /** The number of keys that exist, which is the reply of EXISTS. */
   readonly existing: number;
@@ -55,7 +55,7 @@ const observe =
     const values = readValues?.(context, slot, keys);
     if (!isComplete) abortCommand();
     if (values?.type === "error") return values;
-    const numbers = [history.lsn, lastChange, existing].map((number) => integer(number));
+    const numbers = [history.nextVersion, lastChange, existing].map((number) => integer(number));
     return array(values === undefined ? numbers : [...numbers, values]);
   };
 
@@ -82,9 +82,15 @@ export function observingCommands(mget: CommandSpec): ObservingCommands {
 
 /** Returns undefined if the reply is an error. */
 export function decodeObservation(reply: Reply): Observation | undefined {
-  const [lsn, lastChange, existing, values] = reply.type === "array" ? reply.items : [];
-  if (lsn?.type !== "integer" || lastChange?.type !== "integer" || existing?.type !== "integer") return undefined;
-  return { lsn: Number(lsn.value), lastChange: Number(lastChange.value), existing: Number(existing.value), values };
+  const [nextVersion, lastChange, existing, values] = reply.type === "array" ? reply.items : [];
+  if (nextVersion?.type !== "integer" || lastChange?.type !== "integer" || existing?.type !== "integer")
+    return undefined;
+  return {
+    nextVersion: Number(nextVersion.value),
+    lastChange: Number(lastChange.value),
+    existing: Number(existing.value),
+    values,
+  };
 }
 
 /**
@@ -92,4 +98,4 @@ export function decodeObservation(reply: Reply): Observation | undefined {
  * A key that expires in between lowers the count, and only a write could raise it again.
  */
 export const areUnchanged = (first: Observation, later: Observation): boolean =>
-  later.lastChange < first.lsn && later.existing === first.existing;
+  later.lastChange < first.nextVersion && later.existing === first.existing;

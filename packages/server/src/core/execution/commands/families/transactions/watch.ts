@@ -42,7 +42,7 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
  * Runs WATCH on the shard. The reply has the version of each key. From format level 3 on, up to three more integers
  * follow, and trailing ones are omitted if they are not needed:
  * 1. the earliest time at which a field of a watched hash expires, or 0;
- * 2. a log sequence number since which the missing keys have not existed, or 0 if that is unknown;
+ * 2. a version since which the missing keys have not existed, or 0 if that is unknown;
  * 3. how often the slots of the missing keys have moved to another shard, in total.
  */
 export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply {

@@ -192,20 +192,20 @@ export interface DatabaseChanges {
 }
 
 /**
- * Tells when a shard's keys last changed. Times are log sequence numbers (LSNs), which number the commands in the
+ * Tells when a shard's keys last changed. Times are versions, which number the commands in the
  * shard's log.
  */
 export interface KeyHistory {
-  /** The LSN of the first command that has not been applied. */
-  readonly lsn: number;
-  /** Returns an LSN after which no command has written or deleted the key. The caller must have looked the key up. */
+  /** The version of the first command that has not been applied. */
+  readonly nextVersion: number;
+  /** Returns a version after which no command has written or deleted the key. The caller must have looked the key up. */
   lastChangeOf(slot: Slot, key: Uint8Array): number;
   /**
-   * Returns an LSN since which a key that does not exist now is known not to have existed. Later calls on this replica
-   * return the same LSN until the key is created, or its record is evicted.
+   * Returns a version since which a key that does not exist now is known not to have existed. Later calls on this replica
+   * return the same version until the key is created, or its record is evicted.
    */
   absentSince(slot: Slot, key: Uint8Array): number;
-  /** Returns how often the slot has moved to another shard. Its LSNs are comparable only while this stays the same. */
+  /** Returns how often the slot has moved to another shard. Its versions are comparable only while this stays the same. */
   movesOf(slot: Slot): number;
   /** Excludes the lookups that the command has made so far from `keyspace_hits` and `keyspace_misses`. */
   forgetLookups(): void;
