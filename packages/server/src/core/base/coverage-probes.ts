@@ -94,6 +94,8 @@ export const COVERAGE_PROBES = [
   "recovery: repair attempted again",
   "recovery: replica becomes the only voter",
   "recovery: slots reassigned",
+  "scripts: loaded script evicted",
+  "store: new span of key prefixes",
   "recovery: slots without a copy",
   "replica: applying waits for a flush",
   "replica: applying yields within an entry",

@@ -31,7 +31,7 @@ export type Index = Brand<number, "Index">;
 export type Term = Brand<number, "Term">;
 /**
  * A key prefix: the u32 that begins the storage engine's keys for one database of one replica. FLUSHDB switches to a
- * new prefix. A prefix is local to a node and never reused.
+ * new prefix. A prefix is local to a node, and is reused only when nothing is left under it.
  */
 export type PrefixId = Brand<number, "PrefixId">;
 /**

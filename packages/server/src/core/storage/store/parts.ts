@@ -10,6 +10,7 @@ import { KeyScanner } from "./key-scanner.ts";
 import { Keyspaces } from "./keyspaces.ts";
 import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX } from "./limits.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
+import { PrefixAllocator } from "./prefix-allocator.ts";
 import { PrefixGc } from "./prefix-gc.ts";
 import { Prefixes } from "./prefixes.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
@@ -54,6 +55,7 @@ export interface StoreParts {
   readonly flusher: Flusher;
   /** Deletes the rows of cleared databases and dropped keyspaces. */
   readonly gc: PrefixGc;
+  readonly allocator: PrefixAllocator;
   /** Writes the snapshots that this node's replicas receive from their leaders. */
   readonly incomingSnapshots: IncomingSnapshots;
   /** Handles the engine's compactions that have met corrupt data. */
@@ -84,8 +86,10 @@ export function createParts(
     readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
   });
   const writes = new WriteQueue(env, engine, codec, metadata.lastBatchNumber);
-  const gc = new PrefixGc(env, engine, codec, writes);
-  const prefixes = new Prefixes(codec, gc, metadata.nextPrefix);
+  const recorded = metadata.records.map(({ prefix }) => prefix);
+  const allocator = new PrefixAllocator(engine, metadata.nextPrefix, recorded);
+  const gc = new PrefixGc(env, engine, codec, writes, (prefix) => allocator.release(prefix));
+  const prefixes = new Prefixes(codec, gc, allocator);
   const replacedRows = new ReplacedRows(env, engine, codec);
   const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes, replacedRows });
   const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces, replacedRows }, options);
@@ -111,6 +115,7 @@ export function createParts(
     writes,
     flusher,
     gc,
+    allocator,
     incomingSnapshots,
     pausedCompactions,
   };

@@ -34,10 +34,12 @@ export class PrefixGc {
     GC_BATCH_LONG_MS,
   );
   #reader: RangeReader | undefined;
+  readonly #onDeleted: (prefix: PrefixId) => void;
   #busy = false;
   #stopped = false;
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, writes: WriteQueue) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, writes: WriteQueue, onDeleted: (prefix: PrefixId) => void) {
+    this.#onDeleted = onDeleted;
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
@@ -74,20 +76,22 @@ export class PrefixGc {
       if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
         return this.#readKeys(prefix, reader, keys, sinceMs);
       }
-      // Unreadable rows cannot be listed. They stay behind under a prefix that is never used again.
+      // Unreadable rows cannot be listed. They stay behind and keep their prefix from being used again.
       const job = new GcJob(this.#codec, keys, complete ? prefix : undefined, () =>
-        this.#batchWritten(complete, sinceMs),
+        this.#batchWritten(complete, keys.length, sinceMs),
       );
       this.#writes.add(job);
     });
   }
 
-  #batchWritten(complete: boolean, sinceMs: number): void {
+  #batchWritten(complete: boolean, rows: number, sinceMs: number): void {
     this.#busy = false;
     this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
     if (!complete) return;
     this.#reader = undefined;
-    this.#prefixes.shift();
+    this.#onDeleted(this.#prefixes.shift() as PrefixId);
+    // One flush can leave more small prefixes than there are ticks until the next flush.
+    if (rows < GC_ROWS_PER_BATCH_MIN) this.tick();
   }
 }
 

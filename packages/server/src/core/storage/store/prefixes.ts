@@ -1,14 +1,12 @@
-import { assert, type PrefixId, prefixId } from "../../base/index.ts";
+import { type PrefixId } from "../../base/index.ts";
 import type { RowCodec } from "./engine-format.ts";
 import type { FrozenDatabase } from "./freeze.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { PrefixAllocator } from "./prefix-allocator.ts";
 import type { PrefixGc } from "./prefix-gc.ts";
 import { PrefixStatus, putNextPrefix, putPrefixRecord } from "./prefix-records.ts";
 import type { BatchWriter } from "./write-queue.ts";
-
-/** The highest u32 is reserved as the upper bound of the last prefix's key range. */
-const PREFIX_ID_MAX = 0xffff_fffe;
 
 /**
  * Manages key prefixes. The engine stores each database of each replica under its own 4-byte key prefix. A *prefix
@@ -23,34 +21,31 @@ const PREFIX_ID_MAX = 0xffff_fffe;
 export class Prefixes {
   readonly #codec: RowCodec;
   readonly #gc: PrefixGc;
-  #next: PrefixId;
+  readonly #allocator: PrefixAllocator;
 
-  constructor(codec: RowCodec, gc: PrefixGc, next: PrefixId) {
+  constructor(codec: RowCodec, gc: PrefixGc, allocator: PrefixAllocator) {
     this.#codec = codec;
     this.#gc = gc;
-    this.#next = next;
+    this.#allocator = allocator;
   }
 
   /** Returns an unused prefix. Its record must be written no later than its first row. */
   allocate(): PrefixId {
-    const prefix = this.#next;
-    assert(prefix < PREFIX_ID_MAX, "key prefixes do not run out");
-    this.#next = prefixId(prefix + 1);
-    return prefix;
+    return this.#allocator.allocate();
   }
 
   /** Writes the first record of a database. */
   putNew(batch: BatchWriter, database: MemoryDatabase, status: PrefixStatus): void {
     database.hasPrefixRecord = true;
     this.#putRecord(batch, database, database.durablePrefix, status);
-    putNextPrefix(this.#codec, batch, this.#next);
+    putNextPrefix(this.#codec, batch, this.#allocator.next);
   }
 
   /** Writes the record of a frozen database. If the database was cleared, this also marks its old prefix as garbage. */
   putFrozen(batch: BatchWriter, { database, prefix, oldPrefix, status }: FrozenDatabase): void {
     this.#putRecord(batch, database, prefix, status);
     if (oldPrefix !== undefined) this.#putRecord(batch, database, oldPrefix, PrefixStatus.garbage);
-    putNextPrefix(this.#codec, batch, this.#next);
+    putNextPrefix(this.#codec, batch, this.#allocator.next);
   }
 
   onFrozenDurable({ database, prefix, oldPrefix }: FrozenDatabase): void {

@@ -2,11 +2,13 @@
  * The store's metadata: the rows under key prefix 0, which belong to no replica. They hold the format version, the
  * prefix records (`prefixes.ts`), and the markers of the latest write batches (`write-queue.ts`).
  */
+
 import { ByteReader, ByteWriter, latin1, type PrefixId, prefixId, SherdError } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { KEY_HEADER_BYTES, keyClass, prefixStart, RowClass, type RowCodec, STORE_PREFIX } from "./engine-format.ts";
 import { BATCH_MARKERS_KEPT } from "./limits.ts";
+import { firstPrefix } from "./prefix-allocator.ts";
 import { type PrefixRecord, readPrefixRecord } from "./prefix-records.ts";
 import { forEachRow, READ_LIMITS } from "./range-reader.ts";
 import { type BatchWriter, markerName } from "./write-queue.ts";
@@ -40,7 +42,7 @@ export function readStoreMetadata(
   const records: PrefixRecord[] = [];
   const markers = new Map<string, number>();
   let format: number | undefined;
-  let nextPrefix = prefixId(1);
+  let nextPrefix = firstPrefix();
 
   const visit = (key: Uint8Array, value: Uint8Array): void => {
     const bytes = codec.readSlotless(key, value);

@@ -43,7 +43,7 @@ export function openStore(env: Env, engine: Engine, options: StoreOptions, ready
   const codec = new RowCodec(env);
   readStoreMetadata(env, engine, codec, (metadata) => {
     const parts = createParts(env, engine, codec, options, metadata);
-    loadKeyspaces(parts, metadata, () => ready(new NodeStore(parts, options)));
+    parts.allocator.open(() => loadKeyspaces(parts, metadata, () => ready(new NodeStore(parts, options))));
   });
 }
 
@@ -101,6 +101,7 @@ class NodeStore implements Store {
   close(done: () => void): void {
     const { engine, gc, keyIndexLoader } = this.#parts;
     gc.stop();
+    this.#parts.allocator.stop();
     this.#parts.sizeScanner.stop();
     keyIndexLoader.stop();
     this.flush(() => {
