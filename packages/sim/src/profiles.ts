@@ -407,6 +407,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  "script-churn": {
+    what: "a client loads new scripts without end, and nodes restart",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   resends: {
     what: "clients offer more than the links carry, which must cause neither a resend nor an error",
     faults: [],

@@ -36,6 +36,7 @@ import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
 import { Resharding } from "./resharding.ts";
+import { playScriptChurn, SCRIPT_CHURN } from "./script-churn.ts";
 import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
@@ -137,6 +138,7 @@ export function runSeed(options: RunOptions): RunResult {
       return runScripted(options, playBrokenLinks);
     if (options.profile === POOR_LINKS) return runScripted(options, playPoorLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
+    if (options.profile === SCRIPT_CHURN) return runScripted(options, playScriptChurn);
     if (options.profile === RESENDS) return runScripted(options, playResends);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === IDLE_WORKERS) return runScripted(options, playIdleWorkers);

@@ -15,6 +15,7 @@ import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { failedCommandBugs } from "./failed-command-bugs.ts";
 import { fenceBugs } from "./fence-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
+import { growthBugs } from "./growth-bugs.ts";
 import { idleWorkerBugs } from "./idle-worker-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
@@ -481,6 +482,7 @@ export const bugs: readonly Bug[] = [
   ...diskHealthBugs,
   ...networkHealthBugs,
   ...resendBugs,
+  ...growthBugs,
   ...leaderReturnBugs,
   ...linkBugs,
   ...throwingRequestBugs,

@@ -3,6 +3,7 @@
  * throw is not among them, because any mistake in a bug's hooks would violate it.
  */
 export const INVARIANTS = [
+  "SCRIPT LOAD evicts the unused scripts",
   "a Bloom filter never forgets an item",
   "a base and the logs give the next base",
   "a change of functions is atomic and durable",

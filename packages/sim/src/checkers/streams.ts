@@ -39,9 +39,9 @@ const broken = (detail: string): never => {
 };
 
 /** Converts an id to a sortable number. This relies on the time range of a run and on few entries per millisecond. */
-const positionOf = (id: string): number => {
+const positionOf = (id: string, originMs: number): number => {
   const [ms, number] = id.split("-").map(Number);
-  return (ms as number) * 10_000 + (number as number);
+  return ((ms as number) - originMs) * 10_000 + (number as number);
 };
 
 /**
@@ -52,9 +52,10 @@ const positionOf = (id: string): number => {
 export function checkStream({ additions, reads }: StreamHistory): void {
   const byValue = new Map(additions.map((addition) => [addition.value, addition]));
   for (const read of reads) for (const entry of read.entries) identify(entry, read, byValue.get(entry.value));
+  const originMs = Number.parseInt(additions.find(({ id }) => id !== undefined)?.id ?? "0", 10);
   const known = additions
     .filter(({ id }) => id !== undefined)
-    .map((addition) => ({ ...addition, position: positionOf(addition.id as string) }))
+    .map((addition) => ({ ...addition, position: positionOf(addition.id as string, originMs) }))
     .sort((left, right) => left.position - right.position);
   let begunLast = known[0];
   for (const [at, addition] of known.entries()) {

@@ -258,6 +258,7 @@ export class Boot {
       escalatedPipelinesMax: sizes.escalatedPipelinesMax,
       command: sizes.command,
       paging: sizes.paging,
+      loadedScriptsMax: sizes.loadedScriptsMax,
       evictionSampleKeys: sizes.evictionSampleKeys,
       replies: sizes.replies,
       clockCheckBytes: sizes.clockCheckBytes,

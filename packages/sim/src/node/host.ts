@@ -39,6 +39,7 @@ export interface Sizes {
   readonly clientSessions?: ClientSessionLimits;
   readonly escalatedPipelinesMax?: number | undefined;
   readonly evictionSampleKeys?: number;
+  readonly loadedScriptsMax?: number;
   readonly admission?: AdmissionLimits;
   readonly largeRequests?: LargeRequestLimits;
   readonly moves?: MoveLimits;

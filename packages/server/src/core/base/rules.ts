@@ -261,6 +261,10 @@ const FIRST_LEVELS = {
   // Level 7: stored counters and scripts
   /** Row versions and session ids come from a counter. As LSNs, they ran out after 2^39 entries. */
   countsVersions: 7,
+  /** A shard records the coordinator's highest value id, so that a recovery continues above it. */
+  recordsCoordinatorIds: 7,
+  /** At its limits, SCRIPT LOAD evicts the least recently used scripts instead of failing. */
+  evictsLoadedScripts: 7,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

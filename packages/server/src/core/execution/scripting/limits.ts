@@ -34,9 +34,13 @@ export const CALL_WORK_BYTES = 1_024;
 export const EVICTABLE_SCRIPTS_MAX = 500;
 /**
  * The maximum total size of a shard's script sources, which every replica holds in memory. At the limit, scripts stored
- * by EVAL are evicted first, and then SCRIPT LOAD fails.
+ * by EVAL are evicted first, and then those of SCRIPT LOAD. Below level 7, SCRIPT LOAD fails instead.
  */
 export const SCRIPT_TEXTS_BYTES_MAX: number = 32 * MIB;
+/** From level 7 on, the scripts of EVAL may have this size even if those of SCRIPT LOAD have filled the limit. */
+export const EVICTABLE_BYTES_MIN: number = 2 * MIB;
+/** From level 7 on, the number of scripts from SCRIPT LOAD is limited too, because each has an overhead. */
+export const LOADED_SCRIPTS_MAX = 100_000;
 
 /** The top level of a function library may use this share of a run's instructions. Redis allows it 500 ms. */
 export const LIBRARY_INSTRUCTIONS_SHARE: number = 1 / 4;

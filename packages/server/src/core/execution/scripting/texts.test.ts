@@ -6,7 +6,8 @@ import { ScriptTexts } from "./texts.ts";
 
 /** A script store together with the rows that it has written. */
 class Stored {
-  texts = new ScriptTexts();
+  evictsPinned = false;
+  texts = new ScriptTexts(() => this.evictsPinned);
   readonly rows: Map<string, Uint8Array> = new Map();
 
   save(): void {
@@ -18,7 +19,7 @@ class Stored {
 
   restart(): void {
     this.save();
-    this.texts = new ScriptTexts();
+    this.texts = new ScriptTexts(() => this.evictsPinned);
     this.texts.load([...this.rows.keys()].reverse(), (name) => this.rows.get(name));
   }
 }
@@ -78,4 +79,24 @@ test("the room for pinned scripts is right after a restart, and does not count e
   expect(stored.texts.pinnableBytes).toBe(room);
   stored.texts.clear();
   expect(stored.texts.pinnableBytes).toBe(SCRIPT_TEXTS_BYTES_MAX);
+});
+
+test("from level 7 on, SCRIPT LOAD evicts unused scripts and leaves room for EVAL, identically with and without restarts", () => {
+  const [one, other] = [new Stored(), new Stored()];
+  const large = new Uint8Array(SCRIPT_TEXTS_BYTES_MAX / 8);
+  const namesIn = ({ texts }: Stored): string => texts.all.map(({ sha }) => sha).join("");
+  for (const stored of [one, other]) {
+    for (const name of "dagbhcfe") stored.texts.pin(name, large);
+    stored.evictsPinned = true;
+  }
+  for (const name of "543") {
+    other.restart();
+    for (const { texts } of [one, other]) {
+      texts.used("a", undefined);
+      texts.pin("c", large);
+      expect(texts.pin(name, large)).toBe(true);
+      texts.used("x", text(1));
+    }
+  }
+  expect([one, other].map(namesIn)).toEqual(["fgh54ac3x", "fgh54ac3x"]);
 });

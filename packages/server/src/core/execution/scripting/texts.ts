@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter } from "../../base/index.ts";
-import { EVICTABLE_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import { ByteReader, ByteWriter, coverageProbe } from "../../base/index.ts";
+import { EVICTABLE_BYTES_MIN, EVICTABLE_SCRIPTS_MAX, LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 
 /**
  * A script's row is named `script:` followed by its SHA-1 in hex. It contains a u8 format, a u8 pinned flag, a u64
@@ -10,9 +10,9 @@ const FORMAT = 1;
 
 interface StoredScript {
   readonly bytes: Uint8Array;
-  /** True if SCRIPT LOAD stored the script, which then stays until SCRIPT FLUSH. */
+  /** True if SCRIPT LOAD stored the script, so that scripts of EVAL do not displace it. */
   readonly pinned: boolean;
-  /** The LRU position of an evictable script. A lower number means that the script was used less recently. */
+  /** The LRU position among the scripts of its kind, lowest first. A script that was pinned below level 7 has 0. */
   readonly lruPosition: number;
 }
 
@@ -26,15 +26,25 @@ export type ScriptSources = Pick<ScriptTexts, "get" | "used" | "pin" | "pinnedAf
  * available to all clients under any leader, and all replicas evict the same scripts.
  */
 export class ScriptTexts {
-  readonly #pinned: Map<string, StoredScript> = new Map();
+  #pinned: Map<string, StoredScript> = new Map();
   /** The scripts that only EVAL stored, in LRU order. */
   readonly #evictable: Map<string, StoredScript> = new Map();
   readonly #changed: Set<string> = new Set();
   #newestPosition = 0;
   #bytes = 0;
   #pinnedBytes = 0;
+  /** The highest position of a pinned script. While it is 0, `#pinned` is not yet in LRU order. */
+  #newestPinned = 0;
+  readonly #evictsPinned: () => boolean;
+  readonly #pinnedMax: number;
 
   static readonly rowPrefix: string = PREFIX;
+
+  /** `evictsPinned` tells whether the rule `evictsLoadedScripts` holds. */
+  constructor(evictsPinned: () => boolean = () => false, pinnedMax: number = LOADED_SCRIPTS_MAX) {
+    this.#evictsPinned = evictsPinned;
+    this.#pinnedMax = pinnedMax;
+  }
 
   get size(): number {
     return this.#pinned.size + this.#evictable.size;
@@ -51,17 +61,55 @@ export class ScriptTexts {
 
   /** The bytes of scripts that `pin` still accepts. */
   get pinnableBytes(): number {
-    return SCRIPT_TEXTS_BYTES_MAX - this.#pinnedBytes;
+    return SCRIPT_TEXTS_BYTES_MAX - (this.#evictsPinned() ? 0 : this.#pinnedBytes);
   }
 
-  /** Stores a script until `clear`. Returns false if the pinned scripts would exceed their size limit. */
+  /** Stores a script for SCRIPT LOAD. Returns false if it exceeds `pinnableBytes`. */
   pin(sha: string, bytes: Uint8Array): boolean {
-    if (this.#pinned.has(sha)) return true;
+    if (this.#pinned.has(sha)) {
+      this.#usedPinned(sha);
+      return true;
+    }
     if (bytes.length > this.pinnableBytes) return false;
-    this.#remove(sha);
-    this.#add(sha, { bytes: bytes.slice(), pinned: true, lruPosition: 0 });
+    this.#putPinned(sha, bytes.slice());
+    if (this.#evictsPinned()) this.#evictPinned();
     this.#evict();
     return true;
+  }
+
+  #putPinned(sha: string, bytes: Uint8Array): void {
+    if (this.#evictsPinned()) {
+      if (this.#newestPinned === 0) this.#sortPinned();
+      this.#newestPinned += 1;
+    }
+    this.#remove(sha);
+    this.#add(sha, { bytes, pinned: true, lruPosition: this.#newestPinned });
+  }
+
+  /** Recording a use rewrites the script's row, so uses count only once half of a limit is reached. */
+  #usedPinned(sha: string): void {
+    const isHalfFull = 2 * this.#pinnedBytes >= SCRIPT_TEXTS_BYTES_MAX || 2 * this.#pinned.size >= this.#pinnedMax;
+    if (!isHalfFull || !this.#evictsPinned()) return;
+    const { bytes, lruPosition } = this.#pinned.get(sha) as StoredScript;
+    if (lruPosition === 0 || lruPosition < this.#newestPinned) this.#putPinned(sha, bytes);
+  }
+
+  /** The SHA-1 orders the scripts without a position, because their rows do not say which was loaded first. */
+  #sortPinned(): void {
+    const scripts = [...this.#pinned];
+    scripts.sort(([sha, one], [otherSha, other]) => one.lruPosition - other.lruPosition || (sha < otherSha ? -1 : 1));
+    this.#pinned = new Map(scripts);
+    this.#newestPinned = scripts.at(-1)?.[1].lruPosition ?? 0;
+  }
+
+  #evictPinned(): void {
+    // A lower level may have left far too many scripts. Each load then evicts two, so that none takes long.
+    const countMax = Math.max(this.#pinnedMax, this.#pinned.size - 2);
+    for (const sha of this.#pinned.keys()) {
+      if (this.#pinned.size <= countMax && this.#pinnedBytes <= SCRIPT_TEXTS_BYTES_MAX) return;
+      coverageProbe("scripts: loaded script evicted");
+      this.#remove(sha);
+    }
   }
 
   /**
@@ -82,7 +130,7 @@ export class ScriptTexts {
 
   /** Records that a script was run. `bytes` is its source, if the command supplied it. */
   used(sha: string, bytes: Uint8Array | undefined): void {
-    if (this.#pinned.has(sha)) return;
+    if (this.#pinned.has(sha)) return this.#usedPinned(sha);
     const cached = this.#evictable.get(sha);
     // A script in the newer half is far from eviction. Skipping it avoids rewriting a hot script's row on every run.
     if (cached !== undefined && cached.lruPosition > this.#newestPosition - EVICTABLE_SCRIPTS_MAX / 2) return;
@@ -96,6 +144,7 @@ export class ScriptTexts {
 
   clear(): void {
     for (const sha of [...this.#pinned.keys(), ...this.#evictable.keys()]) this.#remove(sha);
+    this.#newestPinned = 0;
   }
 
   #add(sha: string, text: StoredScript): void {
@@ -124,8 +173,12 @@ export class ScriptTexts {
   }
 
   #evict(): void {
+    const bytesMax = Math.max(
+      SCRIPT_TEXTS_BYTES_MAX,
+      this.#evictsPinned() ? this.#pinnedBytes + EVICTABLE_BYTES_MIN : 0,
+    );
     for (const sha of this.#evictable.keys()) {
-      if (this.#evictable.size <= EVICTABLE_SCRIPTS_MAX && this.#bytes <= SCRIPT_TEXTS_BYTES_MAX) return;
+      if (this.#evictable.size <= EVICTABLE_SCRIPTS_MAX && this.#bytes <= bytesMax) return;
       this.#remove(sha);
     }
   }
@@ -142,6 +195,7 @@ export class ScriptTexts {
       this.#bytes += text.bytes.length;
       if (text.pinned) this.#pinnedBytes += text.bytes.length;
     }
+    this.#sortPinned();
     evictable.sort(([, left], [, right]) => left.lruPosition - right.lruPosition);
     for (const [sha, text] of evictable) this.#evictable.set(sha, text);
     this.#newestPosition = this.#findNewestPosition();

@@ -73,8 +73,6 @@ export class AppliedState {
   /** How often log time has been lowered. `LogTimeFeature` stores it. */
   lowerings = 0;
   confState: ConfState;
-  /** The value of `nextVersion` before the last entry that this process has applied at level 1. */
-  lastLevel1Version = 0;
   /** The version of the next entry's first command, or 0 while versions are LSNs. */
   #entryVersion: number;
 

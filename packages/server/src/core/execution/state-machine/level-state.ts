@@ -22,6 +22,8 @@ export function decodeLevel(argument: Uint8Array | undefined, location: string):
  * commands of an entry follow the same level.
  */
 export class LevelState {
+  /** `AppliedState.nextVersion` before the last entry that this process has applied at level 1. It is not stored. */
+  lastLevel1Version = 0;
   #current: Level = LEVEL_1;
   #next: Level = LEVEL_1;
   #dirty = false;

@@ -1,4 +1,4 @@
-import { META_GROUP, type Slot, slot as toSlot } from "../../base/index.ts";
+import { META_GROUP, rulesAt, type Slot, slot as toSlot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
 import { type CommandSpec, RETHROW } from "../commands/index.ts";
@@ -39,7 +39,9 @@ export function loadState(
     () => state.context.pages.seedsOf(toSlot(0)),
   );
   const counts = new KeyCounts((slot) => ownership.excludes(slot));
-  const [databases, texts] = [new Databases(), new ScriptTexts()];
+  const level = LevelState.read(row, `shard ${keyspace.group}`);
+  const databases = new Databases();
+  const texts = new ScriptTexts(() => rulesAt(level.current).evictsLoadedScripts, limits.loadedScriptsMax);
   counts.load(keyspace.systemNames(""), row);
   databases.load(row(Databases.row));
   texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), row);
@@ -56,7 +58,7 @@ export function loadState(
   const state: CommandState = {
     keyspace,
     applied: AppliedState.read(row),
-    level: LevelState.read(row, `shard ${keyspace.group}`),
+    level,
     counts,
     databases,
     context: new RowContext(env, keyspace, counts, databases, scripts, dependencies?.meter),

@@ -10,7 +10,6 @@ import {
   slotFor,
   transactions,
 } from "../commands/index.ts";
-import { type AppliedState } from "./applied.ts";
 import { type CommandState } from "./command-state.ts";
 import { FETCH, VALIDATE } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
@@ -175,7 +174,7 @@ export class ShardReader implements StateReader {
     sinceVersion: number,
     ignoresExpiry = false,
   ): boolean {
-    const { keyspace, databases, applied, ownership } = this.#state;
+    const { keyspace, databases, ownership } = this.#state;
     if (readsUnknownKeys(spec, args) || databases.swappedAt >= sinceVersion) return true;
     // The check below knows only the declared keys, and looks for all of them in one database.
     for (const queued of spec.commandsIn?.(args) ?? []) {
@@ -188,7 +187,7 @@ export class ShardReader implements StateReader {
       if (ownership.excludes(keySlot)) return true;
       const row = keyspace.metadata(keySlot, key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.
-      return !row || (row.expiresAtMs !== 0 && !ignoresExpiry) || isAtOrAfter(row.version, sinceVersion, applied);
+      return !row || (row.expiresAtMs !== 0 && !ignoresExpiry) || isAtOrAfter(row.version, sinceVersion, this.#state);
     });
   }
 }
@@ -200,5 +199,6 @@ const readsUnknownKeys = ({ hasUndeclaredKeys, derivedKeysIn }: CommandSpec, arg
  * Whether the row with this version was written at or after `since`. At level 1, a row gets its entry's index instead
  * of a version, and does not say so. Both readings are then tried, because a false positive only repeats a read.
  */
-const isAtOrAfter = (version: number, since: number, { index, lastLevel1Version }: AppliedState): boolean =>
-  version >= since || (since <= lastLevel1Version && version >= Math.floor(since / LSNS_PER_ENTRY) && version <= index);
+const isAtOrAfter = (version: number, since: number, { applied, level }: CommandState): boolean =>
+  version >= since ||
+  (since <= level.lastLevel1Version && version >= Math.floor(since / LSNS_PER_ENTRY) && version <= applied.index);

@@ -202,7 +202,7 @@ export class ShardStateMachine implements StateMachine {
     context.setClock(nowMs, nowMs);
     context.level = this.level;
     if (!rulesAt(context.level).appliesCommandByCommand) {
-      applied.lastLevel1Version = applied.nextVersion;
+      this.#state.level.lastLevel1Version = applied.nextVersion;
       // Format level 1 cannot pause inside an entry, so all rows must be in memory before the first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0)

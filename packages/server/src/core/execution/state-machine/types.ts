@@ -25,6 +25,7 @@ import { type BatchId } from "./two-phase/wire.ts";
 export interface ShardLimits {
   /** Defaults to EVICTION_SAMPLE_KEYS. */
   readonly evictionSampleKeys?: number | undefined;
+  readonly loadedScriptsMax?: number | undefined;
   // These decide how entries are applied, so they must be the same on all replicas and can never change.
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;

@@ -10,7 +10,7 @@ import {
   NO_BATCH,
   REASSIGN_SLOTS,
   REASSIGNMENT_CODEC,
-  RECOVERY_NUMBER_CODEC,
+  RECOVERY_END_CODEC,
   SHARD_DESCRIPTION_CODEC,
   type ShardDescription,
 } from "../../execution/state-machine/index.ts";
@@ -108,7 +108,7 @@ export class RecoveryRepair {
     yield* this.#sendAll([...new Set([...changed, ...outdated])].map(reassign));
     const moved = claims.map(({ from, to, group, epoch }) => ({ from, to, group, epoch }));
     if (changed.length > 0) yield* this.#editMap({ moved });
-    yield* this.#logEndOfRecovery();
+    yield* this.#logEndOfRecovery(Math.max(0, ...Array.from(shards.values(), (one) => one.highestValueId ?? 0)));
   }
 
   /** Returns the shards whose function libraries are outdated and, if there are any, the newest libraries. */
@@ -156,8 +156,8 @@ export class RecoveryRepair {
     );
   }
 
-  *#logEndOfRecovery(): Task<void> {
-    const args = [RECOVERY_NUMBER_CODEC.encode(this.#recoveryNumber)];
+  *#logEndOfRecovery(highestValueId: number): Task<void> {
+    const args = [RECOVERY_END_CODEC.encode({ number: this.#recoveryNumber, highestValueId })];
     const request = { spec: END_RECOVERY, args, slot: toSlot(0), redirect: false, allowStale: false };
     yield* this.#sendAll([
       (complete) => {

@@ -1,9 +1,9 @@
-import { ByteReader, ByteWriter, type GroupId } from "../../../base/index.ts";
+import { ByteReader, ByteWriter, counterStart, type GroupId } from "../../../base/index.ts";
 import { FIRST_COORDINATOR_VALUE_ID } from "../../../storage/btree/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
 import type { SessionHeader } from "../entry.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
-import { RECOVERY_NUMBER_CODEC } from "../moves/recovery-format.ts";
+import { RECOVERY_END_CODEC, RECOVERY_NUMBER_CODEC } from "../moves/recovery-format.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { DECISION_CODEC, type Decision } from "../two-phase/operations.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "../two-phase/wire.ts";
@@ -11,7 +11,7 @@ import type { SessionFeature } from "./sessions.ts";
 
 const ROW = "decisions";
 const RECOVERED_ROW = "recovered";
-/** After each recovery, new values get their ids from a fresh range of this size. */
+/** Below level 7, shards do not report their value ids. Each recovery therefore also begins a range of this size. */
 const VALUE_IDS_PER_RECOVERY: number = 2 ** 40;
 /** The coordinator's value ids have room for this many such ranges. */
 export const RECOVERIES_MAX = 100;
@@ -42,7 +42,7 @@ export interface Decisions {
  */
 export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, Decisions {
   recoveries = 0;
-  nextValueId: number = FIRST_COORDINATOR_VALUE_ID;
+  nextValueId: number = FIRST_COORDINATOR_VALUE_ID + counterStart("value id of the coordinator", 10);
   readonly #state: ShardState;
   readonly #sessions: SessionFeature;
   readonly #lastCommits: Map<GroupId, BatchId> = new Map();
@@ -64,7 +64,7 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
 
   readonly operations: ShardFeature<"decide" | "endRecovery">["operations"] = {
     endRecovery: ({ args }) =>
-      withDecoded(RECOVERY_NUMBER_CODEC, args[0] as Uint8Array, (number) => this.endRecovery(number)),
+      withDecoded(RECOVERY_END_CODEC, args[0] as Uint8Array, (end) => this.endRecovery(end.number, end.highestValueId)),
     decide: ({ args }) => withDecoded(DECISION_CODEC, args[0] as Uint8Array, (decision) => this.decide(decision)),
   };
 
@@ -99,10 +99,14 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
   }
 
   /** Commit records may have been lost, so the shards may have values with ids above `nextValueId`. */
-  endRecovery(number: number): Reply {
+  endRecovery(number: number, highestValueId: number): Reply {
     if (number <= this.recoveries) return OK;
     this.recoveries = number;
-    this.nextValueId = Math.max(this.nextValueId, FIRST_COORDINATOR_VALUE_ID + number * VALUE_IDS_PER_RECOVERY);
+    this.nextValueId = Math.max(
+      this.nextValueId,
+      highestValueId + 1,
+      FIRST_COORDINATOR_VALUE_ID + number * VALUE_IDS_PER_RECOVERY,
+    );
     this.#isDirty = true;
     return OK;
   }

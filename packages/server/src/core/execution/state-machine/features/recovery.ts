@@ -10,6 +10,7 @@ import {
   type ShardDescription,
 } from "../moves/recovery-format.ts";
 import type { Seal } from "../moves/seal.ts";
+import { highestCoordinatorId } from "../two-phase/coordinator-ids.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";
 
@@ -46,7 +47,8 @@ export class RecoveryFeature implements ShardFeature<"describe" | "reassign"> {
       libraries: withLibraries ? libraryUpdateTo(current) : undefined,
     };
     const slotFields = { slots: ownership.report, released: ownership.released };
-    return { finished, applied, otherCommits, prepared, ...slotFields, ...libraryFields };
+    const highestValueId = highestCoordinatorId(this.#state.keyspace);
+    return { finished, applied, otherCommits, prepared, highestValueId, ...slotFields, ...libraryFields };
   }
 
   reassign({ finished, version, owned, libraries }: Reassignment): Reply {

@@ -44,6 +44,8 @@ export interface ShardDescription {
   readonly slots: SlotReport;
   /** The slots that the shard has given away, and still has all rows of. */
   readonly released: readonly OwnedRange[];
+  /** The highest value id that the shard has got from the coordinator, from level 7 on. */
+  readonly highestValueId?: number;
   readonly libraryVersion: number;
   /** The function libraries, if they were asked for. */
   readonly libraries?: LibraryUpdate | undefined;
@@ -62,7 +64,10 @@ const readPrepared = (input: ByteReader): PreparedBatch => ({
 });
 
 export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescription>(
-  (out, { finished, applied, otherCommits, prepared, slots, released, libraryVersion, libraries }) => {
+  (
+    out,
+    { finished, applied, otherCommits, prepared, slots, released, libraryVersion, libraries, highestValueId = 0 },
+  ) => {
     writeBatchId(out, finished);
     writeBatchId(out, applied);
     writeList(out, otherCommits, writeBatchId);
@@ -71,6 +76,7 @@ export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescr
     writeList(out, released, writeOwnedRange);
     out.u64(libraryVersion);
     writeOptional(out, libraries, writeLibraryUpdate);
+    if (highestValueId > 0) out.u64(highestValueId);
   },
   (input) => ({
     finished: readBatchId(input),
@@ -81,6 +87,7 @@ export const SHARD_DESCRIPTION_CODEC: Codec<ShardDescription> = codec<ShardDescr
     released: readList(input, readOwnedRange),
     libraryVersion: input.u64(),
     libraries: readOptional(input, readLibraryUpdate),
+    ...(input.remaining > 0 && { highestValueId: input.u64() }),
   }),
 );
 
@@ -113,4 +120,18 @@ export const REASSIGNMENT_CODEC: Codec<Reassignment> = codec<Reassignment>(
 export const RECOVERY_NUMBER_CODEC: Codec<number> = codec<number>(
   (out, number) => out.u32(number),
   (input) => input.u32(),
+);
+
+export interface RecoveryEnd {
+  readonly number: number;
+  /** The highest `ShardDescription.highestValueId`, or 0. */
+  readonly highestValueId: number;
+}
+
+export const RECOVERY_END_CODEC: Codec<RecoveryEnd> = codec<RecoveryEnd>(
+  (out, { number, highestValueId }) => {
+    out.u32(number);
+    if (highestValueId > 0) out.u64(highestValueId);
+  },
+  (input) => ({ number: input.u32(), highestValueId: input.remaining > 0 ? input.u64() : 0 }),
 );

@@ -1,9 +1,11 @@
+import { rulesAt } from "../../../base/index.ts";
 import { newRow } from "../../../storage/store/index.ts";
 import type { RowChange } from "../../commands/index.ts";
 import type { ScriptTexts } from "../../scripting/index.ts";
 import type { CommandState } from "../command-state.ts";
 import { clearDatabase, swapDatabases } from "../features/databases.ts";
 import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
+import { recordCoordinatorIds } from "./coordinator-ids.ts";
 
 /**
  * Applies a committed cross-shard batch, or a chunk of imported rows, in one step. No limit applies, because other
@@ -27,6 +29,7 @@ export function applyChanges(state: CommandState, changes: ShardChanges, version
     context.pages.unlink(slot, valueId, unlinked);
   }
   context.applyRemoteChanges(rows);
+  if (rulesAt(context.level).recordsCoordinatorIds) recordCoordinatorIds(state.keyspace, changes);
   for (const [one, other] of changes.swaps) swapDatabases(state, one, other, version);
   // SCRIPT FLUSH skips shards without slots. Such a shard drops its scripts before it adopts those of the source.
   if (changes.acquisition !== undefined && state.ownership.report.owned.length === 0) texts.clear();
