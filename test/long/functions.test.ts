@@ -83,9 +83,9 @@ test("libraries and scripts at their size limits reach new shards, and survive a
   for (let at = 0; at < 5; at += 1) expect(await ask("function", "load", large(at))).toBe(`large${at}`);
   expect(await ask("function", "load", large(5))).toMatch(/^-ERR the function libraries would exceed 33554432 bytes/);
   const shas: string[] = [];
-  for (let at = 0; at < 4; at += 1)
+  for (let at = 0; at < 5; at += 1)
     shas.push((await ask("script", "load", `return ${at} --${"x".repeat(8 * 1024 * 1024 - 16)}`)) as string);
-  expect(await ask("script", "load", `return 4 --${"x".repeat(1024)}`)).toMatch(/^-ERR .*scripts exceed/);
+  expect(await ask("script", "exists", ...shas)).toEqual([0, 1, 1, 1, 1]);
   const { httpPort } = cluster.firstNode;
   let [isMoving, longestMs] = [true, 0];
   const moving = sherd("cluster", "reshard", "--shards", "2", "--wait", "--http-port", `${httpPort}`).finally(() => {

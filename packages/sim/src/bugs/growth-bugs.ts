@@ -31,8 +31,13 @@ export const growthBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
+    scenario: "missed finish",
     isOld: true,
-    breaks: ["the cluster works after a recovery", "every value that survives is complete"],
+    breaks: [
+      "a recovery reuses no value id",
+      "the cluster works after a recovery",
+      "every value that survives is complete",
+    ],
   },
   {
     name: "used-script-evicted",

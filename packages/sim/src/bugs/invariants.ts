@@ -4,6 +4,7 @@
  */
 export const INVARIANTS = [
   "SCRIPT LOAD evicts the unused scripts",
+  "a recovery reuses no value id",
   "a Bloom filter never forgets an item",
   "a base and the logs give the next base",
   "a change of functions is atomic and durable",

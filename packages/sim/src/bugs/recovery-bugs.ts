@@ -85,6 +85,10 @@ export const recoveryBugs: readonly Bug[] = [
         },
       })),
     profile: LOST_QUORUM,
-    breaks: ["the cluster works after a recovery", "every value that survives is complete"],
+    breaks: [
+      "a recovery reuses no value id",
+      "the cluster works after a recovery",
+      "every value that survives is complete",
+    ],
   },
 ];

@@ -1,5 +1,5 @@
-import { type GroupId, isInRange, META_GROUP, SLOT_COUNT } from "sherd/core/base";
-import type { StateMachine } from "sherd/core/execution/state-machine";
+import { type GroupId, isInRange, META_GROUP, SLOT_COUNT, u64At } from "sherd/core/base";
+import type { ShardStateMachine, StateMachine } from "sherd/core/execution/state-machine";
 import {
   admitNode,
   allShardsOf,
@@ -131,6 +131,7 @@ class LostQuorumRun {
     const recoveredMs = world.nowMs;
     for (const host of this.#hosts) host.heal();
     this.#cluster.network.heal();
+    this.#checkValueIds();
     this.#until("writes after the recovery", () => clients.areServedSince(recoveredMs, SERVED_WRITES));
     this.#isMoving = false;
     clients.stop();
@@ -257,6 +258,26 @@ class LostQuorumRun {
         return emptied.some((range) => isInRange(range, slotOfTag(tag))) ? 0 : allUntilMs;
       },
     };
+  }
+
+  /** A reused id harms a value only if the two share a slot, so the clients rarely notice it. */
+  #checkValueIds(): void {
+    const { coordinator, recovery } = this.#map;
+    if (recovery === undefined) return;
+    const keyspaces = this.#hosts.flatMap(({ store }) => store?.keyspaces ?? []);
+    const seen = Math.max(
+      ...keyspaces.map((keyspace) => u64At(keyspace.system("coordinator-id") ?? new Uint8Array(8), 0)),
+    );
+    for (const { node } of this.#hosts) {
+      const replica = node?.replicaOf(coordinator as GroupId);
+      if (replica?.leads !== true) continue;
+      const { applied, decisions } = replica.stateMachine as ShardStateMachine;
+      if (applied.term === replica.term && decisions.recoveries === recovery.number && decisions.nextValueId <= seen)
+        throw new Violation(
+          "a recovery reuses no value id",
+          `a shard has ${seen}, and the next is ${decisions.nextValueId}`,
+        );
+    }
   }
 
   /** Together they have a quorum of the old cluster. */
