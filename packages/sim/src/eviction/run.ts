@@ -276,7 +276,8 @@ class Run {
     const restore = (): Restore => new Restore(this.#cluster.scripts, this.#profile.sizes, "the restore");
     const sinceMs = Math.max(...this.#intactHosts.map(({ node }) => node?.timeMs ?? 0));
     const toMs = (): number => archiver.restorableToMs ?? 0;
-    this.#await("the archive catches up after the faults", () => toMs() > sinceMs && toMs() <= world.nowMs, toMs);
+    const isArchived = (): boolean => toMs() > sinceMs && toMs() <= world.age.wallStartMs + world.nowMs;
+    this.#await("the archive catches up after the faults", isArchived, toMs);
     for (const timeline of archiver.timelines) {
       const [first, last] = [timeline.bases[0], timeline.bases.at(-1)];
       if (first !== undefined && last !== undefined && first !== last)
