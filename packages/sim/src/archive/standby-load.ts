@@ -15,7 +15,9 @@ const FIELDS = 40;
 export function* changeHashes(world: World, random: Random): Program {
   const key = (): string => `${random.pick(ACCOUNTS)}hash`;
   const database = (): string => String(random.pick(DATABASES));
-  const field = (number: number): string[] => [`f${number}`, String(random.below(1e6)).padEnd(200, ".")];
+  // In an old cluster, some fields have overflow pages, so each write of them takes another page number.
+  const bytesOf = (number: number): number => (world.age.isOld && number % 4 === 0 ? 300 : 200);
+  const field = (number: number): string[] => [`f${number}`, String(random.below(1e6)).padEnd(bytesOf(number), ".")];
   const edit = (): string[] => ["hset", key(), ...field(random.below(FIELDS))];
   const fill = (): string[] => ["hset", key(), ...Array.from({ length: FIELDS }, (_, at) => field(at)).flat()];
   const [selected, renamed] = [database(), key()];

@@ -1,36 +1,49 @@
 import type { MirrorView, RoundChanges, StoreTask } from "sherd/core/archive";
-import { DATABASES, latin1, SLOT_COUNT, type Slot } from "sherd/core/base";
+import { DATABASES, latin1, latin1Bytes, SLOT_COUNT, type Slot } from "sherd/core/base";
 import { fillPageName, PAGE_NAME_BYTES } from "sherd/core/execution/state-machine";
-import { idOf } from "sherd/core/storage/btree";
+import { idOf, pagesBelow, topPagesOf } from "sherd/core/storage/btree";
 import { type Row, RowKind } from "sherd/core/storage/store";
 import { Violation } from "../world/index.ts";
 import type { Restored } from "./check.ts";
 
 export const EQUALS_SOURCE = "a drained standby equals its source";
 export const EQUALS_MIRROR = "the rounds of a mirror have all its changes";
-/** No value of the workload has a higher page number. */
-const ALL_PAGES = Array.from({ length: 32 }, (_, page) => page);
 
 interface Value {
   readonly payload: string;
   readonly valueId: number;
-  readonly pages: readonly (string | null)[];
+  readonly pages: Readonly<Record<number, string | null>>;
 }
 
 type Place = { readonly database: number; readonly slot: Slot };
 
 const valueIdOf = ({ kind, payload }: Row): number => (kind === RowKind.hash ? idOf(payload) : 0);
 
-/** Reads the pages with these ascending numbers, and takes the others from `old`. */
-function* readValue(view: MirrorView, at: Place, row: Row, numbers = ALL_PAGES, old?: Value): StoreTask<Value> {
-  const [valueId, pages] = [valueIdOf(row), [...(old?.pages ?? [])]];
+/** Walks a value's tree. With `old`, it reads only the `written` pages, and takes the others from there. */
+function* readValue(
+  view: MirrorView,
+  at: Place,
+  row: Row,
+  old?: Value,
+  written?: ReadonlySet<number>,
+): StoreTask<Value> {
+  const valueId = valueIdOf(row);
+  const pages: Record<number, string | null> = {};
   const nameOf = (page: number) => ({
     slot: at.slot,
     name: fillPageName(new Uint8Array(PAGE_NAME_BYTES), valueId, page),
   });
-  for (const left = valueId === 0 ? [] : [...numbers]; left.length > 0; ) {
-    for (const page of yield* view.pages(at.database, left.map(nameOf)))
-      pages[left.shift() as number] = page && latin1(page);
+  for (let layer = valueId === 0 ? [] : topPagesOf(row.payload); layer.length > 0; ) {
+    const numbers = layer.map(({ page }) => page).sort((one, other) => one - other);
+    for (const page of numbers) pages[page] = old?.pages[page] ?? null;
+    for (const left = numbers.filter((page) => old === undefined || written?.has(page)); left.length > 0; ) {
+      for (const page of yield* view.pages(at.database, left.map(nameOf)))
+        pages[left.shift() as number] = page && latin1(page);
+    }
+    layer = layer.flatMap(({ page, mayHaveLinks, hasOverflowPages }) => {
+      const text = pages[page];
+      return mayHaveLinks && typeof text === "string" ? pagesBelow(latin1Bytes(text), hasOverflowPages) : [];
+    });
   }
   return { payload: latin1(row.payload), valueId, pages };
 }
@@ -72,9 +85,8 @@ export class StandbyTarget {
         else if (pages === undefined || old?.valueId !== valueIdOf(row))
           values.set(name, yield* readValue(round.after, change, row));
         else {
-          const numbers = ALL_PAGES.filter((page) => pages.get(old.valueId)?.has(page));
-          if (numbers.length > 0) count("changed pages");
-          values.set(name, yield* readValue(round.after, change, row, numbers, old));
+          if (pages.has(old.valueId)) count("changed pages");
+          values.set(name, yield* readValue(round.after, change, row, old, pages.get(old.valueId)));
         }
       }
     }

@@ -89,6 +89,17 @@ export const stringMapForgotten: Sabotage = family("string", (pages) => ({
 /** No replica frees the pages that LTRIM unlinks. */
 export const pagesLeaked: Sabotage = family("list", () => ({ unlink: () => undefined }));
 
+/**
+ * A hash that has wrapped around takes its overflow pages for free. Their second byte is text, where other pages have
+ * the length of their keys. Overwriting those too could give a tree a cycle, and the run would never end.
+ */
+export const pageNumberReused: Sabotage = family("hash", (pages) => ({
+  isPageFree(...name) {
+    const isFree = pages.isPageFree(...name);
+    return isFree === false ? (pages.page(...name)?.[1] ?? 0) >= 0x20 : isFree;
+  },
+}));
+
 /** Value ids come from a counter of the process instead of replicated state. */
 export const valueIdsPerProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   let last = Math.floor(wallMs());

@@ -12,6 +12,7 @@ import {
   hashSeedPerProcess,
   lastIdForgotten,
   pageForgotten,
+  pageNumberReused,
   pagesLeaked,
   stringEditLost,
   stringMapForgotten,
@@ -36,6 +37,18 @@ export const valueBugs: readonly Bug[] = [
     profile: "crashes",
     commandNames: LISTS,
     breaks: "every page belongs to exactly one value",
+  },
+  {
+    name: "page-number-reused",
+    what: "after its page numbers have wrapped around, a hash overwrites overflow pages that still exist",
+    make: () => pageNumberReused,
+    profile: "standby",
+    isOld: true,
+    breaks: [
+      "every page belongs to exactly one value",
+      { assertion: "every referenced page exists" },
+      { assertion: "no tree references a deleted page" },
+    ],
   },
   {
     name: "string-edit-lost",

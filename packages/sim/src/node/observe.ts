@@ -113,6 +113,7 @@ function watchPages(values: CollectionPages, rows: string[]): CollectionPages {
     page: (...lsn) => values.page(...lsn),
     peekPage: (...lsn) => values.peekPage(...lsn),
     hasPage: (...lsn) => values.hasPage(...lsn),
+    isPageFree: (...page) => values.isPageFree(...page),
     failOnLostPage: (value) => values.failOnLostPage(value),
     putPage(slot, value, page, bytes) {
       rows.push(`page ${slot} ${value} ${page} ${bytes === null ? "deleted" : crc32(bytes)}`);

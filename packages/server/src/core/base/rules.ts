@@ -265,6 +265,13 @@ const FIRST_LEVELS = {
   recordsCoordinatorIds: 7,
   /** At its limits, SCRIPT LOAD evicts the least recently used scripts instead of failing. */
   evictsLoadedScripts: 7,
+  // Level 7: counters in values
+  /** A collection's page numbers wrap around, instead of running out. */
+  wrapsPageNumbers: 7,
+  /** A new group or consumer skips the numbers that are in use, and a stream has an index of its groups' numbers. */
+  checksStreamNumbers: 7,
+  /** A write is refused before a collection's 32-bit element count can overflow. */
+  limitsElementCount: 7,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -27,6 +27,12 @@ const ROW = "values";
 /** The system row with the first value id that was given out at level 3. */
 export const UNSHARED_IDS_ROW = "unshared-ids";
 
+/**
+ * Free page numbers are fetched in aligned blocks of this size, which fill one engine read. Otherwise each new page of a
+ * collection that has wrapped around would wait for the engine.
+ */
+const FREE_NUMBERS_BLOCK = 128;
+
 interface ValueCounters {
   readonly nextValueId: number;
   readonly firstUnsharedId: number;
@@ -111,6 +117,8 @@ export class ShardPages implements CollectionPages {
   /** The next result of `allocateValueId`. It is separate from `#nextValueId`, so an aborted run uses up no id. */
   #nextIdOfRun = 1;
   #randomNumbersDrawn = 0;
+  /** The calls of `isPageFree` for each value id, until the first one that has read ahead. */
+  readonly #freeLookups: Map<number, number | "readAhead"> = new Map();
 
   constructor(keyspace: CommandKeyspace, budget: PageBudget) {
     this.#keyspace = keyspace;
@@ -132,6 +140,7 @@ export class ShardPages implements CollectionPages {
     this.borrowed.reset();
     this.#recent.forget();
     this.#randomNumbersDrawn = 0;
+    if (this.#freeLookups.size > 0) this.#freeLookups.clear();
     this.#nextIdOfRun = this.#nextValueId;
   }
 
@@ -177,6 +186,28 @@ export class ShardPages implements CollectionPages {
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined {
     const bytes = this.#find(slot, this.#pageName(valueId, page), false);
     return bytes === undefined ? undefined : bytes !== null;
+  }
+
+  isPageFree(slot: Slot, valueId: number, page: number): boolean | undefined {
+    const exists = this.hasPage(slot, valueId, page);
+    const earlier = this.#freeLookups.get(valueId) ?? 0;
+    if (earlier !== "readAhead") {
+      this.#freeLookups.set(valueId, exists === undefined ? "readAhead" : earlier + 1);
+      // The distance doubles with each restart, so a command that needs many numbers restarts only a few times.
+      if (exists === undefined) this.#readNumbersAhead(slot, valueId, page + 1, earlier);
+    }
+    return exists === undefined ? undefined : !exists;
+  }
+
+  /** Queues at least `count` numbers for fetching. Large pages among them are not loaded into the cache. */
+  #readNumbersAhead(slot: Slot, valueId: number, from: number, count: number): void {
+    const budget = this.#budget;
+    const end = Math.min(Math.ceil((from + count) / FREE_NUMBERS_BLOCK) * FREE_NUMBERS_BLOCK, 2 ** 32);
+    for (let page = from; page < end && budget.missingRows.length < LEVEL_2_COMMAND_ROWS_MAX; page += 1) {
+      const name = this.#pageName(valueId, page);
+      if (this.#keyspace.page(slot, name, false) === undefined)
+        budget.recordMissingPage({ slot, key: budget.latin1(name), isPage: true, metadataOnly: true });
+    }
   }
 
   /** Returns a page for the coordinator, without charging for it. The bytes are valid until the page changes. */

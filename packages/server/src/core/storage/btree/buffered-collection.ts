@@ -6,10 +6,13 @@ import {
   HAS_EXPIRIES,
   HAS_OVERFLOW_PAGES,
   HAS_VALUE_ID,
+  HAS_WRAPPED,
   ID_AND_NEXT_PAGE_BYTES,
   rootNumber,
+  rootsOf,
 } from "./head-row.ts";
 import { entryCountOf } from "./page.ts";
+import { PageCounter } from "./page-numbers.ts";
 import type { PageStore } from "./page-store.ts";
 import type { Shape } from "./shape.ts";
 import { Tree } from "./tree.ts";
@@ -58,7 +61,8 @@ export class BufferedCollection {
       this.nextExpiryMs = u64At(this.#payload, at);
       at += 8;
     }
-    this.pages = new BufferedPages(store, slot, this.id, nextPage, (flags & HAS_OVERFLOW_PAGES) !== 0);
+    const counter = new PageCounter(nextPage, (flags & HAS_WRAPPED) !== 0, this.#payload);
+    this.pages = new BufferedPages(store, slot, this.id, counter, (flags & HAS_OVERFLOW_PAGES) !== 0);
     this.#storedTreeCount = payload === undefined ? 0 : (payload[at] as number);
     assert(this.#storedTreeCount <= shapes.length, "a value has as many trees as its type");
     if (payload === undefined) return;
@@ -112,6 +116,15 @@ export class BufferedCollection {
     return u16At(this.#payload, at) === 0 ? u32At(this.#payload, at + 2) : this.tree(treeNumber).count;
   }
 
+  /** True if the command has grown a tree to more than `count` elements. The collection must not be new. */
+  hasGrownBeyond(count: number): boolean {
+    for (let i = 0; i < this.#shapes.length; i += 1) {
+      const now = this.#trees[i]?.count ?? 0;
+      if (now > count && now > (rootsOf(this.#payload)[i]?.elementCount ?? 0)) return true;
+    }
+    return false;
+  }
+
   #hadRootPage(treeNumber: number): boolean {
     return treeNumber < this.#storedTreeCount && u16At(this.#payload, this.#rootOffsets[treeNumber] as number) === 0;
   }
@@ -137,11 +150,12 @@ export class BufferedCollection {
     out.u8(
       (id === 0 ? 0 : HAS_VALUE_ID) |
         (pages.hasOverflowPages ? HAS_OVERFLOW_PAGES : 0) |
+        (pages.counter.hasWrapped ? HAS_WRAPPED : 0) |
         (this.nextExpiryMs === 0 ? 0 : HAS_EXPIRIES),
     );
     if (id !== 0) {
       out.u64(id);
-      out.u32(pages.nextNumber);
+      out.u32(pages.counter.nextNumber);
     }
     if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
     out.u8(treeCount);

@@ -4,6 +4,7 @@ import { encodeBody, overflowCountAt, overflowPageAt } from "./entry-body.ts";
 import { heightOf } from "./page.ts";
 import { allocatePage } from "./page-allocator.ts";
 import type { PageEdit } from "./page-edit.ts";
+import type { Numbering, PageCounter } from "./page-numbers.ts";
 import type { PageStore } from "./page-store.ts";
 import type { Shape } from "./shape.ts";
 import type { UnlinkedPage } from "./unlinked-pages.ts";
@@ -15,6 +16,9 @@ interface GrowingLeaf {
   /** Caches `buffer.buffer`, because that getter calls into the runtime. */
   readonly memory: ArrayBufferLike;
 }
+
+/** The work that is charged for looking up whether a page number is free. */
+const LOOKUP_WORK_BYTES = 512;
 
 const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
@@ -32,8 +36,14 @@ export class BufferedPages {
   readonly #slot: Slot;
   /** The collection's value id. */
   readonly #id: number;
-  /** The number of the next new page. */
-  nextNumber: number;
+  readonly counter: PageCounter;
+  /** Temporary collections have none, because one command cannot use up the numbers. */
+  numbering: Numbering | undefined = undefined;
+  /**
+   * True if the lookup of a number has aborted the command. That can leave a tree half changed, so the handler must not
+   * search it for further pages to prefetch.
+   */
+  #isTorn = false;
   /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
   hasOverflowPages: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
@@ -46,11 +56,11 @@ export class BufferedPages {
   /** Exists after `copyEachLeafOnce`. It is indexed by page number, and includes roots. */
   #growingLeaves: Map<number, GrowingLeaf> | undefined = undefined;
 
-  constructor(store: PageStore, slot: Slot, id: number, nextNumber: number, hasOverflowPages: boolean) {
+  constructor(store: PageStore, slot: Slot, id: number, counter: PageCounter, hasOverflowPages: boolean) {
     this.#store = store;
     this.#slot = slot;
     this.#id = id;
-    this.nextNumber = nextNumber;
+    this.counter = counter;
     this.hasOverflowPages = hasOverflowPages;
   }
 
@@ -101,6 +111,7 @@ export class BufferedPages {
   }
 
   #readUnedited(number: number): Uint8Array {
+    if (this.#isTorn) abortCommand();
     const changed = this.#changes?.get(number);
     if (changed !== undefined) {
       assert(changed !== null, "no tree references a deleted page");
@@ -149,10 +160,26 @@ export class BufferedPages {
 
   /** Adds a new page and returns its number. */
   add(page: Uint8Array): number {
-    const number = this.nextNumber;
-    this.nextNumber += 1;
+    const number = this.#takeNumbers(1);
     this.put(number, page);
     return number;
+  }
+
+  #takeNumbers(count: number): number {
+    const first = this.counter.take(count, this) ?? this.numbering?.refuse();
+    assert(first !== undefined, "a temporary collection has free page numbers");
+    return first;
+  }
+
+  /** A number that this command has freed is not free yet, because a cursor may still refer to it. */
+  isFree(number: number): boolean {
+    if (this.isBuffered(number)) return false;
+    if (this.#id === 0) return true;
+    const isWithinLimits = this.numbering?.mayWrap !== true || this.#store.charge(LOOKUP_WORK_BYTES);
+    const isFree = isWithinLimits ? this.#store.isPageFree(this.#slot, this.#id, number) : undefined;
+    if (isFree !== undefined) return isFree;
+    this.#isTorn = true;
+    return abortCommand();
   }
 
   chargeCopy(bytes: number): void {
@@ -163,9 +190,9 @@ export class BufferedPages {
     return this.#store.paging.rowBytesMax;
   }
 
-  addOverflowPage(page: Uint8Array): number {
+  numberOverflowPages(count: number): number {
     this.hasOverflowPages = true;
-    return this.add(page);
+    return this.#takeNumbers(count);
   }
 
   /** Encodes an entry's body for a page of at most `limit` bytes, and adds overflow pages if the entry needs them. */

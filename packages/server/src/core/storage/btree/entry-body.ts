@@ -55,8 +55,9 @@ export function inlineBody(name: Uint8Array, value: Uint8Array): Uint8Array {
 export interface OverflowWriter {
   /** The maximum size of one overflow page. */
   readonly overflowPageBytes: number;
-  /** Returns the number of the new page. Consecutive calls return consecutive numbers. */
-  addOverflowPage(page: Uint8Array): number;
+  /** Returns the first of `count` consecutive numbers. The caller must `put` their pages before it asks for more. */
+  numberOverflowPages(count: number): number;
+  put(number: number, page: Uint8Array): void;
 }
 
 /**
@@ -85,14 +86,15 @@ export function encodeBody(
     coverageProbe("btree: element gets several overflow pages");
     putU16(body, 0, inlineBytes | OVERFLOW_FLAG | (Math.log2(pageBytes) << 8));
   }
+  const first = writer.numberOverflowPages(Math.ceil(overflowBytes / pageBytes));
+  putU32(body, FIRST_PAGE_AT, first);
   for (let from = 0; from < overflowBytes; from += pageBytes) {
     const overflow = new Uint8Array(Math.min(pageBytes, overflowBytes - from));
     const namePart = name.subarray(inlineBytes + from, inlineBytes + from + overflow.length);
     const valueFrom = Math.max(0, inlineBytes + from - name.length);
     overflow.set(namePart);
     overflow.set(value.subarray(valueFrom, valueFrom + overflow.length - namePart.length), namePart.length);
-    const number = writer.addOverflowPage(overflow);
-    if (from === 0) putU32(body, FIRST_PAGE_AT, number);
+    writer.put(first + from / pageBytes, overflow);
   }
   return body;
 }

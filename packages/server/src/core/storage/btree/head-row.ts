@@ -33,6 +33,8 @@ export const HAS_EXPIRIES = 4;
 export const HAS_UNSHARED_ID = 8;
 /** The collection has stored the page CLAIM_PAGE to reserve its value id. */
 export const HAS_CLAIM_PAGE = 16;
+/** The page numbers have wrapped around, so the next one may be in use (`page-numbers.ts`). */
+export const HAS_WRAPPED = 32;
 
 export const CLAIM_PAGE = 0;
 
@@ -110,6 +112,8 @@ export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
   new DataView(copy.buffer).setUint32(9, Math.max(next, nextPageOf(payload)), true);
   return copy;
 }
+
+export const hasWrapped = (payload: Uint8Array): boolean => ((payload[0] as number) & HAS_WRAPPED) !== 0;
 
 export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as number) & HAS_CLAIM_PAGE) !== 0;
 

@@ -48,6 +48,7 @@ export {
   CLAIM_PAGE,
   type EncodedChanges,
   hasClaimPage,
+  hasWrapped,
   idOf,
   nextExpiryOf,
   nextPageOf,
@@ -69,6 +70,7 @@ export { childAt, entryCountOf, heightOf, keyBytesOf, subtreeCountAt } from "./p
 export { copyOf } from "./page-allocator.ts";
 export type { PageEdit } from "./page-edit.ts";
 export { mappedPages } from "./page-map.ts";
+export { GOLDEN_STRIDE, type Numbering } from "./page-numbers.ts";
 export { type EditablePageStore, NO_STORE, type PageStore } from "./page-store.ts";
 export {
   changedStringPages,

@@ -13,6 +13,11 @@ export interface Element {
   readonly value: Uint8Array;
 }
 
+interface EntryPosition {
+  readonly leaf: Uint8Array;
+  readonly at: number;
+}
+
 /** The page numbers of an inner page's children, in the tree's order. */
 export const childrenOf = (page: Uint8Array): number[] =>
   Array.from({ length: entryCountOf(page) }, (_, entry) => childAt(page, entry));
@@ -43,10 +48,17 @@ export function sortPrefixAt(page: Uint8Array, entry: number): string {
 }
 
 /**
- * True if two entries in leaves of one tree have the same bytes. They then hold the same element, even in different
- * versions of the tree, because an overflow page never changes.
+ * True if entries in two versions of a tree have the same bytes and the same overflow pages, and thus hold the same
+ * element. `written` must have the pages that were written between the versions. An overflow page never changes, but its
+ * number can be reused.
  */
-export function isSameEntry(leaf: Uint8Array, entry: number, otherLeaf: Uint8Array, otherEntry: number): boolean {
+export function isSameEntry(
+  { leaf, at: entry }: EntryPosition,
+  { leaf: otherLeaf, at: otherEntry }: EntryPosition,
+  written: ReadonlySet<number>,
+): boolean {
+  const overflow = overflowPageAt(leaf, entry);
+  if (overflow !== 0 && written.has(overflow)) return false;
   const matches = (at: number, otherAt: number, length: number): boolean => {
     for (let i = 0; i < length; i += 1) if (leaf[at + i] !== otherLeaf[otherAt + i]) return false;
     return true;

@@ -28,6 +28,11 @@ export interface PageStore extends PageReader {
   readonly paging: Paging;
   /** The work meter, which tells the peers that the node is busy. Work that is added here is not charged. */
   readonly meter?: { add(bytes: number): void } | undefined;
+  /**
+   * Returns whether no page has this number, and charges nothing. Returns undefined if the answer is not in memory, and
+   * then queues the following numbers for fetching too.
+   */
+  isPageFree(slot: Slot, valueId: number, page: number): boolean | undefined;
   /** Returns a value id that has never been used. */
   allocateValueId(): number;
 }
@@ -38,6 +43,7 @@ export const NO_STORE: PageStore = {
   charge: () => true,
   page: () => undefined,
   peekPage: () => undefined,
+  isPageFree: () => true,
   allocateValueId: () => 0,
 };
 

@@ -10,6 +10,7 @@ import {
   valkeyVersion,
 } from "../../../core/execution/commands/testing/redis.ts";
 import { Rows, shown } from "../../../core/execution/commands/testing/rows.ts";
+import { withShortLaps } from "../../../core/execution/state-machine/testing/old-values.ts";
 import { textOf } from "../../data/index.ts";
 import { TrackedRows } from "./testing/tracked-rows.ts";
 import { type Draw, LATER_MS, times, WORKLOADS, type Workload } from "./testing/workloads.ts";
@@ -61,11 +62,14 @@ async function follow(name: string, seed: number, size: number, ask: Ask, isOrde
   };
   const workload = WORKLOADS[name]?.(draw) as Workload;
   const source = new TrackedRows("k");
+  // In about half of the runs, numbers wrap around and are reused within a round.
+  const lap = draw(2) === 0 ? 9 + draw(60) : undefined;
+  const run = (line: string) => (lap === undefined ? source.ask(line) : withShortLaps(lap, () => source.ask(line)));
   await ask(["set", "k", "another value", "pxat", String(LATER_MS)]);
   for (let round = 0; round < (size > 1_000 ? 8 : 25); round += 1) {
     source.nowMs += 1;
     const lines = round === 0 ? workload.fill(size) : times(1 + draw(9), () => linesOf(draw, workload)).flat();
-    for (const line of lines) source.ask(line);
+    for (const line of lines) run(line);
     const replies = await Promise.all((await source.changes()).map((command) => ask(command.map(textOf))));
     expect(replies.filter((reply) => reply.startsWith("(error)"))).toEqual([]);
     const [wanted, found] = [await contentsOf(askerOf(source), isOrdered), await contentsOf(ask, isOrdered)];

@@ -46,7 +46,7 @@ class Traversal {
 
 function isShared(one: TreeNode, other: TreeNode, dirty: ReadonlySet<number>): boolean {
   if ("page" in one) return "page" in other && one.page === other.page && !dirty.has(one.page);
-  return "leaf" in other && isSameEntry(one.leaf, one.at, other.leaf, other.at);
+  return "leaf" in other && isSameEntry(one, other, dirty);
 }
 
 /** Returns the lower of two entries, or both if they have the same key and name. */

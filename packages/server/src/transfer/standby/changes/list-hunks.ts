@@ -19,8 +19,8 @@ const SEARCHED_LEAVES_MAX = 16;
  */
 export async function hunksOf({ before, after, dirty }: TreeChange): Promise<Hunk[]> {
   const idOf = (node: TreeNode): number | undefined => {
-    if ("leaf" in node) return overflowOf(node.leaf, node.at)?.pages[0];
-    return dirty.has(node.page) ? undefined : node.page;
+    const page = "leaf" in node ? overflowOf(node.leaf, node.at)?.pages[0] : node.page;
+    return page === undefined || dirty.has(page) ? undefined : page;
   };
   let [old, current] = [await before.children(), await after.children()];
   for (let height = Math.max(heightOf(before.root), heightOf(after.root)) - 1; ; height -= 1) {
@@ -66,10 +66,14 @@ function gapsOf(nodes: readonly TreeNode[], isShared: (node: TreeNode) => boolea
   return [...gaps, [from, to]];
 }
 
-export async function isSameAt({ before, after }: TreeChange, oldIndex: number, newIndex: number): Promise<boolean> {
+export async function isSameAt(
+  { before, after, dirty }: TreeChange,
+  oldIndex: number,
+  newIndex: number,
+): Promise<boolean> {
   const old = await before.entryAt(oldIndex);
   const current = await after.entryAt(newIndex);
-  return isSameEntry(old.leaf, old.at, current.leaf, current.at);
+  return isSameEntry(old, current, dirty);
 }
 
 export async function withoutCommonPrefix(trees: TreeChange, hunk: Hunk): Promise<Hunk> {

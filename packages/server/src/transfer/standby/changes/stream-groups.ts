@@ -4,8 +4,9 @@ import { idOfBytes } from "../../../core/rdb/index.ts";
 import type { Element } from "../../../core/storage/btree/index.ts";
 import { type Command, idText } from "../../data/index.ts";
 import { claim } from "../../data/stream-steps.ts";
-import { elementChanges } from "./element-changes.ts";
+import { type ElementChange, elementChanges } from "./element-changes.ts";
 import type { TreeChange } from "./tree-change.ts";
+import type { Difference } from "./types.ts";
 import { VariadicCommand } from "./variadic-command.ts";
 
 type RecordOf<Kind> = Extract<stored.GroupRecord, { kind: Kind }>;
@@ -15,9 +16,13 @@ export const textOfId = (id: Uint8Array): string => idText(idOfBytes(id));
 const recordOf = (element: Element | undefined): stored.GroupRecord | undefined =>
   element && stored.decodeGroupRecord(element.name, element.value);
 
+const isRenamedConsumer = ({ before, after }: ElementChange): boolean =>
+  before !== undefined && after !== undefined && stored.isConsumerNameRecord(after.name);
+
 /**
- * The differences in a stream's consumer groups. A group or consumer that was deleted and created again has a new
- * number, so all its pending entries differ too.
+ * The differences in a stream's consumer groups. A group or consumer that has a new number is deleted and created again,
+ * and all its pending entries differ too. If a number has passed to another name, records with the same bytes have
+ * another meaning, so the stream is sent whole. That needs a counter that has wrapped around, and is rare even then.
  */
 export class GroupChanges {
   /** The commands that set the changed groups' last ids and counters. They are complete when `commands` has ended. */
@@ -25,6 +30,8 @@ export class GroupChanges {
   readonly #trees: TreeChange;
   /** The names of the new version's groups by their numbers, as far as they are known. */
   readonly #names: Map<number, Uint8Array> = new Map();
+  /** The numbers that a group has lost or gained. */
+  readonly #changedNumbers: Set<number> = new Set();
   /** The rank of the first record that has not been searched for a name, or Infinity after the last group. */
   #nextRank = 0;
 
@@ -33,11 +40,12 @@ export class GroupChanges {
   }
 
   /** Yields the commands that do not depend on the stream's entries, and passes each XCLAIM to `onClaim`. */
-  async *commands(onClaim: (id: Uint8Array, command: Command) => Promise<void>): AsyncGenerator<Command> {
+  async *commands(onClaim: (id: Uint8Array, command: Command) => Promise<void>): Difference {
     let acks: { group: number; command: VariadicCommand } | undefined;
     for await (const change of elementChanges(this.#trees)) {
       const [before, after] = [recordOf(change.before), recordOf(change.after)];
       const record = after ?? before;
+      if (isRenamedConsumer(change) || this.#isRenamedGroup(before, after)) return "whole";
       if (record?.kind === "group") {
         yield* this.#ofGroup(before as typeof record | undefined, after && record);
         continue;
@@ -55,6 +63,18 @@ export class GroupChanges {
       }
     }
     yield* acks?.command.take() ?? [];
+    return "done";
+  }
+
+  /** Call this once for each changed record. */
+  #isRenamedGroup(before: stored.GroupRecord | undefined, after: stored.GroupRecord | undefined): boolean {
+    if (before?.group === after?.group) return false;
+    for (const record of [before, after]) {
+      if (record?.kind !== "group") continue;
+      if (this.#changedNumbers.has(record.group)) return true;
+      this.#changedNumbers.add(record.group);
+    }
+    return false;
   }
 
   *#ofGroup(before: RecordOf<"group"> | undefined, after: RecordOf<"group"> | undefined): Generator<Command> {

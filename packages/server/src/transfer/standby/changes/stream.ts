@@ -33,13 +33,14 @@ export async function* streamDifference(change: ValueChange): Difference {
   const defer = (command: Command): void => deferred.add(command.map(bytesOf));
   let unclaimable = 0;
   try {
-    yield* groups.commands(async (id, command) => {
+    const outcome = yield* groups.commands(async (id, command) => {
       defer(command);
       if ((await (isNew(id) ? entries.after : entries.before).seek(latin1(id))).isFound) return;
       if (isNew(id) && placeholders.size < PLACEHOLDERS_MAX) placeholders.add(latin1(id));
       else unclaimable += 1;
     });
-    if (unclaimable > 0 || (yield* changeEntries(entries, placeholders, isNew, defer)) === "whole") return "whole";
+    if (outcome === "whole" || unclaimable > 0) return "whole";
+    if ((yield* changeEntries(entries, placeholders, isNew, defer)) === "whole") return "whole";
     yield* deferred.map(([name, ...words]) => [textOf(name), ...words]);
   } finally {
     deferred.dispose();

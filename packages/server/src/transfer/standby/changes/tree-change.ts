@@ -2,6 +2,7 @@ import { bytesEqual } from "../../../core/base/index.ts";
 import {
   childAt,
   childrenOf,
+  hasWrapped,
   heightOf,
   keyBytesOf,
   nextPageOf,
@@ -11,14 +12,18 @@ import {
 import { LEAVES_AT_ONCE_MAX } from "../../data/limits.ts";
 import { partitionPoint, StoredTree } from "./stored-tree.ts";
 import type { ValueChange } from "./types.ts";
+import type { ValuePages } from "./value-pages.ts";
 
-/** Two versions of a B+tree. Page numbers are never reused, so they identify subtrees across versions. */
+/** Two versions of a B+tree. The number of a page that was not written identifies it across the versions. */
 export interface TreeChange {
   readonly before: StoredTree;
   readonly after: StoredTree;
   /** The written pages and their ancestors. Any other subtree that both versions have is the same in both. */
   readonly dirty: ReadonlySet<number>;
 }
+
+/** Pages that may be overflow pages, of up to 1 MiB each, are read in smaller groups. */
+const ANY_PAGES_AT_ONCE_MAX = 64;
 
 /** This sorts after every sort prefix, whose characters are bytes. */
 const HIGHEST_PREFIX = "\u0100";
@@ -55,9 +60,10 @@ function hasBetween(sorted: readonly string[], from: string, to: string): boolea
   return first !== undefined && first <= to;
 }
 
-/** Returns the old pages that were written, and that no path of written pages connects with the root. */
+/** Returns the written pages that may be old, and that no path of written pages connects with the root. */
 async function detachedPages({ root, pages }: StoredTree, { written }: ValueChange): Promise<number[]> {
-  const detached = new Set([...written].filter((number) => number < nextPageOf(pages.head)));
+  const firstNew = hasWrapped(pages.head) ? Number.POSITIVE_INFINITY : nextPageOf(pages.head);
+  const detached = new Set([...written].filter((number) => number < firstNew));
   for (const { page } of rootsOf(pages.head)) detached.delete(page);
   const visit = async (page: Uint8Array): Promise<void> => {
     for (const child of childrenOf(page))
@@ -70,18 +76,38 @@ async function detachedPages({ root, pages }: StoredTree, { written }: ValueChan
 /** Returns the sorted prefixes of the first old elements below those pages that belong to the tree and have changed. */
 async function firstPrefixesOf(numbers: number[], keyBytes: number, { before, after }: ValueChange): Promise<string[]> {
   const prefixes: string[] = [];
+  const mayBeReused = hasWrapped(after.head);
   while (numbers.length > 0) {
-    const some = numbers.splice(-LEAVES_AT_ONCE_MAX);
+    const some = numbers.splice(mayBeReused ? -ANY_PAGES_AT_ONCE_MAX : -LEAVES_AT_ONCE_MAX);
     // Deleted pages are dropped first, because those of large elements would take much memory.
     const kept = (await after.find(some)).flatMap((page, at) => (page ? [{ page, number: some[at] as number }] : []));
     const old = await before.find(kept.map(({ number }) => number));
     for (const [at, { page }] of kept.entries()) {
-      let first = old[at];
+      const top = old[at];
       // The two trees of a value differ in the length of their keys.
-      if (first === undefined || bytesEqual(first, page) || keyBytesOf(first) !== keyBytes) continue;
-      while (heightOf(first) > 0) first = await before.page(childAt(first, 0));
-      prefixes.push(sortPrefixAt(first, 0));
+      if (top === undefined || keyBytesOf(top) !== keyBytes) continue;
+      // A leaf can keep its bytes when an element is replaced, if the new one reuses the number of the overflow page.
+      if (!mayBeReused && bytesEqual(top, page)) continue;
+      const leaf = await firstLeafBelow(top, before, mayBeReused);
+      if (leaf !== undefined) prefixes.push(sortPrefixAt(leaf, 0));
     }
   }
   return prefixes.sort();
+}
+
+/**
+ * A reused number may have belonged to an overflow page, which has arbitrary bytes. The result is then undefined or
+ * meaningless. That is harmless, because a wrong prefix only causes a search that finds no written page.
+ */
+async function firstLeafBelow(
+  top: Uint8Array,
+  pages: ValuePages,
+  mayBeReused: boolean,
+): Promise<Uint8Array | undefined> {
+  let page: Uint8Array | undefined = top;
+  for (let height = heightOf(top); height > 0 && page !== undefined; height -= 1) {
+    const child = childAt(page, 0);
+    [page] = await (mayBeReused ? pages.find([child]) : pages.load([child]));
+  }
+  return page;
 }

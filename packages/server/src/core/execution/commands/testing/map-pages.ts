@@ -35,6 +35,10 @@ export class MapPages implements CollectionPages {
     return this.pages.has(`${valueId}:${page}`);
   }
 
+  isPageFree(slot: Slot, valueId: number, page: number): boolean | undefined {
+    return !this.hasPage(slot, valueId, page);
+  }
+
   failOnLostPage(valueId: number): void {
     throw new Error(`value ${valueId} has lost a page`);
   }

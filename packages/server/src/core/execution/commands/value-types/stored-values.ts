@@ -10,7 +10,12 @@ import { readAdded, STREAM } from "../families/streams/stream.ts";
 export { expiryOfField, headerBytesOf, NO_ORDINAL, ordinalAt } from "../families/hashes/hash-field.ts";
 export { scoreOfKey } from "../families/sorted-sets/score.ts";
 export { decodeFields } from "../families/streams/entry.ts";
-export { consumerNameRecord, decodeGroupRecord, type GroupRecord } from "../families/streams/groups.ts";
+export {
+  consumerNameRecord,
+  decodeGroupRecord,
+  type GroupRecord,
+  isConsumerNameRecord,
+} from "../families/streams/groups.ts";
 
 const hashDataOf = (head: Uint8Array): Uint8Array =>
   new BufferedCollection(HASH.shapes, head, NO_STORE, 0 as Slot).typeData;

@@ -14,6 +14,7 @@ import {
   FIRST_UNSHARED_PAGE,
   hashMember,
   hasLegacyId,
+  type Numbering,
   type Tree,
 } from "../../../../storage/btree/index.ts";
 import { newRow, type Row } from "../../../../storage/store/index.ts";
@@ -31,6 +32,27 @@ export function checkElementSize(level: Level, member: Uint8Array, value: Uint8A
   if (member.length + value.length > bytesMax)
     throw new ReplyError(err(`a member and its value are at most ${bytesMax} bytes long together`));
 }
+
+/** Element counts have 32 bits. The limit leaves room for what one command can add before it is refused. */
+export const ELEMENTS_MAX = 4_000_000_000;
+const TOO_MANY_ELEMENTS = err(`a key holds at most ${ELEMENTS_MAX} elements; remove some, or use another key`);
+
+const numberingWith = (mayWrap: boolean, refusal: string): Numbering => ({
+  mayWrap,
+  refuse() {
+    throw new ReplyError(err(refusal));
+  },
+});
+
+const WRAPPING = numberingWith(true, "the key has too many pages to grow; remove some elements, or use another key");
+/**
+ * Below format level 7, a command that runs out of numbers is refused only when it saves, which decides its charges.
+ * Until then it works with numbers that have wrapped around.
+ */
+const NOT_WRAPPING = numberingWith(
+  false,
+  "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
+);
 
 const NO_COLLECTIONS: readonly Collection[] = [];
 const hashCode = new Uint8Array(HASH_BYTES);
@@ -59,11 +81,13 @@ export class Collection {
     this.type = type;
     this.row = row;
     this.buffered = new BufferedCollection(type.shapes, row === null ? undefined : row.payload, context.pages, slot);
+    const { pages } = this.buffered;
+    pages.numbering = rulesAt(context.level).wrapsPageNumbers ? WRAPPING : NOT_WRAPPING;
     this.tree = this.buffered.tree(0);
     // Format level 2 could give several collections the same value id (`btree/value-id.ts`).
     if (row !== null && rulesAt(context.level).hasUnsharedValueIds && hasLegacyId(row.payload)) {
       checkRoots(this, row.payload, type.shapes);
-      this.buffered.pages.nextNumber = Math.max(this.buffered.pages.nextNumber, FIRST_UNSHARED_PAGE);
+      pages.counter.nextNumber = Math.max(pages.counter.nextNumber, FIRST_UNSHARED_PAGE);
     }
   }
 
@@ -123,7 +147,7 @@ export class Collection {
   save(expiresAtMs?: number): void {
     const changes = changesOf(this);
     chargeForWrite(this, writtenBytes(changes));
-    writeChanges(this, withSafePageIds(this, changes, NO_COLLECTIONS), expiresAtMs);
+    writeChanges(this, safeChanges(this, changes, NO_COLLECTIONS), expiresAtMs);
   }
 }
 
@@ -173,31 +197,26 @@ export function saveAll(collections: readonly Collection[], expiresAtMs?: number
   let bytes = 0;
   for (const one of changes) bytes += writtenBytes(one);
   chargeForWrite(collections[0], bytes);
-  const checked = collections.map((collection, at) =>
-    withSafePageIds(collection, changes[at], collections.slice(0, at)),
-  );
+  const checked = collections.map((collection, at) => safeChanges(collection, changes[at], collections.slice(0, at)));
   for (const [at, collection] of collections.entries()) writeChanges(collection, checked[at], expiresAtMs);
 }
 
-/** Page numbers have 32 bits and are never reused. */
-const PAGE_NUMBER_MAX = 2 ** 32 - 1;
-const NO_PAGE_NUMBERS = err(
-  "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
-);
-
 /**
- * From format level 3 on, makes sure that the changes overwrite no page by mistake. A page number must not wrap around,
- * and the value id must not be shared with another collection. `earlier` are the collections that the same command
- * saves first.
+ * Makes sure that no counter overflows, and from format level 3 on, that the value id is not shared with another
+ * collection. `earlier` are the collections that the same command saves first.
  */
-function withSafePageIds(
+function safeChanges(
   collection: Collection,
   changes: EncodedChanges | undefined,
   earlier: readonly Collection[],
 ): EncodedChanges | undefined {
-  if (changes === undefined || !rulesAt(collection.context.level).hasUnsharedValueIds) return changes;
-  if (collection.buffered.pages.nextNumber > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
-  return withUnsharedId(collection, changes, earlier);
+  if (changes === undefined) return undefined;
+  const { buffered, context, row } = collection;
+  const rules = rulesAt(context.level);
+  if (!rules.wrapsPageNumbers && buffered.pages.counter.hasWrapped) NOT_WRAPPING.refuse();
+  if (rules.limitsElementCount && row !== null && buffered.hasGrownBeyond(ELEMENTS_MAX))
+    throw new ReplyError(TOO_MANY_ELEMENTS);
+  return rules.hasUnsharedValueIds ? withUnsharedId(collection, changes, earlier) : changes;
 }
 
 /** Encodes the changes. Returns undefined if the collection is empty and its key must be deleted. */

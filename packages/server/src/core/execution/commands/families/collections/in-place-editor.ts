@@ -4,7 +4,7 @@ import type { Row } from "../../../../storage/store/index.ts";
 import { bulk } from "../../machinery/replies/replies.ts";
 import { type CommandContext, NIL, type Reply } from "../../types.ts";
 import { arg } from "./arguments.ts";
-import { rowOf } from "./collection.ts";
+import { ELEMENTS_MAX, rowOf } from "./collection.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
 type Args = readonly Uint8Array[];
@@ -70,6 +70,7 @@ export class InPlaceEditor extends CollectionReader {
     // A *legacy id* is a value id that format level 2 has assigned. Because of a bug in that level, another collection
     // may have the same id. The first write at level 3 repairs that, on the slow path (`btree/value-id.ts`).
     if (hasLegacyId(this.head) && rulesAt(context.level).hasUnsharedValueIds) return false;
+    if (this.tree.count >= ELEMENTS_MAX && rulesAt(context.level).limitsElementCount) return false;
     this.#slot = slot;
     this.#key = key;
     this.isChanged = false;

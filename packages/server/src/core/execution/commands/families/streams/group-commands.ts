@@ -90,7 +90,7 @@ const destroy: Handler = (context, slot, args) => {
   if (stream === undefined) throw new ReplyError(NO_KEY);
   const group = Group.find(stream, arg(args, 2));
   if (group === undefined) return ZERO;
-  group.destroy();
+  group.destroy(stream);
   stream.save();
   return ONE;
 };

@@ -6,11 +6,13 @@ import {
   EMPTY_BYTES,
   LEVEL_2,
   putU32BigEndian,
+  rulesAt,
 } from "../../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../../storage/btree/index.ts";
 import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
 import { checkElementSize } from "../collections/collection.ts";
 import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO, nextId } from "./id.ts";
+import { takeNumber } from "./numbers.ts";
 import { eachWithPrefetch, type Stream, saturated } from "./stream.ts";
 
 /**
@@ -24,12 +26,14 @@ import { eachWithPrefetch, type Stream, saturated } from "./stream.ts";
  *   01 u32 group 03 ID                          a pending entry: u32 consumer | u64 delivery time | u64 deliveries
  *   01 u32 group 04 u32 consumer ID             empty: indexes the pending entries by consumer
  *   01 u32 group 05 u64 delivery time ID        empty: indexes the pending entries by time
+ *   02 u32 group                                empty: indexes the numbers of all groups, or of none
  *
  * Only XREADGROUP with CLAIM needs the time index, so a group has none before its first such call. That call and the
  * next ones build the index in the order of the IDs. The group's value then ends with the highest ID that is covered.
  */
 const GROUP_NAMES = 0;
 const OF_GROUPS = 1;
+const GROUP_NUMBERS = 2;
 const Part = { consumers: 1, names: 2, pending: 3, owned: 4, times: 5 } as const;
 
 export interface Consumer {
@@ -69,6 +73,12 @@ function inGroup(group: number, part: number, consumer?: number, id: Uint8Array 
   bytes[5] = part;
   if (consumer !== undefined) putU32BigEndian(bytes, 6, consumer);
   bytes.set(id, prefixBytes);
+  return bytes;
+}
+
+function numberName(group: number): Uint8Array {
+  const bytes = Uint8Array.of(GROUP_NUMBERS, 0, 0, 0, 0);
+  putU32BigEndian(bytes, 1, group);
   return bytes;
 }
 
@@ -152,8 +162,14 @@ export class Group {
 
   /** Creates a group. The caller must have checked that the name is unused. */
   static create(stream: Stream, given: Uint8Array, lastId: EntryId, read: number | undefined): Group {
-    const group = new Group(stream.groups, given, stream.nextNumber, lastId, read);
-    stream.nextNumber += 1;
+    const tree = stream.groups;
+    const isIndexed = rulesAt(stream.context.level).checksStreamNumbers;
+    // The groups from earlier levels enter the index now.
+    if (isIndexed && rankOf(tree, numberName(0)) === tree.count)
+      for (const old of Group.all(stream)) set(tree, numberName(old.number), EMPTY_BYTES);
+    const number = takeNumber(stream, (tried) => tree.seek(EMPTY_BYTES, numberName(tried)));
+    if (isIndexed) set(tree, numberName(number), EMPTY_BYTES);
+    const group = new Group(tree, given, number, lastId, read);
     group.save();
     return group;
   }
@@ -183,11 +199,12 @@ export class Group {
   }
 
   /** Deletes the group with its consumers and pending entries. */
-  destroy(): void {
+  destroy({ context }: Stream): void {
     const tree = this.#tree;
     const end = rankOf(tree, inGroup(this.number + 1, 0));
     tree.removeRange(rankOf(tree, inGroup(this.number, 0)), end);
     remove(tree, withPrefix(GROUP_NAMES, this.name));
+    if (rulesAt(context.level).checksStreamNumbers && tree.seek(EMPTY_BYTES, numberName(this.number))) tree.remove();
   }
 
   #count(part: number, consumer?: number): number {
@@ -219,8 +236,8 @@ export class Group {
   }
 
   createConsumer(stream: Stream, given: Uint8Array, nowMs: number): Consumer {
-    const consumer = { name: given, number: stream.nextNumber, seenMs: nowMs, activeMs: 0 };
-    stream.nextNumber += 1;
+    const number = takeNumber(stream, (tried) => this.#tree.seek(EMPTY_BYTES, consumerNameRecord(this.number, tried)));
+    const consumer = { name: given, number, seenMs: nowMs, activeMs: 0 };
     stream.collection.noteEvent("xgroup-createconsumer");
     this.saveConsumer(consumer);
     set(this.#tree, inGroup(this.number, Part.names, consumer.number), given);
@@ -450,3 +467,6 @@ export function decodeGroupRecord(recordName: Uint8Array, value: Uint8Array): Gr
 
 /** Returns the name of the record whose value is a consumer's name. */
 export const consumerNameRecord = (group: number, consumer: number): Uint8Array => inGroup(group, Part.names, consumer);
+
+export const isConsumerNameRecord = (recordName: Uint8Array): boolean =>
+  recordName[0] === OF_GROUPS && recordName[5] === Part.names;

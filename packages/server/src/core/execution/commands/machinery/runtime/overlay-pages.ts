@@ -57,6 +57,11 @@ export class OverlayPages implements CollectionPages {
     return changed === undefined ? this.#base.pages.hasPage(slot, valueId, page) : changed !== null;
   }
 
+  isPageFree(slot: Slot, valueId: number, page: number): boolean | undefined {
+    const changed = this.#find(slot, valueId)?.pages.get(page);
+    return changed === undefined ? this.#base.pages.isPageFree(slot, valueId, page) : changed === null;
+  }
+
   failOnLostPage(valueId: number): void {
     this.#base.pages.failOnLostPage(valueId);
   }

@@ -139,6 +139,8 @@ export interface CollectionPages {
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined;
   /** Returns whether the page exists, or undefined if it must be fetched first. The command is not charged for this. */
   hasPage(slot: Slot, valueId: number, page: number): boolean | undefined;
+  /** See `PageStore.isPageFree`. */
+  isPageFree(slot: Slot, valueId: number, page: number): boolean | undefined;
   /**
    * Reports that another collection has overwritten this one's pages (`btree/value-id.ts`). The handler must abort,
    * and the client gets an error.
