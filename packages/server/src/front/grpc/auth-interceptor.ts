@@ -6,6 +6,7 @@ import { authFailureStatus } from "./auth-failure-status.ts";
 import type { CallOptions } from "./calls.ts";
 import { UNAUTHENTICATED_WAITING_MAX } from "./limits.ts";
 import type { PartialRequests } from "./partial-requests.ts";
+import { retireOldConnection } from "./stream-ids.ts";
 import { limitUnauthenticatedCall } from "./unauthenticated-services.ts";
 
 /**
@@ -40,6 +41,7 @@ export function authInterceptor(
     const { path } = called;
     const method = methods.get(path);
     (method === undefined ? partials.open : partials.store).watch(call);
+    retireOldConnection(call);
     if (method === undefined) return limitUnauthenticatedCall(called, call);
     if (access === undefined) return new ServerInterceptingCall(call);
     return new ServerInterceptingCall(call, {

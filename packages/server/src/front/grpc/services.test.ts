@@ -1,3 +1,4 @@
+import http2 from "node:http2";
 import { Client, credentials, type ServiceDefinition, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
@@ -159,4 +160,23 @@ test("the server's schema and proto/kvstore.proto have the same wire format", ()
     expect(method.requestSerialize(bytes)).toEqual(theirs.requestSerialize(sample));
     expect(method.responseSerialize(bytes)).toEqual(theirs.responseSerialize(sample));
   }
+});
+
+test("a client moves to a new connection before its stream ids run out, and no call fails", async () => {
+  const connects = vi.spyOn(http2, "connect");
+  open.push({ close: () => connects.mockRestore() });
+  const { client, closeServer } = await connect(new FakeNode());
+  const told = watch(client, "");
+  await eventually(() => expect(told).toEqual([SERVING]));
+  (connects.mock.results[0]!.value as http2.ClientHttp2Session).setNextStreamID(2 ** 31 - 201);
+  const work = async (): Promise<void> => {
+    for (let call = 0; call < 10; call += 1) expect(await check(client, "")).toBe(SERVING);
+  };
+  const workers: Promise<void>[] = [];
+  // Some calls begin while the GOAWAY is on its way.
+  for (; workers.length < 20; await new Promise(setImmediate)) workers.push(work());
+  await Promise.all(workers);
+  expect(connects).toHaveBeenCalledTimes(2);
+  await closeServer();
+  await eventually(() => expect(told).toEqual([SERVING, NOT_SERVING, "end"]));
 });
