@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { groupId, nodeId, SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { LOG_FILE_BYTES_MAX, LOG_FILES_MAX } from "./limits.ts";
@@ -84,4 +84,21 @@ test("a fatal error is in the file when the call returns, after the lines of ear
   } finally {
     rmSync(directory, { recursive: true });
   }
+});
+
+test("the log continues once its file can be written again", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-log-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "node.log");
+  mkdirSync(path);
+  const log = openNodeLog({ directory, name: "a", id, level: "info", echo: false });
+  // The log reports its failure only to the descriptor of stderr, so there is no event to wait for.
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  rmSync(path, { recursive: true });
+  const logAndRead = (): string => {
+    log.logger.info("again");
+    return readFileSync(path, "utf8");
+  };
+  await expect.poll(logAndRead, { timeout: 10_000 }).toContain("again");
+  await log.close();
 });

@@ -1,17 +1,11 @@
 import { appendFileSync, fstatSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { type Logger, multistream, pino } from "pino";
-import { createStream } from "rotating-file-stream";
+import { type Logger, multistream, pino, type StreamEntry } from "pino";
 import { type GroupId, META_GROUP, type NodeId, SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { BackgroundWriter } from "./background-writer.ts";
-import {
-  FATAL_LOG_MS_MAX,
-  LOG_BACKLOG_BYTES_MAX,
-  LOG_DRAIN_MS_MAX,
-  LOG_FILE_BYTES_MAX,
-  LOG_FILES_MAX,
-} from "./limits.ts";
+import { FATAL_LOG_MS_MAX, LOG_DRAIN_MS_MAX } from "./limits.ts";
+import { LogFile } from "./log-file.ts";
 import { withTimeout } from "./timeout.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -54,20 +48,10 @@ export function openNodeLog(options: {
   readonly quiet?: boolean;
 }): NodeLog {
   const path = join(options.directory, LOG_FILE);
-  const file = createStream(LOG_FILE, {
-    path: options.directory,
-    size: `${LOG_FILE_BYTES_MAX}B`,
-    rotate: LOG_FILES_MAX,
-  });
-  // A failure of the diagnostic log must not stop the node. It is reported once, and the node continues without a log.
-  file.on("error", (error) =>
-    printError(`${options.name}: the log ${path} cannot be written any more: ${error.message}`),
-  );
-  file.on("warning", (error) => printError(`${options.name}: rotating ${path}: ${error.message}`));
+  const file = new LogFile(path, (line) => printError(`${options.name}: ${line}`));
   // A synchronous write to a file would block the node while the disk hangs.
   const stderr = options.echo && fstatSync(2).isFile() ? new BackgroundWriter(2) : undefined;
-  const write = (line: string): boolean => file.writableLength < LOG_BACKLOG_BYTES_MAX && file.write(line);
-  const streams = [{ level: options.level, stream: { write } as NodeJS.WritableStream }];
+  const streams: StreamEntry[] = [{ level: options.level, stream: file }];
   if (options.echo) streams.push({ level: "warn", stream: errorStream(options.format ?? "text", stderr) });
   const base = { node: options.name, id: options.id };
   const logger = pino(
@@ -105,8 +89,7 @@ export function openNodeLog(options: {
       }
     },
     close: async () => {
-      const ended = new Promise<void>((resolve) => file.end(() => resolve()));
-      await withTimeout(LOG_DRAIN_MS_MAX, Promise.all([ended, stderr?.drain()]));
+      await withTimeout(LOG_DRAIN_MS_MAX, Promise.all([file.end(), stderr?.drain()]));
     },
   };
 }

@@ -1,4 +1,13 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -254,4 +263,13 @@ test("readdress updates the hosts of stopped nodes and the addresses of their pe
 
 test("a second agent on the same directory is rejected", async () => {
   await expect(open()).rejects.toThrow("SHERD_DATA_IN_USE");
+});
+
+test("the standard error of a running node is cut down to its last lines", async () => {
+  await machine.start(n1);
+  await becomes("ready");
+  const output = join(storage, "demo", "n1.err");
+  appendFileSync(output, `${"a warning\n".repeat(1_100_000)}the last one\n`);
+  await expect.poll(() => statSync(output).size, { timeout: 15_000 }).toBeLessThan(100_000);
+  expect(readFileSync(output, "utf8")).toMatch(/^(a warning\n)+the last one\n$/);
 });

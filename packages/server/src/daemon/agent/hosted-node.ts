@@ -3,11 +3,11 @@ import { addressesOf, type ClusterFileNode } from "../../planning/cluster-file.t
 import { mainThreadCpuTicks } from "../cpu-time.ts";
 import type { RunFile } from "../data-directory.ts";
 import { isBootstrapped, readableNodeId, wasRemoved } from "../identity.ts";
-import { STOP_MS_MAX } from "../limits.ts";
+import { LOG_FILE_BYTES_MAX, STOP_MS_MAX } from "../limits.ts";
 import { describeExit, EXIT_REFUSED, Supervision, type SupervisionLimits } from "../supervision.ts";
 import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";
-import { readTail } from "./tail.ts";
+import { keepTail, readTail } from "./tail.ts";
 
 /** After this many missed polls the node is reported as hung. `Supervision` kills it later. */
 const MISSED_POLLS_HUNG = 3;
@@ -17,6 +17,8 @@ const EXIT_POLL_MS = 50;
 const KILL_MS_MAX = 5_000;
 /** The amount of a node's last output that a report includes. */
 const LAST_OUTPUT_BYTES_MAX = 2_048;
+/** What remains of a node's output when it has grown too large. The node's log has its warnings too. */
+const KEPT_OUTPUT_BYTES = 65_536;
 
 export interface HostedNodeOptions extends Omit<ProcessOptions, "onExit"> {
   readonly node: () => ClusterFileNode;
@@ -99,6 +101,7 @@ export class HostedNode {
       if (action.kind === "print") this.#options.print(action.text);
       else if (action.kind === "kill") await this.#reporting(() => this.#process.signal("SIGKILL"));
     }
+    await this.#reporting(() => keepTail(this.#options.output, LOG_FILE_BYTES_MAX, KEPT_OUTPUT_BYTES));
   }
 
   /** Like `poll`, but records an error in the node's report instead of throwing it. The next poll tries again. */

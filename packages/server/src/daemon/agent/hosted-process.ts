@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, constants, openSync, readFileSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
 import { type LockHolder, probeLockHolder, usesDirectory } from "../../platform/disk/index.ts";
 import type { RunFile } from "../data-directory.ts";
@@ -78,7 +78,9 @@ export class HostedProcess {
     const [program, ...args] = command();
     let child: ChildProcess;
     try {
-      const file = openSync(output, "w", 0o600);
+      // With O_APPEND, the node continues at the new end after the agent has shortened the file.
+      const { O_WRONLY, O_CREAT, O_TRUNC, O_APPEND } = constants;
+      const file = openSync(output, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0o600);
       try {
         // The node gets its own session, so it receives neither Ctrl-C nor a hangup from the agent's terminal.
         child = spawn(program, args, { detached: true, stdio: ["ignore", "ignore", file], env: environment() });

@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readSync, statSync, writeFileSync } from "node:fs";
 
 /** Returns the last complete lines of a file, up to `bytesMax`. Returns an empty string if the file does not exist. */
 export function readTail(path: string, bytesMax: number): string {
@@ -18,4 +18,9 @@ export function readTail(path: string, bytesMax: number): string {
   } finally {
     closeSync(file);
   }
+}
+
+/** Cuts a file of more than `bytesMax` down to its last lines, in place, because another process appends to it. */
+export function keepTail(path: string, bytesMax: number, keptBytes: number): void {
+  if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) > bytesMax) writeFileSync(path, readTail(path, keptBytes));
 }
