@@ -19,6 +19,7 @@ import {
   type RespValue,
 } from "./protocol/index.ts";
 import { withServerName } from "./server-name.ts";
+import { Timer } from "./timer.ts";
 
 /** Sends a command and resolves with its reply. */
 export type Ask = (command: readonly string[]) => Promise<RespValue>;
@@ -118,8 +119,8 @@ export class RespConnection {
   #lastReplyMs = 0;
   /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
   #largeWriteUntilMs = 0;
-  #replyTimer: NodeJS.Timeout | undefined;
-  #connectTimer: NodeJS.Timeout;
+  #replyTimer: Timer | undefined;
+  #connectTimer: Timer;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
   #closeWhenIdle = false;
 
@@ -289,8 +290,8 @@ export class RespConnection {
     return tls === undefined ? connect(where) : connectTls({ ...withServerName(tls, host), ...where }).setNoDelay(true);
   }
 
-  #mustOpenWithin(timeoutMs: number): NodeJS.Timeout {
-    return setTimeout(() => {
+  #mustOpenWithin(timeoutMs: number): Timer {
+    return new Timer(() => {
       this.#closeWith(this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${timeoutMs} ms.`));
     }, timeoutMs);
   }
@@ -323,7 +324,7 @@ export class RespConnection {
     const { checkIdentity } = this.#options;
     if (checkIdentity === undefined) return this.#opened();
     // A busy server gets as long as for any reply. A connection for blocking commands has no such limit of its own.
-    clearTimeout(this.#connectTimer);
+    this.#connectTimer.cancel();
     this.#connectTimer = this.#mustOpenWithin(Math.min(this.#replyTimeoutMs, REPLY_TIMEOUT_MS));
     const fail = (cause: Error): void => this.#closeWith(this.#socketError(cause.message, cause));
     checkIdentity((command) => this.#askAhead(command)).then(
@@ -346,7 +347,7 @@ export class RespConnection {
   #opened(): void {
     if (this.#state === "closed") return;
     this.#state = "open";
-    clearTimeout(this.#connectTimer);
+    this.#connectTimer.cancel();
     for (const waiter of this.#openWaiters.splice(0)) waiter.resolve();
     this.#writeBuffered();
   }
@@ -415,7 +416,7 @@ export class RespConnection {
   #startReplyTimer(): void {
     this.#largeWriteUntilMs = 0;
     this.#lastReplyMs = performance.now();
-    this.#replyTimer ??= setTimeout(() => this.#checkReplyTimeout(), this.#replyTimeoutMs);
+    this.#replyTimer ??= new Timer(() => this.#checkReplyTimeout(), this.#replyTimeoutMs);
   }
 
   #checkReplyTimeout(): void {
@@ -423,7 +424,7 @@ export class RespConnection {
     if (this.inflight === 0 || this.#state === "closed") return;
     const leftMs = Math.max(this.#lastReplyMs, this.#largeWriteUntilMs) + this.#replyTimeoutMs - performance.now();
     if (leftMs > 0) {
-      this.#replyTimer = setTimeout(() => this.#checkReplyTimeout(), leftMs);
+      this.#replyTimer = new Timer(() => this.#checkReplyTimeout(), leftMs);
       return;
     }
     const detail = `${this.#name} sent no reply for ${this.#replyTimeoutMs} ms, with ${this.inflight} commands in flight.`;
@@ -434,8 +435,8 @@ export class RespConnection {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#closeReason = reason;
-    clearTimeout(this.#connectTimer);
-    clearTimeout(this.#replyTimer);
+    this.#connectTimer.cancel();
+    this.#replyTimer?.cancel();
     this.#socket.destroy();
     // The commands at the tail of the queue were never written to the socket, so they certainly had no effect.
     const pending = this.#pending.slice(this.#firstPending);

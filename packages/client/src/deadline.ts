@@ -1,7 +1,7 @@
 import { Aborted, Timeout, Unavailable } from "./call-errors.ts";
 import type { ClientError, Outcome } from "./errors.ts";
-import { NO_TIMEOUT_MS } from "./limits.ts";
 import { onAbort } from "./signals.ts";
+import { Timer } from "./timer.ts";
 
 /**
  * Applies a timeout and an abort signal to an operation that the router does not time as a single `Call`. `outcome` is
@@ -12,7 +12,7 @@ export class Deadline {
    * Why the last attempt failed without effect. If it is set, the timeout raises `Unavailable` instead of `Timeout`.
    */
   reason: string | undefined;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
   readonly #expired: Promise<never>;
   readonly #removeAbortListener: (() => void) | undefined;
 
@@ -25,7 +25,7 @@ export class Deadline {
     this.#expired.catch(() => {});
     const timeOut = (): void =>
       reject(this.reason === undefined ? new Timeout(outcome, "The call timed out.") : new Unavailable(this.reason));
-    this.#timer = setTimeout(timeOut, Math.min(timeoutMs, NO_TIMEOUT_MS));
+    this.#timer = new Timer(timeOut, timeoutMs);
     const abort = (): void => reject(new Aborted(outcome, "The call was aborted.", { cause: signal?.reason }));
     if (signal?.aborted) abort();
     this.#removeAbortListener = signal && onAbort(signal, abort);
@@ -36,7 +36,7 @@ export class Deadline {
   }
 
   end(): void {
-    clearTimeout(this.#timer);
+    this.#timer.cancel();
     this.#removeAbortListener?.();
   }
 }

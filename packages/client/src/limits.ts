@@ -82,5 +82,5 @@ export const LAG_POLL_INTERVAL_MS = 1_000;
 export const CLIENT_INFLIGHT_MAX = 65_536;
 /** Maximum concurrent blocking commands, such as BLPOP. Each has its own connection. */
 export const BLOCKING_COMMANDS_MAX = 256;
-/** The longest delay that `setTimeout` supports, about 24 days. It stands in for "no timeout". */
-export const NO_TIMEOUT_MS: number = 2 ** 31 - 1;
+/** A timeout that never ends. Only `Timer` supports it. */
+export const NO_TIMEOUT_MS: number = Number.POSITIVE_INFINITY;

@@ -156,6 +156,7 @@ export class StaleReads {
         }
       }),
     );
+    for (const [name, { connection }] of this.#replicas) if (!connection.usable) this.#replicas.delete(name);
     this.#nodesByShard = nodesByShard;
     this.#polledAtMs = performance.now();
   }

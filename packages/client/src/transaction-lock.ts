@@ -1,4 +1,4 @@
-import { NO_TIMEOUT_MS } from "./limits.ts";
+import { Timer } from "./timer.ts";
 
 /**
  * A FIFO lock per slot. It serializes this client's transactions after a conflict, so that they stop aborting each
@@ -22,14 +22,14 @@ export class TransactionLock {
     }
     return new Promise((resolve) => {
       const grant = (): void => {
-        clearTimeout(timer);
+        timer.cancel();
         resolve(release);
       };
       const timeOut = (): void => {
         waiters.splice(waiters.indexOf(grant), 1);
         resolve(undefined);
       };
-      const timer = setTimeout(timeOut, Math.min(timeoutMs, NO_TIMEOUT_MS));
+      const timer = new Timer(timeOut, timeoutMs);
       waiters.push(grant);
     });
   }

@@ -32,6 +32,7 @@ export class ConnectionPool {
     connection ??= this.#routes.open(target.node, target.forwards, {
       onClosed: (reason) => {
         if (reason.code === "SHERD_CLIENT_CONNECT") this.#routes.markFailed(target.node);
+        if (this.#idle.get(name)?.some(({ usable }) => usable) === false) this.#idle.delete(name);
       },
     });
     this.#inUse.set(connection, name);

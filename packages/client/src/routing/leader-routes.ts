@@ -70,6 +70,12 @@ export class LeaderRoutes {
     this.#failed.add(addressName(node));
   }
 
+  /** Forgets the failures of addresses that the slot map no longer has. A node may get a new one at every start. */
+  forgetFormerNodes(): void {
+    const current = new Set(this.#nodes.all.map(addressName));
+    for (const name of this.#failed) if (!current.has(name)) this.#failed.delete(name);
+  }
+
   /** Returns a connection to a forwarding node other than `leader`, or undefined if there is no such node. */
   viaOtherNode(leader: Address | undefined): RespConnection | undefined {
     const existing = this.#forwarding;

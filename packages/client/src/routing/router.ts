@@ -194,6 +194,7 @@ export class Router implements ShardRouter {
   }
 
   #applySlotMap(ranges: readonly SlotRange[]): void {
+    this.routes.forgetFormerNodes();
     const previous = this.#shards;
     this.#shards = new Map();
     this.#shardOfSlot = new Array(SLOT_COUNT);

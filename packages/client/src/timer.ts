@@ -1,0 +1,22 @@
+/** `setTimeout` replaces a longer delay than this, about 24 days, by 1 ms. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
+
+/** A timeout of any length, including `Infinity`. Every delay that a caller can choose must use it. */
+export class Timer {
+  #timeout: NodeJS.Timeout;
+
+  constructor(onTime: () => void, delayMs: number) {
+    this.#timeout = this.#start(onTime, delayMs);
+  }
+
+  cancel(): void {
+    clearTimeout(this.#timeout);
+  }
+
+  #start(onTime: () => void, delayMs: number): NodeJS.Timeout {
+    const goOn = (): void => {
+      this.#timeout = this.#start(onTime, delayMs - DELAY_MS_MAX);
+    };
+    return delayMs > DELAY_MS_MAX ? setTimeout(goOn, DELAY_MS_MAX) : setTimeout(onTime, delayMs);
+  }
+}
