@@ -2,8 +2,9 @@
  * A standby of several nodes follows through S3 while its source is upgraded from the last release, and a switch works
  * with TLS and passwords on both sides (needs npm and SeaweedFS' `weed`).
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { RespConnection } from "@sherd/client";
+import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -96,4 +97,33 @@ test("a switch works with TLS, and the follower ends although its password is re
   expect(await outputOf(follower)).toContain("was promoted");
   await ask(target.connection, "AUTH one");
   expect(await ask(target.connection, "GETDEL last")).toBe("x");
+});
+
+test("an archiver and a follower outlast a change of the CA that reaches them late", async () => {
+  const [old, next, archive] = [await TestAuthority.create("old"), await TestAuthority.create("new"), newDirectory()];
+  const [node, issued] = [await old.issue("node-1"), await old.issue("tool", { usage: "client" })];
+  const tool = { ...issued, ca: old.write("tool-ca.pem", old.text) };
+  const tls = { ca: old.text, ...(await old.make("test")) };
+  const start = () => TestCluster.start({ nodes: 1, shards: 1, args: () => flagsOf(node), tls });
+  const [source, target] = [await start(), await start()];
+  const accessTo = (cluster: TestCluster): string[] => ["--url", urlAt(portOf(cluster, "node-1")), ...flagsOf(tool)];
+  const archiver = startCommand("backup", archive, "--follow", ...accessTo(source));
+  const follower = startCommand("restore", archive, "--follow", ...accessTo(target));
+  const patiently = { timeout: STANDBY_WAIT_MS };
+  await expect.poll(() => follower.output, patiently).toContain("lag ");
+
+  for (const cluster of [source, target]) await cluster.terminate("node-1");
+  await next.replace(node, "node-1");
+  writeFileSync(node.ca, next.text);
+  Object.assign(tls, { ca: next.text, ...(await next.make("test")) });
+  for (const cluster of [source, target]) {
+    await cluster.start("node-1");
+    await expect.poll(() => cluster.log("node-1"), patiently).toContain("SHERD_TLS_HANDSHAKE");
+  }
+  await next.replace(tool, "tool", { usage: "client" });
+  writeFileSync(tool.ca, next.text);
+
+  await outputOf(startCommand("set", "key", "renewed", ...accessTo(source)));
+  await expect.poll(async () => (await sherd("get", "key", ...accessTo(target))).output, patiently).toBe("renewed");
+  expect([archiver.running, follower.running]).toEqual([true, true]);
 });
