@@ -8,9 +8,9 @@ const HOST = "127.0.0.1";
 const DAY_MS = 86_400_000;
 
 /** Starts a node that has all slots, and never answers BLPOP. */
-async function start(onBlocked = (): void => {}): Promise<FakeServer> {
+async function start(onBlocked = (): undefined => {}): Promise<FakeServer> {
   const server: FakeServer = await FakeServer.start(([name, subcommand]) => {
-    if (name === "BLPOP") return void onBlocked();
+    if (name === "BLPOP") return onBlocked();
     return subcommand === "SLOTS" ? slotsReply([0, 16_383, server.port]) : OK;
   });
   onTestFinished(() => server.stop());

@@ -168,7 +168,7 @@ test("a client moves to a new connection before its stream ids run out, and no c
   const { client, closeServer } = await connect(new FakeNode());
   const told = watch(client, "");
   await eventually(() => expect(told).toEqual([SERVING]));
-  (connects.mock.results[0]!.value as http2.ClientHttp2Session).setNextStreamID(2 ** 31 - 201);
+  (connects.mock.results[0]!.value as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 201);
   const work = async (): Promise<void> => {
     for (let call = 0; call < 10; call += 1) expect(await check(client, "")).toBe(SERVING);
   };
