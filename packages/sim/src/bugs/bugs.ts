@@ -1,5 +1,5 @@
 import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
-import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
+import { entryPositionLost, rejectedOnCacheMiss } from "./applying-bugs.ts";
 import { archiveBugs } from "./archive-bugs.ts";
 import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
@@ -450,13 +450,6 @@ export const bugs: readonly Bug[] = [
     make: () => entryPositionLost,
     profile: "tight",
     breaks: "replicas apply entries identically",
-  },
-  {
-    name: "version-of-entry",
-    what: "two commands of one entry give a key the same version, so WATCH misses the change",
-    make: () => versionOfEntry,
-    profile: "fault-free",
-    breaks: "every change of a row changes its version",
   },
   {
     name: "rejected-on-cache-miss",

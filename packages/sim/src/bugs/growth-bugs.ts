@@ -2,10 +2,18 @@ import { ScriptTexts } from "sherd/core/execution/scripting";
 import { AppliedState, DecisionFeature } from "sherd/core/execution/state-machine";
 import { LOST_QUORUM } from "../lost-quorum/index.ts";
 import { SCRIPT_CHURN } from "../script-churn.ts";
+import { versionOfEntry } from "./applying-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 export const growthBugs: readonly Bug[] = [
+  {
+    name: "version-of-entry",
+    what: "two commands of one entry give a key the same version, so WATCH misses the change",
+    make: () => versionOfEntry,
+    profile: "fault-free",
+    breaks: "every change of a row changes its version",
+  },
   {
     name: "version-counter-not-saved",
     what: "a replica that restarts takes its versions from the LSNs again",

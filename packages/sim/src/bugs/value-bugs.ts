@@ -173,5 +173,5 @@ export const deliveryForgotten: Sabotage = {
   },
 };
 
-/** Selects the same commands on every replica, because versions are log positions. */
+/** Selects the same commands on every replica, whether versions are counted or are LSNs. */
 const isEighth = ({ version }: CommandContext): boolean => (version + Math.floor(version / 8192)) % 8 === 0;

@@ -1,6 +1,6 @@
 /** The file in which a replica records the commands that it has failed to apply (docs/formats/failed-commands.md). */
 
-import { type GroupId, index, isLsn, type Lsn, type ReplicaId, SherdError, utf8Bytes } from "../../base/index.ts";
+import { type GroupId, isLsn, type Lsn, type ReplicaId, SherdError, utf8Bytes } from "../../base/index.ts";
 import type { Disk } from "../../env/index.ts";
 import { fromJson, isCount, isText, listOf, objectWith, optional } from "../cluster/index.ts";
 
