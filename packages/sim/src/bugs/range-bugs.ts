@@ -12,8 +12,8 @@ export const rangeBugs: readonly Bug[] = [
           addStep.call(this, step.rows.length > 0 ? step : { rows: [], complete: true, corruption: step.corruption });
         },
       })),
-    profile: "key-index",
+    profile: "tight",
     isOld: true,
-    breaks: "replicas apply entries identically",
+    breaks: ["the comparison finds equal replicas", "replicas apply entries identically"],
   },
 ];
