@@ -66,7 +66,7 @@ export async function readCertificate(files: TlsFiles, use: CertificateUse, nowM
     readPem(files.key),
     files.ca === undefined ? undefined : readAuthorities(files.ca),
   ]);
-  const presented = certificatesIn(files.cert, cert);
+  const presented = certificatesIn(files.cert, cert, use === "node" ? "strict" : "lenient");
   const [leaf] = presented;
   const privateKey = parsed(files.key, (): KeyObject => createPrivateKey(key));
   if (!leaf.x509.checkPrivateKey(privateKey)) {

@@ -91,3 +91,10 @@ test("a self-signed certificate can be its own CA", async () => {
   const certificate = await readCertificate({ cert: ca, key, ca }, "node", Date.now());
   expect(certificate).toMatchObject({ flaw: undefined, expiry: { subject: "CN=self" } });
 });
+
+test("the file of the client ports may have a certificate that is commented out in any way", async () => {
+  const root = await TestAuthority.create("root");
+  const files = await root.issue("node");
+  writeFileSync(files.cert, `${readFileSync(files.cert, "utf8")}\n${root.text.replace(/^/gm, "; ")}`);
+  expect(await readCertificate(files, "server", Date.now())).toMatchObject({ subject: "CN=node", flaw: undefined });
+});

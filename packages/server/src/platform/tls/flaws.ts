@@ -57,11 +57,13 @@ export function clientFlaw(
   nowMs: number,
 ): SherdError | undefined {
   if (cert !== undefined && paths.cert !== undefined) {
-    const [leaf] = certificatesIn(paths.cert, cert);
+    const [leaf] = certificatesIn(paths.cert, cert, "lenient");
     if (usagesOf(leaf.x509)?.includes(CLIENT_AUTH) === false)
       return unusable(leaf.file, "the certificate is not for clients (extended key usage)");
     const lapse = lapseIn([leaf], nowMs);
     if (lapse !== undefined) return lapse;
   }
-  return ca === undefined || paths.ca === undefined ? undefined : authoritiesFlaw(certificatesIn(paths.ca, ca), nowMs);
+  return ca === undefined || paths.ca === undefined
+    ? undefined
+    : authoritiesFlaw(certificatesIn(paths.ca, ca, "lenient"), nowMs);
 }

@@ -35,14 +35,15 @@ export function unusable(file: string, why: string, cause?: unknown): SherdError
 const CERTIFICATE = /^-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----\s*$[^-]*^-----END \1CERTIFICATE-----\s*$/gm;
 
 /**
- * Parses every certificate strictly. OpenSSL skips what it cannot read, and would then trust fewer CAs than intended.
+ * Parses every certificate. OpenSSL skips what it cannot read, and would then trust fewer CAs than intended, so only the
+ * lenient mode skips it too.
  */
-export function certificatesIn(file: string, pem: Buffer): Chain {
+export function certificatesIn(file: string, pem: Buffer, mode: "strict" | "lenient" = "strict"): Chain {
   const text = pem.toString("latin1");
   const blocks = text.match(CERTIFICATE) ?? [];
   // A line that is commented out begins no certificate, and neither does a certificate request.
   const begun = text.match(/^(?!#).*BEGIN (TRUSTED |X509 )?CERTIFICATE(?! REQUEST)/gm) ?? [];
-  if (begun.length !== blocks.length) {
+  if (mode === "strict" && begun.length !== blocks.length) {
     throw unusable(file, "one of its certificates does not begin or end on a line of its own");
   }
   const [first, ...rest] = blocks.map((block) => ({ file, x509: parsed(file, () => new X509Certificate(block)) }));
