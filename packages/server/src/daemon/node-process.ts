@@ -267,6 +267,7 @@ function exitCodeOf(error: unknown): number {
     "SHERD_DATA_IN_USE",
     "SHERD_DISK_FULL",
     "SHERD_DISK_HANGS",
+    "SHERD_ENGINE_OUT_OF_MEMORY",
     "SHERD_UNREACHABLE",
   ];
   return mayPass.includes(error.code) ? EXIT_FAILED : EXIT_REFUSED;

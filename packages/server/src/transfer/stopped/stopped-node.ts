@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, readdirSync, symlinkSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type GroupId, type Lsn, META_GROUP, SherdError } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
@@ -132,10 +132,13 @@ const mapOfLog = (log: ReadOnlyLog | undefined, { keyspace, last }: StoppedRepli
   mapOfWholeLog({ last: () => last.index, readNow: (...range) => log?.readNow(...range) ?? [] }, keyspace);
 
 function linkStore(from: string, to: string): void {
+  // LevelDB only reads the manifest that it recovers from. That of an earlier release can have gigabytes.
+  const current = join(from, "CURRENT");
+  const manifest = existsSync(current) ? readFileSync(current, "utf8").trim() : undefined;
   for (const entry of readdirSync(from, { withFileTypes: true })) {
     if (entry.isDirectory()) continue;
     const [source, target] = [join(from, entry.name), join(to, entry.name)];
-    if (IS_TABLE.test(entry.name)) symlinkSync(source, target);
+    if (IS_TABLE.test(entry.name) || entry.name === manifest) symlinkSync(source, target);
     else copyFileSync(source, target);
   }
 }
