@@ -126,6 +126,15 @@ EXPORT("reclaim") int Reclaim(double free_bytes, int effort) {
   return ToResultCode(db->BackgroundError());
 }
 
+// Like reclaim(), for one step of Reclaimer::Sweep().
+EXPORT("sweep") int Sweep(double free_bytes) {
+  static Reclaimer::SweepCursor cursor;
+  const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes), 0).Sweep(&cursor);
+  output.clear();
+  AppendOutput(step);
+  return ToResultCode(db->BackgroundError());
+}
+
 // See full_compaction.h.
 EXPORT("beginFullCompaction") void BeginFullCompaction() { full_compaction = std::make_unique<FullCompaction>(db); }
 // Fails like runBackgroundWork(). Output: whether a table was handled.

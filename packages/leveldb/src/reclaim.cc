@@ -28,6 +28,11 @@ struct Effort {
 constexpr Effort kEfforts[] = {{1.0 / 4, 64}, {1.0 / 16, 128}, {1.0 / 128, 1024}};
 static_assert(std::size(kEfforts) == std::extent_v<decltype(FileMetaData::next_sample_sequence)>);
 
+// A sweep writes at most about one byte for each byte that it frees.
+constexpr double kSweepGarbageFractionMin = 1.0 / 2;
+// The levels above this one are small, and compactions rewrite them often.
+constexpr int kFirstSweptLevel = 2;
+
 // A corrupt table is sampled again after this many entries have been written.
 constexpr uint64_t kWritesAfterCorruption = 100000;
 
@@ -94,18 +99,38 @@ Reclaimer::Reclaimer(DBImpl* db, uint64_t free_bytes, int effort)
       oldest_snapshot_(db->snapshots_.empty() ? kMaxSequenceNumber : db->snapshots_.oldest()->sequence_number()),
       compresses_(db->options_.compression == kLZ4Compression) {}
 
-Reclaimer::Step Reclaimer::Run() {
-  MutexLock lock(&db_->mutex_);
+bool Reclaimer::MayRun() const {
   // An open snapshot may need old versions. A snapshot that is opened during the step needs only the newest version of
   // each key in the tables, which is kept.
-  const bool may_run = db_->bg_error_.ok() && db_->pending_corruptions_.empty() && db_->snapshots_.empty();
+  return db_->bg_error_.ok() && db_->pending_corruptions_.empty() && db_->snapshots_.empty();
+}
+
+Reclaimer::Step Reclaimer::Run() {
+  MutexLock lock(&db_->mutex_);
   version_ = db_->versions_->current();
   sequence_ = db_->versions_->LastSequence();
-  if (!may_run || !(effort_ == 0 ? PickOldestTable() : PickMostOverdueTable())) return kIdle;
+  if (!MayRun() || !(effort_ == 0 ? PickOldestTable() : PickMostOverdueTable())) return kIdle;
   version_->Ref();
   const Step step = ReclaimTable();
   EndStep();
   return step;
+}
+
+Reclaimer::Step Reclaimer::Sweep(SweepCursor* cursor) {
+  MutexLock lock(&db_->mutex_);
+  version_ = db_->versions_->current();
+  sequence_ = db_->versions_->LastSequence();
+  if (!MayRun() || !PickNextTable(cursor)) return kIdle;
+  version_->Ref();
+  CorruptionCollector corruptions(&db_->skipped_corruptions_);
+  Estimate estimate;
+  Status status = EstimateGarbage(&estimate);
+  Outcome outcome = kNoSpace;
+  if (status.ok() && estimate.garbage >= kSweepGarbageFractionMin && (1 - estimate.garbage) * table_->file_size <= free_bytes_)
+    status = Rewrite(compresses_ || table_->compressed, &outcome);
+  if (!status.ok() && !status.IsCorruption()) db_->RecordBackgroundError(status);
+  EndStep();
+  return status.ok() && outcome == kDone ? kRewritten : kSampled;
 }
 
 Reclaimer::Outcome Reclaimer::Compact(int level, FileMetaData* table) {
@@ -131,6 +156,23 @@ void Reclaimer::EndStep() {
   // Removes the rewritten table, or an abandoned output.
   if (rewrite_started_) db_->RemoveObsoleteFiles();
   db_->MaybeScheduleCompaction();
+}
+
+// Picks the next table of the sweep. If none is left, it moves the cursor to the start of a new sweep.
+bool Reclaimer::PickNextTable(SweepCursor* cursor) {
+  uint64_t newest = 0;
+  for (int level = kFirstSweptLevel; level < config::kNumLevels; ++level) {
+    for (FileMetaData* file : version_->files_[level]) {
+      newest = std::max(newest, file->number);
+      if (file->number <= cursor->visited || file->number > cursor->last) continue;
+      if (table_ != nullptr && table_->number < file->number) continue;
+      table_ = file;
+      level_ = level;
+    }
+  }
+  if (table_ == nullptr) *cursor = {0, newest};
+  else cursor->visited = table_->number;
+  return table_ != nullptr;
 }
 
 // Picks the oldest table that is due for sampling, starting at the deepest LSM level. Old tables come first, because a

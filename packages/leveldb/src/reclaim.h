@@ -38,6 +38,17 @@ class Reclaimer {
   // REQUIRES: this is not a nested call (see port.h).
   Step Run();
 
+  // The position of a sweep, which visits the tables that existed at its start in the order of their file numbers.
+  struct SweepCursor {
+    uint64_t visited = 0;
+    uint64_t last = 0;
+  };
+
+  // Like Run(), but for use while writes go on. It visits the next table below LSM level 1, and rewrites it if half of
+  // it is garbage. Compactions may never reach such a table, because the small tombstones that hide its values move
+  // down only when their own level is full. It returns kIdle at the end of each sweep.
+  Step Sweep(SweepCursor* cursor);
+
   // Like Run(), but for the given table, and also while snapshots are open. The table is rewritten if its compression
   // is not the database's, or if any sample is garbage.
   Outcome Compact(int level, FileMetaData* table);
@@ -56,6 +67,8 @@ class Reclaimer {
     uint64_t largest_entry_bytes = 1;
   };
 
+  bool MayRun() const;
+  bool PickNextTable(SweepCursor* cursor);
   bool PickOldestTable();
   bool PickMostOverdueTable();
   Step ReclaimTable();

@@ -51,9 +51,14 @@ export class LevelStorage implements Storage {
   open(host: EngineHost): Engine {
     const { random, engineMs, request, count } = host;
     this.#host = host;
+    let isOpen = false;
+    const onRequest = (what: string): void => {
+      if (isOpen && what === "engine file rename") count("engine: the manifest was rewritten");
+      request(what);
+    };
     const transport = new SimTransport({
       files: this.#files,
-      mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
+      mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request: onRequest }),
       database: {
         ...this.#options,
         ...(host.hasShortRangeSteps === true && { rangeStepBytes: random.pick(RANGE_STEP_BYTES) }),
@@ -70,6 +75,7 @@ export class LevelStorage implements Storage {
       onReply: (reply) => engine.onReply(reply),
       count: (what) => count(`engine: ${what}`),
     });
+    isOpen = true;
     const engine = new LevelEngine(host, DATABASE.path, transport);
     if (transport.lost !== "") count("engine: log tail lost");
     return engine;

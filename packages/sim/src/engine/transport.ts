@@ -162,6 +162,7 @@ export class SimTransport implements Transport {
     } else if (this.#service.isCompacting && !this.#service.hasWork) {
       this.#during("a full compaction", () => this.#service.compact(this.#options.freeBytes()));
     } else if (this.#service.canReclaim && random.chance(RECLAIM_PROBABILITY)) this.#reclaim();
+    else if (this.#service.canSweep) this.#during("a sweep", () => this.#service.sweep(this.#options.freeBytes() / 2));
     this.#serveAll();
     if (this.#service.closing) return this.#service.close();
     if (this.#service.hasWork) this.#wake();

@@ -175,8 +175,11 @@ export class SimHost {
     });
     const random = this.#random.stream("engine");
     this.#engineRandom = random;
+    const aged = this.#world.age.isOld ? { manifestRewriteBytesMin: 0 } : {};
     this.#storage =
-      options.engineKind === "memory" ? new MemoryStorage(this.disk, random) : new LevelStorage(this.disk, random);
+      options.engineKind === "memory"
+        ? new MemoryStorage(this.disk, random)
+        : new LevelStorage(this.disk, random, aged);
     this.disk.beforeRequest = (request) => this.#process?.request(`disk ${request}`);
     this.disk.onError = (code) => {
       this.#world.coverage.count(`device: ${code}`);

@@ -1,64 +1,10 @@
 import { type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Corruption } from "../../core/env/index.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
+import type { Exports } from "./exports.ts";
 import type { Files } from "./files.ts";
 import { OutOfMemoryError } from "./out-of-memory.ts";
 import type { ReclaimEffort } from "./reclaim-policy.ts";
-
-/** What `packages/leveldb/src/exports.cc` exports. Pointers are byte offsets into `memory`. */
-interface Exports {
-  readonly memory: WebAssembly.Memory;
-  __wasm_call_ctors(): void;
-  malloc(bytes: number): number;
-  free(at: number): void;
-  usedBytes(): number;
-  reserveInput(bytes: number): number;
-  output(): number;
-  outputSize(): number;
-  open(
-    pathLength: number,
-    cacheBytes: number,
-    memtableBytes: number,
-    tableBytes: number,
-    openTablesMax: number,
-    tableCacheBytes: number,
-    filterBits: number,
-    prefixBytes: number,
-    manifestRewriteBytesMin: number,
-  ): number;
-  close(): void;
-  hasBackgroundWork(): number;
-  runBackgroundWork(): number;
-  reclaim(freeBytes: number, effort: number): number;
-  beginFullCompaction(): void;
-  stepFullCompaction(freeBytes: number): number;
-  fullCompactionProgress(): void;
-  setCompression(on: number): void;
-  writeWouldWait(rotate: number): number;
-  newBatch(bytes: number): number;
-  write(asTable: number): number;
-  setCompactionPolicy(tables: number, tablesMax: number, lsmLevel1Bytes: number): void;
-  rotate(): number;
-  backgroundReadBytes(): number;
-  lsmState(): void;
-  currentLog(): number;
-  oldestLog(): number;
-  getMany(count: number, bytesMax: number): number;
-  range(
-    from: number,
-    to: number,
-    rowsMax: number,
-    bytesMax: number,
-    values: number,
-    snapshot: number,
-    workMax: number,
-  ): number;
-  rangeSizes(count: number): void;
-  snapshot(): number;
-  releaseSnapshot(snapshot: number): void;
-  pendingCorruptions(): number;
-  resumeCompactions(): void;
-}
 
 export interface DatabaseOptions {
   readonly path: string;
@@ -227,6 +173,12 @@ export class Database {
    */
   reclaim(freeBytes: number, effort: ReclaimEffort = 0): ReclaimStep {
     this.#check(this.#exports.reclaim(freeBytes, effort));
+    return RECLAIM_STEPS[this.#output()[0] as number] as ReclaimStep;
+  }
+
+  /** Like `reclaim`, for the next table below LSM level 1. It returns "idle" once after the last one. */
+  sweep(freeBytes: number): ReclaimStep {
+    this.#check(this.#exports.sweep(freeBytes));
     return RECLAIM_STEPS[this.#output()[0] as number] as ReclaimStep;
   }
 

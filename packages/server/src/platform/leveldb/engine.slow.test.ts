@@ -46,7 +46,8 @@ const tablesIn = async (path: string): Promise<string[]> =>
 
 async function writeOverlappingTables(engine: Engine, count: number): Promise<void> {
   for (let n = 0; n < count; n += 1) {
-    await write(engine, { a: `${n}`, b: `${n}` });
+    // Most of each table stays live, so only a compaction removes it.
+    await write(engine, { a: `${n}`, [`a${n}`]: "x".repeat(1_000), b: `${n}` });
     await new Promise<void>((resolve) => engine.writeMemtable(resolve));
   }
 }
@@ -162,6 +163,21 @@ describe("the leveldb engine", () => {
       engine = await open(20);
     }
     await expect.poll(sizeBytes, { timeout: 20_000 }).toBeLessThan(10_000);
+  });
+
+  test("the space of deleted rows is reclaimed although writes never pause", async () => {
+    const path = await temporaryDirectory();
+    const engine = await openLevelEngine(env, { path, startPauseMs: 0, reclaimAfterMs: Number.POSITIVE_INFINITY });
+    onTestFinished(() => close(engine));
+    for (const large of ["x".repeat(1_000_000), undefined]) {
+      await write(engine, { large });
+      await new Promise<void>((resolve) => engine.writeMemtable(resolve));
+    }
+    const bytesAfterWrite = async (): Promise<number> => {
+      await write(engine, { small: "1" });
+      return new Promise((resolve) => engine.sizeBytes(resolve));
+    };
+    await expect.poll(bytesAfterWrite, { timeout: 10_000 }).toBeLessThan(100_000);
   });
 
   test("a large batch is in a table and in no log when it is acknowledged, and supersedes earlier writes", async () => {

@@ -13,7 +13,7 @@
  *   on that: LevelDB still reads and verifies every block itself.
  * - Checksums are verified on reading. Corrupt bytes are reported with the affected rows, never skipped silently.
  * - When writes pause, SSTables with many overwritten or deleted rows are rewritten, one at a time. On a nearly full
- *   disk, that needs no pause, and few such rows.
+ *   disk, that needs no pause, and few such rows. Between writes, a sweep rewrites those that are mostly garbage.
  * - No block is compressed before `setCompression`, so opening a database keeps it readable for older releases.
  * - A failed write or allocation, or background work that fails, ends the node.
  *

@@ -40,7 +40,7 @@ export interface LevelEngineOptions {
  */
 const START_PAUSE_MS = 10_000;
 
-/** While batches keep coming, compactions remove garbage anyway, and a rewritten table would soon be written again. */
+/** While batches keep coming, compactions and the sweep remove most garbage at a lower cost. */
 const RECLAIM_AFTER_MS = 5_000;
 
 const MIB = 1 << 20;

@@ -20,3 +20,15 @@ export function reclaimEffortsAt(step: number): readonly ReclaimEffort[] {
   if (step % 16 === 0) return [2, 1, 0];
   return step % 4 === 0 ? [1, 0, 2] : [0, 1, 2];
 }
+
+/** A sweep visits this many SSTables for each one that is written, so it finds garbage faster than that can arise. */
+const SWEPT_PER_WRITTEN = 2;
+/** This bounds the work that is made up for after compactions have taken all of the time. */
+const SWEEP_STEPS_DUE_MAX = 256;
+
+/**
+ * Returns the steps of the sweep that are due after a write batch, whose size is given in SSTables. Even the smallest
+ * batch adds a step, because it may delete large values.
+ */
+export const sweepStepsAfter = (stepsDue: number, batchTables: number): number =>
+  Math.min(SWEEP_STEPS_DUE_MAX, stepsDue + Math.max(1, Math.ceil(SWEPT_PER_WRITTEN * batchTables)));

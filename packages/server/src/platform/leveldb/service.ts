@@ -4,7 +4,7 @@ import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { CopiedPiece, Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import { FullCompaction } from "./full-compaction.ts";
 import type { Reply, Request } from "./messages.ts";
-import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt } from "./reclaim-policy.ts";
+import { type ReclaimEffort, reclaimEffortMaxFor, reclaimEffortsAt, sweepStepsAfter } from "./reclaim-policy.ts";
 import { WritePacer } from "./write-pacer.ts";
 
 /** See `Service.workMsMax`. */
@@ -24,6 +24,7 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
  * - `work` when it has time
  * - `compact` if `isCompacting`, when there is no other work
  * - `reclaim` when writes have paused, or at once if `isReclaimUrgent`
+ * - `sweep` if `canSweep`
  * - `setFreeBytes` and `setCompactionPolicy` periodically
  */
 export class Service {
@@ -51,10 +52,12 @@ export class Service {
   #mayHaveGarbage = true;
   #reclaimEffortMax: ReclaimEffort = 0;
   #reclaimSteps = 0;
+  #sweepStepsDue = 0;
+  readonly #tableBytes: number;
 
   constructor(
     database: Database,
-    { directTableBytesMin, memtableBytes }: DatabaseOptions,
+    { directTableBytesMin, memtableBytes, tableBytes }: DatabaseOptions,
     reply: (reply: Reply) => void,
     coldReads?: ColdReads,
   ) {
@@ -62,6 +65,7 @@ export class Service {
     this.#database = database;
     this.#fullCompaction = new FullCompaction(database);
     this.#directTableBytesMin = directTableBytesMin;
+    this.#tableBytes = tableBytes;
     this.#reply = reply;
     this.#pacer = new WritePacer(database, memtableBytes);
   }
@@ -128,6 +132,7 @@ export class Service {
       this.#writing = true;
       this.#attempt(next.id, () => this.#write(next));
       this.#pacer.onWritten(bytes);
+      this.#sweepStepsDue = sweepStepsAfter(this.#sweepStepsDue, bytes / this.#tableBytes);
       this.#writing = false;
     }
     this.#reportProgress();
@@ -194,6 +199,22 @@ export class Service {
     });
     this.#reportProgress();
     return step;
+  }
+
+  /** Writes have made a step of the sweep due, and there is nothing more urgent to do. */
+  get canSweep(): boolean {
+    return this.#sweepStepsDue > 0 && !this.hasWork && !this.isWorkAwaited;
+  }
+
+  /** Like `reclaim`, but cheap enough to run between writes. Without free bytes, the steps that are due are dropped. */
+  sweep(freeBytes: number): void {
+    this.#sweepStepsDue -= 1;
+    this.#attempt(0, () => {
+      const step = freeBytes > 0 ? this.#database.sweep(freeBytes) : "idle";
+      if (step === "idle") this.#sweepStepsDue = 0;
+      if (step === "rewritten") this.#mayHaveGarbage = true;
+    });
+    this.#reportProgress();
   }
 
   #rotateForReclaim(): void {

@@ -115,14 +115,20 @@ function run(running: Service): void {
     if (hasWork && (leftMs <= 0 || running.isWorkAwaited || running.isCompacting)) running.work();
     else if (running.isCompacting) running.compact(measureFreeBytes());
     else if (canReclaim && leftMs <= 0) reclaim(running);
+    else if (running.canSweep && performance.now() >= pausedUntilMs) running.sweep(rewriteBytesMax());
     else if (!sleeper.isNotified) sleeper.sleep(hasWork || canReclaim ? leftMs : IDLE_DISK_CHECK_MS);
   }
 }
 
 /** A step uses at most half of the free disk space, because the node's log and other programs keep writing. */
-function reclaim(running: Service): void {
+function rewriteBytesMax(): number {
   const freeBytes = measureFreeBytes();
-  if (freeBytes >= REWRITE_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);
+  return freeBytes >= REWRITE_FREE_BYTES_MIN ? freeBytes / 2 : 0;
+}
+
+function reclaim(running: Service): void {
+  const bytesMax = rewriteBytesMax();
+  if (bytesMax > 0) running.reclaim(bytesMax);
   else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 

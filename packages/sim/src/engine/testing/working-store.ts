@@ -40,7 +40,10 @@ export class WorkingStore {
       random32: () => random.u32(),
       schedule: (delayMs, event) => this.world.after(delayMs, () => this.process.run(event)),
     });
-    this.#storage = new LevelStorage(this.disk, this.random.stream("storage"), { directTableBytesMin });
+    this.#storage = new LevelStorage(this.disk, this.random.stream("storage"), {
+      directTableBytesMin,
+      manifestRewriteBytesMin: 0,
+    });
   }
 
   get applied(): number {
