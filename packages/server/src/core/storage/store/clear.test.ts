@@ -173,7 +173,7 @@ test("a keyspace that is dropped after a clear leaves no rows, with or without a
 });
 
 /** Returns the number of rows that garbage collection deletes in these ticks, given the duration of each batch. */
-function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] {
+function clearedPerTick(keys: number, ticks: number, batchMs: number, writesPerTick = 0): number[] {
   const { world, keyspace } = filled(keys);
   clear(keyspace, 2);
   flush(world);
@@ -195,13 +195,17 @@ function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] 
       });
     return batch;
   };
-  const each = Array.from({ length: ticks }, () => {
+  const each = Array.from({ length: ticks }, (_, tick) => {
+    if (writesPerTick > 0) {
+      put(keyspace, 3 + tick, Object.fromEntries(Array.from({ length: writesPerTick }, (_, at) => [`n${at}`, "v"])));
+      flush(world);
+    }
     const before = deleted;
     world.store?.tick();
     world.runUntilIdle();
     return deleted - before;
   });
-  expect(numbersWithRows(world).length).toBe(deleted < keys ? 1 : 0);
+  expect(numbersWithRows(world).length).toBe(Number(deleted < keys) + Number(writesPerTick > 0));
   return each;
 }
 
@@ -213,6 +217,10 @@ test("garbage collection grows its batches while they are quick, up to a limit",
   expect(quick).toEqual([min, 2 * min, 4 * min, 8 * min, max, keys - max - 15 * min, 0]);
   expect(clearedPerTick(keys, 3, GC_BATCH_SHORT_MS)).toEqual([min, min, min]);
   expect(clearedPerTick(keys, 3, GC_BATCH_LONG_MS + 1)).toEqual([min, min, min]);
+});
+
+test("garbage collection on a busy host deletes rows faster than clients write them", () => {
+  expect(clearedPerTick(6_000, 3, GC_BATCH_LONG_MS + 1, 1_000)).toEqual([GC_ROWS_PER_BATCH_MIN, 2_000, 2_000]);
 });
 
 test("a snapshot keeps its rows if the keyspace is cleared while it is opened or read", () => {

@@ -9,12 +9,14 @@ import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 const GC_ROWS_PER_READ = 500;
 /** The largest batch. With one batch per tick, an idle host deletes 160,000 rows per second. */
 export const GC_ROWS_PER_BATCH_MAX: number = 16 * GC_ROWS_PER_READ;
-/** The smallest batch. A busy host deletes 10,000 rows per second. */
+/** The smallest batch. A busy host deletes at least 10,000 rows per second. */
 export const GC_ROWS_PER_BATCH_MIN: number = GC_ROWS_PER_READ;
 /** If a batch takes longer than this, from its first read until it is durable, the next one is half as large. */
 export const GC_BATCH_LONG_MS = 40;
 /** If a batch takes less than this, the next one is twice as large. */
 export const GC_BATCH_SHORT_MS = 15;
+/** A flushed row may come with a row of an expiry index. */
+const DELETIONS_PER_FLUSHED_ROW = 2;
 
 /**
  * Deletes all rows under the key prefixes that are recorded as garbage. LevelDB cannot delete a range, so this lists
@@ -35,6 +37,9 @@ export class PrefixGc {
   );
   #reader: RangeReader | undefined;
   readonly #onDeleted: (prefix: PrefixId) => void;
+  #flushedRows = 0;
+  /** However busy the host is, it must delete as fast as it writes, or regular FLUSHDBs would fill the disk. */
+  #owedRows = 0;
   #busy = false;
   #stopped = false;
 
@@ -54,7 +59,15 @@ export class PrefixGc {
     this.#stopped = true;
   }
 
-  tick(): void {
+  /** `flushedRows` is the number of rows that the store has flushed since it was opened. */
+  tick(flushedRows: number): void {
+    if (this.#reader !== undefined) this.#owedRows += DELETIONS_PER_FLUSHED_ROW * (flushedRows - this.#flushedRows);
+    else if (this.#prefixes.length === 0) this.#owedRows = 0;
+    this.#flushedRows = flushedRows;
+    this.#beginBatch();
+  }
+
+  #beginBatch(): void {
     const prefix = this.#prefixes[0];
     if (this.#busy || this.#stopped || prefix === undefined) return;
     this.#busy = true;
@@ -73,7 +86,8 @@ export class PrefixGc {
   #readKeys(prefix: PrefixId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
     reader.next(({ rows, complete }) => {
       for (const [key] of rows) keys.push(key);
-      if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
+      const rowsMin = Math.max(this.#batchRows.size, Math.min(this.#owedRows, GC_ROWS_PER_BATCH_MAX));
+      if (!complete && !this.#stopped && keys.length < rowsMin) {
         return this.#readKeys(prefix, reader, keys, sinceMs);
       }
       // Unreadable rows cannot be listed. They stay behind and keep their prefix from being used again.
@@ -86,12 +100,13 @@ export class PrefixGc {
 
   #batchWritten(complete: boolean, rows: number, sinceMs: number): void {
     this.#busy = false;
+    this.#owedRows = Math.max(0, this.#owedRows - rows);
     this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
     if (!complete) return;
     this.#reader = undefined;
     this.#onDeleted(this.#prefixes.shift() as PrefixId);
     // One flush can leave more small prefixes than there are ticks until the next flush.
-    if (rows < GC_ROWS_PER_BATCH_MIN) this.tick();
+    if (rows < GC_ROWS_PER_BATCH_MIN) this.#beginBatch();
   }
 }
 

@@ -86,7 +86,7 @@ class NodeStore implements Store {
     if (this.#closed) return;
     const { env, rows, keyspaces, gc, incomingSnapshots, keyIndexLoader, pausedCompactions, flusher, writes } =
       this.#parts;
-    gc.tick();
+    gc.tick(flusher.flushedRows);
     incomingSnapshots.tick();
     keyIndexLoader.tick();
     this.#parts.replacedRows.tick();

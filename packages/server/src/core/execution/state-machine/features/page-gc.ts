@@ -9,6 +9,9 @@ import type { PageGarbage } from "../page-garbage.ts";
 
 /** No step is proposed while the store still has to read the sizes of this many deleted pages. */
 const PENDING_ROWS_MAX = 1_024;
+/** A queue that outgrows one step per tick gets a further step for each such number of items, up to STEPS_MAX. */
+const BACKLOG_ITEMS = 8_192;
+const STEPS_MAX = 4;
 
 /**
  * Drives the garbage collection of pages (see `PageGarbage`). The leader proposes each step as a log operation, so
@@ -35,7 +38,7 @@ export const pageGcFeature = ({
   leaderJobs: (node, replica) => [pageCollector(context.pages.garbage, keyspace, node, replica)],
 });
 
-/** Proposes one step at a time and at most one per tick. A step deletes up to a few thousand pages. */
+/** Proposes steps once per tick, unless some are in flight. A step deletes up to a few thousand pages. */
 function pageCollector(
   garbage: PageGarbage,
   { size }: Keyspace,
@@ -48,12 +51,15 @@ function pageCollector(
       if (inFlight !== undefined || !replica.canSubmit || garbage.isEmpty || store.full) return;
       if (size.pendingRows > PENDING_ROWS_MAX) return;
       coverageProbe("replica: unlinked pages collected");
-      // The outcome does not matter, because the next tick looks at the queue again.
-      const request = new InternalRequest(COLLECT_PAGES, [], () => {
-        if (inFlight === request) inFlight = undefined;
-      });
-      inFlight = request;
-      replica.submitWrite(request, request.args);
+      const steps = Math.min(STEPS_MAX, Math.ceil(garbage.itemCount / BACKLOG_ITEMS));
+      for (let step = 0; step < steps && replica.canSubmit; step += 1) {
+        // The outcome does not matter, because the next tick looks at the queue again.
+        const request = new InternalRequest(COLLECT_PAGES, [], () => {
+          if (inFlight === request) inFlight = undefined;
+        });
+        inFlight = request;
+        replica.submitWrite(request, request.args);
+      }
     },
     leadershipLost() {
       inFlight = undefined;
