@@ -51,8 +51,6 @@ export function playScriptChurn(world: World, { sabotage }: { readonly sabotage?
     const load: Argv = ["script", "load", `return '${round}'`];
     // In a transaction, the coordinator loads the script.
     names.push(String(random.chance(0.5) ? send(load) : send(["multi"], load, ["exec"])));
-    // SCRIPT EXISTS does not wait for a shard to finish a cross-shard batch.
-    world.run(world.nowMs + 500);
     const kept = names.map((_, at) => Number(at === 0 || at > names.length - SCRIPTS_MAX));
     expectReply(["script", "exists", ...names], kept.join());
     // The two keys are in different shards.

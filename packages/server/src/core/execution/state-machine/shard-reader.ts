@@ -7,6 +7,7 @@ import {
   type Reply,
   replyBytes,
   runCommand,
+  scripts as scriptCommands,
   slotFor,
   transactions,
 } from "../commands/index.ts";
@@ -21,6 +22,12 @@ import { FETCH_CODEC } from "./two-phase/fetch-format.ts";
 import { ValidationRun } from "./two-phase/validation.ts";
 import { VALIDATION_CODEC } from "./two-phase/validation-format.ts";
 import type { Read, StateReader } from "./types.ts";
+
+const SCRIPT_QUERIES: ReadonlySet<CommandSpec> = new Set([
+  scriptCommands.exists,
+  scriptCommands.list,
+  scriptCommands.show,
+]);
 
 /** Runs read-only commands on a shard's current state, outside the log. `StateReader` documents its members. */
 export class ShardReader implements StateReader {
@@ -120,6 +127,7 @@ export class ShardReader implements StateReader {
     if (hasWorkLimit) context.limitWork(workMax);
     const locks = isLinearizable ? this.#state.participant.lockingBatch?.reads.begin() : undefined;
     context.locks = locks;
+    if (locks !== undefined && SCRIPT_QUERIES.has(spec)) locks.readsScripts();
     context.slices = slices;
     scripts.begin(true);
     context.notifier.beginRead(context);

@@ -50,6 +50,11 @@ class ReadLockCheck implements LockCheck {
     return isBlocked;
   }
 
+  /** Records that the read reports which scripts the shard has. */
+  readsScripts(): void {
+    this.#hasMetChange ||= (this.#batch.prepared?.changes.scripts.length ?? 0) > 0;
+  }
+
   /**
    * Whether the read must wait until the batch has finished. It must if it has met a key that the batch changes. It
    * also must if it has met both a locked key and an expired one: the batch may have seen that key before it expired,
