@@ -1,22 +1,23 @@
 import { userLine } from "../../core/execution/acl/index.ts";
-import { ScriptTexts, StoredLibraries } from "../../core/execution/scripting/index.ts";
+import { mergeByRecency, ScriptTexts, StoredLibraries } from "../../core/execution/scripting/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import type { Keyspace } from "../../core/storage/store/index.ts";
 import { describeFunctions, describeScripts, describeSuspension, describeUsers, type Extras } from "../data/index.ts";
 
 /** Collects the scripts and functions of shards whose store has been flushed. */
 export function extrasOf(shards: readonly { readonly keyspace: Keyspace }[], usersOf: ClusterMap | undefined): Extras {
-  const scripts = new Map<string, Uint8Array>();
-  for (const { keyspace } of shards) {
+  const loaded = shards.map(({ keyspace }) => {
     const texts = new ScriptTexts();
     texts.load(keyspace.systemNames(ScriptTexts.rowPrefix), (name) => keyspace.system(name));
-    for (const { sha, bytes, pinned } of texts.all) if (pinned) scripts.set(sha, bytes);
-  }
+    return texts.all.filter(({ pinned }) => pinned);
+  });
+  // A target that cannot hold them all evicts those that it gets first.
+  const scripts = mergeByRecency(loaded).map(({ bytes }) => bytes);
   const users = (usersOf?.users?.list ?? []).map(userLine);
   const [newest] = shards
     .map(({ keyspace }) => new StoredLibraries(keyspace).current)
     .sort((one, other) => other.version - one.version);
-  return { scripts: [...scripts.values()], functions: newest?.libraries.all.map(({ code }) => code) ?? [], users };
+  return { scripts, functions: newest?.libraries.all.map(({ code }) => code) ?? [], users };
 }
 
 /** Lines for the report. */

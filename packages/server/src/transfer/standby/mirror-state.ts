@@ -42,8 +42,7 @@ export function stateOf(view: MirrorView): MirrorState {
   const { scripts, functions } = extrasOf(shards, undefined);
   return {
     ...readersOf(view),
-    // A shard orders its scripts by their last use.
-    scripts: scripts.toSorted((one, other) => Buffer.compare(one, other)),
+    scripts,
     functions,
     isStandby: shards.some(({ machine }) => machine.fence.current?.isStandby === true),
   };
@@ -52,9 +51,13 @@ export function stateOf(view: MirrorView): MirrorState {
 const differ = (one: readonly Uint8Array[], other: readonly Uint8Array[]): boolean =>
   one.length !== other.length || one.some((text, at) => !bytesEqual(text, other[at] as Uint8Array));
 
+const sorted = (texts: readonly Uint8Array[]): Uint8Array[] =>
+  texts.toSorted((one, other) => Buffer.compare(one, other));
+
 export function roundOf(changes: RoundChanges, previous: MirrorState, position: MirrorPosition): MirrorRound {
   const after = stateOf(changes.after);
-  const hasNewScripts = differ(previous.scripts, after.scripts);
+  // Scripts are ordered by their last use, and a use is not a change.
+  const hasNewScripts = differ(sorted(previous.scripts), sorted(after.scripts));
   const hasNewFunctions = differ(previous.functions, after.functions);
   return {
     position,

@@ -3,13 +3,14 @@ import { encodeFunctions } from "../../core/rdb/index.ts";
 import { idOf } from "../../core/storage/btree/index.ts";
 import { RowKind } from "../../core/storage/store/index.ts";
 import { timeText } from "../../terminal/output.ts";
-import { type Command, type Source, storeScripts, textOf } from "../data/index.ts";
+import { type Command, type Source, storeScripts } from "../data/index.ts";
 import { isCheckpointKey, type TargetCommand } from "../replay/index.ts";
 import { commandsOfChange, LastingFailure } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
 import { START_OVER, type StandbyTarget, TransactionTooLarge } from "./target.ts";
 import { askTarget, QUEUE_LIMIT, queuedBytesMaxOf } from "./target-checks.ts";
+import { TargetScripts } from "./target-scripts.ts";
 
 const MIB = 1024 * 1024;
 /** The sizes count this much more for each word, as the input memory of a node does. */
@@ -65,7 +66,7 @@ export class TargetWriter {
   readonly #notify: (line: string) => void;
   /** Receives the number of stored keys during a load, or a round in parts. */
   readonly #onLoad: (keys: number) => void;
-  #scripts: ReadonlySet<string> = new Set();
+  #scripts: TargetScripts = new TargetScripts();
   /** The unsent commands on staging keys, and the keys that they begin. */
   #staged: { names: MirrorKey[]; batch: CommandList } = { names: [], batch: new CommandList() };
 
@@ -112,7 +113,7 @@ export class TargetWriter {
     }
     if (checkpoint.pending === true || checkpoint.phase === "loading")
       await this.#target.update({}, [storeFunctions(state)]);
-    this.#scripts = new Set();
+    this.#scripts = new TargetScripts();
     await this.#storeScripts(state);
     await this.#confirm();
   }
@@ -298,14 +299,14 @@ export class TargetWriter {
 
   async #storeScripts({ scripts }: MirrorState): Promise<void> {
     const { store } = this.#target;
-    const wanted = new Set(scripts.map(textOf));
-    const isFlushed = [...this.#scripts].some((text) => !wanted.has(text));
-    if (isFlushed) await this.#target.update({}, [inFirstDatabase("SCRIPT", "FLUSH")]);
-    const texts = scripts.filter((text) => isFlushed || !this.#scripts.has(textOf(text)));
+    const known = this.#scripts;
+    this.#scripts = new TargetScripts();
+    const { flushes, texts } = known.plan(scripts);
+    if (flushes) await this.#target.update({}, [inFirstDatabase("SCRIPT", "FLUSH")]);
     const { refusal } = await storeScripts(store, { texts });
     if (refusal !== undefined)
       throw new SherdError("SHERD_OPERATION_FAILED", `${store.name} refused a script: ${refusal}`);
-    this.#scripts = wanted;
+    this.#scripts = known;
   }
 }
 

@@ -30,4 +30,4 @@ export { LuaRuntimes } from "./lua-runtimes.ts";
 export type { ScriptEffect } from "./redis-calls.ts";
 export { NOSCRIPT_ERROR, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { StoredLibraries } from "./stored-libraries.ts";
-export { type ScriptSources, ScriptTexts } from "./texts.ts";
+export { mergeByRecency, type ScriptSources, ScriptTexts } from "./texts.ts";

@@ -100,3 +100,10 @@ test("from level 7 on, SCRIPT LOAD evicts unused scripts and leaves room for EVA
   }
   expect([one, other].map(namesIn)).toEqual(["fgh54ac3x", "fgh54ac3x"]);
 });
+
+test("a shard that adopts the scripts of another keeps the recently used ones of both", () => {
+  const texts = new ScriptTexts(() => true, 4);
+  for (const sha of "abcD") texts.pin(sha, text(1));
+  texts.adopt(Array.from("abcS", (sha) => ({ sha, bytes: text(1) })));
+  expect(texts.all.map(({ sha }) => sha).sort()).toEqual(["D", "S", "b", "c"]);
+});

@@ -16,6 +16,23 @@ interface StoredScript {
   readonly lruPosition: number;
 }
 
+interface NamedScript {
+  readonly sha: string;
+  readonly bytes: Uint8Array;
+}
+
+/** Merges the LRU orders of several shards. A script is as recent as in the shard that has used it most recently. */
+export function mergeByRecency(lists: readonly (readonly NamedScript[])[]): NamedScript[] {
+  const merged = new Map<string, NamedScript>();
+  for (let age = 1; lists.some(({ length }) => length >= age); age += 1) {
+    for (const list of lists) {
+      const script = list.at(-age);
+      if (script !== undefined) merged.set(script.sha, script);
+    }
+  }
+  return [...merged.values()].reverse();
+}
+
 /**
  * Where `ShardScripts` finds and stores sources: in a shard's `ScriptTexts`, or in the coordinator's `BatchScripts`.
  */
@@ -75,6 +92,13 @@ export class ScriptTexts {
     if (this.#evictsPinned()) this.#evictPinned();
     this.#evict();
     return true;
+  }
+
+  /** Pins another shard's scripts, given in LRU order, without displacing those that this shard has used recently. */
+  adopt(scripts: readonly NamedScript[]): void {
+    this.#sortPinned();
+    const own = this.all.filter(({ pinned }) => pinned);
+    for (const { sha, bytes } of mergeByRecency([own, scripts])) this.pin(sha, bytes);
   }
 
   #putPinned(sha: string, bytes: Uint8Array): void {

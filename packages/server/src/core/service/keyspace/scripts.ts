@@ -1,4 +1,4 @@
-import type { GroupId, Slot } from "../../base/index.ts";
+import { type GroupId, latin1, type Slot } from "../../base/index.ts";
 import {
   AsyncReply,
   array,
@@ -15,7 +15,7 @@ import {
 import type { NodeApi } from "../../node/index.ts";
 import { type ClusterMap, coordinatorOf, layoutOf } from "../../replication/cluster/index.ts";
 import { combinedError } from "./combined-error.ts";
-import { errorAmong, oneSlotPerShard, sendToShard, sendToShards, slotsInScope } from "./shards.ts";
+import { errorAmong, oneSlotPerShard, sendToShards, slotsInScope } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 export const NOT_BUSY: Reply = errorReply("NOTBUSY", "No scripts in execution right now.");
@@ -53,9 +53,10 @@ export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
     },
     "sherd.scripts": (args) => {
       if (args.length > 1) return SYNTAX_ERROR;
-      // All shards have the same scripts, so one shard is enough.
       const asyncReply = new AsyncReply();
-      sendToShard(ALL_SHARDS, node, scripts.list, 0 as Slot, args, (reply) => asyncReply.complete(reply));
+      sendToShards(ALL_SHARDS, node, scripts.list, args, shards(), (replies) => {
+        asyncReply.complete(errorAmong(replies) ?? mergeScriptLists([...replies.values()]));
+      });
       return asyncReply;
     },
     // A script runs to completion before the node handles another command, and it stops by itself at its limit.
@@ -92,6 +93,25 @@ const haveSlotsBeenMoving = (before: ClusterMap, after: ClusterMap): boolean =>
   before.reshard !== undefined ||
   after.reshard !== undefined ||
   (before !== after && JSON.stringify(layoutOf(before)) !== JSON.stringify(layoutOf(after)));
+
+/**
+ * Shards can evict different scripts. Each list has pairs in SHA-1 order and may be incomplete, so the merged one ends
+ * where the first of them ends.
+ */
+export function mergeScriptLists(lists: readonly Reply[]): Reply {
+  const pairs = new Map<string, readonly Reply[]>();
+  const ends: string[] = [];
+  for (const list of lists) {
+    if (list.type !== "array") return err("a shard has sent an invalid list of scripts");
+    for (const [at, item] of list.items.entries()) {
+      if (at % 2 === 1 || item.type !== "bulk") continue;
+      pairs.set(latin1(item.bytes), list.items.slice(at, at + 2));
+      if (at + 2 === list.items.length) ends.push(latin1(item.bytes));
+    }
+  }
+  const [end = ""] = ends.sort();
+  return array([...pairs.keys()].sort().flatMap((sha) => (sha <= end ? (pairs.get(sha) as readonly Reply[]) : [])));
+}
 
 /** A script exists only if every shard has it, because EVALSHA may run on any of them. */
 const existOnAllShards = (count: number, replies: readonly Reply[]): Reply =>

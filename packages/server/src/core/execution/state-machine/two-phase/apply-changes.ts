@@ -33,10 +33,21 @@ export function applyChanges(state: CommandState, changes: ShardChanges, version
   for (const [one, other] of changes.swaps) swapDatabases(state, one, other, version);
   // SCRIPT FLUSH skips shards without slots. Such a shard drops its scripts before it adopts those of the source.
   if (changes.acquisition !== undefined && state.ownership.report.owned.length === 0) texts.clear();
-  for (const change of changes.scripts) applyScriptChange(texts, change);
+  if (changes.acquisition !== undefined && rulesAt(context.level).evictsLoadedScripts)
+    adoptScripts(texts, changes.scripts);
+  else for (const change of changes.scripts) applyScriptChange(texts, change);
   if (changes.libraries !== undefined) state.libraries.update(changes.libraries);
   if (changes.suspended !== undefined) databases.setSuspended(changes.suspended);
   return true;
+}
+
+function adoptScripts(texts: ScriptTexts, changes: readonly ScriptChange[]): void {
+  texts.adopt(
+    changes.flatMap(({ action, sha, text }) =>
+      action === ScriptAction.pin && text !== null ? { sha, bytes: text } : [],
+    ),
+  );
+  for (const change of changes) if (change.action !== ScriptAction.pin) applyScriptChange(texts, change);
 }
 
 function applyScriptChange(texts: ScriptTexts, { action, sha, text }: ScriptChange): void {
