@@ -7,6 +7,9 @@ import { hasPayload } from "../state-machine/index.ts";
 export const REMOTE_ROW_CACHE_BYTES: number = 32 * 1024 * 1024;
 /** The memory that a `CachedKey` takes in addition to its key, row and pages. */
 const KEY_OVERHEAD_BYTES = 384;
+/** A sweep visits all keys, so it waits for this many new ones, and until they are this share of the cache. */
+const SWEEP_NEW_KEYS_MIN = 2_048;
+const SWEEP_NEW_SHARE_MIN = 1 / 8;
 
 /** Outside database 0, a key gets a first character that neither a latin1 string nor a packed key begins with. */
 function mapKeyIn(slot: Slot, name: string): string {
@@ -128,6 +131,8 @@ export class RemoteRowCache {
   /** A command looks a key up several times in a row, and comparing the key costs much less than hashing it. */
   #lastFound: CachedKey | undefined;
   #moves = 0;
+  #movesAtSweep = 0;
+  #keysSinceSweep = 0;
 
   constructor(latin1: (bytes: Uint8Array) => string, shardOf: (slot: Slot) => GroupId) {
     this.#latin1 = latin1;
@@ -147,6 +152,7 @@ export class RemoteRowCache {
       cachedKey = new CachedKey(name, slot, this.#shardOf(slot));
       this.#append(mapKey, cachedKey);
       this.bytes += cachedKey.keyBytes;
+      this.#keysSinceSweep += 1;
     }
     this.#lastFound = cachedKey;
     return cachedKey;
@@ -194,10 +200,26 @@ export class RemoteRowCache {
       this.#keys.clear();
       this.bytes = 0;
     }
+    if (this.#keysSinceSweep >= Math.max(SWEEP_NEW_KEYS_MIN, SWEEP_NEW_SHARE_MIN * this.#keys.size)) this.#sweep();
     for (const [mapKey, cachedKey] of this.#keys) {
       if (this.bytes <= bytesMax) return;
       this.#keys.delete(mapKey);
       this.bytes -= cachedKey.keyBytes + cachedKey.bytes;
     }
+  }
+
+  /**
+   * Evicts the absent keys that no batch has used since the last sweep. A job queue would otherwise fill the cache with
+   * the names of deleted jobs. They save little, because an uncached key is guessed to be absent too.
+   */
+  #sweep(): void {
+    for (const [mapKey, cachedKey] of this.#keys) {
+      if (cachedKey.movedAt > this.#movesAtSweep) break;
+      if (cachedKey.value !== undefined) continue;
+      this.#keys.delete(mapKey);
+      this.bytes -= cachedKey.keyBytes;
+    }
+    this.#movesAtSweep = this.#moves;
+    this.#keysSinceSweep = 0;
   }
 }
