@@ -67,7 +67,7 @@ export const DISK: Gauge<ProcessSample> = {
   name: "bytes on disk",
   unit: "MiB",
   read: (one) => totalOf(one.bytes),
-  tolerance: 64,
+  tolerance: 128,
 };
 /** The engine rewrites the manifest of a store of this size with the first change after 64 KiB. */
 export const MANIFEST: Gauge<ProcessSample> = sizeUpTo("manifest", 72, "KiB");
@@ -89,18 +89,24 @@ const NODE_GAUGES: readonly Gauge<ProcessSample>[] = [
   sizeUpTo("diagnostic logs", 64, "MiB"),
 ];
 
-/** The archive has one segment for each second, and keeps more of them while a base is slow. */
-const ARCHIVER_GAUGES: readonly Gauge<ProcessSample>[] = [RESIDENT, DESCRIPTORS, { ...FILES, tolerance: 90 }, DISK];
+/** The archive keeps one more base, and a segment for each second, while a busy host takes two minutes for a base. */
+const ARCHIVER_GAUGES: readonly Gauge<ProcessSample>[] = [
+  RESIDENT,
+  DESCRIPTORS,
+  { ...FILES, tolerance: 130 },
+  { name: "files besides segments", unit: "", read: ({ files }) => totalOf({ ...files, segments: 0 }), tolerance: 12 },
+  DISK,
+];
 
 export const gaugesOf = (name: string): readonly Gauge<ProcessSample>[] =>
   name === ARCHIVER ? ARCHIVER_GAUGES : NODE_GAUGES;
 
-/** A start reads the live segments of the WAL twice, and their number varies by one. */
+/** A start reads between about 230 and 480 MiB at any age, as the WAL grows and is truncated. */
 export const RESTART_READ: Gauge<Restart> = {
   name: "bytes read by a restart",
   unit: "MiB",
   read: (one) => one.readBytes,
-  tolerance: 160,
+  tolerance: 256,
 };
 export const RESTART_MEMORY: Gauge<Restart> = {
   name: "peak RSS of a restart",

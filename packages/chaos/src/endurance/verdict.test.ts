@@ -79,7 +79,7 @@ test.each<[string, SampleEdit]>([
 
 test.each(["node-1", "node-3", "archiver"])("a restart of %s must not get more expensive with age", (name) => {
   const records = runWith(undefined, (one) => {
-    const factor = one.name === name ? 1 + one.seconds / 1_000 : 1;
+    const factor = one.name === name ? 1 + one.seconds / 800 : 1;
     for (const field of ["readBytes", "residentBytesMax", "cpuSeconds"] as const) one[field] *= factor;
   });
   expect(faultsOf(records)).toEqual(

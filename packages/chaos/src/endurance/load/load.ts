@@ -14,10 +14,10 @@ export type Call = (...args: (string | Uint8Array)[]) => Promise<RespValue>;
 export const textOf = (reply: unknown): string => Buffer.from(reply as Uint8Array).toString();
 
 /** Returns a function that throws error replies. */
-export function callsOn(connection: RespConnection): Call {
+export function callsOn(connection: Pick<RespConnection, "call">): Call {
   return async (...args) => {
     const reply = await connection.call(args);
-    if (reply instanceof RespError) throw reply;
+    if (reply instanceof RespError) throw new Error(reply.message);
     return reply;
   };
 }
