@@ -20,7 +20,7 @@ function maskedCrc(bytes: Uint8Array): number {
 }
 
 export const manifestOf = (files: MemoryFiles): string =>
-  `${PATH}/${new TextDecoder().decode(files.contents.get(`${PATH}/CURRENT`)).trim()}`;
+  `${PATH}/${new TextDecoder().decode(files.contents.get(`${PATH}/CURRENT`) as Uint8Array).trim()}`;
 
 /** The fields that add a table to the last LSM level. It has one key, which consists of the digits of its number. */
 export function newTable(number: number): number[] {
