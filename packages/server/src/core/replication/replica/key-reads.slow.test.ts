@@ -243,3 +243,15 @@ test("scan steps and counts end before slots that have moved, and a read that st
   const refused = [count(7_000), replica.read(SLOT_KEYS, 7_365).reply, replica.read(KEY_SCAN, 7_000, page).reply];
   expect(refused.map(needsCoordinator)).toEqual([true, true, true]);
 });
+
+test("a small slot is returned whole, however many tombstones lie between its keys", () => {
+  const keys = numbered(100, tagged);
+  const { log, replica } = filled(...keys);
+  replica.world.elapse(2 * FLUSH_AGE_MS);
+  log.add(`del ${keys.slice(1, -1).join(" ")}`);
+  replica.apply(log);
+  replica.world.elapse(2 * FLUSH_AGE_MS);
+  replica.world.engine.tombstonesPerStep = 1;
+  expect(replica.page(TAGGED_SLOT).texts).toEqual([keys[0], keys[99]]);
+  expect(replica.keys()).toEqual([keys[0], keys[99]]);
+});

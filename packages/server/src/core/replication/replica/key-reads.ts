@@ -168,25 +168,28 @@ export class KeyReads {
     return keyspace.database(stateMachine.keyspace.database(database).number);
   }
 
-  #scanStep(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
+  /** With `isOneSlot`, the step reads only its first slot, however many tombstones that has. */
+  #scanStep(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done, isOneSlot = false): void {
     const request = decodeKeyScanRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
     const after = this.#cursorOf(slot, request.cursorId);
     const stored = this.#databaseOf(database);
-    const toSlot = this.#ownedUpTo(slot, request.toSlot);
+    const toSlot = this.#ownedUpTo(slot, isOneSlot ? slot : request.toSlot);
     if (toSlot === undefined) return done(NEEDS_COORDINATOR, false);
-    // The rest of the range has moved, so the scan continues at its new owner.
+    // If the rest of the range has moved, the scan continues at its new owner.
     const rest = toSlot < request.toSlot ? { slot: (toSlot + 1) as Slot, cursorId: 0 } : undefined;
     if (stored === undefined) return done(encodeKeyScanReply({ keys: [], examined: 0, next: rest }), false);
     const slotsVersion = this.#slotsVersion;
     // A small slot is returned whole, so the step must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { after, toSlot, keysMax, withExpiries: this.#hasExpiries(database), meter: this.#node.meter };
-    this.#node.store.scanKeys(stored, range, (scanned) => {
+    this.#node.store.scanKeys(stored, { ...range, passesTombstones: isOneSlot }, (scanned) => {
       // The step is repeated if a snapshot was installed meanwhile, or if slots have moved, because their rows may be
       // gone.
       if (scanned === undefined || slotsVersion !== this.#slotsVersion)
         return this.#scanStep(database, slot, args, now, done);
+      if (!isOneSlot && this.#splitsSmallSlot(database, after, scanned))
+        return this.#scanStep(database, slot, args, now, done, true);
       let result: ScanResult;
       try {
         result = this.#selectKeys(database, scanned, after, request, now);
@@ -217,6 +220,11 @@ export class KeyReads {
 
   #isSmall(database: number, slot: Slot): boolean {
     return this.#replica.stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot)) <= SMALL_SLOT_KEYS;
+  }
+
+  #splitsSmallSlot(database: number, { slot, key }: KeyCursor, { complete, upTo, keys }: ScannedKeys): boolean {
+    if (complete || key !== undefined || upTo.slot !== slot || !this.#isSmall(database, slot)) return false;
+    return keys.length < this.#replica.stateMachine.keyspace.keysInSlot(withDatabaseNumber(database, slot));
   }
 
   #hasExpiries(database: number): boolean {

@@ -108,7 +108,8 @@ export class KeyScanner {
     this.#reading += 1;
     const values = withExpiries || valueBytesMax !== undefined;
     const limits = { rowsMax: keysMax, bytesMax: valueBytesMax ?? SCAN_STEP_BYTES, values };
-    snapshot.range({ from, to, ...limits, stepsMax: KEY_SCAN_ENGINE_STEPS_MAX }, (result) => {
+    const steps = range.passesTombstones === true ? {} : { stepsMax: KEY_SCAN_ENGINE_STEPS_MAX };
+    snapshot.range({ from, to, ...limits, ...steps }, (result) => {
       snapshot.close();
       this.#reading -= 1;
       const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;

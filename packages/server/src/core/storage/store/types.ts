@@ -70,6 +70,8 @@ export interface KeyRange {
   readonly withExpiries: boolean;
   /** Adds `ScannedKey.row`. It needs `withExpiries`. */
   readonly withRows?: boolean;
+  /** Reads past any number of tombstones. By default, many of them end the step early. */
+  readonly passesTombstones?: boolean;
   /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
   /**
