@@ -248,10 +248,10 @@ test("a small slot is returned whole, however many tombstones lie between its ke
   const keys = numbered(100, tagged);
   const { log, replica } = filled(...keys);
   replica.world.elapse(2 * FLUSH_AGE_MS);
+  replica.world.engine.tombstonesPerStep = 1;
   log.add(`del ${keys.slice(1, -1).join(" ")}`);
   replica.apply(log);
   replica.world.elapse(2 * FLUSH_AGE_MS);
-  replica.world.engine.tombstonesPerStep = 1;
   expect(replica.page(TAGGED_SLOT).texts).toEqual([keys[0], keys[99]]);
   expect(replica.keys()).toEqual([keys[0], keys[99]]);
 });
