@@ -1,3 +1,4 @@
+import { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "../../core/execution/scripting/index.ts";
 import { describeBytes } from "../../remote/types.ts";
 import { countOf, formatNumber } from "../../terminal/output.ts";
 import type { KeyTally, LeftOut } from "./record.ts";
@@ -25,9 +26,15 @@ function names({ named, count: total }: KeyTally): string {
 export const describeLeftOut = ({ byReason }: LeftOut, label = "left out"): string =>
   [...byReason].map(([reason, keys]) => `${label}: ${countOfKeys(keys.count)} (${reason})${names(keys)}\n`).join("");
 
+const TOO_MANY_SCRIPTS =
+  ", more than a shard keeps. A sherd that loads them evicts some, which clients must load again.";
+
 export function describeScripts({ texts, refusal }: StoredScripts): string {
   if (refusal !== undefined) return `left out: the scripts of SCRIPT LOAD: ${refusal}\n`;
-  return texts.length === 0 ? "" : `with ${countOf(texts.length, "script")}\n`;
+  const bytes = texts.reduce((sum, { length }) => sum + length, 0);
+  // Shards that have evicted different scripts can together have more than one of them holds.
+  const fits = texts.length <= LOADED_SCRIPTS_MAX && bytes <= SCRIPT_TEXTS_BYTES_MAX;
+  return texts.length === 0 ? "" : `with ${countOf(texts.length, "script")}${fits ? "" : TOO_MANY_SCRIPTS}\n`;
 }
 
 export const describeUsers = (users: number): string => (users === 0 ? "" : `with ${countOf(users, "user")}\n`);

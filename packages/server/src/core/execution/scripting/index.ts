@@ -26,6 +26,7 @@ export {
   type VersionedLibraries,
   writeLibraryUpdate,
 } from "./library-format.ts";
+export { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 export { LuaRuntimes } from "./lua-runtimes.ts";
 export type { ScriptEffect } from "./redis-calls.ts";
 export { NOSCRIPT_ERROR, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";

@@ -24,7 +24,7 @@ export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripti
       {
         name: "script|exists",
         syntax: "SCRIPT EXISTS sha1 [sha1 ...]",
-        summary: "Returns 1 for each script that EVALSHA can find, and 0 for each other one.",
+        summary: "Returns 1 for each script that every shard has, and 0 for each other one.",
         since: "2.6.0",
         arity: -3,
         flags: ["noscript"],
