@@ -1,6 +1,9 @@
 import { type Index, type ReplicaId, SNAPSHOT_KEPT_MS, type Term } from "../../base/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import type { SnapshotReader } from "../../storage/store/index.ts";
+import { RecentRate, type SnapshotProgress } from "./snapshot-progress.ts";
+
+const ESTIMATE_INTERVAL_MS = 5_000;
 
 export interface SnapshotPosition {
   readonly index: Index;
@@ -24,6 +27,12 @@ export class OpenSnapshot {
    */
   untilMs: number;
   #acknowledgedChunks = 0;
+  #acknowledgedMs: number;
+  #rate: RecentRate = new RecentRate();
+  #estimatedBytes: number | undefined;
+  #nextEstimateMs = 0;
+  /** The number of all chunks, once the last one has been read. */
+  #totalChunks: number | undefined;
   /** The number of chunks that have been read. */
   #chunksRead = 0;
   #next = 0;
@@ -36,6 +45,7 @@ export class OpenSnapshot {
     this.name = name;
     this.position = position;
     this.#reader = reader;
+    this.#acknowledgedMs = nowMs;
     this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
   }
 
@@ -44,10 +54,37 @@ export class OpenSnapshot {
     return this.#reader.isLost;
   }
 
+  progressAt(nowMs: number): SnapshotProgress {
+    const bytes = this.#reader.bytesBefore(this.#acknowledgedChunks);
+    const estimate =
+      this.#totalChunks === undefined ? this.#estimatedBytes : this.#reader.bytesBefore(this.#totalChunks);
+    const totalBytes = estimate === undefined ? undefined : Math.max(estimate, bytes);
+    return {
+      peer: this.peer,
+      bytes,
+      totalBytes,
+      bytesPerSecond: this.#rate.perSecond,
+      remainingMs: totalBytes === undefined ? undefined : this.#rate.msFor(totalBytes - bytes),
+      idleMs: nowMs - this.#acknowledgedMs,
+    };
+  }
+
+  /** Updates the rate and the estimated size. A running transfer calls this at every tick. */
+  measure(nowMs: number): void {
+    this.#rate.sample(this.#reader.bytesBefore(this.#acknowledgedChunks), nowMs);
+    if (nowMs < this.#nextEstimateMs || this.#totalChunks !== undefined) return;
+    this.#nextEstimateMs = Number.POSITIVE_INFINITY;
+    this.#reader.estimateBytes((bytes) => {
+      this.#estimatedBytes = bytes;
+      this.#nextEstimateMs = nowMs + ESTIMATE_INTERVAL_MS;
+    });
+  }
+
   /** The peer has this many chunks. */
   acknowledged(chunks: number, nowMs: number): void {
     if (chunks <= this.#acknowledgedChunks) return;
     this.#acknowledgedChunks = chunks;
+    this.#acknowledgedMs = nowMs;
     this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
   }
 
@@ -57,6 +94,8 @@ export class OpenSnapshot {
    */
   resumeAfter(chunks: number): number {
     this.#next = chunks <= this.#chunksRead ? chunks : 0;
+    this.#acknowledgedChunks = this.#next;
+    this.#rate = new RecentRate();
     return this.#next;
   }
 
@@ -77,7 +116,8 @@ export class OpenSnapshot {
       const waiting = this.#whenIdle;
       this.#whenIdle = undefined;
       if (waiting !== undefined) return waiting();
-      if (chunk !== undefined) this.#next += 1;
+      if (chunk === undefined) this.#totalChunks = this.#next;
+      else this.#next += 1;
       this.#chunksRead = Math.max(this.#chunksRead, this.#next);
       done(chunk);
     });

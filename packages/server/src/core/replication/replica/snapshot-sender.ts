@@ -8,6 +8,7 @@ import {
 } from "../../base/index.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
+import type { CopyFailure } from "./snapshot-progress.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 import type { WalPins } from "./wal-pins.ts";
@@ -42,6 +43,8 @@ export class SnapshotSender {
   #phase: Phase = "asking";
   /** After a failure, another transfer may resume this snapshot. */
   snapshot: OpenSnapshot | undefined;
+  /** Set when the transfer has failed. */
+  failure: CopyFailure | undefined;
   #sent = 0;
   #acknowledged = 0;
   #isReading = false;
@@ -94,6 +97,7 @@ export class SnapshotSender {
         this.#close(true);
         break;
       case "refused":
+        this.failure = "receiver-refused";
         this.#pins.drop(this.peer);
         this.#close(false);
         break;
@@ -113,18 +117,19 @@ export class SnapshotSender {
    * keepalives.
    */
   tick(): void {
+    this.snapshot?.measure(this.#node.env.monotonicMs());
     if (this.#waitsForStore) {
       this.#storeWaitTicks += 1;
       if (this.#storeWaitTicks >= SNAPSHOT_STORE_WAIT_TICKS_MAX || this.snapshot?.isLost === true) {
         this.#closeSnapshot();
-        this.giveUp();
+        this.giveUp("read-failed");
       } else if (this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
       return;
     }
     this.#idleTicks += 1;
     if (this.#idleTicks < (this.#phase === "asking" ? SNAPSHOT_ASK_TICKS : SNAPSHOT_STALL_TICKS)) return;
     coverageProbe("snapshot: peer is silent");
-    this.giveUp();
+    this.giveUp("receiver-silent");
   }
 
   /** The sender waits for its own store: for the flush, or for rows. */
@@ -138,8 +143,9 @@ export class SnapshotSender {
   }
 
   /** Abandons the transfer and tells the peer, so that it can take another snapshot. */
-  giveUp(): void {
+  giveUp(cause: CopyFailure): void {
     if (this.closed) return;
+    this.failure = cause;
     this.#send({ type: "cancelled", id: this.#id });
     this.#pins.drop(this.peer);
     this.#close(false);
@@ -181,7 +187,7 @@ export class SnapshotSender {
       const position = this.#positionAt(reader.applied);
       if (position === undefined) {
         reader.close();
-        return this.giveUp();
+        return this.giveUp("read-failed");
       }
       this.snapshot = new OpenSnapshot(this.peer, this.#id, position, reader, this.#node.env.monotonicMs());
       const { group } = this.#replica;

@@ -19,6 +19,7 @@ import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices } from "./types.ts";
 
+const MIB = 1024 * 1024;
 const US = replicaId(1);
 const PEER = replicaId(2);
 
@@ -123,7 +124,13 @@ class World {
   /** Completes the flush, and opens an empty snapshot at index 50. */
   opens(change: Partial<SnapshotReader> = {}): void {
     const next = (done: (chunk: Uint8Array | undefined) => void): void => done(this.chunks.shift());
-    const reader = { applied: index(50), next, seek: (chunk: number) => this.sought.push(chunk) };
+    const reader = {
+      applied: index(50),
+      next,
+      seek: (chunk: number) => this.sought.push(chunk),
+      bytesBefore: (chunk: number) => chunk * MIB,
+      estimateBytes: (done: (bytes: number) => void) => done(100 * MIB),
+    };
     this.opening.shift()?.({ ...reader, ...change, close: () => (this.closed += 1) } as unknown as SnapshotReader);
   }
 

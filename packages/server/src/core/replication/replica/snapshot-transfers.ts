@@ -3,6 +3,7 @@ import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
+import type { CopyFailure, SnapshotProgress } from "./snapshot-progress.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
@@ -69,6 +70,20 @@ export class SnapshotTransfers {
     );
   }
 
+  /** The progress of the snapshot that is open for the peer, also while its transfer is interrupted. */
+  progressOf(peer: ReplicaId): SnapshotProgress | undefined {
+    const snapshot = [this.#sender?.snapshot, this.#keptSnapshot].find((open) => open?.peer === peer);
+    return snapshot?.progressAt(this.#node.env.monotonicMs());
+  }
+
+  /** Ends the copy to the peer and closes its snapshot, so the next copy starts from the beginning. */
+  abandon(peer: ReplicaId, cause: CopyFailure): void {
+    if (this.#sender?.peer === peer) this.#sender.giveUp(cause);
+    this.#removeClosedSender();
+    if (this.#keptSnapshot?.peer === peer) this.closeKeptSnapshot();
+    this.#pins.drop(peer);
+  }
+
   /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
   #takeKeptSnapshot(peer: ReplicaId): OpenSnapshot | undefined {
     const kept = this.#keptSnapshot;
@@ -96,13 +111,13 @@ export class SnapshotTransfers {
 
   /** The messages in flight to the peer are lost. The transfer resumes when the peer is reachable again. */
   unreachable(peer: ReplicaId): void {
-    if (this.#sender?.peer === peer) this.#sender.giveUp();
+    if (this.#sender?.peer === peer) this.#sender.giveUp("receiver-unreachable");
     this.#removeClosedSender();
   }
 
   /** The replica no longer leads, so the next leader takes care of the peers. */
   stopSending(): void {
-    this.#sender?.giveUp();
+    this.#sender?.giveUp("leader-changed");
     this.#removeClosedSender();
     // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
     if (!this.#replica.serves) this.closeKeptSnapshot();

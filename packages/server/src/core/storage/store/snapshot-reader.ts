@@ -1,11 +1,12 @@
 import { assert, ByteWriter, type Index, type PrefixId } from "../../base/index.ts";
-import type { EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
+import type { Engine, EngineSnapshot, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { PREFIX_BYTES, prefixStart, type RowCodec } from "./engine-format.ts";
 import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
 import { addToDigest, encodeChunk, encodeTotals } from "./snapshot-format.ts";
+import { estimateSnapshotBytes } from "./snapshot-size.ts";
 import type { SnapshotReader } from "./types.ts";
 
 const FINAL = { final: true, database: 0, rows: 0, plainBytes: 0 } as const;
@@ -16,6 +17,7 @@ interface ChunkStart {
   /** An index into `#sections`. */
   readonly section: number;
   readonly rows: number;
+  readonly bytes: number;
   readonly digest: number;
 }
 
@@ -32,6 +34,7 @@ interface Section {
 export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly applied: Index;
   readonly #env: Env;
+  readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
@@ -50,14 +53,14 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   #closed = false;
 
   constructor(
-    env: Env,
-    codec: RowCodec,
+    { env, engine, codec }: { readonly env: Env; readonly engine: Engine; readonly codec: RowCodec },
     keyspace: MemoryKeyspace,
     snapshot: EngineSnapshot,
     chunkBytes: number,
     defer: (run: () => void) => void,
   ) {
     this.#env = env;
+    this.#engine = engine;
     this.#defer = defer;
     this.#codec = codec;
     this.#keyspace = keyspace;
@@ -69,11 +72,21 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       .map(({ number, durablePrefix }) => ({ database: number, prefix: durablePrefix }))
       // Sort by number, because the order of creation does not survive a restart.
       .sort((left, right) => left.database - right.database);
-    this.#starts = [{ from: prefixStart(keyspace.databases.zero.durablePrefix), section: 0, rows: 0, digest: 0 }];
+    this.#starts = [
+      { from: prefixStart(keyspace.databases.zero.durablePrefix), section: 0, rows: 0, bytes: 0, digest: 0 },
+    ];
   }
 
   get isLost(): boolean {
     return this.#keyspace.lifecycle.corruptionCount !== this.#corruptionCount;
+  }
+
+  bytesBefore(chunk: number): number {
+    return (this.#starts[Math.min(chunk, this.#starts.length - 1)] as ChunkStart).bytes;
+  }
+
+  estimateBytes(done: (bytes: number) => void): void {
+    estimateSnapshotBytes(this.#engine, this.#sections, this.#starts.at(-1) as ChunkStart, done);
   }
 
   seek(chunk: number): void {
@@ -173,7 +186,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       });
       if (sequence + 1 === this.#starts.length) {
         const digest = addToDigest(this.#env, start.digest, chunk);
-        this.#starts.push({ from, section, rows: start.rows + rows, digest });
+        this.#starts.push({ from, section, rows: start.rows + rows, bytes: start.bytes + plain.length, digest });
       }
       if (complete && following === undefined) this.#final = sequence + 1;
       this.#deliver(chunk, done);

@@ -173,11 +173,11 @@ class NodeStore implements Store {
   // --- snapshots
 
   openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
-    const { env, codec, keyspaces, writes } = this.#parts;
+    const { keyspaces, writes } = this.#parts;
     const source = keyspaces.require(keyspace);
     const defer = (run: () => void): void => writes.addCallback(run);
     this.#flushAndOpenEngineSnapshot(source, (snapshot) =>
-      done(new KeyspaceSnapshotReader(env, codec, source, snapshot, this.#snapshotChunkBytes, defer)),
+      done(new KeyspaceSnapshotReader(this.#parts, source, snapshot, this.#snapshotChunkBytes, defer)),
     );
   }
 

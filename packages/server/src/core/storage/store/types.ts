@@ -326,6 +326,10 @@ export interface SnapshotReader {
    * reproduced byte for byte.
    */
   seek(chunk: number): void;
+  /** The uncompressed bytes of the rows in the first `chunk` chunks, which must have been produced. */
+  bytesBefore(chunk: number): number;
+  /** Estimates the uncompressed bytes of all rows. The estimate improves as more chunks are produced. */
+  estimateBytes(done: (bytes: number) => void): void;
   close(): void;
 }
 
