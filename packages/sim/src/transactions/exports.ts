@@ -83,7 +83,7 @@ export class Exports {
         if (bytes === undefined) return undefined;
         const found = SNAPSHOT_ROWS_CODEC.decode(bytes);
         rows.push(...found.rows);
-        const last = found.rows.at(-1);
+        const last = found.yieldedAfter ?? found.rows.at(-1);
         if (found.complete || last === undefined) break;
         from = [String(last.slot), String(to), latin1(last.key)];
       }

@@ -272,6 +272,9 @@ const FIRST_LEVELS = {
   checksStreamNumbers: 7,
   /** A write is refused before a collection's 32-bit element count can overflow. */
   limitsElementCount: 7,
+  // Level 7: backups
+  /** A read of a cluster snapshot may end among tombstones, with a key to continue after. */
+  yieldsSnapshotReads: 7,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -8,6 +8,7 @@ import {
 } from "../../core/archive/index.ts";
 import type { GroupId } from "../../core/base/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import { DEFLATES_IN_FLIGHT_MAX } from "../data/deflate.ts";
 import { encodeFrame, SIGNATURE } from "./frames.ts";
 import type { Tasks } from "./tasks.ts";
 import { newBaseId, type Timeline } from "./timeline.ts";
@@ -73,11 +74,16 @@ export class BaseCopy {
     let [bytes, checksum] = [0, 0];
     async function* content(): AsyncGenerator<Uint8Array> {
       yield SIGNATURE;
-      for await (const chunk of rows.chunks()) {
+      const frames: Promise<Buffer>[] = [];
+      for await (const chunk of rows.chunks(signal)) {
         signal.throwIfAborted();
         [bytes, checksum] = [bytes + chunk.length, crc32(chunk, checksum)];
-        yield await encodeFrame(chunk);
+        // The next chunks are read while this one is compressed. A failure surfaces when it is awaited.
+        const frame = encodeFrame(chunk);
+        frame.catch(() => undefined);
+        if (frames.push(frame) === DEFLATES_IN_FLIGHT_MAX) yield await (frames.shift() as Promise<Buffer>);
       }
+      for (const frame of frames) yield await frame;
     }
     try {
       await this.#timeline.objects.put(this.#timeline.rowsName(this.id, group), content());

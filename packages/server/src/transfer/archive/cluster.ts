@@ -22,6 +22,7 @@ import type { RespAddress } from "../../remote/address.ts";
 import { openConnection } from "../../remote/resp.ts";
 import { sentence } from "../../remote/types.ts";
 import { isUnknownCommand, listOf, outageOf, textOf } from "../data/index.ts";
+import { readChunks } from "./chunk-reader.ts";
 import { NodeConnections } from "./node-connections.ts";
 import type { ArchivedCluster, OpenRows } from "./types.ts";
 
@@ -152,12 +153,13 @@ class RemoteCluster implements ArchivedCluster {
     const answer = await this.#askReplicas(group, ["OPEN", group], (node) => isSuspect(map, group, node));
     if (answer instanceof Map) throw unavailable(`a snapshot of shard ${group}`, answer);
     const [id, lastIndex, lastTerm] = listOf(answer.reply);
+    const askChunk = (number: number) => this.#ask(answer.node, ["CHUNK", textOf(id), number]);
     return {
       group,
       index: index(Number(lastIndex)),
       term: term(Number(lastTerm)),
       origin: originOf(map, group, nodeAt(map, answer.node)),
-      chunks: () => this.#chunks(group, answer.node, textOf(id)),
+      chunks: (signal) => readChunks(askChunk, `shard ${group} at ${addressName(answer.node)}`, signal),
       // A snapshot that cannot be closed expires.
       close: async () => {
         await withTimeout(CONFIRMATION_WAIT_MS, Promise.allSettled([this.#ask(answer.node, ["CLOSE", textOf(id)])]));
@@ -179,18 +181,6 @@ class RemoteCluster implements ArchivedCluster {
 
   close(): void {
     this.#connections.close();
-  }
-
-  async *#chunks(group: GroupId, node: Address, id: string): AsyncGenerator<Uint8Array> {
-    for (let number = 0; ; number += 1) {
-      const reply = await this.#ask(node, ["CHUNK", id, number]);
-      if (reply === null) return;
-      if (reply instanceof RespError) {
-        const detail = `The snapshot of shard ${group} at ${addressName(node)} is lost: ${sentence(reply.message)}`;
-        throw new SherdError("SHERD_SNAPSHOT_LOST", detail, { advice: "If this repeats, read that node's log." });
-      }
-      yield reply as Uint8Array;
-    }
   }
 
   /**

@@ -1,16 +1,20 @@
 /* The container of all objects of an archive: a signature, and compressed frames with checksums. */
 
 import { promisify } from "node:util";
-import { constants, crc32, deflateRaw, inflateRaw } from "node:zlib";
+import { constants, crc32, inflateRaw } from "node:zlib";
 import { SherdError } from "../../core/base/index.ts";
+import { deflateBlock } from "../data/deflate.ts";
 
 const FORMAT = 1;
 const MAGIC = "SHERDARC";
 const FRAME_HEADER_BYTES = 8;
 /** Well above the largest segment and the largest chunk. It keeps a corrupt length from exhausting the memory. */
 const FRAME_BYTES_MAX: number = 256 * 1024 * 1024;
-const ZLIB_OPTIONS = { level: constants.Z_BEST_SPEED, chunkSize: 64 * 1024, maxOutputLength: FRAME_BYTES_MAX };
-const [deflate, inflate] = [promisify(deflateRaw), promisify(inflateRaw)];
+const ZLIB_OPTIONS = { level: constants.Z_BEST_SPEED, maxOutputLength: FRAME_BYTES_MAX };
+/** Each chunk of zlib's output costs a round trip to the thread pool, so large frames get large chunks. */
+const ZLIB_CHUNK_BYTES_MIN: number = 64 * 1024;
+const inflate = (bytes: Buffer): Promise<Buffer> =>
+  promisify(inflateRaw)(bytes, { ...ZLIB_OPTIONS, chunkSize: Math.max(ZLIB_CHUNK_BYTES_MIN, 2 * bytes.length) });
 
 /** The format's complement tells another format from a corrupt byte. */
 export const SIGNATURE: Buffer = Buffer.from([...Buffer.from(MAGIC), FORMAT, 0xff - FORMAT]);
@@ -28,7 +32,7 @@ export function asDamage(error: unknown): SherdError {
 }
 
 export async function encodeFrame(content: Uint8Array): Promise<Buffer> {
-  const compressed = await deflate(content, ZLIB_OPTIONS);
+  const compressed = await deflateBlock(content, ZLIB_OPTIONS);
   const header = Buffer.alloc(FRAME_HEADER_BYTES);
   header.writeUInt32LE(compressed.length, 0);
   header.writeUInt32LE(crc32(compressed), 4);
@@ -71,7 +75,7 @@ export async function* decodeFrames(
         continue;
       }
       if (expected === "signature") checkSignature(bytes, location);
-      else if (crc32(bytes) === checksum) yield await inflate(bytes, ZLIB_OPTIONS);
+      else if (crc32(bytes) === checksum) yield await inflate(bytes);
       else throw damaged(location, "has a wrong checksum");
       [expected, needed] = ["header", FRAME_HEADER_BYTES];
     }

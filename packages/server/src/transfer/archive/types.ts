@@ -8,7 +8,9 @@ export interface GroupRows {
   /** The last entry that the rows include completely. They may also include the first commands of the next one. */
   readonly index: Index;
   readonly term: Term;
-  chunks(): AsyncIterable<Uint8Array>;
+  /** The size of all chunks, if it is known. */
+  readonly bytes?: number;
+  chunks(signal?: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
 export interface OpenRows extends GroupRows {

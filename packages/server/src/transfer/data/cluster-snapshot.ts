@@ -173,7 +173,7 @@ class ShardReader {
       const cursor = delivered?.start(database, { from, to });
       for (let next: Promise<KeyedRows> | undefined = this.#readKeys(from, to); next !== undefined; ) {
         const found: KeyedRows = await next;
-        const last = found.rows.at(-1);
+        const last = found.yieldedAfter ?? found.rows.at(-1);
         // The node reads the next rows while these are decoded. A failure surfaces when they are awaited.
         next = found.complete || last === undefined ? undefined : this.#readKeys(last.slot, to, last.key);
         next?.catch(() => undefined);

@@ -1,7 +1,8 @@
 import { spawn } from "node:child_process";
 import { Duplex, PassThrough, pipeline, Readable } from "node:stream";
-import { createGunzip, createGzip, type Gunzip } from "node:zlib";
+import { createGunzip, type Gunzip } from "node:zlib";
 import { SherdError } from "../../core/base/index.ts";
+import { parallelGzip } from "./deflate.ts";
 
 /** Larger pieces than zlib's default mean fewer round trips to its thread. */
 const ZLIB_CHUNK_BYTES = 256 * 1024;
@@ -31,7 +32,7 @@ export const compressionOfContent = (firstBytes: Buffer): Compression | undefine
   METHODS.find((method) => COMPRESSIONS[method].magic.test(firstBytes.toString("hex", 0, 8)));
 
 export const compressor = (method: Compression): Duplex =>
-  method === "gzip" ? createGzip({ level: GZIP_LEVEL, chunkSize: ZLIB_CHUNK_BYTES }) : filter(method, ["-c"]);
+  method === "gzip" ? parallelGzip(GZIP_LEVEL) : filter(method, ["-c"]);
 
 /** Throws if the input is corrupt or truncated, or if other data follows the compressed data. */
 export function decompress(input: AsyncIterable<Buffer>, method: Compression): AsyncIterable<Buffer> {

@@ -1,6 +1,7 @@
 import { ByteWriter } from "../../core/base/index.ts";
 import type { ValueType } from "../../core/rdb/index.ts";
 import { encodeBytes } from "./json-bytes.ts";
+import { skipPlainWords } from "./plain-words.ts";
 import type { DataRecord } from "./record.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
 import { type Chunk, ChunkedValue, fieldExpiryOf } from "./value.ts";
@@ -12,6 +13,8 @@ const FIRST_PRINTABLE = 0x20;
 const LAST_PRINTABLE = 0x7e;
 /** Longer bytes are converted by native code, which then outweighs the cost of calling it. */
 const COPIED_BYTES_MAX = 16 * 1024;
+/** Shorter bytes are copied faster by a loop than by a native call. */
+const BULK_COPY_BYTES_MIN = 32;
 const FIRST_CAPACITY = 16 * 1024;
 
 /**
@@ -19,7 +22,14 @@ const FIRST_CAPACITY = 16 * 1024;
  * copying their bytes is several times faster than turning each into a string for `JSON.stringify`.
  */
 export class LineBuffer {
-  #out: ByteWriter = new ByteWriter(FIRST_CAPACITY);
+  #out: ByteWriter;
+  /** A view of the writer's array, which the writer replaces when it grows. */
+  #words: { readonly raw: Uint8Array; readonly view: DataView } | undefined;
+
+  /** A good estimate saves growing the buffer. */
+  constructor(expectedBytes = 0) {
+    this.#out = new ByteWriter(FIRST_CAPACITY + expectedBytes);
+  }
 
   get length(): number {
     return this.#out.length;
@@ -102,7 +112,13 @@ export class LineBuffer {
     const start = out.length;
     out.skip(bytes.length + 2);
     const { raw } = out;
-    for (let at = 0; at < bytes.length; at += 1) {
+    let at = 0;
+    if (bytes.length >= BULK_COPY_BYTES_MIN) {
+      if (this.#words?.raw !== raw) this.#words = { raw, view: new DataView(raw.buffer) };
+      raw.set(bytes, start + 1);
+      at = skipPlainWords(this.#words.view, start + 1, start + 1 + bytes.length) - start - 1;
+    }
+    for (; at < bytes.length; at += 1) {
       const byte = bytes[at] as number;
       if (byte < FIRST_PRINTABLE || byte > LAST_PRINTABLE || byte === QUOTE || byte === BACKSLASH) {
         out.rewind(start);
@@ -116,6 +132,8 @@ export class LineBuffer {
   }
 
   #ascii(text: string): void {
-    for (let at = 0; at < text.length; at += 1) this.#out.u8(text.charCodeAt(at));
+    const start = this.#out.skip(text.length);
+    const { raw } = this.#out;
+    for (let at = 0; at < text.length; at += 1) raw[start + at] = text.charCodeAt(at);
   }
 }

@@ -2,6 +2,7 @@ import { KEY_BYTES_MAX } from "../../core/base/index.ts";
 import type { ValueType } from "../../core/rdb/index.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import type { KeyLine } from "./line.ts";
+import { skipPlainWords } from "./plain-words.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
 import type { Item } from "./value.ts";
 
@@ -33,6 +34,7 @@ export class PlainLineParser {
   readonly #bytes: Buffer;
   /** Caches `#bytes.buffer`, because that getter calls into native code each time. */
   readonly #buffer: ArrayBufferLike;
+  readonly #view: DataView;
   readonly #offset: number;
   readonly #assembles: boolean;
   #at = 0;
@@ -42,6 +44,7 @@ export class PlainLineParser {
     this.#bytes = bytes;
     this.#buffer = bytes.buffer;
     this.#offset = bytes.byteOffset;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#assembles = assembles;
   }
 
@@ -87,7 +90,7 @@ export class PlainLineParser {
     const bytes = this.#bytes;
     const start = this.#at;
     if (bytes[start] !== QUOTE) return false;
-    let at = start + 1;
+    let at = skipPlainWords(this.#view, start + 1, bytes.length);
     let byte = bytes[at] as number;
     while (byte >= FIRST_PRINTABLE && byte !== QUOTE && byte !== BACKSLASH) byte = bytes[++at] as number;
     this.#at = at + 1;

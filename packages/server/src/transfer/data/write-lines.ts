@@ -32,6 +32,7 @@ class SectionWriter implements Sink {
   readonly #omitsHoles: boolean;
   /** Keeps the lines of a chunked value together. */
   readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
+  #lastBatchBytes = 0;
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
   constructor(write: Write, omitsHoles: boolean) {
@@ -42,7 +43,7 @@ class SectionWriter implements Sink {
   async take(records: readonly DataRecord[]): Promise<void> {
     let written = Promise.resolve();
     await this.#mutex.run(1, async () => {
-      const lines = new LineBuffer();
+      const lines = new LineBuffer(this.#lastBatchBytes);
       for (const record of records) {
         const { value, database } = record;
         const sparse = this.#omitsHoles ? asSparse(value) : undefined;
@@ -60,6 +61,7 @@ class SectionWriter implements Sink {
         this.#section.keys += 1;
         this.keys += 1;
       }
+      this.#lastBatchBytes = Math.min(lines.length, CHUNK_BYTES);
       // The stream keeps the order, so the next batch need not wait for this write.
       written = this.#write(lines.take());
     });

@@ -56,10 +56,14 @@ export class S3Store implements ObjectStore {
     const first = await this.#download(name, 0, FIRST_RANGE_BYTES);
     if (first === undefined) throw missing("does not exist");
     yield* first.pieces;
+    let ahead: Promise<Download | undefined> | undefined;
     for (let start = FIRST_RANGE_BYTES; start < first.bytes; start += RANGE_BYTES) {
-      const next = await this.#download(name, start, RANGE_BYTES);
+      const next = await (ahead ?? this.#download(name, start, RANGE_BYTES));
       if (next?.bytes !== first.bytes || next.etag !== first.etag)
         throw missing("was removed or replaced while it was being read");
+      // The next range is downloaded while the reader works. A failure surfaces when it is awaited.
+      if (start + RANGE_BYTES < first.bytes) ahead = this.#download(name, start + RANGE_BYTES, RANGE_BYTES);
+      ahead?.catch(() => undefined);
       yield* next.pieces;
     }
   }

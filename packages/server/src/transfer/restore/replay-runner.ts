@@ -1,13 +1,18 @@
+import { statfsSync } from "node:fs";
+import { dirname } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { type LogRun, Replay, type StoreTask } from "../../core/archive/index.ts";
 import { SherdError, TICK_MS } from "../../core/base/index.ts";
 import type { LuaRuntimes } from "../../core/execution/scripting/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import { describeSize } from "../../terminal/output.ts";
 import type { Progress } from "../../terminal/progress.ts";
 import type { GroupRows } from "../archive/types.ts";
 import { type Cleanups, newLua, openScratchStore, runCleanups, runTask, type ScratchStore } from "../scratch/index.ts";
 
 const ROW_CACHE_BYTES: number = 128 * 1024 * 1024;
+/** SSTables and chunks are compressed differently, so a base is refused only if less than this share of it fits. */
+const ROOM_SHARE_MIN: number = 3 / 4;
 
 type OpenStore = (cleanups: Cleanups) => Promise<ScratchStore>;
 
@@ -42,6 +47,7 @@ export class ReplayRunner {
   /** Loads a base into a scratch store of its own. */
   async load(map: ClusterMap, base: readonly GroupRows[]): Promise<{ replay: Replay; scratch: ScratchStore }> {
     const scratch = await this.#openStore(this.#cleanups);
+    mustHaveRoom(scratch.path, base);
     const { env, store } = scratch;
     this.#stores.push(scratch);
     store.limitCache(ROW_CACHE_BYTES);
@@ -95,4 +101,14 @@ export class ReplayRunner {
   close(): Promise<void> {
     return runCleanups(this.#cleanups);
   }
+}
+
+/** Without this check, a large restore would fail only after it has filled the disk. */
+function mustHaveRoom(path: string, base: readonly GroupRows[]): void {
+  const baseBytes = base.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
+  const { bavail, bsize, blocks } = statfsSync(path);
+  // Some file systems report no size.
+  if (blocks === 0 || bavail * bsize >= baseBytes * ROOM_SHARE_MIN) return;
+  const detail = `The archive's base has ${describeSize(baseBytes)}, but ${dirname(path)} has only ${describeSize(bavail * bsize)} free.`;
+  throw new SherdError("SHERD_DISK_FULL", detail, { advice: "Set TMPDIR to a directory with space for all data." });
 }

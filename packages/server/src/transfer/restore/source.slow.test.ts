@@ -69,3 +69,11 @@ test("the log is downloaded once, however many frames of the spool it fills", as
   await source.close();
   expect([source.total, runs.mock.calls.length]).toEqual([50, 1]);
 });
+
+test("a base that cannot fit into the temporary directory is refused before it is read", async () => {
+  const input = inputOf(new RecordedCluster());
+  const chunks = vi.fn(() => streamOf([]));
+  const base = input.base.map((rows) => ({ ...rows, bytes: 2 ** 50, chunks }));
+  await expect(openReplay({ ...input, base }, OPTIONS)).rejects.toThrow(/SHERD_DISK_FULL.*TMPDIR/s);
+  expect(chunks).not.toHaveBeenCalled();
+});

@@ -10,6 +10,7 @@ import { engineLimits, storeLimits } from "../../daemon/budget-wiring.ts";
 import { usingDirectory } from "../../daemon/data-directory.ts";
 import { IterationScheduler, platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
+import { availableMemory } from "../../platform/memory.ts";
 import { EXIT } from "../../terminal/exit-codes.ts";
 
 const BUDGET = memoryBudget(MEMORY_BUDGET_BYTES_MIN);
@@ -44,7 +45,9 @@ export async function openScratchStore(
   });
   await fill?.(path);
   const startPauseMs = fill === undefined ? 0 : Number.POSITIVE_INFINITY;
-  const engine = await openLevelEngine(env, { path, ...engineLimits(BUDGET), startPauseMs });
+  // The table cache grows only with the data. If it is too small, each lookup of a replay loads an SSTable's index.
+  const { tableCacheBytes } = memoryBudget(Math.max(MEMORY_BUDGET_BYTES_MIN, availableMemory().bytes / 2));
+  const engine = await openLevelEngine(env, { path, ...engineLimits(BUDGET), tableCacheBytes, startPauseMs });
   // No other release opens this directory.
   engine.setCompression(true);
   cleanups.push(() => {

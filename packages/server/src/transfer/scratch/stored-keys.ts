@@ -26,9 +26,11 @@ export async function readStoredKeys(
     return new Promise((done) => rows.pages(id, slot, names, done));
   });
   const isWanted = (slot: Slot): boolean => ranges.some((range) => isInRange(range, slot));
-  let from: Uint8Array | undefined;
-  do {
-    const part = await new Promise<StoredPart>((done) => rows.part(id, "keys", from, done));
+  const read = (from?: Uint8Array) => new Promise<StoredPart>((done) => rows.part(id, "keys", from, done));
+  for (let next: Promise<StoredPart> | undefined = read(); next !== undefined; ) {
+    const part: StoredPart = await next;
+    // The engine reads the next rows while these are stored.
+    next = part.next && read(part.next);
     if (part.corruption !== undefined) await leaveOutUnknown(sink, `the keys in ${part.corruption}`, database);
     const readable: StoredKey[] = [];
     for (const { slot, name: key, row } of part.rows) {
@@ -37,6 +39,5 @@ export async function readStoredKeys(
       else readable.push({ slot, key, kind: row.kind, expiresAtMs: row.expiresAtMs, payload: row.payload });
     }
     await readRows({ database, timeMs, rows: readable, pages }, sink);
-    from = part.next;
-  } while (from !== undefined);
+  }
 }

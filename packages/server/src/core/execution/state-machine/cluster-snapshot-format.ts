@@ -158,8 +158,15 @@ export function decodePageNames(bytes: Uint8Array): PageName[] | undefined {
   return pages;
 }
 
-export const SNAPSHOT_ROWS_CODEC: Codec<KeyedRows> = codec(
-  (out, { rows, complete }) => {
+/** This is a little more than the fixed fields of a row take. */
+const ROW_OVERHEAD_BYTES = 24;
+
+export const SNAPSHOT_ROWS_CODEC: Codec<KeyedRows> = codec<KeyedRows>(
+  (out, { rows, complete, yieldedAfter }) => {
+    // The buffer grows once, instead of doubling many times.
+    out.rewind(
+      out.skip(rows.reduce((sum, { key, row }) => sum + ROW_OVERHEAD_BYTES + key.length + row.payload.length, 0)),
+    );
     writeFlag(out, complete);
     writeList(out, rows, (_, { slot, key, row }) => {
       out.u16(slot);
@@ -168,6 +175,9 @@ export const SNAPSHOT_ROWS_CODEC: Codec<KeyedRows> = codec(
       out.u64(row.expiresAtMs);
       out.block(row.payload);
     });
+    if (yieldedAfter === undefined) return;
+    out.u16(yieldedAfter.slot);
+    out.block(yieldedAfter.key);
   },
   (input) => ({
     complete: readFlag(input),
@@ -176,6 +186,7 @@ export const SNAPSHOT_ROWS_CODEC: Codec<KeyedRows> = codec(
       key: input.block(),
       row: newRow(input.u8() as RowKind, input.u64(), 0, input.block()),
     })),
+    yieldedAfter: input.remaining > 0 ? { slot: input.u16() as Slot, key: input.block() } : undefined,
   }),
 );
 

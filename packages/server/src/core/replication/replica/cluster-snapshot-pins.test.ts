@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { LEVEL_6, LEVEL_7 } from "../../base/index.ts";
 import { SNAPSHOT_LOST, SnapshotAction, type StateMachine } from "../../execution/state-machine/index.ts";
 import type { Keyspace, PinnedRows } from "../../storage/store/index.ts";
 import {
@@ -9,10 +10,11 @@ import {
 } from "./cluster-snapshot-pins.ts";
 
 /** A replica whose store ends its flushes only when the test says so. */
-function newReplica() {
+function newReplica(level = LEVEL_7) {
   const state = {
     nowMs: 0,
     open: 0,
+    mayYield: false,
     isDiskFull: false,
     engineWrittenBytes: 1e9,
     flushes: [] as ((rows: PinnedRows) => void)[],
@@ -23,7 +25,7 @@ function newReplica() {
   };
   const env = { monotonicMs: () => state.nowMs, log() {} };
   const pins = new ClusterSnapshotPins({ env, store, isDiskNearlyFull: () => state.isDiskFull }, {} as Keyspace);
-  const stateMachine = { keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
+  const stateMachine = { level, keyspace: { database: (number: number) => ({ number }) } } as StateMachine;
   return {
     state,
     follow: (action: keyof typeof SnapshotAction, counter: number) =>
@@ -33,7 +35,10 @@ function newReplica() {
         state.open += 1;
         const close = (): void => void (state.open -= 1);
         done({
-          keys: (_database, _slots, _after, found) => found({ rows: [], complete: true }),
+          keys: (_database, _slots, _after, found, mayYield = false) => {
+            state.mayYield = mayYield;
+            found({ rows: [], complete: true });
+          },
           pages() {},
           raw() {},
           close,
@@ -99,4 +104,15 @@ test("a nearly full disk ends the pins under which much was written", () => {
   replica.state.isDiskFull = true;
   replica.pass(1);
   expect([1, 2].flatMap((counter) => replica.read(counter))).toEqual([SNAPSHOT_LOST, "rows"]);
+});
+
+test.each([
+  [LEVEL_6, false],
+  [LEVEL_7, true],
+])("at level %i, a read may end among tombstones: %s", (level, mayYield) => {
+  const replica = newReplica(level);
+  replica.follow("take", 1);
+  replica.flush();
+  replica.read(1);
+  expect(replica.state.mayYield).toBe(mayYield);
 });

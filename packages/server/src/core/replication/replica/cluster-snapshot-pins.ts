@@ -1,4 +1,4 @@
-import { coverageProbe, DATABASES } from "../../base/index.ts";
+import { coverageProbe, DATABASES, rulesAt } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import { bulk, errorReply, type Reply } from "../../execution/commands/index.ts";
 import {
@@ -37,6 +37,7 @@ interface PinServices {
 interface Pin {
   /** The physical number of each of the clients' databases. */
   readonly databases: readonly number[];
+  readonly mayYield: boolean;
   /** Undefined until the flush has ended. */
   rows: PinnedRows | undefined;
   /** The reads that wait for the flush. */
@@ -72,12 +73,19 @@ export class ClusterSnapshotPins {
     else if (this.#renew(name) === undefined && action === SnapshotAction.take) this.#take(name, stateMachine);
   }
 
-  #take(name: string, { keyspace }: StateMachine): void {
+  #take(name: string, { keyspace, level }: StateMachine): void {
     const [oldest] = this.#pins.keys();
     if (oldest !== undefined && this.#pins.size >= PINNED_SNAPSHOTS_MAX)
       this.#drop(oldest, "too many snapshots are open");
     const databases = Array.from({ length: DATABASES }, (_, database) => keyspace.database(database).number);
-    const pin: Pin = { databases, rows: undefined, waiting: [], untilMs: 0, writtenBytes: Number.POSITIVE_INFINITY };
+    const pin: Pin = {
+      databases,
+      mayYield: rulesAt(level).yieldsSnapshotReads,
+      rows: undefined,
+      waiting: [],
+      untilMs: 0,
+      writtenBytes: Number.POSITIVE_INFINITY,
+    };
     this.#pins.set(name, pin);
     this.#renew(name);
     this.pinPresentRows((rows) => {
@@ -127,8 +135,12 @@ export class ClusterSnapshotPins {
     if ("pages" in read)
       pin.rows.pages(database, read.pages, (pages) => done(pages ? bulk(SNAPSHOT_PAGES_CODEC.encode(pages)) : LOST));
     else
-      pin.rows.keys(database, read.slots, read.after, (rows) =>
-        done(rows ? bulk(SNAPSHOT_ROWS_CODEC.encode(rows)) : LOST),
+      pin.rows.keys(
+        database,
+        read.slots,
+        read.after,
+        (rows) => done(rows ? bulk(SNAPSHOT_ROWS_CODEC.encode(rows)) : LOST),
+        pin.mayYield,
       );
   }
 

@@ -19,6 +19,7 @@ import {
   type RowCodec,
   rowKey,
 } from "./engine-format.ts";
+import { KEY_SCAN_ENGINE_STEPS_MAX } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRows } from "./pinned-rows.ts";
 import { successor } from "./range-reader.ts";
@@ -66,16 +67,22 @@ export class PinnedRowsReader implements PinnedRows {
     slots: SlotRange,
     after: Uint8Array | undefined,
     done: (found: KeyedRows | undefined) => void,
+    mayYield = false,
   ): void {
     const prefix = this.#prefixes.get(database);
     if (prefix === undefined) return done(this.#isLost ? undefined : { rows: [], complete: true });
     const start = rowKey(prefix, slots.from as Slot, RowClass.primary, after === undefined ? "" : latin1(after));
     const from = after === undefined ? start : successor(start);
     const to = rowKey(prefix, (slots.to + 1) as Slot, 0 as RowClass, "");
-    this.#read({ from, to, rowsMax: READ_ROWS_MAX }, (result) => {
-      const rows = result && this.#decode(result.rows);
-      done(rows && { rows, complete: result?.complete === true });
-    });
+    this.#read(
+      { from, to, rowsMax: READ_ROWS_MAX, ...(mayYield && { stepsMax: KEY_SCAN_ENGINE_STEPS_MAX }) },
+      (result) => {
+        const rows = result && this.#decode(result.rows);
+        const last = result?.yieldedAfter;
+        const yieldedAfter = last && { slot: keySlot(last), key: last.subarray(KEY_HEADER_BYTES) };
+        done(rows && { rows, complete: result?.complete === true, yieldedAfter });
+      },
+    );
   }
 
   /** An engine snapshot has only range reads, so this is a skip scan. */
@@ -169,7 +176,7 @@ export class PinnedRowsReader implements PinnedRows {
     return row;
   }
 
-  #read(range: Pick<RangeOptions, "from" | "to" | "rowsMax">, done: (result: RangeResult | undefined) => void): void {
+  #read(range: Omit<RangeOptions, "bytesMax" | "values">, done: (result: RangeResult | undefined) => void): void {
     if (this.#isLost) return done(undefined);
     this.#snapshot.range({ ...range, bytesMax: READ_BYTES_MAX, values: true }, (result) => {
       if (!this.#isLost && result.corruption !== undefined) this.#reportCorruption("A key range", result.corruption);

@@ -11,6 +11,8 @@ export interface KeyedRows {
   readonly rows: readonly KeyedRow[];
   /** False if the range may have further keys. */
   readonly complete: boolean;
+  /** Set if the read has ended among tombstones, perhaps without rows. The caller continues after this key. */
+  readonly yieldedAfter?: Omit<KeyedRow, "row"> | undefined;
 }
 
 /** Names a page of a large value. `name` is the id of the value, followed by the page number. */
@@ -43,12 +45,16 @@ export interface RawRows {
  * may call `done` before it returns.
  */
 export interface PinnedRows {
-  /** Reads the next keys of a range, ordered by slot and key. `after` is a key of the range's first slot. */
+  /**
+   * Reads the next keys of a range, ordered by slot and key. `after` is a key of the range's first slot. With `mayYield`,
+   * the read does a limited amount of work, and the caller must handle `yieldedAfter`.
+   */
   keys(
     database: number,
     slots: SlotRange,
     after: Uint8Array | undefined,
     done: (found: KeyedRows | undefined) => void,
+    mayYield?: boolean,
   ): void;
   /**
    * Reads pages, whose names must be in ascending order. A missing page is null. The result can end early, but has at
