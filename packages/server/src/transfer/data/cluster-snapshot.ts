@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { type Address, addressName, type RespConnection, RespError, type RespValue } from "@sherd/client";
 import { LEVELS, type Level, SherdError, type SlotRange } from "../../core/base/index.ts";
 import {
@@ -177,6 +177,8 @@ class ShardReader {
         // The node reads the next rows while these are decoded. A failure surfaces when they are awaited.
         next = found.complete || last === undefined ? undefined : this.#readKeys(last.slot, to, last.key);
         next?.catch(() => undefined);
+        // A connection writes its commands only after the running task has ended.
+        await setImmediate();
         count += found.rows.length;
         const rows = found.rows.map(({ slot, key, row: { kind, expiresAtMs, payload } }) => ({
           slot,

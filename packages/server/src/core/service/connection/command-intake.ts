@@ -372,8 +372,9 @@ export class CommandIntake {
     if (spec.family === "transactions") return this.#startTransactionCommand(spec, args, sessionHeader);
     if (spec.family === "sessions") return this.#startSessionCommand(spec, args);
     // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
-    // waiting would defeat pipelining.
+    // waiting would defeat pipelining. The same holds for the repeated SHERD.FORWARD before each write of an import.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
+    if (spec.name === "sherd.forward" && !this.#client.redirect) return this.#runLocal(spec, args);
     if (!(this.#replies.isEmpty || this.#publishes.allows(spec)) || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
     if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });

@@ -41,6 +41,16 @@ test("the cluster port takes any keys only after SHERD.FORWARD", () => {
   expect(client.ask("WATCH", "a", "b")).toMatch(/^-CROSSSLOT/);
 });
 
+test("a repeated SHERD.FORWARD does not wait for earlier writes, so they can share an entry", () => {
+  const { node, another } = world({ ...cluster, manual: true });
+  const client = another(true);
+  client.pipeline(["SHERD.FORWARD"], ["INCR", "a"], ["SHERD.FORWARD"], ["INCR", "a"]);
+  expect(node.waiting).toHaveLength(2);
+  node.answerAll();
+  node.iterate();
+  expect(client.take()).toEqual(["OK", 1, "OK", 2]);
+});
+
 test("a connection switches between shards and coordinator only when it has nothing in flight", () => {
   const { node, client } = world({ ...cluster, manual: true });
   client.pipeline(["SET", "c", "1"], ["COPY", "c", "a"], ["COPY", "a", "b"], ["GET", "b"], ["GET", "c"]);
