@@ -8,7 +8,10 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
   archive: ["./archive/main.js", "lag, cost and memory of continuous backup, and the time of a restore"],
   standby: ["./standby/main.js", "lag, cost and memory of a standby, and the pause of a planned switch"],
   expiry: ["./expiry/main.js", "client latency while many keys expire in the same second"],
-  replace: ["./replace/main.js", "time to rebuild a lost disk's replicas, and client latency meanwhile"],
+  operate: [
+    "./operate/main.js",
+    "times of repairs, a split and a backup in a large cluster, and client latency meanwhile",
+  ],
   idle: ["./idle.js", "CPU usage of idle nodes"],
   client: ["./client/main.js", "client libraries on one cluster: @sherd/client, ioredis and node-redis"],
   log: ["./log.js", "the write-ahead log beside raw writes"],

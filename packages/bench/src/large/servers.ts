@@ -52,7 +52,7 @@ async function turnOffCompression(port: number): Promise<void> {
   if (reply !== "OK") throw new Error(`CONFIG SET table-compression failed: ${JSON.stringify(reply)}`);
 }
 
-export function kvrocks({ memoryMib, compresses }: Settings): System {
+export function kvrocks({ memoryMib, compresses }: Settings, overrides: Record<string, string | number> = {}): System {
   const options = {
     // Half of the memory is for the block cache, which includes indexes and filters, and a quarter for four memtables.
     "rocksdb.block_cache_size": Math.floor(memoryMib / 2),
@@ -62,6 +62,7 @@ export function kvrocks({ memoryMib, compresses }: Settings): System {
     // By default, Kvrocks keeps up to 16 GiB of old logs for replicas, which would count as disk space.
     "rocksdb.wal_ttl_seconds": 0,
     "rocksdb.wal_size_limit_mb": 0,
+    ...overrides,
   };
   return {
     title: `Kvrocks ${versionOf("kvrocks")}`,

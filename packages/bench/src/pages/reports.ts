@@ -29,7 +29,7 @@ const COMPRESSION_ROWS = [
 
 /** The names that each program's `--publish` takes. */
 export const REPORT_NAMES: Readonly<
-  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry", readonly string[]>
+  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate", readonly string[]>
 > = {
   large: ["large", "large-latency", ...Object.keys(COMPRESSION_RUNS)],
   backup: ["backup", "backup-one-node"],
@@ -37,6 +37,7 @@ export const REPORT_NAMES: Readonly<
   archive: ["archive"],
   standby: ["standby"],
   expiry: ["expiry"],
+  operate: ["operate", "operate-load"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];
