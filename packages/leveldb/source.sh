@@ -34,4 +34,4 @@ LEVELDB_FILES=(
   table/{block,block_builder,filter_block,format,iterator,merger,table,table_builder,two_level_iterator}
   util/{arena,bloom,cache,coding,comparator,crc32c,env,filter_policy,hash,logging,options,status}
 )
-OUR_FILES=(compression corruption empty_ranges env exports full_compaction libc lz4 range_step reclaim sample)
+OUR_FILES=(compression corruption empty_ranges env exports full_compaction libc lz4 range_step reclaim sample whole_tables)

@@ -49,6 +49,7 @@ const env: Env = {
   latin1,
   deflate: () => fatal(new Error("the log does not compress")),
   setTimer: () => fatal(new Error("the log sets no timers")),
+  lz4: { compress: () => undefined, decompress: () => undefined },
   inflate: () => fatal(new Error("the log does not compress")),
   requestIteration: () => {},
   fatal,

@@ -63,6 +63,7 @@ function environment(): Env {
     latin1: absent,
     deflate: absent,
     inflate: absent,
+    lz4: { compress: absent, decompress: absent },
     setTimer: absent,
     requestIteration: absent,
     fatal: (error) => {

@@ -50,6 +50,11 @@ void EmptyRanges::Exclude(const Slice& key) {
   }
 }
 
+void EmptyRanges::Forget(const Slice& first, const Slice& last) {
+  const auto overlaps = [&](const Range& range) { return first.compare(range.to) < 0 && last.compare(range.from) >= 0; };
+  ranges_.erase(std::remove_if(ranges_.begin(), ranges_.end(), overlaps), ranges_.end());
+}
+
 EmptyRanges::Position EmptyRanges::Find(const Slice& key) {
   const auto is_before = [&](const Range& range) { return key.compare(range.to) >= 0; };
   const size_t count = ranges_.size();

@@ -18,6 +18,8 @@ class EmptyRanges {
   // Returns the end of the range around `key`, or null if none is known to be empty at `sequence`.
   const std::string* EndOfRangeAt(const Slice& key, SequenceNumber sequence);
   void Exclude(const Slice& key);
+  // Removes the ranges that overlap [first, last].
+  void Forget(const Slice& first, const Slice& last);
   void Clear() { ranges_.clear(); }
 
  private:

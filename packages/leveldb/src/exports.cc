@@ -13,11 +13,13 @@
 #include "full_compaction.h"
 #include "leveldb/cache.h"
 #include "leveldb/filter_policy.h"
+#include "lz4/lz4.h"
 #include "module.h"
 #include "range_step.h"
 #include "read_gate.h"
 #include "reclaim.h"
 #include "sizes.h"
+#include "whole_tables.h"
 
 #define EXPORT(name) __attribute__((export_name(name)))
 using namespace leveldb;
@@ -167,6 +169,36 @@ EXPORT("write") int Write(int as_table) {
   options.as_table = as_table;
   options.empty_ranges = &empty_ranges;
   return ToResultCode(db->Write(options, updates.get()));
+}
+
+// See whole_tables.h.
+EXPORT("ingestMustWait") int IngestMustWait() { return WholeTables(db, &empty_ranges).IngestMustWait(); }
+// Fails like runBackgroundWork(). Output: whether the table was added.
+EXPORT("ingest") int Ingest(const char* puts, size_t n) {
+  const bool added = WholeTables(db, &empty_ranges).Ingest(Slice(puts, n));
+  output.clear();
+  AppendOutput(added);
+  return ToResultCode(db->BackgroundError());
+}
+// Input: both keys.
+EXPORT("countTables") int CountTables(size_t from_size) {
+  return WholeTables(db, &empty_ranges).CountWithin(input.substr(0, from_size), input.substr(from_size));
+}
+// Input: both keys. Fails like runBackgroundWork().
+EXPORT("dropTables") int DropTables(size_t from_size, int tables_max) {
+  WholeTables(db, &empty_ranges).Drop(input.substr(0, from_size), input.substr(from_size), tables_max);
+  return ToResultCode(db->BackgroundError());
+}
+
+// These two need no database. They convert the input to or from one LZ4 block, and return the length of the result at
+// the start of the output. It is not positive if the input is corrupt, or if the result would exceed `bytes_max`.
+EXPORT("compress") int Compress(size_t bytes_max) {
+  if (output.size() < bytes_max) output.resize(bytes_max);
+  return LZ4_compress_default(input.data(), output.data(), input.size(), bytes_max);
+}
+EXPORT("decompress") int Decompress(size_t bytes_max) {
+  if (output.size() < bytes_max) output.resize(bytes_max);
+  return LZ4_decompress_safe(input.data(), output.data(), input.size(), bytes_max);
 }
 
 EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t level1_bytes) {

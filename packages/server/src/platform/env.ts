@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import { deflateRaw, inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
 import { SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
+import { lz4 } from "./leveldb/lz4.ts";
 
 export interface HostEnvOptions {
   /** Logs the error and ends the process before any other code runs. */
@@ -32,6 +33,7 @@ export function platformEnv(options: HostEnvOptions): Env {
       // Corrupt or oversized input is the sender's fault, so it is reported to the caller and is not fatal.
       inflateRaw(bytes, { maxOutputLength: bytesMax }, (error, plain) => done(error === null ? plain : undefined));
     },
+    lz4,
     requestIteration: options.requestIteration,
     setTimer: (ms, done) => callAt(performance.now() + ms, done),
     fatal: options.fatal,

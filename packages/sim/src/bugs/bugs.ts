@@ -17,6 +17,7 @@ import { fenceBugs } from "./fence-bugs.ts";
 import { fullDiskBugs } from "./full-disk-bugs.ts";
 import { growthBugs } from "./growth-bugs.ts";
 import { idleWorkerBugs } from "./idle-worker-bugs.ts";
+import { ingestionBugs } from "./ingestion-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
@@ -460,6 +461,7 @@ export const bugs: readonly Bug[] = [
   },
   ...sessionBugs,
   ...blockingReadBugs,
+  ...ingestionBugs,
   ...keyIndexBugs,
   ...rangeBugs,
   ...crossShardBugs,

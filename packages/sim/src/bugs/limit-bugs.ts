@@ -1,3 +1,4 @@
+import { PackedRowCursor } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** A snapshot omits one row at each page boundary. */
@@ -7,14 +8,20 @@ export const rowBetweenPages: Sabotage = {
       snapshot() {
         const snapshot = engine.snapshot();
         let pages = 0;
-        return {
-          range(options, done) {
+        return replaceMethods(snapshot, {
+          readPacked(options, done) {
             pages += 1;
-            const behind = pages > 1 ? 1 : 0;
-            snapshot.range(options, (page) => done({ ...page, rows: page.rows.slice(behind) }));
+            const omits = pages > 1;
+            snapshot.readPacked(options, (page) => {
+              const first = new PackedRowCursor(page.bytes);
+              done(
+                omits && first.next()
+                  ? { ...page, bytes: page.bytes.subarray(first.end), count: page.count - 1 }
+                  : page,
+              );
+            });
           },
-          close: () => snapshot.close(),
-        };
+        });
       },
     }),
 };

@@ -247,7 +247,11 @@ export function snapshotsMixed(): Sabotage {
             now.close();
             now = engine.snapshot();
           };
-          return { range: (options, done) => now.range(options, done), close: () => now.close() };
+          return {
+            range: (options, done) => now.range(options, done),
+            readPacked: (options, done) => now.readPacked(options, done),
+            close: () => now.close(),
+          };
         },
       }),
     links: (links, { world }) => {

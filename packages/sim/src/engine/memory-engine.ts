@@ -1,14 +1,16 @@
-import { assert, latin1, latin1Bytes } from "sherd/core/base";
+import { assert, ByteWriter, latin1, latin1Bytes } from "sherd/core/base";
 import type {
   Engine,
   EngineBatch,
   EngineSnapshot,
   EngineWatcher,
+  Ingestion,
   KeyBounds,
+  PackedStep,
   RangeOptions,
   RangeResult,
 } from "sherd/core/env";
-import { SteppedRangeRead } from "sherd/core/storage/store";
+import { PackedRowCursor, PREFIX_BYTES, SteppedRangeRead } from "sherd/core/storage/store";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings, so string order equals byte order. */
@@ -36,6 +38,9 @@ type Undo = ReadonlyMap<string, Uint8Array | undefined>;
 export class MemoryEngine implements Engine {
   /** If set, deletions leave tombstones, and a step of a range read yields after this many. */
   tombstonesPerStep: number | undefined;
+  /** `dropTables` removes every second run of this many rows. */
+  rowsPerTable: number = Number.POSITIVE_INFINITY;
+  #snapshots = 0;
   readonly #tombstones: Set<string> = new Set();
   readonly #schedule: (run: () => void) => void;
   readonly #rows: Rows;
@@ -231,30 +236,72 @@ export class MemoryEngine implements Engine {
   }
 
   batch(): EngineBatch {
-    return new MemoryBatch((changes, done) => {
-      assert(!this.#writing, "one batch is written at a time");
-      this.#writing = true;
-      this.#request(
-        () => this.#apply(changes),
-        () => {
-          this.#writing = false;
-          done(this.#log);
-          if (this.#undoLog.length >= this.#batchesPerLog) this.#beginLog();
-        },
-      );
+    return new MemoryBatch((changes, done) => this.#write(() => this.#apply(changes), done));
+  }
+
+  #write(apply: () => void, done: (log: number) => void): void {
+    assert(!this.#writing, "one batch is written at a time");
+    this.#writing = true;
+    this.#request(apply, () => {
+      this.#writing = false;
+      done(this.#log);
+      if (this.#undoLog.length >= this.#batchesPerLog) this.#beginLog();
+    });
+  }
+
+  ingest(prefix: Uint8Array): Ingestion {
+    const changes: Rows = new Map();
+    const apply = (asTable: boolean): void => {
+      const isNew = [...changes.keys()].every((key) => !this.#rows.has(key));
+      this.#apply(changes);
+      // A table is not lost with the log.
+      if (asTable && isNew) this.#undoLog.pop();
+    };
+    return {
+      add: ({ bytes }) => {
+        for (const row = new PackedRowCursor(bytes); row.next(); ) {
+          const key = latin1(prefix) + latin1(bytes.subarray(row.keyAt, row.valueAt));
+          changes.set(key, new Uint8Array(bytes.subarray(row.valueAt, row.end)));
+        }
+      },
+      write: (asTable, done) =>
+        this.#write(
+          () => apply(asTable),
+          () => done(),
+        ),
+      discard: () => changes.clear(),
+    };
+  }
+
+  dropTables(range: KeyBounds, done: (isDone: boolean) => void): void {
+    const [from, to] = [latin1(range.from), latin1(range.to)];
+    const hasSnapshots = this.#snapshots > 0;
+    const find = (): string[] =>
+      [...this.#rows.keys()]
+        .filter((key) => key >= from && key < to)
+        .filter((_key, at) => Math.floor(at / this.rowsPerTable) % 2 === 1);
+    this.#request(find, (keys) => {
+      if (keys.length === 0 || hasSnapshots) return done(keys.length === 0);
+      this.#beginLog();
+      for (const key of keys) this.#rows.delete(key);
+      done(true);
     });
   }
 
   snapshot(): EngineSnapshot {
+    this.#snapshots += 1;
     const rows = new Map(this.#rows);
     const sorted = [...rows.keys()].sort();
     let open = true;
+    const range: EngineSnapshot["range"] = (options, done) => {
+      assert(open, "a closed snapshot is not read");
+      this.#readInSteps(options, done, (bounds) => readRange(sorted, rows, this.#tables, bounds));
+    };
     return {
-      range: (options, done) => {
-        assert(open, "a closed snapshot is not read");
-        this.#readInSteps(options, done, (bounds) => readRange(sorted, rows, this.#tables, bounds));
-      },
+      range,
+      readPacked: (options, done) => range({ ...options, values: true, stepsMax: 1 }, (step) => done(pack(step))),
       close: () => {
+        if (open) this.#snapshots -= 1;
         open = false;
       },
     };
@@ -347,6 +394,18 @@ class MemoryBatch implements EngineBatch {
   write(done: (log: number) => void): void {
     this.#write(this.#changes, done);
   }
+}
+
+function pack({ rows, complete, yieldedAfter, corruption }: RangeResult): PackedStep {
+  const out = new ByteWriter();
+  for (const [key, value] of rows) {
+    out.u16(key.length - PREFIX_BYTES);
+    out.u32(value.length);
+    out.bytes(key.subarray(PREFIX_BYTES));
+    out.bytes(value);
+  }
+  const continuesAfter = complete ? undefined : (yieldedAfter ?? rows.at(-1)?.[0]);
+  return { bytes: out.view(), count: rows.length, continuesAfter, hasYielded: yieldedAfter !== undefined, corruption };
 }
 
 interface Bounds {

@@ -7,6 +7,7 @@ import type { EngineHost, Rows, Storage } from "./storage.ts";
 /** The engine moves its log into tables after this many write batches. LevelDB may keep thousands of small ones. */
 const BATCHES_PER_LOG = [4, 1_000] as const;
 const TOMBSTONES_PER_STEP = [2, 16] as const;
+const ROWS_PER_TABLE = 16;
 /** Roughly the rows of one SSTable block. */
 const LOST_ROWS_MAX = 50;
 
@@ -28,6 +29,7 @@ export class MemoryStorage implements Storage {
     this.#batchesPerLog = this.#random.pick(BATCHES_PER_LOG);
     this.#engine = new MemoryEngine(schedule, this.#image, this.#batchesPerLog);
     if (hasShortRangeSteps === true) this.#engine.tombstonesPerStep = random.pick(TOMBSTONES_PER_STEP);
+    this.#engine.rowsPerTable = ROWS_PER_TABLE;
     return this.#engine;
   }
 

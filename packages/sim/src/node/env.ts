@@ -1,6 +1,7 @@
 import { deflateRawSync, inflateRawSync, crc32 as zlibCrc32 } from "node:zlib";
 import { latin1, SherdError } from "sherd/core/base";
 import type { Engine, EngineBatch, EngineSnapshot, Env } from "sherd/core/env";
+import { lz4 } from "sherd/platform/leveldb";
 import type { SimDisk } from "../disk/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { PassingTime } from "./passing-time.ts";
@@ -66,6 +67,8 @@ export class SimEnv implements Env {
   latin1(bytes: Uint8Array): string {
     return latin1(bytes);
   }
+
+  readonly lz4: Env["lz4"] = lz4;
 
   deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void {
     this.#process.request("deflate");
@@ -178,22 +181,33 @@ export class ObservedEngine implements Engine {
 
   batch(): EngineBatch {
     const batch = this.#engine.batch();
-    const process = this.#process;
     return {
       put: (key, value) => batch.put(key, value),
       delete: (key) => batch.delete(key),
       get rows() {
         return batch.rows;
       },
-      write: (done) => {
-        process.request("engine write");
-        this.#operations.onEngineRequest("store write");
-        const failure = this.#device?.takeEngineFailure();
-        // A failed write batch leaves nothing, because its record in the engine's log is incomplete.
-        if (failure === undefined) process.askEngine("write", () => batch.write(done));
-        else this.#engine.sizeBytes(() => this.#failed(failure));
-      },
+      write: (done) => this.#write(() => batch.write(done)),
     };
+  }
+
+  ingest(prefix: Uint8Array): ReturnType<Engine["ingest"]> {
+    const rows = this.#engine.ingest(prefix);
+    return { ...rows, write: (asTable, done) => this.#write(() => rows.write(asTable, done)) };
+  }
+
+  #write(write: () => void): void {
+    this.#process.request("engine write");
+    this.#operations.onEngineRequest("store write");
+    const failure = this.#device?.takeEngineFailure();
+    // A failed write batch leaves nothing, because its record in the engine's log is incomplete.
+    if (failure === undefined) this.#process.askEngine("write", write);
+    else this.#engine.sizeBytes(() => this.#failed(failure));
+  }
+
+  dropTables(...args: Parameters<Engine["dropTables"]>): void {
+    this.#process.request("engine table drop");
+    this.#engine.dropTables(...args);
   }
 
   snapshot(): EngineSnapshot {

@@ -8,6 +8,8 @@ export const withShortSnapshotReads = (engine: Engine, rowsMax: number): Engine 
       const snapshot = engine.snapshot();
       return {
         range: (options, done) => snapshot.range({ ...options, rowsMax: Math.min(options.rowsMax, rowsMax) }, done),
+        readPacked: (options, done) =>
+          snapshot.readPacked({ ...options, rowsMax: Math.min(options.rowsMax, rowsMax) }, done),
         close: () => snapshot.close(),
       };
     },

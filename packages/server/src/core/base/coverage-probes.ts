@@ -158,6 +158,7 @@ export const COVERAGE_PROBES = [
   "store: corrupt keyspace rewritten from memory",
   "store: corrupt rows discarded",
   "store: database cleared",
+  "store: chunks are written as a table",
   "store: duplicate chunk",
   "store: engine read reaches its byte limit",
   "store: fetches wait for memory",

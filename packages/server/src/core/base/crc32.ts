@@ -35,10 +35,10 @@ const [T0, T1, T2, T3, T4, T5, T6, T7] = TABLES as [
  * the checksum of the preceding bytes. Production nodes inject zlib's implementation through `Env.checksum`, which
  * gives identical results.
  */
-export function crc32(bytes: Uint8Array, seed = 0): number {
-  let crc = ~seed >>> 0;
-  let i = 0;
-  const whole = bytes.length - (bytes.length % 8);
+export function crc32(bytes: Uint8Array, seed = 0, from = 0, to: number = bytes.length): number {
+  let crc = ~seed;
+  let i = from;
+  const whole = to - ((to - from) % 8);
   while (i < whole) {
     crc ^=
       (bytes[i] as number) |
@@ -56,6 +56,6 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
       (T0[bytes[i + 7] as number] as number);
     i += 8;
   }
-  for (; i < bytes.length; i += 1) crc = (T0[(crc ^ (bytes[i] as number)) & 0xff] as number) ^ (crc >>> 8);
+  for (; i < to; i += 1) crc = (T0[(crc ^ (bytes[i] as number)) & 0xff] as number) ^ (crc >>> 8);
   return ~crc >>> 0;
 }

@@ -265,6 +265,9 @@ const FIRST_LEVELS = {
   recordsCoordinatorIds: 7,
   /** At its limits, SCRIPT LOAD evicts the least recently used scripts instead of failing. */
   evictsLoadedScripts: 7,
+  // Level 7: snapshots
+  /** The chunks of a snapshot are compressed with LZ4 instead of deflate. */
+  hasLz4Snapshots: 7,
   // Level 7: counters in values
   /** A collection's page numbers wrap around, instead of running out. */
   wrapsPageNumbers: 7,

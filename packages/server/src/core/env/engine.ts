@@ -36,6 +36,14 @@ export interface Engine {
    */
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   batch(): EngineBatch;
+  /** Begins a bulk write of rows under a 4-byte key prefix. */
+  ingest(prefix: Uint8Array): Ingestion;
+  /**
+   * Removes the SSTables that lie entirely in a range of garbage, after all earlier writes have reached SSTables. Some
+   * rows remain, and deleted ones may reappear. If an open snapshot might need the tables, it does nothing, and `isDone`
+   * is false.
+   */
+  dropTables(range: KeyBounds, done: (isDone: boolean) => void): void;
   /** Returns a view of the engine's current state that later writes do not affect. */
   snapshot(): EngineSnapshot;
   /** Must be called once, before the first batch. It reports earlier events to the watcher synchronously. */
@@ -131,7 +139,36 @@ export interface EngineBatch {
   write(done: (engineLogNumber: number) => void): void;
 }
 
+/** Rows in key order, as in a chunk of a snapshot: u16 key length, u32 value length, key without its prefix, value. */
+export interface PackedRows {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+}
+
+/** Collects rows in the engine's memory. It must end with `write` or `discard`. */
+export interface Ingestion {
+  add(rows: PackedRows): void;
+  /**
+   * Like `EngineBatch.write`, and it counts as the one batch in flight. With `asTable`, the engine tries to make the rows
+   * an SSTable that needs no compaction. They may then outlast earlier writes that are lost with the engine's log, and
+   * earlier snapshots may see them.
+   */
+  write(asTable: boolean, done: () => void): void;
+  discard(): void;
+}
+
+export type PackedStepOptions = Omit<RangeOptions, "values" | "stepsMax">;
+
+export interface PackedStep extends PackedRows, Pick<RangeResult, "corruption"> {
+  /** The whole key after which the range continues, or undefined at its end. */
+  readonly continuesAfter: Uint8Array | undefined;
+  /** The step has ended at the engine's limit of work, perhaps without rows. */
+  readonly hasYielded: boolean;
+}
+
 export interface EngineSnapshot {
+  /** Reads one step of a range within one key prefix, without an object for each row. Both limits must be positive. */
+  readPacked(options: PackedStepOptions, done: (step: PackedStep) => void): void;
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   close(): void;
 }

@@ -1,6 +1,12 @@
 import type { SherdError } from "../base/index.ts";
 import type { EventRecorder } from "./event-log.ts";
 
+/** LZ4's block format. A result is undefined if it would exceed `bytesMax`, or if the input is corrupt. */
+export interface Lz4 {
+  compress(bytes: Uint8Array, bytesMax: number): Uint8Array | undefined;
+  decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | undefined;
+}
+
 /** The services that every part of a node may use. There is one instance per node. */
 export interface Env {
   /** Monotonic time in fractional milliseconds. It never goes back and is unrelated to the date. */
@@ -17,6 +23,7 @@ export interface Env {
   deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void;
   /** Decompresses. The result is undefined if the input is corrupt or would expand beyond `bytesMax`. */
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
+  readonly lz4: Lz4;
   /** Schedules one iteration of the node's event loop. Further calls before it runs have no effect. */
   requestIteration(): void;
   /** Calls `done` once, when at least `ms` have passed on the monotonic clock. Use it for delays below two ticks. */

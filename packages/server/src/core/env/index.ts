@@ -21,11 +21,15 @@ export type {
   EngineBatch,
   EngineSnapshot,
   EngineWatcher,
+  Ingestion,
   KeyBounds,
+  PackedRows,
+  PackedStep,
+  PackedStepOptions,
   RangeOptions,
   RangeResult,
 } from "./engine.ts";
-export type { Env } from "./env.ts";
+export type { Env, Lz4 } from "./env.ts";
 export {
   EVENT_LEVELS,
   type EventKind,

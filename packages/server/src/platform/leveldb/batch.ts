@@ -1,6 +1,6 @@
 import type { EngineBatch } from "../../core/env/index.ts";
 
-const PUT = 1;
+export const PUT = 1;
 const DELETE = 0;
 /** Most batches are small. */
 const FIRST_PIECE_BYTES = 4 << 10;
@@ -58,13 +58,17 @@ export class LevelBatch implements EngineBatch {
   }
 
   #add(bytes: Uint8Array): void {
-    let rest = bytes.length;
-    for (; rest > 0x7f; rest >>>= 7) {
-      this.#bytes[this.#end] = rest | 0x80;
-      this.#end += 1;
-    }
-    this.#bytes[this.#end] = rest;
-    this.#bytes.set(bytes, this.#end + 1);
-    this.#end += 1 + bytes.length;
+    const at = putVarint(this.#bytes, this.#end, bytes.length);
+    this.#bytes.set(bytes, at);
+    this.#end = at + bytes.length;
   }
+}
+
+/** Returns the offset after the varint. */
+export function putVarint(bytes: Uint8Array, start: number, value: number): number {
+  let at = start;
+  let rest = value;
+  for (; rest > 0x7f; rest >>>= 7, at += 1) bytes[at] = rest | 0x80;
+  bytes[at] = rest;
+  return at + 1;
 }

@@ -1,5 +1,5 @@
 import { type ErrorCode, SherdError } from "../../core/base/index.ts";
-import type { Corruption } from "../../core/env/index.ts";
+import type { Corruption, KeyBounds } from "../../core/env/index.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { Exports } from "./exports.ts";
 import type { Files } from "./files.ts";
@@ -50,6 +50,9 @@ export interface CopiedPiece {
   readonly address: number;
   readonly length: number;
 }
+
+const lengthOf = (pieces: readonly { readonly length: number }[]): number =>
+  pieces.reduce((sum, { length }) => sum + length, 0);
 
 /** What a step of reclamation did, by the numbers of `Reclaimer::Step` in `packages/leveldb/src/reclaim.h`. */
 const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsMemtableWrite"] as const;
@@ -223,10 +226,40 @@ export class Database {
    * V8's old generation, and stay in memory long after the write.
    */
   copyPiece(piece: Uint8Array): CopiedPiece {
-    const at = this.#exports.malloc(piece.length) >>> 0;
-    if (at === 0) throw new OutOfMemoryError(this.memoryBytes);
-    this.#bytes().set(piece, at);
-    return { address: at, length: piece.length };
+    return this.joinPieces([piece]);
+  }
+
+  /** Replaces the pieces with one. */
+  joinPieces(pieces: readonly (Uint8Array | CopiedPiece)[]): CopiedPiece {
+    const length = lengthOf(pieces);
+    const address = this.#exports.malloc(length) >>> 0;
+    if (address === 0) throw new OutOfMemoryError(this.memoryBytes);
+    this.#movePieces(pieces, address);
+    return { address, length };
+  }
+
+  freePiece({ address }: CopiedPiece): void {
+    this.#exports.free(address);
+  }
+
+  /** `packages/leveldb/src/whole_tables.h` describes this and the next three. */
+  get ingestMustWait(): boolean {
+    return this.#exports.ingestMustWait() !== 0;
+  }
+
+  ingest({ address, length }: CopiedPiece): boolean {
+    this.#check(this.#exports.ingest(address, length));
+    return this.#output()[0] !== 0;
+  }
+
+  countTables({ from, to }: KeyBounds): number {
+    this.#copyIn(Buffer.concat([from, to]));
+    return this.#exports.countTables(from.length);
+  }
+
+  dropTables({ from, to }: KeyBounds, tablesMax: number): void {
+    this.#copyIn(Buffer.concat([from, to]));
+    this.#check(this.#exports.dropTables(from.length, tablesMax));
   }
 
   /**
@@ -235,12 +268,15 @@ export class Database {
    * be written until then.
    */
   write(pieces: readonly (Uint8Array | CopiedPiece)[], rows: number, asTable = false): void {
-    let length = BATCH_HEADER_BYTES;
-    for (const piece of pieces) length += piece.length;
-    const at = this.#exports.newBatch(length) >>> 0;
+    const at = this.#exports.newBatch(BATCH_HEADER_BYTES + lengthOf(pieces)) >>> 0;
+    new DataView(this.#bytes().buffer).setUint32(at + BATCH_ROWS_AT, rows, true);
+    this.#movePieces(pieces, at + BATCH_HEADER_BYTES);
+    this.#check(this.#exports.write(asTable ? 1 : 0));
+  }
+
+  #movePieces(pieces: readonly (Uint8Array | CopiedPiece)[], at: number): void {
     const bytes = this.#bytes();
-    new DataView(bytes.buffer).setUint32(at + BATCH_ROWS_AT, rows, true);
-    let end = at + BATCH_HEADER_BYTES;
+    let end = at;
     for (const piece of pieces) {
       if ("address" in piece) {
         bytes.copyWithin(end, piece.address, piece.address + piece.length);
@@ -248,7 +284,6 @@ export class Database {
       } else bytes.set(piece, end);
       end += piece.length;
     }
-    this.#check(this.#exports.write(asTable ? 1 : 0));
   }
 
   /** Until this is first called, LevelDB's defaults apply. */

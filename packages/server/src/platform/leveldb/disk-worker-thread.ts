@@ -34,6 +34,23 @@ async function syncWithName(file: number, directory: string | undefined): Promis
   await closeFile(descriptor);
 }
 
+/** A dropped keyspace has thousands of files. Deleting them all at once would take the threads that the WAL needs. */
+const REMOVALS_IN_FLIGHT_MAX = 2;
+const toRemove = new Set<string>();
+let removals = 0;
+
+async function remove(path: string): Promise<void> {
+  toRemove.add(path);
+  if (removals === REMOVALS_IN_FLIGHT_MAX) return;
+  removals += 1;
+  for (const next of toRemove) {
+    toRemove.delete(next);
+    // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
+    await operations.track("file system call", removeFile(next)).catch(() => undefined);
+  }
+  removals -= 1;
+}
+
 async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> {
   switch (job.kind) {
     case "sync":
@@ -46,8 +63,7 @@ async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> 
       loaded.postMessage(job.id);
       return wake(shared);
     case "remove":
-      // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
-      return operations.track("file system call", removeFile(job.path)).catch(() => undefined);
+      return remove(job.path);
   }
 }
 

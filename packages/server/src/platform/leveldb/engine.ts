@@ -1,4 +1,4 @@
-import { assert, SherdError } from "../../core/base/index.ts";
+import { assert, SherdError, u32At } from "../../core/base/index.ts";
 import type {
   Corruption,
   Engine,
@@ -8,13 +8,16 @@ import type {
   Env,
   FullCompactionAction,
   FullCompactionStatus,
+  Ingestion,
   KeyBounds,
+  PackedStep,
   RangeOptions,
   RangeResult,
 } from "../../core/env/index.ts";
 import { SteppedRangeRead } from "../../core/storage/store/index.ts";
 import { LevelBatch } from "./batch.ts";
 import type { Reply, Request } from "./messages.ts";
+import { packRange, unpackAsPuts } from "./packing.ts";
 
 /** Special values in place of a value's length. */
 const ABSENT = 0xffff_ffff;
@@ -55,6 +58,7 @@ export class LevelEngine implements Engine {
   readonly #path: string;
   #waiting: Map<number, Done> = new Map();
   readonly #rangeReads: Set<RangeRead> = new Set();
+  readonly #snapshots: Set<number> = new Set();
   #lastId = 0;
   #batches = 0;
   #writing = false;
@@ -130,13 +134,17 @@ export class LevelEngine implements Engine {
       for (const waiter of read.waiters) waiter();
       done(result);
     };
-    new SteppedRangeRead((step, onStep) => this.#rangeStep(step, snapshot, onStep), options, finish).start();
+    new SteppedRangeRead(
+      (step, onStep) => this.#rangeStep(step, snapshot, (bytes) => onStep(decodeRange(bytes))),
+      options,
+      finish,
+    ).start();
   }
 
   #rangeStep(
     { from, to, rowsMax, bytesMax, values }: RangeOptions,
     snapshot: number,
-    done: (r: RangeResult) => void,
+    done: (bytes: Uint8Array) => void,
   ): void {
     const request = {
       kind: "range",
@@ -147,7 +155,7 @@ export class LevelEngine implements Engine {
       values,
       snapshot,
     } as const;
-    this.#request(request, (reply) => done(decodeRange((reply as Extract<Reply, { kind: "read" }>).bytes)));
+    this.#request(request, (reply) => done((reply as Extract<Reply, { kind: "read" }>).bytes));
   }
 
   batch(): EngineBatch {
@@ -155,15 +163,49 @@ export class LevelEngine implements Engine {
     const batch = this.#batches;
     return new LevelBatch({
       add: (bytes) => this.#send({ kind: "piece", batch, bytes }),
-      write: (last, rows, done) => {
-        assert(!this.#writing, "one batch is written at a time");
-        this.#writing = true;
-        this.#request({ kind: "write", batch, last, rows }, (reply) => {
-          this.#writing = false;
-          done((reply as Extract<Reply, { kind: "written" }>).log);
-        });
-      },
+      write: (last, rows, done) => this.#write({ kind: "write", batch, last, rows }, done),
     });
+  }
+
+  #write(request: RequestBody, done: (log: number) => void): void {
+    assert(!this.#writing, "one batch is written at a time");
+    this.#writing = true;
+    this.#request(request, (reply) => {
+      this.#writing = false;
+      done((reply as Extract<Reply, { kind: "written" }>).log);
+    });
+  }
+
+  ingest(prefix: Uint8Array): Ingestion {
+    this.#batches += 1;
+    const batch = this.#batches;
+    let rows = 0;
+    return {
+      add: (packed) => {
+        rows += packed.count;
+        this.#send({ kind: "piece", batch, bytes: unpackAsPuts(prefix, packed) });
+      },
+      write: (asTable, done) =>
+        this.#write(asTable ? { kind: "ingest", batch, rows } : { kind: "write", batch, rows, last: NOTHING }, () =>
+          done(),
+        ),
+      discard: () => this.#send({ kind: "discard", batch }),
+    };
+  }
+
+  dropTables(range: KeyBounds, done: (isDone: boolean) => void): void {
+    const hasSnapshots = this.#snapshots.size > 0;
+    const request = (kind: "countTables" | "dropTables", onTablesLeft: () => void): void => {
+      if (this.#closing.length > 0) return;
+      this.#request({ kind, range }, (reply) => {
+        if ((reply as Extract<Reply, { kind: "tables" }>).count === 0) done(true);
+        else if (hasSnapshots || this.#closing.length > 0) done(false);
+        else onTablesLeft();
+      });
+    };
+    const drop = (): void => request("dropTables", drop);
+    // If the write that made the range garbage were lost with the log, the rows would be live again.
+    request("countTables", () => this.writeMemtable(drop));
   }
 
   watch(watcher: EngineWatcher): void {
@@ -197,8 +239,13 @@ export class LevelEngine implements Engine {
 
   snapshot(): EngineSnapshot {
     const snapshot = this.#send({ kind: "snapshot" });
+    this.#snapshots.add(snapshot);
     let closed = false;
     return {
+      readPacked: (options, done) => {
+        assert(!closed, "a closed snapshot is not read");
+        this.#rangeStep({ ...options, values: true }, snapshot, (bytes) => done(decodePacked(bytes)));
+      },
       range: (options, done) => {
         assert(!closed, "a closed snapshot is not read");
         this.#range(options, snapshot, done);
@@ -206,7 +253,10 @@ export class LevelEngine implements Engine {
       close: () => {
         closed = true;
         const reads = [...this.#rangeReads].filter((read) => read.snapshot === snapshot);
-        afterReads(reads, () => this.#send({ kind: "release", snapshot }));
+        afterReads(reads, () => {
+          this.#snapshots.delete(snapshot);
+          this.#send({ kind: "release", snapshot });
+        });
       },
     };
   }
@@ -328,6 +378,15 @@ export function decodeRange(bytes: Uint8Array): RangeResult {
     corruption,
     ...(ending === YIELDED && { yieldedAfter: bytes.subarray(keyAt) }),
   };
+}
+
+function decodePacked(reply: Uint8Array): PackedStep {
+  const [ending, reportBytes] = [u32At(reply, 4), u32At(reply, 8)];
+  const { bytes, count, lastKey, rest } = packRange(reply.subarray(12), u32At(reply, 0));
+  const hasYielded = ending === YIELDED;
+  const stoppedAfter = hasYielded ? rest.subarray(reportBytes) : lastKey;
+  const corruption = reportBytes === 0 ? undefined : textOf(rest.subarray(0, reportBytes));
+  return { bytes, count, hasYielded, corruption, continuesAfter: ending === COMPLETE ? undefined : stoppedAfter };
 }
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -31,6 +31,12 @@ export interface Exports {
   writeWouldWait(rotate: number): number;
   newBatch(bytes: number): number;
   write(asTable: number): number;
+  ingestMustWait(): number;
+  ingest(at: number, bytes: number): number;
+  countTables(from: number): number;
+  dropTables(from: number, tablesMax: number): number;
+  compress(bytesMax: number): number;
+  decompress(bytesMax: number): number;
   setCompactionPolicy(tables: number, tablesMax: number, lsmLevel1Bytes: number): void;
   rotate(): number;
   backgroundReadBytes(): number;

@@ -1,5 +1,5 @@
 import type { ErrorCode } from "../../core/base/index.ts";
-import type { Corruption, FullCompactionAction, FullCompactionStatus } from "../../core/env/index.ts";
+import type { Corruption, FullCompactionAction, FullCompactionStatus, KeyBounds } from "../../core/env/index.ts";
 
 /** A request to the engine's thread. A snapshot is identified by the id of the request that created it. */
 export type Request = { readonly id: number } & (
@@ -23,6 +23,12 @@ export type Request = { readonly id: number } & (
   /** Some rows of the batch with this number. They have no effect before its `write`. */
   | { readonly kind: "piece"; readonly batch: number; readonly bytes: Uint8Array }
   | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
+  /** Like `write`, for sorted rows that may become a table of their own. */
+  | { readonly kind: "ingest"; readonly batch: number; readonly rows: number }
+  | { readonly kind: "discard"; readonly batch: number }
+  | { readonly kind: "countTables"; readonly range: KeyBounds }
+  /** Drops some of the tables in the range. */
+  | { readonly kind: "dropTables"; readonly range: KeyBounds }
   | { readonly kind: "writeMemtable" }
   | { readonly kind: "resume" }
   | { readonly kind: "setCompression"; readonly on: boolean }
@@ -41,6 +47,8 @@ export type Reply =
   /** The reply to `getNow`, which goes to the caller that waits for it instead of to `LevelEngine.onReply`. */
   | { readonly kind: "readNow"; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: "written"; readonly id: number; readonly log: number }
+  /** The reply to `countTables` and `dropTables`: the number of tables that are still in the range. */
+  | { readonly kind: "tables"; readonly id: number; readonly count: number }
   /** The reply to `writeMemtable` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
   | { readonly kind: "fullCompaction"; readonly id: number; readonly status: FullCompactionStatus }

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
@@ -12,6 +11,7 @@ import { type DatabaseOptions, failureCodeOf } from "./database.ts";
 import { syncDirectory } from "./disk-files.ts";
 import { LevelEngine, type Transport } from "./engine.ts";
 import type { Reply } from "./messages.ts";
+import { levelModule } from "./module.ts";
 import type { ThreadData } from "./thread.ts";
 import { memoryBytesIn, newSharedState, wake } from "./wake.ts";
 
@@ -73,14 +73,6 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
  * removed, or their disk space would never be freed.
  */
 const HARD_LINKS_DIRECTORY = "second-names";
-
-let module: WebAssembly.Module | undefined;
-
-/** LevelDB, compiled once for all engines of the process. */
-export function levelModule(): WebAssembly.Module {
-  module ??= new WebAssembly.Module(readFileSync(new URL("../../../wasm/leveldb.wasm", import.meta.url)));
-  return module;
-}
 
 export interface ThreadEngine extends Engine, Pick<LevelEngine, "setCompression" | "controlFullCompaction"> {
   /** Returns the size of LevelDB's memory, which never shrinks. */

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { Database } from "./database.ts";
-import { DATABASE_DEFAULTS, levelModule } from "./open.ts";
+import { levelModule } from "./module.ts";
+import { DATABASE_DEFAULTS } from "./open.ts";
 import { OutOfMemoryError } from "./out-of-memory.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { PATH, Rows } from "./testing/rows.ts";

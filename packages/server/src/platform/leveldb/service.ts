@@ -10,10 +10,13 @@ import { WritePacer } from "./write-pacer.ts";
 /** See `Service.workMsMax`. */
 const WORK_MS_MAX = 1;
 const LONG_WORK_MS_MAX = 20;
+/** One step drops this many tables, so that the disk is not busy with deleting files for long. */
+const DROPPED_TABLES_MAX = 16;
 
 /** These requests are queued, and run in order. Reads never wait for them. */
-type Write = Extract<Request, { readonly kind: "write" | "writeMemtable" | "close" }>;
-type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
+type Write = Extract<Request, { readonly kind: "write" | "ingest" | "writeMemtable" | "close" }>;
+type Drop = Extract<Request, { readonly kind: "dropTables" }>;
+type Read = Exclude<Request, Write | Drop | { readonly kind: "piece" }>;
 
 /**
  * Schedules the work on a database. Reads run immediately, and writes run in order once compactions allow it.
@@ -35,6 +38,8 @@ export class Service {
   readonly #coldReads: ColdReads | undefined;
   readonly #repeat = (request: Read): void => void this.#reads.push(request);
   readonly #writes: Write[] = [];
+  /** These run as background work, because a compaction must not lose its input. */
+  readonly #drops: Drop[] = [];
   /** The pieces of batches that have not been written yet, by batch number. */
   readonly #pieces: Map<number, CopiedPiece[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
@@ -73,7 +78,13 @@ export class Service {
   /** The bytes of a piece are copied during the call. */
   take(request: Request): void {
     if (request.kind === "piece") this.#piecesOf(request.batch).push(this.#database.copyPiece(request.bytes));
-    else if (request.kind === "write" || request.kind === "writeMemtable" || request.kind === "close")
+    else if (request.kind === "dropTables") this.#drops.push(request);
+    else if (
+      request.kind === "write" ||
+      request.kind === "ingest" ||
+      request.kind === "writeMemtable" ||
+      request.kind === "close"
+    )
       this.#writes.push(request);
     else this.#reads.push(request);
   }
@@ -90,12 +101,12 @@ export class Service {
   }
 
   get hasWork(): boolean {
-    return this.#database.hasWork;
+    return this.#drops.length > 0 || this.#database.hasWork;
   }
 
   /** A request may be waiting for background work. */
   get isWorkAwaited(): boolean {
-    return this.#writes.length > 0 || this.#isTableAwaited();
+    return this.#writes.length > 0 || this.#drops.length > 0 || this.#isTableAwaited();
   }
 
   /**
@@ -116,6 +127,7 @@ export class Service {
    */
   get hasProgressToReport(): boolean {
     if (this.#pacer.isDelayOver) return true;
+    if (this.#writes[0]?.kind === "ingest" && !this.#writing && !this.#database.ingestMustWait) return true;
     return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#lastLogInTables;
   }
 
@@ -125,6 +137,14 @@ export class Service {
     while (!this.#writing && this.#directWrite === undefined) {
       const next = this.#writes[0];
       if (next === undefined || next.kind === "close") break;
+      if (next.kind === "ingest") {
+        if (this.#database.ingestMustWait) break;
+        this.#writes.shift();
+        this.#writing = true;
+        this.#attempt(next.id, () => this.#ingest(next));
+        this.#writing = false;
+        continue;
+      }
       const bytes = this.#bytesOf(next);
       const makesTable = this.#makesTable(next);
       if (this.#pacer.mustDelay(bytes, makesTable) || this.#database.mustWait(makesTable)) break;
@@ -139,12 +159,13 @@ export class Service {
   }
 
   /**
-   * Writes LevelDB's memtable to an SSTable, or runs one compaction. A failure is reported with id 0, because no
-   * request caused it.
+   * Drops tables, writes LevelDB's memtable to an SSTable, or runs one compaction. A failure is reported with id 0,
+   * because it affects all requests.
    */
   work(): void {
     this.#mayHaveGarbage = true;
-    this.#attempt(0, () => this.#database.work());
+    const drop = this.#drops.shift();
+    this.#attempt(0, () => (drop === undefined ? this.#database.work() : this.#dropTables(drop)));
     this.#fullCompaction.retry();
     this.#reportProgress();
   }
@@ -261,6 +282,10 @@ export class Service {
       }
       case "rangeSizes":
         return this.#reply({ kind: "read", id, bytes: database.rangeSizes(request.count, request.keys) });
+      case "countTables":
+        return this.#reply({ kind: "tables", id, count: database.countTables(request.range) });
+      case "discard":
+        return this.#discard(request.batch);
       case "snapshot":
         this.#snapshots.set(id, database.snapshot());
         return;
@@ -294,6 +319,26 @@ export class Service {
   #bytesOf(request: Write): number {
     if (request.kind !== "write") return 0;
     return this.#piecesOf(request.batch).reduce((sum, { length }) => sum + length, request.last.length);
+  }
+
+  /** Rows that cannot become a table of their own are an ordinary write, which comes next. */
+  #ingest({ id, batch, rows }: Extract<Write, { kind: "ingest" }>): void {
+    const puts = this.#database.joinPieces(this.#piecesOf(batch));
+    this.#pieces.set(batch, [puts]);
+    if (this.#database.ingest(puts)) {
+      this.#discard(batch);
+      this.#reply({ kind: "written", id, log: this.#database.currentLog });
+    } else this.#writes.unshift({ kind: "write", id, batch, rows, last: new Uint8Array(0) });
+  }
+
+  #discard(batch: number): void {
+    for (const piece of this.#piecesOf(batch)) this.#database.freePiece(piece);
+    this.#pieces.delete(batch);
+  }
+
+  #dropTables({ id, range }: Drop): void {
+    this.#database.dropTables(range, DROPPED_TABLES_MAX);
+    this.#reply({ kind: "tables", id, count: this.#database.countTables(range) });
   }
 
   #write(request: Write): void {

@@ -20,7 +20,12 @@ function reading() {
     state.closed += 1;
   };
   const reader = { applied: index(7), isLost: false, next: () => undefined, seek: () => undefined, close };
-  const replica = { serves: true, keyspace: {}, transfers: { flushPositionAt: () => ({ index: 7, term: 2 }) } };
+  const replica = {
+    serves: true,
+    keyspace: {},
+    stateMachine: {},
+    transfers: { flushPositionAt: () => ({ index: 7, term: 2 }) },
+  };
   const snapshots = new ArchiveSnapshots({
     self: SELF,
     env: { monotonicMs: () => 0, log: () => undefined },

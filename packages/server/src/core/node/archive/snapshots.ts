@@ -84,14 +84,15 @@ export class ArchiveSnapshots {
       writtenBytes: Number.POSITIVE_INFINITY,
     };
     this.#renew(id, snapshot);
-    store.openSnapshot(snapshot.keyspace, (reader) => {
+    const onOpen = (reader: SnapshotReader): void => {
       if (!this.#snapshots.has(id)) return reader.close();
       snapshot.reader = reader;
       snapshot.writtenBytes = store.stats.engineWrittenBytes;
       const position = replica.transfers.flushPositionAt(reader.applied);
       if (position === undefined || hasLostRows(snapshot)) return this.close(id);
       reply(snapshot, array([bulkText(id), integer(position.index), integer(position.term)]));
-    });
+    };
+    store.openSnapshot(snapshot.keyspace, onOpen, replica.stateMachine.level);
   }
 
   /** Replies with the next chunk or an earlier one, or with null after the last one. */

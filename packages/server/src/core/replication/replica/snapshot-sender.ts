@@ -6,6 +6,7 @@ import {
   SNAPSHOT_WINDOW_CHUNKS,
   index as toIndex,
 } from "../../base/index.ts";
+import type { SnapshotReader } from "../../storage/store/index.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
 import type { CopyFailure } from "./snapshot-progress.ts";
@@ -181,7 +182,7 @@ export class SnapshotSender {
     this.#phase = "opening";
     // The entries are pinned before the flush, because the WAL may drop whatever the flush makes durable.
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
-    this.#node.store.openSnapshot(this.#replica.keyspace, (reader) => {
+    const onOpen = (reader: SnapshotReader): void => {
       if (this.closed) return reader.close();
       this.#resetTimeouts();
       const position = this.#positionAt(reader.applied);
@@ -195,7 +196,8 @@ export class SnapshotSender {
       this.#pins.hold(this.peer, toIndex(reader.applied + 1));
       this.#phase = "reading";
       this.#sendChunks();
-    });
+    };
+    this.#node.store.openSnapshot(this.#replica.keyspace, onOpen, this.#replica.stateMachine.level);
   }
 
   #provideToRaft(): void {

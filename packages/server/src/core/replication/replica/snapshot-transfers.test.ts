@@ -56,6 +56,7 @@ class World {
       return this.stopped === undefined;
     },
     leads: true,
+    stateMachine: {},
     wake: () => {},
     replaceKeyspace: () => {},
   };

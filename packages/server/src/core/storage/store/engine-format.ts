@@ -7,7 +7,7 @@
  */
 import { ByteWriter, latin1, type PrefixId, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { newRow } from "./row.ts";
+import { newRow, type RowMetadata } from "./row.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import {
@@ -242,6 +242,25 @@ export function decodeRow(value: Uint8Array): Row | undefined {
   if (end < start) return undefined;
   const expiresAtMs = expires ? u64At(value, ROW_HEADER_BYTES) : 0;
   return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, end));
+}
+
+/** Like `decodeRow`, for the metadata of many rows. Each `read` overwrites this object instead of allocating one. */
+export class StoredMetadata implements RowMetadata {
+  kind: RowKind = 0 as RowKind;
+  expiresAtMs = 0;
+  version = 0;
+  readonly payload: { length: number } = { length: 0 };
+
+  /** The value is in `bytes` from `at` to `end`. */
+  read(bytes: Uint8Array, at: number, end: number): RowMetadata | undefined {
+    const expires = ((bytes[at + 1] as number) & FLAG_EXPIRES) !== 0;
+    this.payload.length = end - CRC_BYTES - at - (expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES);
+    if (this.payload.length < 0) return undefined;
+    this.kind = bytes[at] as RowKind;
+    this.version = u64At(bytes, at + 2);
+    this.expiresAtMs = expires ? u64At(bytes, at + ROW_HEADER_BYTES) : 0;
+    return this;
+  }
 }
 
 const NO_BYTES = new Uint8Array(0);

@@ -2,7 +2,17 @@ import { readFileSync } from "node:fs";
 import { inflateRawSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes, groupId, index, latin1, latin1Bytes, prefixId, replicaId, slot } from "../../base/index.ts";
+import {
+  compareBytes,
+  groupId,
+  index,
+  LEVEL_7,
+  latin1,
+  latin1Bytes,
+  prefixId,
+  replicaId,
+  slot,
+} from "../../base/index.ts";
 import { RowClass, RowCodec, rowKey } from "./engine-format.ts";
 import type { IncomingSnapshot, Keyspace } from "./index.ts";
 import type { Block } from "./rows/block-pool.ts";
@@ -94,13 +104,18 @@ test("the chunks of a snapshot match the golden file", () => {
   expect(hex(totals.subarray(8, 40))).toBe(goldenTotals.slice(16, 80));
 });
 
-test("a snapshot made earlier is received", () => {
+test("the chunks of version 2 match their golden file", () => {
+  const { world, keyspace } = example();
+  expect(chunksOf(world, keyspace, LEVEL_7).map(hex)).toEqual(golden("snapshot-2.hex"));
+});
+
+test.each(["snapshot.hex", "snapshot-2.hex"])("a snapshot made earlier is received: %s", (file) => {
   const world = new World();
   const store = world.open();
   const old = world.get<Keyspace>((done) => store.createKeyspace(groupId(7), replicaId(71), new Map(), done));
   const incoming = world.get<IncomingSnapshot>((done) => store.receiveSnapshot(old, "snapshot", done));
-  const [rows, , totals] = golden("snapshot.hex") as [string, string, string];
-  for (const chunk of [rows, totals]) {
+  const lines = golden(file);
+  for (const chunk of [lines[0], lines.at(-1)] as string[]) {
     expect(world.get<boolean>((done) => incoming.add(unhex(chunk), done))).toBe(true);
   }
   world.done((done) => incoming.commit(done));

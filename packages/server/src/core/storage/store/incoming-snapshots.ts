@@ -1,5 +1,4 @@
 import { coverageProbe, type SherdError, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
-import type { Engine } from "../../env/index.ts";
 import type { Keyspaces } from "./keyspaces.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { type PrefixRecord, PrefixStatus } from "./prefix-records.ts";
@@ -8,7 +7,6 @@ import { KeyspaceSnapshotWriter, type SnapshotWriterDependencies } from "./snaps
 import { readSystemRows } from "./system-row-format.ts";
 
 export interface IncomingSnapshotsDependencies extends SnapshotWriterDependencies {
-  readonly engine: Engine;
   readonly keyspaces: Keyspaces;
 }
 

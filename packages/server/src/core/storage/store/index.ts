@@ -38,7 +38,8 @@
  * crash loses the changes that were not flushed, and the replica applies them again from the node's WAL.
  */
 
-export { RowClass } from "./engine-format.ts";
+export { PREFIX_BYTES, RowClass } from "./engine-format.ts";
+export { PACKED_HEADER_BYTES, PackedRowCursor } from "./packed-rows.ts";
 export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from "./pinned-rows.ts";
 export { successor } from "./range-reader.ts";
 export { SteppedRangeRead } from "./range-steps.ts";

@@ -34,7 +34,7 @@ export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
  */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number =
   SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + LEVEL_2_REPLY_BYTES_MAX + 64 * KIB;
-/** The number of rows in one engine read for a snapshot chunk. The main thread converts them in one event. */
-export const SNAPSHOT_ROWS_PER_READ = 500;
+/** The receiver of a snapshot writes this many full chunks as one SSTable, unless its flushes are smaller. */
+export const SNAPSHOT_CHUNKS_PER_TABLE = 8;
 /** The maximum length of a system row's name. */
 export const SYSTEM_NAME_BYTES_MAX = 255;

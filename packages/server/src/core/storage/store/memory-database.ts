@@ -254,8 +254,8 @@ export class MemoryDatabase implements Database {
   // --- rows of an incoming snapshot, which go straight to the engine
 
   /** Adds a key to the key index without caching its row. */
-  addSnapshotKey(slot: Slot, key: string, row: RowMetadata | undefined): void {
-    this.#rows.currentKey.setText(key);
+  addSnapshotKey(slot: Slot, bytes: Uint8Array, from: number, to: number, row: RowMetadata | undefined): void {
+    this.#rows.currentKey.set(bytes, from, to);
     this.#rows.addCold(this.#keyIndex, slot, row);
   }
 

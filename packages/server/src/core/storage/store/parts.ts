@@ -1,5 +1,6 @@
 import { FETCHED_BYTES_MAX, FLUSH_BYTES, SMALL_VALUE_BYTES_MAX } from "../../base/index.ts";
 import type { Engine, Env } from "../../env/index.ts";
+import { DeferredTasks } from "./deferred-tasks.ts";
 import type { RowCodec } from "./engine-format.ts";
 import { ExpiryIndexReader } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
@@ -8,7 +9,7 @@ import { IncomingSnapshots } from "./incoming-snapshots.ts";
 import { KeyIndexLoader } from "./key-index-loader.ts";
 import { KeyScanner } from "./key-scanner.ts";
 import { Keyspaces } from "./keyspaces.ts";
-import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX } from "./limits.ts";
+import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_PER_TABLE } from "./limits.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
 import { PrefixAllocator } from "./prefix-allocator.ts";
 import { PrefixGc } from "./prefix-gc.ts";
@@ -55,12 +56,18 @@ export interface StoreParts {
   readonly flusher: Flusher;
   /** Deletes the rows of cleared databases and dropped keyspaces. */
   readonly gc: PrefixGc;
+  readonly deferred: DeferredTasks;
   readonly allocator: PrefixAllocator;
   /** Writes the snapshots that this node's replicas receive from their leaders. */
   readonly incomingSnapshots: IncomingSnapshots;
   /** Handles the engine's compactions that have met corrupt data. */
   readonly pausedCompactions: PausedCompactions;
 }
+
+const snapshotTableBytes = ({
+  snapshotChunkBytes = SNAPSHOT_CHUNK_BYTES,
+  flushBytes = FLUSH_BYTES,
+}: StoreOptions): number => Math.min(SNAPSHOT_CHUNKS_PER_TABLE * snapshotChunkBytes, flushBytes);
 
 /** Creates the parts and connects them to each other and to the engine. The list of keyspaces is still empty. */
 export function createParts(
@@ -93,7 +100,18 @@ export function createParts(
   const replacedRows = new ReplacedRows(env, engine, codec);
   const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes, replacedRows });
   const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces, replacedRows }, options);
-  const incomingSnapshots = new IncomingSnapshots({ env, engine, codec, writes, prefixes, keyspaces });
+  const deferred = new DeferredTasks(env);
+  const tableBytes = snapshotTableBytes(options);
+  const incomingSnapshots = new IncomingSnapshots({
+    env,
+    engine,
+    codec,
+    writes,
+    prefixes,
+    keyspaces,
+    deferred,
+    tableBytes,
+  });
   const pausedCompactions = new PausedCompactions({ env, flusher, writes, incomingSnapshots });
   engine.watch({
     onFlushedToTables: (engineLogNumber) => flusher.onFlushedToTables(engineLogNumber),
@@ -115,6 +133,7 @@ export function createParts(
     writes,
     flusher,
     gc,
+    deferred,
     allocator,
     incomingSnapshots,
     pausedCompactions,

@@ -77,6 +77,7 @@ export class PausedCompactions {
     this.#snapshots.add(tracked);
     return {
       range: (options, done) => snapshot.range(options, done),
+      readPacked: (options, done) => snapshot.readPacked(options, done),
       close: () => {
         this.#snapshots.delete(tracked);
         snapshot.close();

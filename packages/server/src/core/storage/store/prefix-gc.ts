@@ -19,9 +19,10 @@ export const GC_BATCH_SHORT_MS = 15;
 const DELETIONS_PER_FLUSHED_ROW = 2;
 
 /**
- * Deletes all rows under the key prefixes that are recorded as garbage. LevelDB cannot delete a range, so this lists
- * the keys and deletes them in write batches: one per tick, whose size adapts to the host's load. The last batch
- * deletes the prefix record, so after a restart the deletion continues with the remaining rows.
+ * Deletes all rows under the key prefixes that are recorded as garbage. It first drops the SSTables that hold
+ * nothing else. LevelDB cannot delete a range, so it then lists the remaining keys and deletes them in write
+ * batches: one per tick, whose size adapts to the host's load. The last batch deletes the prefix record, so after a
+ * restart the deletion continues with the remaining rows.
  */
 export class PrefixGc {
   readonly #env: Env;
@@ -40,6 +41,7 @@ export class PrefixGc {
   #flushedRows = 0;
   /** However busy the host is, it must delete as fast as it writes, or regular FLUSHDBs would fill the disk. */
   #owedRows = 0;
+  #hasDroppedTables = false;
   #busy = false;
   #stopped = false;
 
@@ -71,6 +73,16 @@ export class PrefixGc {
     const prefix = this.#prefixes[0];
     if (this.#busy || this.#stopped || prefix === undefined) return;
     this.#busy = true;
+    if (this.#hasDroppedTables) return this.#readBatch(prefix);
+    this.#engine.dropTables({ from: prefixStart(prefix), to: prefixStart(prefix + 1) }, (isDone) => {
+      this.#hasDroppedTables = isDone;
+      // Rows that were deleted before may have reappeared.
+      if (isDone) this.#reader = undefined;
+      if (!this.#stopped) this.#readBatch(prefix);
+    });
+  }
+
+  #readBatch(prefix: PrefixId): void {
     // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
     this.#reader ??= new RangeReader(this.#engine, {
       from: prefixStart(prefix),
@@ -104,6 +116,7 @@ export class PrefixGc {
     this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
     if (!complete) return;
     this.#reader = undefined;
+    this.#hasDroppedTables = false;
     this.#onDeleted(this.#prefixes.shift() as PrefixId);
     // One flush can leave more small prefixes than there are ticks until the next flush.
     if (rows < GC_ROWS_PER_BATCH_MIN) this.#beginBatch();

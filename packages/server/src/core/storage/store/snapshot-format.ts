@@ -1,10 +1,17 @@
 import { ByteReader, ByteWriter, type Index } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 
 /** "SHSN", little-endian. */
 const MAGIC = 0x4e53_4853;
-const VERSION = 1;
 const FLAG_FINAL = 0x01;
+/** A larger body is not compressed, which bounds the codec's memory and its time on the main thread. */
+const LZ4_BYTES_MAX = 2 * 1024 * 1024;
+
+/** The versions differ in how a body is compressed. */
+export const ChunkVersion = { deflate: 1, lz4: 2 } as const;
+export type ChunkVersion = (typeof ChunkVersion)[keyof typeof ChunkVersion];
+
 /**
  * The header has magic u32, crc u32, version u8, flags u8, database u16, sequence u32, rows u32 and plain bytes u32.
  */
@@ -15,6 +22,7 @@ const COVERED_AT = 8;
 
 /** One chunk of a snapshot; see docs/formats/snapshot.md. */
 export interface Chunk {
+  readonly version: ChunkVersion;
   readonly sequence: number;
   readonly final: boolean;
   /** The database to which the chunk's rows belong. */
@@ -30,7 +38,7 @@ export function encodeChunk(env: Env, chunk: Chunk): Uint8Array {
   const out = new ByteWriter(HEADER_BYTES + chunk.body.length);
   out.u32(MAGIC);
   out.u32(0);
-  out.u8(VERSION);
+  out.u8(chunk.version);
   out.u8(chunk.final ? FLAG_FINAL : 0);
   out.u16(chunk.database);
   out.u32(chunk.sequence);
@@ -41,19 +49,42 @@ export function encodeChunk(env: Env, chunk: Chunk): Uint8Array {
   return out.view();
 }
 
-/** Returns undefined if the chunk is corrupt or has another version. */
+/** Returns undefined if the chunk is corrupt or has an unknown version. */
 export function decodeChunk(env: Env, bytes: Uint8Array): Chunk | undefined {
   if (bytes.length < HEADER_BYTES) return undefined;
   const fields = new ByteReader(bytes);
   if (fields.u32() !== MAGIC) return undefined;
   if (fields.u32() !== env.checksum(bytes.subarray(COVERED_AT))) return undefined;
-  if (fields.u8() !== VERSION) return undefined;
+  const version = fields.u8();
+  if (version !== ChunkVersion.deflate && version !== ChunkVersion.lz4) return undefined;
   const final = (fields.u8() & FLAG_FINAL) !== 0;
   const database = fields.u16();
   const sequence = fields.u32();
   const rows = fields.u32();
   const plainBytes = fields.u32();
-  return { sequence, final, database, rows, plainBytes, body: fields.take(fields.remaining) };
+  return { version, sequence, final, database, rows, plainBytes, body: fields.take(fields.remaining) };
+}
+
+/** `done` may be called synchronously. */
+export function compressBody(
+  env: Env,
+  version: ChunkVersion,
+  plain: Uint8Array,
+  done: (body: Uint8Array) => void,
+): void {
+  if (version === ChunkVersion.deflate) return env.deflate(plain, done);
+  if (plain.length === 0 || plain.length > LZ4_BYTES_MAX) return done(plain);
+  done(env.lz4.compress(plain, plain.length - 1) ?? plain);
+}
+
+/** `done` may be called synchronously. It gets undefined if the body is corrupt. */
+export function decompressBody(env: Env, chunk: Chunk, done: (plain: Uint8Array | undefined) => void): void {
+  const { version, body, plainBytes } = chunk;
+  const check = (plain: Uint8Array | undefined): void => done(plain?.length === plainBytes ? plain : undefined);
+  if (plainBytes > SNAPSHOT_CHUNK_BYTES_MAX) done(undefined);
+  else if (version === ChunkVersion.deflate) env.inflate(body, SNAPSHOT_CHUNK_BYTES_MAX, check);
+  else if (body.length >= plainBytes || plainBytes > LZ4_BYTES_MAX) check(body);
+  else check(env.lz4.decompress(body, plainBytes));
 }
 
 /** The body of the final chunk. The receiver uses it to detect lost chunks and rows. */

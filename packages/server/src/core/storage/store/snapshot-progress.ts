@@ -18,7 +18,7 @@ export interface SnapshotProgress {
   readonly digest: number;
 }
 
-/** Writes the progress. Call this for the batch that contains the chunk's rows. */
+/** Writes the progress. The rows of its chunks must already be durable. */
 export function putProgress(codec: RowCodec, batch: BatchWriter, prefix: PrefixId, progress: SnapshotProgress): void {
   const out = new ByteWriter(64);
   out.u32(progress.chunks);

@@ -1,37 +1,25 @@
-import { assert, ByteReader, coverageProbe, type Index, latin1, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
+import { assert, coverageProbe, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import {
-  decodeRow,
-  fillPrefixId,
-  KEY_HEADER_BYTES,
-  keyClass,
-  keySlot,
-  PREFIX_BYTES,
-  RowClass,
-  type RowCodec,
-} from "./engine-format.ts";
+import type { DeferredTasks } from "./deferred-tasks.ts";
+import type { RowCodec } from "./engine-format.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
-import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
-import { PrefixStatus } from "./prefix-records.ts";
 import type { Prefixes } from "./prefixes.ts";
-import { addToDigest, type Chunk, decodeChunk, decodeTotals } from "./snapshot-format.ts";
-import { deleteProgress, putProgress, type SnapshotProgress } from "./snapshot-progress.ts";
+import { ChunkLoader } from "./snapshot-chunk-loader.ts";
+import { addToDigest, type Chunk, decodeChunk, decodeTotals, decompressBody } from "./snapshot-format.ts";
+import { deleteProgress, type SnapshotProgress } from "./snapshot-progress.ts";
+import { SnapshotTableWriter, type TableWriterDependencies } from "./snapshot-table-writer.ts";
 import { putFrozenSystemRows } from "./system-row-format.ts";
 import type { IncomingSnapshot } from "./types.ts";
-import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
+import type { WriteQueue } from "./write-queue.ts";
 
 interface QueuedChunk {
   readonly bytes: Uint8Array;
   readonly done: (valid: boolean) => void;
 }
 
-export interface SnapshotWriterDependencies {
-  readonly env: Env;
-  readonly codec: RowCodec;
-  readonly writes: WriteQueue;
-  readonly prefixes: Prefixes;
+export interface SnapshotWriterDependencies extends TableWriterDependencies {
+  readonly deferred: DeferredTasks;
 }
 
 /** Learns how a transfer ends. */
@@ -45,8 +33,8 @@ export interface SnapshotWriterHandler {
 }
 
 /**
- * Writes the chunks of an incoming snapshot into a new keyspace, one write batch per chunk. The rows go straight to the
- * engine, without passing through the memtable. Each chunk is durable before it is acknowledged.
+ * Writes the chunks of an incoming snapshot into a new keyspace. The rows go straight to the engine, without passing
+ * through the memtable. A chunk is acknowledged once it is verified, and the final one when all rows are durable.
  */
 export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   readonly keyspace: MemoryKeyspace;
@@ -54,6 +42,8 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   readonly #codec: RowCodec;
   readonly #writes: WriteQueue;
   readonly #prefixes: Prefixes;
+  readonly #deferred: DeferredTasks;
+  readonly #tables: SnapshotTableWriter;
   /** The keyspace that `commit` replaces. */
   readonly #old: MemoryKeyspace;
   readonly #handler: SnapshotWriterHandler;
@@ -70,12 +60,15 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   #progress: SnapshotProgress;
 
   constructor(
-    { env, codec, writes, prefixes }: SnapshotWriterDependencies,
+    dependencies: SnapshotWriterDependencies,
     keyspace: MemoryKeyspace,
     old: MemoryKeyspace,
     progress: SnapshotProgress,
     handler: SnapshotWriterHandler,
   ) {
+    const { env, codec, writes, prefixes, deferred } = dependencies;
+    this.#deferred = deferred;
+    this.#tables = new SnapshotTableWriter(dependencies, keyspace);
     this.#env = env;
     this.#codec = codec;
     this.#writes = writes;
@@ -99,7 +92,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     return (this.#state === "open" || this.#state === "complete") && this.keyspace.lifecycle.state === "incoming";
   }
 
-  /** Calls `then` in a later event, when every added chunk is durable or rejected. */
+  /** Calls `then` in a later event, when every added chunk is accepted or rejected. */
   whenIdle(then: () => void): void {
     if (this.#busy) this.#whenIdle = then;
     else this.#writes.addCallback(then);
@@ -136,8 +129,9 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
   }
 
   keep(): void {
-    if (this.canResume) this.#handler.onInterrupted();
-    else this.drop();
+    if (!this.canResume) return this.drop();
+    this.#tables.endTable();
+    this.#handler.onInterrupted();
   }
 
   drop(): void {
@@ -145,6 +139,7 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     this.#state = "ended";
     coverageProbe("store: incoming snapshot dropped");
     this.keyspace.lifecycle.drop();
+    this.#tables.endTable();
     this.#writes.addSmall({
       fill: (batch) => this.#prefixes.putGarbage(batch, this.keyspace),
       written: () => {
@@ -158,33 +153,42 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     const waiting = this.#waiting[0];
     if (waiting === undefined) return;
     this.#busy = true;
-    const chunk = this.canResume ? decodeChunk(this.#env, waiting.bytes) : undefined;
+    this.#deferred.add(() => this.#decode(waiting.bytes));
+  }
+
+  #decode(bytes: Uint8Array): void {
+    const chunk = this.canResume ? decodeChunk(this.#env, bytes) : undefined;
     // A duplicate chunk, whose acknowledgement was lost, is acknowledged again.
     if (chunk !== undefined && chunk.sequence < this.chunks) {
       coverageProbe("store: duplicate chunk");
-      return this.#finishChunkLater(true);
+      return this.#finishChunk(true);
     }
     if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "complete")
-      return this.#finishChunkLater(false);
-    if (chunk.final) return this.#finishChunkLater(this.#checkTotals(chunk));
-    this.#env.inflate(chunk.body, SNAPSHOT_CHUNK_BYTES_MAX, (plain) => {
-      if (plain === undefined || plain.length !== chunk.plainBytes) return this.#finishChunk(false);
-      if (this.#state === "ended") return this.#finishChunk(false);
-      const { snapshotId, chunks, rows, digest } = this.#progress;
-      const progress = {
-        snapshotId,
-        chunks: chunks + 1,
-        rows: rows + chunk.rows,
-        digest: addToDigest(this.#env, digest, waiting.bytes),
-      };
-      const database = this.keyspace.databases.getOrCreate(chunk.database);
-      this.#writes.add(
-        new ChunkJob(this.#codec, this.keyspace, database, this.#prefixes, plain, chunk.rows, progress, (valid) => {
-          if (valid) this.#progress = progress;
-          this.#finishChunk(valid);
-        }),
-      );
+      return this.#finishChunk(false);
+    if (chunk.final) {
+      this.#tables.endTable();
+      return this.#writes.addCallback(() => this.#finishChunk(this.canResume && this.#checkTotals(chunk)));
+    }
+    decompressBody(this.#env, chunk, (plain) => {
+      if (plain === undefined || !this.canResume) this.#finishChunk(false);
+      else this.#load(chunk, plain, addToDigest(this.#env, this.#progress.digest, bytes));
     });
+  }
+
+  #load(chunk: Chunk, plain: Uint8Array, digest: number): void {
+    const database = this.keyspace.databases.getOrCreate(chunk.database);
+    const loader = new ChunkLoader(this.#env, this.keyspace, database, plain, chunk.rows);
+    const step = (): void => {
+      // Stop if the snapshot was dropped, or if the engine has reported earlier chunks as corrupt.
+      const result = this.canResume ? loader.step() : "corrupt";
+      if (result === "unfinished") return this.#deferred.add(step);
+      if (result === "corrupt") return this.#finishChunk(false);
+      const { snapshotId, chunks, rows } = this.#progress;
+      this.#progress = { snapshotId, chunks: chunks + 1, rows: rows + chunk.rows, digest };
+      const onRoom = (): void => this.#finishChunk(this.canResume);
+      this.#tables.add(database, { bytes: plain, count: chunk.rows }, this.#progress, onRoom);
+    };
+    this.#deferred.add(step);
   }
 
   #checkTotals(chunk: Chunk): boolean {
@@ -195,10 +199,6 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     // This progress is not stored, so the sender repeats the final chunk after a restart.
     this.#progress = { ...this.#progress, chunks: this.chunks + 1 };
     return true;
-  }
-
-  #finishChunkLater(valid: boolean): void {
-    this.#writes.addCallback(() => this.#finishChunk(valid));
   }
 
   #finishChunk(valid: boolean): void {
@@ -212,91 +212,5 @@ export class KeyspaceSnapshotWriter implements IncomingSnapshot {
     const then = this.#whenIdle;
     this.#whenIdle = undefined;
     then?.();
-  }
-}
-
-/** Decodes the rows of one chunk and writes them as one batch, over several event-loop iterations. */
-class ChunkJob implements WriteJob {
-  readonly #codec: RowCodec;
-  readonly #keyspace: MemoryKeyspace;
-  readonly #database: MemoryDatabase;
-  readonly #prefixes: Prefixes;
-  readonly #rows: ByteReader;
-  readonly #expectedRows: number;
-  /** The progress including this chunk. */
-  readonly #progress: SnapshotProgress;
-  readonly #done: (valid: boolean) => void;
-  #writtenRows = 0;
-  #valid = true;
-
-  constructor(
-    codec: RowCodec,
-    keyspace: MemoryKeyspace,
-    database: MemoryDatabase,
-    prefixes: Prefixes,
-    plain: Uint8Array,
-    expectedRows: number,
-    progress: SnapshotProgress,
-    done: (valid: boolean) => void,
-  ) {
-    this.#codec = codec;
-    this.#keyspace = keyspace;
-    this.#database = database;
-    this.#prefixes = prefixes;
-    this.#rows = new ByteReader(plain);
-    this.#expectedRows = expectedRows;
-    this.#progress = progress;
-    this.#done = done;
-  }
-
-  begin(): boolean {
-    return true;
-  }
-
-  fill(batch: BatchWriter): boolean {
-    if (!this.#database.hasPrefixRecord) this.#prefixes.putNew(batch, this.#database, PrefixStatus.incoming);
-    while (this.#rows.remaining > 0) {
-      if (batch.full) return false;
-      // Stop if the snapshot was dropped, or if the engine has reported earlier chunks as corrupt.
-      this.#valid = this.#keyspace.lifecycle.state === "incoming" && this.#putNextRow(batch);
-      if (!this.#valid) return true;
-      this.#writtenRows += 1;
-    }
-    this.#valid = this.#writtenRows === this.#expectedRows;
-    if (this.#valid) putProgress(this.#codec, batch, this.#keyspace.prefix, this.#progress);
-    return true;
-  }
-
-  /**
-   * Writes the next row. The chunk's checksum was valid, so the lengths can be trusted. The row's own checksum is still
-   * verified.
-   */
-  #putNextRow(batch: BatchWriter): boolean {
-    const keyBytes = this.#rows.u16();
-    const valueBytes = this.#rows.u32();
-    const key = new Uint8Array(PREFIX_BYTES + keyBytes);
-    fillPrefixId(key, 0, this.#database.prefix);
-    key.set(this.#rows.take(keyBytes), PREFIX_BYTES);
-    const value = this.#rows.take(valueBytes);
-    if (!this.#codec.isValid(key, value)) return false;
-    if (keyClass(key) === RowClass.primary) {
-      this.#database.addSnapshotKey(keySlot(key), latin1(key.subarray(KEY_HEADER_BYTES)), decodeRow(value));
-    }
-    if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
-    batch.put(key, value);
-    this.#loadIfSystemRow(key, value);
-    return true;
-  }
-
-  #loadIfSystemRow(key: Uint8Array, value: Uint8Array): void {
-    const rowClass = keyClass(key);
-    if (rowClass !== RowClass.system && rowClass !== RowClass.applied) return;
-    const bytes = this.#codec.readSlotless(key, value) as Uint8Array;
-    if (rowClass === RowClass.system) this.#keyspace.systemRows.load(latin1(key.subarray(KEY_HEADER_BYTES)), bytes);
-    else this.#keyspace.flushState.load(new ByteReader(bytes).u64() as Index);
-  }
-
-  written(): void {
-    this.#done(this.#valid);
   }
 }

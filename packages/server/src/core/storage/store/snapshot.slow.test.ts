@@ -377,6 +377,8 @@ describe("receiving a snapshot", () => {
     const { world, old } = receiver();
     const incoming = receiveInto(world, old);
     for (const chunk of chunks.slice(0, 2)) expect(add(world, incoming, chunk)).toBe(true);
+    incoming.keep();
+    world.runUntilIdle();
     const after = world.crash();
     const again = keyspaceOf(after);
     expect(read(after, again, "k0", "k1")).toEqual(["old value", null]);

@@ -1,4 +1,12 @@
-import { assert, type GroupId, type ReplicaId, ROW_CACHE_BYTES_MAX } from "../../base/index.ts";
+import {
+  assert,
+  type GroupId,
+  LEVEL_1,
+  type Level,
+  type ReplicaId,
+  ROW_CACHE_BYTES_MAX,
+  rulesAt,
+} from "../../base/index.ts";
 import type { Engine, EngineSnapshot, Env } from "../../env/index.ts";
 import { averageExpiryOf } from "./average-expiry.ts";
 import { RowCodec } from "./engine-format.ts";
@@ -9,6 +17,7 @@ import { createParts, type StoreParts } from "./parts.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import { PinnedRowsReader } from "./pinned-rows-reader.ts";
 import type { RowArena } from "./rows/row-arena.ts";
+import { ChunkVersion } from "./snapshot-format.ts";
 import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
 import { readStoreMetadata } from "./store-metadata.ts";
 import type {
@@ -72,6 +81,7 @@ class NodeStore implements Store {
 
   runIteration(): void {
     if (this.#closed) return;
+    this.#parts.deferred.runIteration();
     const { env, rows, fetches, keyIndexLoader, flusher, writes } = this.#parts;
     const hasMoreToEvict = rows.evict(EVICT_ROWS_PER_ITERATION, this.#cacheBytesMax);
     if (hasMoreToEvict) env.requestIteration();
@@ -106,6 +116,7 @@ class NodeStore implements Store {
     keyIndexLoader.stop();
     this.flush(() => {
       this.#closed = true;
+      this.#parts.deferred.stop();
       engine.close(done);
     });
   }
@@ -172,12 +183,11 @@ class NodeStore implements Store {
 
   // --- snapshots
 
-  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
-    const { keyspaces, writes } = this.#parts;
-    const source = keyspaces.require(keyspace);
-    const defer = (run: () => void): void => writes.addCallback(run);
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void, level: Level = LEVEL_1): void {
+    const source = this.#parts.keyspaces.require(keyspace);
+    const version = rulesAt(level).hasLz4Snapshots ? ChunkVersion.lz4 : ChunkVersion.deflate;
     this.#flushAndOpenEngineSnapshot(source, (snapshot) =>
-      done(new KeyspaceSnapshotReader(this.#parts, source, snapshot, this.#snapshotChunkBytes, defer)),
+      done(new KeyspaceSnapshotReader(this.#parts, source, snapshot, this.#snapshotChunkBytes, version)),
     );
   }
 

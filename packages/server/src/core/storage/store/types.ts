@@ -10,6 +10,7 @@ import type {
   DurationHistogram,
   GroupId,
   Index,
+  Level,
   PrefixId,
   ReplicaId,
   SherdError,
@@ -336,11 +337,11 @@ export interface SnapshotReader {
 /** A snapshot that is being received. It fills a new keyspace, while the replica's old keyspace keeps serving. */
 export interface IncomingSnapshot {
   readonly keyspace: Keyspace;
-  /** The number of durable chunks. A sender resumes from here. */
+  /** The number of accepted chunks. A sender resumes from here. A restart loses those that were not durable yet. */
   readonly chunks: number;
   /**
-   * Adds the next chunk. At most SNAPSHOT_WINDOW_CHUNKS may be in flight. `done(true)` means that the chunk is durable,
-   * or was a duplicate. `done(false)` means that it was corrupt or out of order; the caller must then call `drop`.
+   * Adds the next chunk. At most SNAPSHOT_WINDOW_CHUNKS may be in flight. `done(false)` means that it was corrupt or
+   * out of order; the caller must then call `drop`. The final chunk is accepted only when all rows are durable.
    */
   add(chunk: Uint8Array, done: (valid: boolean) => void): void;
   /**
@@ -349,7 +350,7 @@ export interface IncomingSnapshot {
    */
   commit(done: () => void): void;
   /**
-   * Keeps the durable chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart.
+   * Keeps the chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart.
    * `Store.receiveSnapshot` resumes the transfer if it gets the same snapshot.
    */
   keep(): void;
@@ -376,9 +377,9 @@ export interface Store {
   dropKeyspace(keyspace: Keyspace, done: () => void): void;
   /**
    * Flushes, and then opens a snapshot to send to another replica. `done` is not called if the keyspace is dropped
-   * first.
+   * first. The chunks have the format of `level`, by default the one that all releases read.
    */
-  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void, level?: Level): void;
   /**
    * Flushes, and then keeps the flushed state of the keyspace readable while writes continue. This is the replica's
    * part of a cluster snapshot, which is a view of all shards at one point in time. The state is that of the next call
@@ -390,7 +391,7 @@ export interface Store {
    * of the same snapshot were kept, the transfer resumes after them. Kept chunks of another snapshot are dropped.
    */
   receiveSnapshot(old: Keyspace, snapshotId: string, done: (incoming: IncomingSnapshot) => void): void;
-  /** Returns the number of durable chunks that were kept of this snapshot, or undefined if none were kept. */
+  /** Returns the number of chunks that were kept of this snapshot, or undefined if none were kept. */
   keptChunks(old: Keyspace, snapshotId: string): number | undefined;
   /**
    * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. `from` is the time at

@@ -49,6 +49,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     latin1: absent,
     deflate: absent,
     inflate: absent,
+    lz4: { compress: absent, decompress: absent },
     setTimer: absent,
     requestIteration: () => {},
     fatal: absent,

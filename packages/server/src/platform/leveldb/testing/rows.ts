@@ -2,7 +2,8 @@ import { LevelBatch } from "../batch.ts";
 import { Database, type DatabaseOptions, type ReclaimStep } from "../database.ts";
 import { decodeValues, encodeKeys } from "../engine.ts";
 import type { Files } from "../files.ts";
-import { DATABASE_DEFAULTS, levelModule } from "../open.ts";
+import { levelModule } from "../module.ts";
+import { DATABASE_DEFAULTS } from "../open.ts";
 
 export const PATH = "/db";
 

@@ -1,5 +1,6 @@
 import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
 import { MemoryEngine, type MemoryImage } from "../../../../../../sim/src/engine/memory-engine.ts";
+import { lz4 } from "../../../../platform/leveldb/lz4.ts";
 import { latin1, latin1Bytes, type Slot, slot, withDatabaseNumber } from "../../../base/index.ts";
 import type { Engine, Env } from "../../../env/index.ts";
 import { openStore, type Row, RowKind, type Store, type StoreOptions } from "../index.ts";
@@ -51,6 +52,7 @@ export class World {
       random32: () => 4,
       checksum: (bytes, seed) => crc32(bytes, seed),
       latin1,
+      lz4,
       deflate: (bytes, done) => {
         const compressed = new Uint8Array(deflateRawSync(bytes));
         this.schedule(() => done(compressed));

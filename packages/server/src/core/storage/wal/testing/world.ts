@@ -86,6 +86,7 @@ export class World {
       setTimer: () => {
         throw new Error("the log sets no timers");
       },
+      lz4: { compress: () => undefined, decompress: () => undefined },
       inflate: () => {
         throw new Error("the log does not compress");
       },
