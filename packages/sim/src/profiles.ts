@@ -414,6 +414,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  "lagging-replica": {
+    what: "a replica must become current with at most one copy, while clients write",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   resends: {
     what: "clients offer more than the links carry, which must cause neither a resend nor an error",
     faults: [],

@@ -23,6 +23,7 @@ import { type FaultStep, Faults } from "./faults/index.ts";
 import { FAULTY_DISKS, playFaultyDisks } from "./faulty-disks/index.ts";
 import { FENCE, playFence } from "./fence/index.ts";
 import { IDLE_WORKERS, playIdleWorkers } from "./idle-workers/index.ts";
+import { LAGGING_REPLICA, playLaggingReplica } from "./lagging-replica/index.ts";
 import { LEADER_RETURN, playLeaderReturn } from "./leader-return/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
@@ -139,6 +140,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === POOR_LINKS) return runScripted(options, playPoorLinks);
     if (options.profile === LEADER_RETURN) return runScripted(options, playLeaderReturn);
     if (options.profile === SCRIPT_CHURN) return runScripted(options, playScriptChurn);
+    if (options.profile === LAGGING_REPLICA) return runScripted(options, playLaggingReplica);
     if (options.profile === RESENDS) return runScripted(options, playResends);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === IDLE_WORKERS) return runScripted(options, playIdleWorkers);

@@ -4,10 +4,12 @@ import type { MemoryBudget } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
+import { indexedEntriesMaxFor, type LogOptions } from "../core/storage/wal/index.ts";
 import type { LevelEngineOptions, ThreadEngine } from "../platform/leveldb/index.ts";
 import { availableMemory, ThreadHeap } from "../platform/memory.ts";
 import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
+import type { NodeConfig } from "./node-config.ts";
 
 /**
  * V8 sizes its young generation by the host's memory. The row cache cannot make up for that growth later, because the
@@ -61,3 +63,8 @@ export function controlMemory(
   }
   return controller;
 }
+
+export const logOptions = ({ budget, walRetentionBytes }: NodeConfig): LogOptions => ({
+  absentBytesMax: walRetentionBytes,
+  indexedEntriesMax: indexedEntriesMaxFor(budget.totalBytes),
+});

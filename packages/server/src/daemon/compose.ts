@@ -29,7 +29,7 @@ import { openLevelEngine, type ThreadEngine } from "../platform/leveldb/index.ts
 import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
-import { controlMemory, engineLimits, storeLimits } from "./budget-wiring.ts";
+import { controlMemory, engineLimits, logOptions, storeLimits } from "./budget-wiring.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
 import { EventFiles, recordStart, recordStop } from "./event-log/index.ts";
 import { checkExposure, exposureWarning } from "./exposure.ts";
@@ -145,7 +145,7 @@ async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Part
   // This is a no-op if the store was opened, because the store closes the engine.
   cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const log = await new Promise<Log>((resolve) =>
-    openLog(envOf("log", env), disk, { directory: "log" }, events, resolve),
+    openLog(envOf("log", env), disk, logOptions(config), events, resolve),
   );
   cleanup.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
   const store = await openStoreOn(envOf("store", env), engine, config.budget, scheduler);
@@ -443,6 +443,7 @@ class ComposedNode implements RunningNode {
       if (full !== node.diskFull)
         env.log("warn", full ? "the disk is nearly full" : "the disk has free space again", { free });
       node.diskFull = full;
+      node.log.room.setDiskFreeBytes(free);
       node.components.collector.diskFreeBytes = free;
     });
   }

@@ -38,6 +38,8 @@ export interface GivenSettings {
   readonly respPortMode?: RespPortMode | undefined;
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
   readonly closeWhenCutOff?: boolean | undefined;
+  /** The size up to which the WAL may grow for an absent replica or archiver. */
+  readonly walRetentionBytes?: number | undefined;
   /** The default is the mode `protected`, without further host names. */
   readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */

@@ -30,6 +30,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     users: { aclFile: values.aclFile, requirePass: values.requirePass },
     insecure: values.insecure === true,
     respPortMode: values.respPortMode,
+    walRetentionBytes: values.walRetentionMib === undefined ? undefined : values.walRetentionMib * MIB,
     closeWhenCutOff: values.closeWhenCutOff,
     debugCommand: values.enableDebugCommand ?? "no",
     console: { mode: values.console ?? "protected", hosts: values.consoleHosts?.match(/[^\s,]+/g) ?? [] },

@@ -20,6 +20,7 @@ import { idleWorkerBugs } from "./idle-worker-bugs.ts";
 import { ingestionBugs } from "./ingestion-bugs.ts";
 import { keyIndexBugs } from "./key-index-bugs.ts";
 import { expiryIndexLost, scanForgetsFormerSlots, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
+import { laggingReplicaBugs } from "./lagging-replica-bugs.ts";
 import { largeWriteSeenEarly } from "./large-command-bugs.ts";
 import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { leaderReturnBugs } from "./leader-return-bugs.ts";
@@ -477,6 +478,7 @@ export const bugs: readonly Bug[] = [
   ...diskHealthBugs,
   ...networkHealthBugs,
   ...resendBugs,
+  ...laggingReplicaBugs,
   ...growthBugs,
   ...leaderReturnBugs,
   ...linkBugs,

@@ -7,7 +7,7 @@ export const ceilingBugs: readonly Bug[] = [
     what: "writers continue above the ceiling for as long as any key may be evicted",
     make: () => ({
       node(node) {
-        Object.defineProperty(node.slowdown, "isPaused", { get: () => false, set() {} });
+        Object.defineProperty(node.components.dataSize.slowdown, "isPaused", { get: () => false, set() {} });
         return node;
       },
     }),

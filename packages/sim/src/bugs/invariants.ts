@@ -26,6 +26,8 @@ export const INVARIANTS = [
   "a node with poor links does not lead",
   "only a node with worse links than the others gives way",
   "a full link causes no election",
+  "a lagging replica gets no needless copy",
+  "a replica becomes current while clients write",
   "nothing is resent over a connection that still has it",
   "a full link only slows its clients down",
   "a notification reports a write",

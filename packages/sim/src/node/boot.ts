@@ -319,6 +319,7 @@ export class Boot {
       if (full !== node.diskFull) world.trace.event(`${self.name} disk ${full ? "nearly full" : "has room again"}`);
       if (full) world.coverage.count("disk nearly full");
       node.diskFull = full;
+      node.log.room.setDiskFreeBytes(free);
     });
   }
 }

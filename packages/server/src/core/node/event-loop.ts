@@ -19,6 +19,7 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
 import type { ClusterEviction } from "./cluster-eviction.ts";
 import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import type { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
@@ -53,6 +54,9 @@ interface EventLoopDependencies {
   readonly emptyShards: EmptyShardRemover;
   readonly eviction: ClusterEviction;
   readonly comparison: ReplicaComparison;
+  readonly deferredAppends: DeferredAppends;
+  readonly pacer: CatchUpPacer;
+  readonly writeLimiter: WriteLimiter;
   readonly dataSize: DataSize;
   readonly env: Env;
   readonly raft: RaftCore;
@@ -142,6 +146,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
+    this.#deps.deferredAppends.runIteration();
     this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();
     store.runIteration();
@@ -235,6 +240,7 @@ export class EventLoop {
     this.#tickReplicas(nowMs);
     leadership.tick(ticksSinceStart, nowMs);
     log.setDiskNearlyFull(eligibility.diskFull);
+    this.#deps.pacer.tick(nowMs);
     log.tick();
     this.#deps.history.tick();
     store.tick(eligibility.diskFull);
@@ -244,6 +250,7 @@ export class EventLoop {
     this.#deps.emptyShards.tick(nowMs);
     this.#deps.comparison.tick();
     this.#deps.dataSize.tick(nowMs);
+    this.#deps.writeLimiter.tick(nowMs);
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     routing.tick(this.#deps.busyNodes.timeoutExtensionMs);
@@ -274,7 +281,8 @@ export class EventLoop {
     const { raft, replicas, routing, quiescence, busyNodes, fullLinks } = this.#deps;
     let slowdown: number | undefined;
     const delaysQuorumChecks = fullLinks.affectsAnyPeer() && this.#ticks.processed % QUORUM_CHECK_SLOWDOWN !== 0;
-    let isQuiescent = routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive;
+    let isQuiescent =
+      routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       // On slow disks, the election timer of a group without a leader skips ticks.

@@ -42,6 +42,7 @@ export type { NodeApi } from "./api.ts";
 export { FenceRepair } from "./archive/fence-repair.ts";
 export { LoadGuard } from "./archive/load-guard.ts";
 export { ArchiveSource } from "./archive/source.ts";
+export { WriteLimiter } from "./catch-up/index.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";
 export type { DataSizeStatus } from "./data-size/data-size.ts";

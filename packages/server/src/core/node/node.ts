@@ -50,7 +50,6 @@ import {
   type ReshardRequest,
 } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
-import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { planSkip, type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
@@ -85,7 +84,7 @@ export class Node implements NodeApi {
   readonly raft: RaftCore;
   readonly log: Log;
   readonly admission: AdmissionControl;
-  readonly slowdown: WriteSlowdown;
+  readonly slowdown: NodeApi["slowdown"];
   readonly components: NodeComponents;
   readonly largeRequests: LargeRequestLimits;
   readonly meter: WorkMeter;
@@ -101,7 +100,11 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
-    this.slowdown = this.components.dataSize.slowdown;
+    const { dataSize, writeLimiter } = this.components;
+    this.slowdown = {
+      admits: (client, spec, args, slot) =>
+        dataSize.slowdown.admits(client, spec, args, slot) && writeLimiter.admits(client, spec, args, slot),
+    };
     this.recovery = this.components.recovery;
     this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;

@@ -29,7 +29,7 @@ beforeEach(() => {
   const deps = {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
-    raft: { step: take },
+    deferredAppends: { step: (_: unknown, message: Uint8Array) => take(GROUP, message) },
     stoppedReplicas: { ignores: () => false },
     networkMonitor: { countBytes: () => {} },
     recovery: { intercepts: () => false },

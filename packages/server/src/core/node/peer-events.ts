@@ -1,6 +1,5 @@
 import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../base/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
-import type { RaftCore } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
@@ -11,6 +10,7 @@ import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
+import type { DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
 import type { LocalMap } from "./cluster-map/local-map.ts";
 import type { MapChanges } from "./cluster-map/map-changes.ts";
 import type { MembershipController } from "./cluster-map/membership-controller.ts";
@@ -28,7 +28,7 @@ import type { RepeatedAppends } from "./repeated-appends.ts";
 export interface PeerEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "writeQueued">;
-  readonly raft: RaftCore;
+  readonly deferredAppends: DeferredAppends;
   readonly routing: Routing;
   readonly fullLinks: FullLinks;
   readonly repeatedAppends: RepeatedAppends;
@@ -52,6 +52,7 @@ export interface PeerEventsDependencies {
   readonly stoppedReplicas: StoppedReplicas;
   readonly comparison: ReplicaComparison;
   readonly history: HistoryGuard;
+  readonly writeLimiter: WriteLimiter;
   readonly dataSize: DataSize;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
@@ -62,7 +63,7 @@ type MessageForClients =
   | KeyChangeMessage
   | Extract<
       PeerMessage,
-      { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply"] }
+      { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply" | "writeLimit"] }
     >;
 
 /**
@@ -148,11 +149,11 @@ export class PeerEvents implements PeerLinksHandler {
   }
 
   #step(from: NodeId, group: GroupId, message: Uint8Array): void {
-    const { replicas, stoppedReplicas, raft } = this.#deps;
+    const { replicas, stoppedReplicas, deferredAppends } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
     replica.messagesReceived += 1;
-    raft.step(group, message);
+    deferredAppends.step(replica, message);
   }
 
   #dispatch(from: NodeId, message: PeerMessage): void {
@@ -235,6 +236,8 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.peerClients.onQuery(from, message.query);
       case MessageTag.clientReply:
         return deps.peerClients.onReply(from, message.query);
+      case MessageTag.writeLimit:
+        return deps.writeLimiter.limit(from, message.bytesPerSecond);
       case MessageTag.feedPoll:
       case MessageTag.feedStatus:
       case MessageTag.changes:

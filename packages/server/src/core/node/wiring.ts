@@ -35,6 +35,7 @@ import { LoadGuard } from "./archive/load-guard.ts";
 import { StandbyLag } from "./archive/standby-lag.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
+import { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
 import { ClusterEviction } from "./cluster-eviction.ts";
 import { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
 import { EmptyShardRemover } from "./cluster-map/empty-shard-remover.ts";
@@ -106,6 +107,7 @@ export interface NodeComponents {
   readonly stoppedReplicas: StoppedReplicas;
   readonly history: HistoryGuard;
   readonly comparison: ReplicaComparison;
+  readonly writeLimiter: WriteLimiter;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
   readonly loadGuard: LoadGuard;
@@ -143,6 +145,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
   const replyMemory = new ReplyMemory(options.shardLimits?.replies);
   const admission = new AdmissionControl({ env, store }, options.admissionLimits, replyMemory);
   const numbers = new UniqueNumbers(self.bootCounter);
+  const catchUp = new CatchUp();
   const streams = new UniqueNumbers(self.bootCounter, 0);
   const broadcast = new Broadcast({ self: self.id, env, links, map });
   const clock = new ClusterClock(self.id, env, () => metaVotersOf(map, replicas.get(META_GROUP)), new ClockVotes(map));
@@ -174,7 +177,9 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     diskReports: new Map() as DiskReports,
     executionLoad: new ExecutionLoad(),
     repeatedAppends: new RepeatedAppends(links),
-    catchUp: new CatchUp(),
+    writeLimiter: new WriteLimiter({ env, map }),
+    catchUp,
+    deferredAppends: new DeferredAppends({ env, raft, log, catchUp }),
     quiescence: new Quiescence(),
     traffic: new Traffic(options.trafficLimits),
     busyNodes: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
@@ -195,7 +200,8 @@ function wireLeadership(
 const wireHealthMonitors = (
   { self, diskOperations }: NodeOptions,
   deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "leadership">,
-): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> => ({
+): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> & { readonly pacer: CatchUpPacer } => ({
+  pacer: new CatchUpPacer(deps),
   diskMonitor: new DiskMonitor(deps, diskOperations),
   networkMonitor: new NetworkMonitor(deps, self.bootCounter),
 });

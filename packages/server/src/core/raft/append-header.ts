@@ -17,6 +17,9 @@ export function previousIndexOf(message: OutMessage): Index | undefined {
   return message.type === MSG_APPEND ? index(fieldOf(message, INDEX_KEY)) : undefined;
 }
 
+/** Whether an encoded message is an append. Its type is field 1. */
+export const isAppend = (bytes: Uint8Array): boolean => bytes[0] === 1 << 3 && bytes[1] === MSG_APPEND;
+
 function fieldOf(message: OutMessage, wantedKey: number): number {
   const bytes = message.parts?.[0] ?? message.bytes;
   for (let at = 0; at < bytes.length && (bytes[at] as number) <= wantedKey; at += 1) {

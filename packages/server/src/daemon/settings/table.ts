@@ -34,6 +34,7 @@ export interface SettingValues {
   readonly respPortMode?: "cluster" | "standalone" | "single";
   readonly memoryMib?: number;
   readonly cacheMib?: number;
+  readonly walRetentionMib?: number;
   readonly grpcDeadlineMs?: number;
   readonly maxInflight?: number;
   readonly logRequests?: boolean;
@@ -197,6 +198,16 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     min: 0,
     max: 86_400,
     default: 0,
+  },
+  walRetentionMib: {
+    type: "integer",
+    group: "Cluster",
+    help: "the most write-ahead log that a node keeps so that an absent replica needs no full copy; above 256 MiB, it keeps no more than the size of its data",
+    commands: NODES_AND_SUPERVISORS,
+    unit: "MiB",
+    min: 256,
+    max: 65_536,
+    defaultText: "2048",
   },
   closeWhenCutOff: {
     type: "boolean",

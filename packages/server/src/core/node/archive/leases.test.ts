@@ -5,6 +5,7 @@ import { type ClusterMap, editMap, emptyMap } from "../../replication/cluster/in
 import {
   ARCHIVE_LEASE_MS,
   ARCHIVE_LEASES_MAX,
+  ARCHIVE_PROGRESS_MS,
   ArchiveLeases,
   OTHER_LEASES_WAIT_MS,
   RECORD_INTERVAL_MS,
@@ -109,4 +110,18 @@ test("a withdrawn time is gone from the map, and from a node that only sees the 
   expect([leases.restorableTimesMs, other.leases.restorableTimesMs, map.current.version]).toEqual([[0], [0], 2]);
   leases.renew("one", from(5), pass(1));
   expect(started(map.current).leases.restorableTimesMs).toEqual([pass(0)]);
+});
+
+test("an archiver has a pin only while it stores entries or reads a base", () => {
+  const { leases, pass } = started();
+  const pinAfterRenewal = (first: number): number => {
+    leases.renew("archive", from(first), undefined);
+    return leases.firstPinned(SHARD);
+  };
+  leases.renew("absent", from(1), undefined);
+  expect([5, 6, 6].map(pinAfterRenewal)).toEqual([NOTHING, 6, 6]);
+  pass(ARCHIVE_PROGRESS_MS);
+  expect(pinAfterRenewal(6)).toBe(NOTHING);
+  leases.onBaseRead();
+  expect(pinAfterRenewal(6)).toBe(6);
 });

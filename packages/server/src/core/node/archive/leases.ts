@@ -6,8 +6,10 @@ import type { Log } from "../../storage/wal/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { MapChanges } from "../cluster-map/map-changes.ts";
 
-/** A lease ends this long after its last renewal. The WAL's limit for pinned entries bounds its size. */
+/** A lease ends this long after its last renewal. The WAL's limits bound its size. */
 export const ARCHIVE_LEASE_MS = 3_600_000;
+/** An archiver counts as making progress for this long after it has stored entries or read a part of a base. */
+export const ARCHIVE_PROGRESS_MS = 180_000;
 export const ARCHIVE_LEASES_MAX = 8;
 /** After the first renewal, a restarted node waits this long for the renewals of other archives. */
 export const OTHER_LEASES_WAIT_MS = 30_000;
@@ -30,6 +32,7 @@ interface LeaseDependencies {
 interface Lease {
   readonly keepFrom: ReadonlyMap<GroupId, Index>;
   readonly untilMs: number;
+  readonly progressedMs: number;
 }
 
 /**
@@ -46,10 +49,13 @@ export class ArchiveLeases {
   readonly #timesMs: Map<string, number> = new Map();
   #timesInMapMs: ReadonlyMap<string, number> = new Map();
   #isRecording = false;
+  #baseReadMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: LeaseDependencies) {
     this.#deps = deps;
-    deps.log.pinForArchive((group) => this.firstKept(group));
+    deps.log.pinForArchive((group, archivers) =>
+      archivers === "all" ? this.firstKept(group) : this.firstPinned(group),
+    );
     deps.map.onChange((map) => this.#onMap(map));
     this.#onMap(deps.map.current);
   }
@@ -68,11 +74,30 @@ export class ArchiveLeases {
     return first;
   }
 
+  /** Like `firstKept`, but only for the archivers that make progress. */
+  firstPinned(group: GroupId): number {
+    let first = Number.POSITIVE_INFINITY;
+    if (group === META_GROUP) return first;
+    for (const { keepFrom, progressedMs } of this.#leases.values()) {
+      if (this.#deps.env.monotonicMs() - progressedMs < ARCHIVE_PROGRESS_MS)
+        first = Math.min(first, keepFrom.get(group) ?? 0);
+    }
+    return first;
+  }
+
+  /** A chunk of a base was read. That request names no lease, so it counts for each one that is renewed afterwards. */
+  onBaseRead(): void {
+    this.#baseReadMs = this.#deps.env.monotonicMs();
+  }
+
   /** Replaces the lease of this name. It covers all entries of the groups that `keepFrom` lacks. */
   renew(name: string, keepFrom: ReadonlyMap<GroupId, Index>, restorableToMs: number | "withdrawn" | undefined): Reply {
     if (this.#leases.size >= ARCHIVE_LEASES_MAX && !this.#leases.has(name)) return TOO_MANY;
     const nowMs = this.#deps.env.monotonicMs();
-    this.#leases.set(name, { keepFrom, untilMs: nowMs + ARCHIVE_LEASE_MS });
+    const before = this.#leases.get(name);
+    const hasAdvanced = [...keepFrom].some(([group, from]) => from > (before?.keepFrom.get(group) ?? from));
+    const progressedMs = hasAdvanced ? nowMs : Math.max(before?.progressedMs ?? this.#baseReadMs, this.#baseReadMs);
+    this.#leases.set(name, { keepFrom, untilMs: nowMs + ARCHIVE_LEASE_MS, progressedMs });
     if (this.#keepsAllUntilMs !== undefined)
       this.#keepsAllUntilMs = Math.min(this.#keepsAllUntilMs, nowMs + OTHER_LEASES_WAIT_MS);
     if (restorableToMs === "withdrawn") {

@@ -31,6 +31,7 @@ function reading() {
     env: { monotonicMs: () => 0, log: () => undefined },
     store: { stats: state, openSnapshot: (_keyspace, done) => done(reader) },
     eligibility: state,
+    archiveLeases: { onBaseRead() {} },
     numbers: new UniqueNumbers(0),
   });
   const open = (): void => snapshots.open(replica as unknown as Replica, () => undefined);

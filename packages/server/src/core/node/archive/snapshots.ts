@@ -32,6 +32,7 @@ export interface SnapshotDependencies {
   readonly env: Pick<Env, "monotonicMs" | "log">;
   readonly store: Pick<Store, "openSnapshot"> & { readonly stats: Pick<Store["stats"], "engineWrittenBytes"> };
   readonly eligibility: { readonly diskFull: boolean };
+  readonly archiveLeases: { onBaseRead(): void };
   readonly numbers: { next(): number };
 }
 
@@ -102,6 +103,7 @@ export class ArchiveSnapshots {
     if (snapshot.waiting !== undefined) return done(BUSY);
     if (number > snapshot.chunksRead) return done(NOT_IN_ORDER);
     this.#renew(id, snapshot);
+    this.#deps.archiveLeases.onBaseRead();
     snapshot.waiting = done;
     snapshot.reader.seek(number);
     snapshot.reader.next((chunk) => {

@@ -76,6 +76,7 @@ interface CollectorDependencies {
   readonly exceptions: { readonly count: number };
   readonly archiveLeases: { readonly restorableTimesMs: readonly number[] };
   readonly standbyLag: { readonly status: StandbyStatus | undefined };
+  readonly pacer: { readonly problems: readonly Problem[] };
   readonly dataSize: { readonly status: DataSizeStatus };
   readonly raft: RaftCore;
   readonly log: Log;
@@ -161,7 +162,13 @@ export class StatusCollector {
   collect(): StatusModel {
     const observed = this.#observe();
     const tls = this.tlsStatus();
-    const problems = [...findProblems(observed), ...tls.problems, ...this.daemonProblems, ...this.stopProblems];
+    const problems = [
+      ...findProblems(observed),
+      ...this.#deps.pacer.problems,
+      ...tls.problems,
+      ...this.daemonProblems,
+      ...this.stopProblems,
+    ];
     const notServing = this.serving.reasonsAmong(problems);
     return { ...observed, ...tls, problems, notServing, ready: !problems.some(({ unready }) => unready) };
   }

@@ -272,6 +272,8 @@ export interface Problem {
     | "data-full"
     | "disk-full"
     | "disk-low"
+    | "writes-slowed"
+    | "copy-impossible"
     | "certificate-expiring"
     | "certificate-expired"
     | "certificate-unusable"

@@ -51,11 +51,16 @@ export class CatchUp {
     return target !== undefined && replica.applied >= target;
   }
 
+  /** Returns the index that a follower has by now, unless it lags. */
+  dueIndexOf(group: GroupId): number {
+    const known = this.#reported.get(group);
+    return Math.max(known?.target ?? 0, known?.previous ?? 0);
+  }
+
   /** Returns the number of entries that the replica lacks, or 0 if its lag is normal for a follower. */
   entriesBehind(replica: Replica): number {
     const known = this.#reported.get(replica.group);
     if (replica.leads || known === undefined) return 0;
-    const due = Math.max(known.target ?? 0, known.previous);
-    return replica.applied < due ? known.latest - replica.applied : 0;
+    return replica.applied < this.dueIndexOf(replica.group) ? known.latest - replica.applied : 0;
   }
 }

@@ -256,9 +256,9 @@ export class Leadership {
     return keeps ? undefined : this.#memberWithTraffic(replica);
   }
 
-  /** Whether a change of the group's leader would restart a snapshot transfer, a large write or a move of slots. */
+  /** Whether a change of the group's leader could restart the copy of a replica, a large write or a move of slots. */
   #hasLongWork({ group, transfers, requests }: Replica): boolean {
-    if (transfers.running || requests.isStaging) return true;
+    if (transfers.running || transfers.pins.following.length > 0 || requests.isStaging) return true;
     const map = this.#deps.map.current;
     return map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
   }

@@ -22,3 +22,4 @@ export * from "./reply-transfer.ts";
 export { encodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 export { encodeStopReports, type ReportedStop, type StopReport } from "./stop-reports.ts";
 export { MessageTag } from "./tags.ts";
+export { encodeWriteLimit } from "./write-limit.ts";

@@ -35,6 +35,7 @@ import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } fr
 import { decodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 import { decodeStopReports, type StopReport } from "./stop-reports.ts";
 import { MessageTag } from "./tags.ts";
+import { decodeWriteLimit } from "./write-limit.ts";
 
 /**
  * A message about membership changes. Leaders send `reports` to the controller, which runs on the meta group's leader.
@@ -122,6 +123,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
   | { readonly tag: typeof MessageTag.linkReport; readonly report: LinkReport }
   | { readonly tag: typeof MessageTag.returnNotice; readonly notice: ReturnNotice }
+  | { readonly tag: typeof MessageTag.writeLimit; readonly bytesPerSecond: number }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.linkFull }
   | { readonly tag: typeof MessageTag.replyDropped; readonly id: number }
@@ -180,6 +182,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, report: decodeLinkReport(input) };
     case MessageTag.returnNotice:
       return { tag, notice: decodeReturnNotice(input) };
+    case MessageTag.writeLimit:
+      return { tag, bytesPerSecond: decodeWriteLimit(input) };
     case MessageTag.replyDropped:
       return { tag, id: input.u64() };
     case MessageTag.linkFull:

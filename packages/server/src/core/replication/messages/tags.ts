@@ -36,4 +36,5 @@ export const MessageTag = {
   linkReport: 84,
   coordinatorSaturated: 86,
   returnNotice: 88,
+  writeLimit: 89,
 } as const;

@@ -62,6 +62,11 @@ export class Applier {
     return this.#queue.length;
   }
 
+  /** The size of those entries. */
+  get bytes(): number {
+    return this.#queue.bytes;
+  }
+
   /** True if recent entries had cache misses, so that the queued entries will probably need the engine too. */
   get needsEngine(): boolean {
     return this.#queue.length > 0 && this.#queue.hasRecentMisses;

@@ -26,6 +26,8 @@ const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: fals
  * reading overlaps with replication. As long as there is no cache miss, entries are not decoded in advance.
  */
 export class ApplyQueue {
+  /** The size of the entries that have not been applied completely. */
+  bytes = 0;
   readonly #store: Pick<Store, "scanKeys">;
   readonly #keyspace: Keyspace;
   readonly #stateMachine: StateMachine;
@@ -36,7 +38,8 @@ export class ApplyQueue {
   #commandRows: PinnedRows = noPinnedRows();
   /** How many more appended entries are decoded for prefetching. */
   #entriesToPrefetch = 0;
-  #entries: Entry[] = [];
+  /** An applied entry is cleared at once, because the queue of a replica that is catching up never empties. */
+  #entries: (Entry | undefined)[] = [];
   #nextAt = 0;
 
   /** `ready` is called when the rows that the current command waits for have arrived. */
@@ -78,7 +81,10 @@ export class ApplyQueue {
   }
 
   push(entries: readonly Entry[]): void {
-    for (const entry of entries) this.#entries.push(entry);
+    for (const entry of entries) {
+      this.#entries.push(entry);
+      this.bytes += entry.data.length;
+    }
   }
 
   /** The entry to apply or continue. Returns undefined if there is none, or if its next command waits for rows. */
@@ -126,6 +132,8 @@ export class ApplyQueue {
       release(ahead);
       this.#prefetched.delete(index);
     }
+    this.bytes -= this.#entries[this.#nextAt]?.data.length ?? 0;
+    this.#entries[this.#nextAt] = undefined;
     this.#nextAt += 1;
     if (this.#nextAt === this.#entries.length) {
       this.#entries = [];
@@ -141,13 +149,14 @@ export class ApplyQueue {
    * completely.
    */
   close(): readonly Entry[] {
-    const left = this.#entries.slice(this.#nextAt);
+    const left = this.#entries.filter((entry) => entry !== undefined);
     for (const pinned of this.#prefetched.values()) release(pinned);
     this.#prefetched.clear();
     release(this.#commandRows);
     this.#commandRows = noPinnedRows();
     this.#entries = [];
     this.#nextAt = 0;
+    this.bytes = 0;
     return left;
   }
 

@@ -117,6 +117,11 @@ export class Replica implements ReplicaView, StateEvents {
     return this.applied + this.#state.applier.length < this.committed;
   }
 
+  /** The size of the committed entries that wait to be applied. */
+  get unappliedBytes(): number {
+    return this.#state.applier.bytes;
+  }
+
   /** The applied index that the store has durably flushed. */
   get durable(): Index {
     return this.#state.durable;

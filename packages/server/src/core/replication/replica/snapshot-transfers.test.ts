@@ -18,6 +18,7 @@ import { SNAPSHOT_ASK_TICKS } from "./snapshot-sender.ts";
 import { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices } from "./types.ts";
+import { CURRENT_TICKS, PIN_IDLE_TICKS_MAX } from "./wal-pins.ts";
 
 const MIB = 1024 * 1024;
 const US = replicaId(1);
@@ -76,6 +77,9 @@ class World {
       env: { log: () => {}, monotonicMs: () => this.nowMs },
       log: {
         last: () => index(this.last),
+        room: { usualBytes: 1_000 },
+        retainedBytes: 1_000,
+        bytesFrom: (_: unknown, from: Index) => this.last - from,
         first: () => index(this.first),
         pin: (_: unknown, from: Index | undefined) => {
           this.pinned = from;
@@ -341,7 +345,7 @@ describe("an interrupted transfer", () => {
 });
 
 describe("the entries after a snapshot", () => {
-  test("are pinned from before it is opened until the peer has caught up with the log as of the installation", () => {
+  test("are pinned from before it is opened until the peer is current", () => {
     world.transfers.send(PEER);
     expect(world.pinned).toBeUndefined();
     world.answer("granted");
@@ -357,7 +361,11 @@ describe("the entries after a snapshot", () => {
     world.last = 300;
     world.tick();
     expect(world.pinned).toBe(151);
+    world.tick(CURRENT_TICKS);
     world.matched = 200;
+    world.tick();
+    expect(world.pinned).toBe(201);
+    world.matched = 300;
     world.tick();
     expect(world.pinned).toBeUndefined();
   });
@@ -366,8 +374,9 @@ describe("the entries after a snapshot", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
-    world.tick(SNAPSHOT_STALL_TICKS - 1);
+    world.tick(SNAPSHOT_STALL_TICKS + 1);
     expect(world.pinned).toBe(51);
+    world.nowMs += SNAPSHOT_KEPT_MS;
     world.tick();
     expect(world.pinned).toBeUndefined();
     world.tick(SNAPSHOT_BACK_OFF_TICKS_MIN);
@@ -376,17 +385,30 @@ describe("the entries after a snapshot", () => {
     world.opens();
     world.answer("received");
     world.answer("installed");
-    world.tick(SNAPSHOT_STALL_TICKS - 1);
-    expect(world.pinned).toBe(51);
+    world.tick(PIN_IDLE_TICKS_MAX - 1);
+    expect([world.pinned, world.transfers.pins.following]).toEqual([51, []]);
     world.tick();
     expect(world.pinned).toBeUndefined();
   });
 
-  test("are unpinned when the leadership is lost", () => {
+  test("are pinned without a snapshot for a peer that is far behind, once it advances", () => {
+    world.last = 1_000;
+    world.matched = 10;
+    world.tick(30);
+    expect(world.pinned).toBeUndefined();
+    world.matched = 20;
+    world.tick(10);
+    expect(world.pinned).toBe(21);
+  });
+
+  test("stay pinned after a loss of the leadership for as long as the snapshot is kept", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.opens();
     world.transfers.stopSending();
+    expect(world.pinned).toBe(51);
+    world.transfers.closeKeptSnapshot();
+    world.tick();
     expect(world.pinned).toBeUndefined();
   });
 });

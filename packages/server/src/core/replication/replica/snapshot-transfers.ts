@@ -24,9 +24,11 @@ interface InstallingReplica extends ReplicaView {
 export class SnapshotTransfers {
   /** Counters since the start of the process. `sent` and `failed` count outgoing transfers. */
   readonly counts: { sent: number; failed: number; installed: number } = { sent: 0, failed: 0, installed: 0 };
+  readonly pins: WalPins;
+  /** The peers that get no snapshot for now, because the WAL has no room for the writes during a copy. */
+  readonly postponed: Set<ReplicaId> = new Set();
   readonly #node: NodeServices;
   readonly #replica: InstallingReplica;
-  readonly #pins: WalPins;
   readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
   #sender: SnapshotSender | undefined;
   /** The snapshot of an interrupted transfer, kept open for another attempt. */
@@ -37,7 +39,7 @@ export class SnapshotTransfers {
   constructor(node: NodeServices, replica: InstallingReplica) {
     this.#node = node;
     this.#replica = replica;
-    this.#pins = new WalPins(node, replica);
+    this.pins = new WalPins(node, replica, () => [this.#sender?.snapshot, this.#keptSnapshot]);
   }
 
   /** A flush has frozen the memtable at this applied position, so an engine snapshot may be opened exactly there. */
@@ -54,7 +56,7 @@ export class SnapshotTransfers {
 
   /** The Raft core calls this at about every heartbeat for as long as the peer needs a snapshot. */
   send(peer: ReplicaId): void {
-    if (this.#sender !== undefined || this.#backOff.waits(peer)) return;
+    if (this.#sender !== undefined || this.#backOff.waits(peer) || this.postponed.has(peer)) return;
     // The Raft core may call once more before its group is closed. A sender started then would never be ticked or
     // release its pins.
     if (!this.#replica.serves) return;
@@ -64,7 +66,7 @@ export class SnapshotTransfers {
       this.#node,
       this.#replica,
       peer,
-      this.#pins,
+      this.pins,
       positionAt,
       this.#takeKeptSnapshot(peer),
     );
@@ -81,7 +83,7 @@ export class SnapshotTransfers {
     if (this.#sender?.peer === peer) this.#sender.giveUp(cause);
     this.#removeClosedSender();
     if (this.#keptSnapshot?.peer === peer) this.closeKeptSnapshot();
-    this.#pins.drop(peer);
+    this.pins.drop(peer);
   }
 
   /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
@@ -121,7 +123,7 @@ export class SnapshotTransfers {
     this.#removeClosedSender();
     // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
     if (!this.#replica.serves) this.closeKeptSnapshot();
-    this.#pins.clear();
+    this.pins.clear();
     this.#backOff.clear();
   }
 
@@ -224,7 +226,7 @@ export class SnapshotTransfers {
     this.#removeClosedSender();
     if (this.#keptSnapshot !== undefined && this.#node.env.monotonicMs() >= this.#keptSnapshot.untilMs)
       this.closeKeptSnapshot();
-    this.#pins.tick();
+    this.pins.tick();
     this.#backOff.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();
   }

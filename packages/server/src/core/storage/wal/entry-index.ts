@@ -78,11 +78,13 @@ export class EntryIndex {
 
   segmentNumber(index: number): number {
     assert(index >= this.#first && index < this.#end, "the location of a retained entry is known");
-    for (let i = this.#runs.length - 1; i >= 0; i -= 1) {
-      const run = this.#runs[i];
-      if (run !== undefined && run.first <= index) return run.segmentNumber;
+    let low = 0;
+    for (let high = this.#runs.length - 1; low < high; ) {
+      const middle = (low + high + 1) >>> 1;
+      if ((this.#runs[middle]?.first ?? 0) <= index) low = middle;
+      else high = middle - 1;
     }
-    return 0;
+    return this.#runs[low]?.segmentNumber ?? 0;
   }
 
   /** Returns the index of the first entry in this or a later segment, or the next index if there is no such entry. */

@@ -26,10 +26,12 @@ export class GroupState {
   lastIndexInSSTables = 0;
   /** The first index that followers still need. */
   neededByFollowersFrom = 0;
-  /** The first index that a snapshot in transfer will need, or infinity if there is no such snapshot. */
+  /** The first index that a follower needs while it makes progress, or infinity. */
   pinnedFrom: number = Number.POSITIVE_INFINITY;
   /** The first index that an archive needs, or infinity. */
   neededByArchiveFrom: number = Number.POSITIVE_INFINITY;
+  /** The first index that an archiver needs while it makes progress, or infinity. */
+  pinnedByArchiveFrom: number = Number.POSITIVE_INFINITY;
 
   constructor(id: GroupId, start: Position) {
     this.id = id;

@@ -22,6 +22,7 @@
  *
  * The WAL does not interpret entries, know Raft roles, commit anything, cache written entries, or retry a failed write.
  */
+export { indexedEntriesMaxFor } from "./limits.ts";
 export { openLog } from "./log.ts";
 export { type ReadOnlyLog, readLog } from "./read-only.ts";
 export * from "./types.ts";

@@ -34,19 +34,18 @@ import { type Frame, FrameQueue, PADDING_ZEROS, zerosAfter } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import {
   LOG_FRAME_BYTES_MAX,
-  LOG_PINNED_BYTES_MAX,
   LOG_QUIET_MS,
   LOG_QUIET_SEGMENT_SHARE,
-  LOG_RETAINED_BYTES_MAX,
+  LOG_REMOVAL_INTERVAL_MS,
   LOG_SEGMENT_BYTES,
-  LOG_VOTE_ONLY_BYTES_MAX,
   SYNC_MARKER_IDLE_MS,
 } from "./limits.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
 import { LOG_REWRITE_BYTES_MAX, Retention } from "./retention.ts";
+import { Room } from "./room.ts";
 import { Segments } from "./segments.ts";
-import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
+import type { FirstKept, Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
 import { WriteWatch } from "./write-watch.ts";
 
 /**
@@ -79,6 +78,7 @@ const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 class WriteAheadLog implements Log {
   readonly created: boolean;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
+  readonly room: Room;
   readonly #env: Env;
   readonly #handler: LogHandler;
   readonly #groups: Map<GroupId, GroupState>;
@@ -106,6 +106,7 @@ class WriteAheadLog implements Log {
    */
   #quietAtMs: number;
   #quietUpToBytes: number;
+  #nextRemovalMs = 0;
   #onClosed: (() => void) | undefined;
   #closed = false;
   #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
@@ -143,6 +144,7 @@ class WriteAheadLog implements Log {
     });
     this.#reader = new EntryReader(env, disk, this.#segments, (state) => this.#groups.get(state.id) === state);
     this.#reader.advance(recovery.location.segmentNumber, recovery.location.start);
+    this.room = new Room(options, this.#segments);
     this.#retention = new Retention({
       groups: this.#groups,
       frames: this.#frames,
@@ -150,9 +152,7 @@ class WriteAheadLog implements Log {
       reader: this.#reader,
       handler,
       writeImage: (state, keepAfter, entries) => this.#writeImage(state, keepAfter, entries),
-      retainedBytesMax: options.retainedBytesMax ?? LOG_RETAINED_BYTES_MAX,
-      pinnedBytesMax: options.pinnedBytesMax ?? LOG_PINNED_BYTES_MAX,
-      voteOnlyBytesMax: options.voteOnlyBytesMax ?? LOG_VOTE_ONLY_BYTES_MAX,
+      room: this.room,
       rewriteBytesMax: options.rewriteBytesMax ?? LOG_REWRITE_BYTES_MAX,
     });
     this.#lastTickMs = env.monotonicMs();
@@ -214,6 +214,10 @@ class WriteAheadLog implements Log {
     return this.#retention.retainedBytes;
   }
 
+  bytesFrom(group: GroupId, from: Index): number {
+    return this.#retention.bytesFrom(this.#groups.get(group), from);
+  }
+
   get stats(): LogStats {
     return { ...this.#stats, rewrites: this.#retention.rewrites, syncs: this.#writeDurations };
   }
@@ -265,7 +269,7 @@ class WriteAheadLog implements Log {
     if (state !== undefined) state.pinnedFrom = from ?? Number.POSITIVE_INFINITY;
   }
 
-  pinForArchive(firstKept: (group: GroupId) => number): void {
+  pinForArchive(firstKept: FirstKept): void {
     this.#retention.firstKeptForArchive = firstKept;
   }
 
@@ -394,7 +398,7 @@ class WriteAheadLog implements Log {
 
   /** Prepares the next segment, so that later frames need not wait. On a nearly full disk, it creates no file. */
   #prepareAhead(): void {
-    if (this.#retention.diskNearlyFull && !this.#segments.hasFreeFile) return;
+    if (this.room.diskNearlyFull && !this.#segments.hasFreeFile) return;
     this.#segments.prepareUpTo(this.#frames.segmentNumber + 1);
   }
 
@@ -410,7 +414,7 @@ class WriteAheadLog implements Log {
   }
 
   setDiskNearlyFull(nearlyFull: boolean): void {
-    this.#retention.diskNearlyFull = nearlyFull;
+    this.room.diskNearlyFull = nearlyFull;
   }
 
   tick(): void {
@@ -426,6 +430,7 @@ class WriteAheadLog implements Log {
     this.#reader.tick();
     this.#retention.tick(nowMs);
     this.#shrinkIfQuiet(nowMs);
+    if (nowMs >= this.#nextRemovalMs && this.#segments.hasSurplus(this.room.configuredBytes)) this.#removeFile(nowMs);
     this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
     if (this.#idleMs >= SYNC_MARKER_IDLE_MS && !this.#endsWithSyncMarker) this.#writeSyncMarker();
     this.startWrite();
@@ -443,7 +448,13 @@ class WriteAheadLog implements Log {
     // Old segments are released only when a frame with the new `firstLive` is durable (see `#onWritten`). A quiet WAL
     // might not write any frame for a long time, so write a sync marker.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#writeSyncMarker();
-    else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile(() => this.#closeWhenIdle());
+    else this.#removeFile(nowMs);
+  }
+
+  #removeFile(nowMs: number): void {
+    if (this.#segments.busy || this.#onClosed !== undefined) return;
+    this.#nextRemovalMs = nowMs + LOG_REMOVAL_INTERVAL_MS;
+    this.#segments.removeUnusedFile(this.#reader, () => this.#closeWhenIdle());
   }
 
   #watchWrite(passedMs: number): void {

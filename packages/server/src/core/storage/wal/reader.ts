@@ -10,6 +10,11 @@ const MIB = 1024 * 1024;
 
 /** A disk read spans a gap of up to this size between a group's entries, instead of being split in two. */
 const LOG_READ_GAP_BYTES = 16 * KIB;
+/**
+ * The same for a reader that is more than a segment behind. Each disk read takes a turn of the event loop, in which a
+ * busy group adds an entry. With one entry per read, its follower would never catch up.
+ */
+const LOG_FAR_READ_GAP_BYTES = 512 * KIB;
 /** The maximum number of disk reads for one `read` call. More would delay the WAL's writes in the thread pool. */
 const LOG_READ_SPANS_MAX = 16;
 /** The maximum size of one disk read. A larger entry is read on its own. */
@@ -53,7 +58,8 @@ export class EntryReader {
   #durableOffset = 0;
   #waiting: PendingRead[] = [];
   #emptyReads: ((entries: Entry[]) => void)[] = [];
-  #readsInFlight = 0;
+  /** The file of each disk read in flight. */
+  readonly #pathsInFlight: string[] = [];
   #closed = false;
 
   /** `isCurrent` returns false for the state of a group that was removed, even if the group was added again. */
@@ -64,9 +70,9 @@ export class EntryReader {
     this.#isCurrent = isCurrent;
   }
 
-  /** True while a disk read is in flight, possibly on a segment that has since been released. */
-  get busy(): boolean {
-    return this.#readsInFlight > 0;
+  /** True while a read of this file is in flight, whose segment may since have been released. */
+  isReading(path: string): boolean {
+    return this.#pathsInFlight.includes(path);
   }
 
   /** Call this before the segment files are closed. A read that needs another disk read then never completes. */
@@ -151,10 +157,11 @@ export class EntryReader {
       const bytes = state.locations.bytes(at);
       if (total > 0 && total + bytes > bytesMax) break;
       total += bytes;
+      const gapBytes = segmentNumber < this.#durableSegment - 1 ? LOG_FAR_READ_GAP_BYTES : LOG_READ_GAP_BYTES;
       const near =
         span !== undefined &&
         span.segmentNumber === segmentNumber &&
-        offset - (span.offset + span.bytes) <= LOG_READ_GAP_BYTES &&
+        offset - (span.offset + span.bytes) <= gapBytes &&
         offset + bytes - span.offset <= LOG_READ_SPAN_BYTES;
       if (span !== undefined && near) {
         span.bytes = offset + bytes - span.offset;
@@ -177,9 +184,9 @@ export class EntryReader {
     }
     if (this.#closed) return;
     const segment = this.#segment(span.segmentNumber);
-    this.#readsInFlight += 1;
+    this.#pathsInFlight.push(segment.path);
     segment.file.read(span.offset, span.bytes, (bytes) => {
-      this.#readsInFlight -= 1;
+      this.#pathsInFlight.splice(this.#pathsInFlight.indexOf(segment.path), 1);
       // If the entries were dropped, replaced or removed during the read, their file may already be recycled.
       if (!this.#unmoved(read.state, span)) {
         coverageProbe("log: read of entries that moved");

@@ -26,10 +26,7 @@ import type { FrameLocation } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
-/**
- * Recovery keeps this many unused segment files, and deletes the others. A running node deletes files only while
- * its WAL is quiet.
- */
+/** Recovery keeps this many unused segment files, and deletes the others. */
 const LOG_FREE_SEGMENTS_MAX = 4;
 
 type FoundSegment = SegmentHeader & { readonly path: string };

@@ -11,8 +11,9 @@ import { RECORD_HEADER_BYTES } from "./format.ts";
 import type { FrameQueue } from "./frames.ts";
 import type { GroupState } from "./group.ts";
 import type { EntryReader } from "./reader.ts";
+import type { Room } from "./room.ts";
 import type { Segments } from "./segments.ts";
-import type { LogHandler } from "./types.ts";
+import type { FirstKept, LogHandler } from "./types.ts";
 
 /**
  * The interval at which a flush is requested again for a group that *holds* an old segment, that is, still needs it.
@@ -44,24 +45,17 @@ interface FlushRequest {
   untilMs: number;
 }
 
-// Three limits up to which a group's entries can be dropped, from the most cautious to the least.
-/** No follower and no snapshot needs the entries up to this index, and their rows are in SSTables. */
+/** No follower and no archiver needs the entries up to this index, and their rows are in SSTables. */
 const lastUnneededIndex = (state: GroupState): number =>
-  Math.min(lastUnpinnedIndex(state), state.neededByFollowersFrom - 1);
-/** No snapshot or archive needs the entries up to this index, and their rows are in SSTables. A follower may need them. */
-const lastUnpinnedIndex = (state: GroupState): number =>
-  Math.min(state.lastIndexInSSTables, state.pinnedFrom - 1, state.neededByArchiveFrom - 1);
-/** The rows of the entries up to this index are in SSTables. Later entries are never dropped. */
-const lastIndexInSSTables = (state: GroupState): number => state.lastIndexInSSTables;
+  Math.min(state.lastIndexInSSTables + 1, state.pinnedFrom, state.neededByArchiveFrom, state.neededByFollowersFrom) - 1;
 
 /**
  * Truncates the WAL: decides which segments are still needed. Entries are dropped in whole segments, oldest first. An
  * unneeded entry costs nothing until its segment is released, and may still help a slow follower.
  *
- * What is kept depends on the WAL's size:
- * - Up to the retention limit, all entries that followers need.
- * - Up to a higher limit, the pinned entries, which a follower will need after the snapshot that it is receiving,
- *   or which an archiver has not stored yet.
+ * What is kept depends on the WAL's size, and on the limits in `Room`:
+ * - Up to the limit for absent readers, all entries that followers and archivers need.
+ * - Up to a higher limit, the pinned entries, whose follower or archiver is making progress.
  * - Beyond that, only the entries whose rows are not in an SSTable yet.
  *
  * When the WAL requests a flush of the store, the engine also writes the flushed rows to an SSTable, so that their
@@ -77,21 +71,16 @@ export class Retention {
   readonly #reader: EntryReader;
   readonly #handler: LogHandler;
   readonly #writeImage: WriteImage;
-  readonly #configuredBytesMax: number;
-  readonly #pinnedBytesMax: number;
-  readonly #voteOnlyBytesMax: number;
+  readonly #room: Room;
   readonly #rewriteBytesMax: number;
   readonly #flushRequests = new Map<GroupId, FlushRequest>();
   #rewriting = false;
   #nextQuietFlushMs = 0;
+  /** The oldest segment within the usual limit, when `#flushOldEntries` last ran. */
+  #flushedBefore = 0;
   rewrites = 0;
-  /**
-   * While this is true, pins are ignored, and the WAL keeps only what fits into its existing files. A snapshot costs
-   * less than a full disk, which stops the whole node.
-   */
-  diskNearlyFull = false;
   /** See `Log.pinForArchive`. */
-  firstKeptForArchive: (group: GroupId) => number = () => Number.POSITIVE_INFINITY;
+  firstKeptForArchive: FirstKept = () => Number.POSITIVE_INFINITY;
 
   constructor(options: {
     readonly groups: ReadonlyMap<GroupId, GroupState>;
@@ -100,9 +89,7 @@ export class Retention {
     readonly reader: EntryReader;
     readonly handler: LogHandler;
     readonly writeImage: WriteImage;
-    readonly retainedBytesMax: number;
-    readonly pinnedBytesMax: number;
-    readonly voteOnlyBytesMax: number;
+    readonly room: Room;
     readonly rewriteBytesMax: number;
   }) {
     this.#groups = options.groups;
@@ -111,47 +98,52 @@ export class Retention {
     this.#reader = options.reader;
     this.#handler = options.handler;
     this.#writeImage = options.writeImage;
-    this.#configuredBytesMax = options.retainedBytesMax;
-    this.#pinnedBytesMax = options.pinnedBytesMax;
-    this.#voteOnlyBytesMax = options.voteOnlyBytesMax;
+    this.#room = options.room;
     this.#rewriteBytesMax = options.rewriteBytesMax;
   }
 
   get retainedBytes(): number {
+    return this.#bytesFromSegment(this.#frames.firstLive);
+  }
+
+  /** See `Log.bytesFrom`. */
+  bytesFrom(state: GroupState | undefined, from: number): number {
+    if (state === undefined || from <= state.truncatedIndex || from > state.last) return 0;
+    return this.#bytesFromSegment(state.locations.segmentNumber(from)) - state.locations.offset(from);
+  }
+
+  #bytesFromSegment(first: number): number {
     let bytes = this.#frames.usedBytes;
-    for (let at = this.#frames.firstLive; at < this.#frames.segmentNumber; at += 1) bytes += this.#segments.bytesOf(at);
+    for (let at = first; at < this.#frames.segmentNumber; at += 1) bytes += this.#segments.bytesOf(at);
     return bytes;
-  }
-
-  get #retainedBytesMax(): number {
-    const configured = this.#configuredBytesMax;
-    return this.diskNearlyFull ? Math.min(configured, this.#segments.retainableBytes) : configured;
-  }
-
-  /** The WAL size beyond which pins are ignored. */
-  get #pinnedLimit(): number {
-    return this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#pinnedBytesMax);
   }
 
   /** See `Log.exceedsRetention`. An entry is kept until its rows are in an SSTable, which needs a flush. */
   exceedsRetention(state: GroupState): boolean {
-    const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#voteOnlyBytesMax);
-    return this.retainedBytes > limit && state.firstNeeded(state.lastIndexInSSTables) <= this.#frames.firstLive;
+    const isOldest = state.firstNeeded(state.lastIndexInSSTables) <= this.#frames.firstLive;
+    return isOldest && this.retainedBytes > this.#room.voteOnlyBytes;
   }
 
   tick(nowMs: number): void {
+    let entries = 0;
+    for (const state of this.#groups.values()) entries += state.last - state.truncatedIndex;
+    this.#room.update(this.retainedBytes, entries, nowMs);
     // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.segmentNumber) return this.#flushRequests.clear();
-    for (const state of this.#groups.values()) state.neededByArchiveFrom = this.firstKeptForArchive(state.id);
+    for (const state of this.#groups.values()) {
+      state.neededByArchiveFrom = this.firstKeptForArchive(state.id, "all");
+      state.pinnedByArchiveFrom = this.firstKeptForArchive(state.id, "progressing");
+    }
     this.#dropBefore(this.#firstNeeded(lastUnneededIndex));
-    if (this.retainedBytes <= this.#retainedBytesMax) {
+    if (this.retainedBytes <= this.#room.usualBytes) {
       this.#flushRequests.clear();
       return;
     }
     coverageProbe("log: retention limit exceeded");
-    this.#shrinkTo(this.#retainedBytesMax, lastUnpinnedIndex);
-    this.#shrinkTo(this.#pinnedLimit, lastIndexInSSTables);
-    if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestOverLimit(nowMs);
+    this.#shrink();
+    if (this.retainedBytes <= this.#room.usualBytes) return;
+    this.#freeOldestOverLimit(nowMs);
+    this.#flushOldEntries();
   }
 
   /**
@@ -180,9 +172,38 @@ export class Retention {
     return first;
   }
 
-  /** Releases segments until the WAL fits in `bytesMax`, but drops no entries beyond `drop(state)`. */
-  #shrinkTo(bytesMax: number, drop: (state: GroupState) => number): void {
-    this.#dropBefore(Math.min(this.#firstWithin(bytesMax), this.#firstNeeded(drop)));
+  /** Returns the last index that the group may drop from a WAL of this size. */
+  #lastIndexToDrop(state: GroupState, bytes: number): number {
+    const room = this.#room;
+    let first = state.lastIndexInSSTables + 1;
+    if (bytes <= room.pinnedBytes) first = Math.min(first, state.pinnedFrom, state.pinnedByArchiveFrom);
+    if (bytes <= room.archiveBytes) first = Math.min(first, state.neededByArchiveFrom);
+    if (bytes <= room.absentBytes) first = Math.min(first, state.neededByFollowersFrom);
+    return first - 1;
+  }
+
+  /** Releases the oldest segments for as long as all who need them are beyond their limits. */
+  #shrink(): void {
+    let bytes = this.retainedBytes;
+    let first = this.#frames.firstLive;
+    const drop = (state: GroupState): number => this.#lastIndexToDrop(state, bytes);
+    for (; first < this.#firstNeeded(drop); first += 1) bytes -= this.#segments.bytesOf(first);
+    this.#dropBefore(first);
+  }
+
+  /**
+   * A start may have to load all entries whose rows are not in SSTables. A flush keeps those within the usual limit,
+   * however long the WAL is.
+   */
+  #flushOldEntries(): void {
+    const first = this.#firstWithin(this.#room.usualBytes);
+    if (first === this.#flushedBefore) return;
+    this.#flushedBefore = first;
+    const groups = [...this.#groups.values()].filter((state) => {
+      const segment = state.firstNeeded(state.lastIndexInSSTables);
+      return state.last > state.lastIndexInSSTables && segment > this.#frames.firstLive && segment < first;
+    });
+    if (groups.length > 0) this.#handler.onFlushNeeded(groups.map(({ id }) => id));
   }
 
   #firstWithin(bytesMax: number): number {
@@ -245,8 +266,7 @@ export class Retention {
   /** Rewrites the group's needed entries at the end of the WAL. Returns false if they are too large. */
   #rewrite(state: GroupState): boolean {
     const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
-    const pinsHold = this.retainedBytes <= this.#pinnedLimit;
-    const lastIndexToDrop = pinsHold ? lastUnpinnedIndex(state) : lastIndexInSSTables(state);
+    const lastIndexToDrop = this.#lastIndexToDrop(state, this.retainedBytes);
     let keepAfter = Math.max(state.truncatedIndex, lastUnneededIndex(state));
     if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, lastIndexToDrop);
     if (state.bytesAbove(keepAfter, limit) > limit) {

@@ -104,6 +104,15 @@ export class Segments {
     return (this.#fileCount - 1 / 4) * this.#bytes;
   }
 
+  get fileBytes(): number {
+    return this.#fileCount * this.#bytes;
+  }
+
+  /** Whether a free file is needed neither for the next segment, nor to retain `usualBytes`. */
+  hasSurplus(usualBytes: number): boolean {
+    return this.#free.length > 1 && this.fileBytes > usualBytes + 2 * this.#bytes;
+  }
+
   /** A WAL needs at least two files in order to recycle them. */
   get #fileCount(): number {
     return Math.max(this.#live.size + this.#free.length + (this.#preparing ? 1 : 0), 2);
@@ -162,10 +171,12 @@ export class Segments {
     return this.#firstLive;
   }
 
-  /** If there is an unused file, deletes it and then calls `done`. No read may be in flight. */
-  removeUnusedFile(done: () => void): void {
-    const unused = this.#unusable.pop() ?? this.#free.pop();
-    if (unused === undefined) return;
+  /** If there is an unused file that is not being read, deletes it and then calls `done`. */
+  removeUnusedFile(reader: { isReading(path: string): boolean }, done: () => void): void {
+    const files = this.#unusable.length > 0 ? this.#unusable : this.#free;
+    const unused = files.at(-1);
+    if (unused === undefined || reader.isReading(unused.path)) return;
+    files.pop();
     coverageProbe("log: unused segment file deleted");
     this.#files.get(unused.path)?.close();
     this.#files.delete(unused.path);

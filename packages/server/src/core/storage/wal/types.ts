@@ -31,7 +31,7 @@ export interface LogHandler {
   onFlushNeeded(groups: readonly GroupId[]): void;
 }
 
-/** Tests and the simulator lower these limits. `log.ts` has the defaults, with their meanings. */
+/** Tests and the simulator lower these limits. `limits.ts` has the defaults, with their meanings. */
 export interface LogOptions {
   /** The directory of the segment files, relative to the disk's root. */
   readonly directory?: string;
@@ -40,12 +40,36 @@ export interface LogOptions {
   /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
   readonly zeroCopyBytesMin?: number;
   readonly retainedBytesMax?: number;
+  /** It defaults to `retainedBytesMax` if that is given. */
+  readonly absentBytesMax?: number | undefined;
+  readonly indexedEntriesMax?: number;
+  readonly floorBytesPerSecond?: number;
   readonly pinnedBytesMax?: number;
   readonly voteOnlyBytesMax?: number;
   readonly rewriteBytesMax?: number;
   /** After this long with almost no writes, the WAL frees the disk space that it does not need. */
   readonly quietMs?: number;
 }
+
+/** How large the WAL may become. */
+export interface LogRoom {
+  /** The size of the node's data, which the node keeps up to date. */
+  dataBytes: number;
+  setDiskFreeBytes(bytes: number): void;
+  /** The limit if no replica or archiver lags. */
+  readonly usualBytes: number;
+  /** The limit for a replica that makes no progress. */
+  readonly absentBytes: number;
+  /** A pinned entry is kept at least while `Log.bytesFrom` is within this limit. */
+  readonly backlogBytesMax: number;
+  /** What determines `backlogBytesMax`: the free disk space, the memory of the index, or the fixed limit. */
+  readonly limitedBy: "disk" | "memory" | "size";
+  /** The WAL may grow at this rate however little room is left. */
+  readonly floorBytesPerSecond: number;
+}
+
+/** Returns the first index that any archiver needs, or any that makes progress. Returns infinity if there is none. */
+export type FirstKept = (group: GroupId, archivers: "all" | "progressing") => number;
 
 /** Statistics since the start of the process. */
 export interface LogStats {
@@ -95,17 +119,20 @@ export interface Log {
   /**
    * Tells the WAL which entries it may drop.
    * - `lastIndexInSSTables` is the applied index that the store has in SSTables. No later entry is ever dropped.
-   * - `neededByFollowersFrom` is the first index that reachable followers still need. Those entries are kept until the
-   *   WAL reaches LOG_RETAINED_BYTES_MAX.
+   * - `neededByFollowersFrom` is the first index that followers still need. Those entries are kept until the
+   *   WAL reaches `LogRoom.absentBytes`.
    */
   release(group: GroupId, lastIndexInSSTables: Index, neededByFollowersFrom: Index): void;
   /**
-   * Keeps the entries from `from` on for a follower that is receiving a snapshot and will need them afterwards. Pinned
+   * Keeps the entries from `from` on for a follower that is receiving a snapshot or is catching up. Pinned
    * entries have their own, higher limit. Pass undefined to remove the pin.
    */
   pin(group: GroupId, from: Index | undefined): void;
   /** Also pins the entries of each group from `firstKept(group)` on. The WAL asks before it drops any entry. */
-  pinForArchive(firstKept: (group: GroupId) => number): void;
+  pinForArchive(firstKept: FirstKept): void;
+  /** Returns the size of the WAL from this entry to its end, with all groups. Returns 0 if it lacks the entry. */
+  bytesFrom(group: GroupId, from: Index): number;
+  readonly room: LogRoom;
   /**
    * Returns true if the WAL is too large, and this group keeps it from dropping its oldest segment. The check is for
    * vote-only replicas. Such a replica never flushes, so the WAL cannot drop its entries, and it must stop appending

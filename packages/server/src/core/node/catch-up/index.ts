@@ -1,0 +1,13 @@
+/**
+ * Lets a lagging replica become current while clients write (docs/inside/catch-up.md).
+ *
+ * Invariants
+ * - Clients are slowed only for a replica that makes progress, and never for an archiver.
+ * - A limit delays writes, and never fails one.
+ *
+ * This folder does not decide which entries the WAL keeps. `WalPins` and the WAL's `Retention` do.
+ */
+
+export { DeferredAppends } from "./deferred-appends.ts";
+export { CatchUpPacer } from "./pacer.ts";
+export { WriteLimiter } from "./write-limiter.ts";
