@@ -1,4 +1,5 @@
 import { assert, DISK_RESERVE_BYTES, groupId } from "sherd/core/base";
+import type { Node } from "sherd/core/node";
 import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { Cluster } from "../cluster.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
@@ -34,22 +35,26 @@ class Run {
   /** What the clients try to write together, in bytes per second. */
   rate: number = 2_000 * KIB;
   writes = 0;
+  copies = 0;
   readonly problems: Set<string> = new Set();
   readonly cluster: Cluster;
   readonly lagging: SimHost;
   readonly others: readonly SimHost[];
   readonly random: Random;
   readonly #world: World;
+  /** Values are parts of this text, so that they hardly compress. */
+  readonly #text: string;
   #mayFail = true;
   #copiesMax = 0;
 
   constructor(world: World, sabotage: Sabotage | undefined) {
     this.#world = world;
     this.random = world.random.stream(LAGGING_REPLICA);
+    this.#text = Array.from({ length: 16 * KIB }, () => this.random.between(1, 2).toString(36).slice(2, 10)).join("");
     this.cluster = new Cluster(world, {
       nodes: 3,
       shards: SHARDS.length,
-      sabotage,
+      sabotage: { ...sabotage, node: (node, ...rest) => this.#countCopies(sabotage?.node?.(node, ...rest) ?? node) },
       network: { latencyMs: [0.1, 2], ...FAULTLESS },
       sizes: { log: LOG, store: { cacheBytesMax: 4_096 * KIB, snapshotChunkBytes: 8 * KIB } },
       diskWriteMs: [0.1, 2],
@@ -75,9 +80,10 @@ class Run {
   }
 
   *#set(): Program {
-    const value = Array.from({ length: VALUE_BYTES / 8 }, () => this.random.between(1, 2).toString(36).slice(2, 10));
+    const at = Math.floor(this.random.between(0, this.#text.length - VALUE_BYTES));
     this.writes += 1;
-    const reply = (yield { commands: [["set", `k${this.writes % KEYS}`, value.join("")]] })?.[0]?.reply;
+    const reply = (yield { commands: [["set", `k${this.writes % KEYS}`, this.#text.slice(at, at + VALUE_BYTES)]] })?.[0]
+      ?.reply;
     if (reply !== "OK" && !this.#mayFail) throw new Violation(INVARIANTS.floor, `SET got ${JSON.stringify(reply)}`);
   }
 
@@ -89,8 +95,14 @@ class Run {
     this.rate = 8 * KIB;
   }
 
-  get copies(): number {
-    return this.#world.coverage.of("log: sending a snapshot");
+  #countCopies(node: Node): Node {
+    const { store } = node.components.host;
+    const open = store.openSnapshot.bind(store);
+    store.openSnapshot = (keyspace, ...rest) => {
+      if (SHARDS.includes(keyspace.group)) this.copies += 1;
+      open(keyspace, ...rest);
+    };
+    return node;
   }
 
   runFor(ms: number): void {

@@ -93,7 +93,7 @@ export class WriteLimiter {
       if (this.#credit < share) served.push(client);
       left -= share - this.#credit;
     }
-    for (const client of served) if (this.#waiting.delete(client)) this.#waiting.add(client);
+    for (const client of served.reverse()) if (this.#waiting.delete(client)) this.#waiting.add(client);
     this.#credit = left;
   }
 }

@@ -110,7 +110,8 @@ export class Segments {
 
   /** Whether a free file is needed neither for the next segment, nor to retain `usualBytes`. */
   hasSurplus(usualBytes: number): boolean {
-    return this.#free.length > 1 && this.fileBytes > usualBytes + 2 * this.#bytes;
+    const usualFiles = usualBytes / this.#bytes + 2;
+    return this.#fileCount > usualFiles && this.#free.length > (this.#live.size > usualFiles ? 1 : 0);
   }
 
   /** A WAL needs at least two files in order to recycle them. */
