@@ -184,7 +184,10 @@ export const SITUATIONS: Readonly<Record<string, (run: Run) => void>> = {
   "a replica returns, and is slower than the clients"(run) {
     run.write(200 * KIB);
     run.setRoom(1_200 * KIB);
-    run.comeBack(40, 100, 0);
+    // The first append has all missed entries, and takes seconds. Until it has arrived, the replica counts as absent.
+    run.comeBack(40, 20, 0);
+    run.runFor(4_000);
+    run.rate = 150 * KIB;
     run.untilCurrent();
     assert(run.problems.has("writes-slowed"), "the clients were slowed");
   },
