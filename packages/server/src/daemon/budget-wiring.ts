@@ -1,5 +1,6 @@
 /** Applies a node's memory budget to the components that `compose.ts` opens. */
 
+import { isMainThread } from "node:worker_threads";
 import type { MemoryBudget } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import type { RaftCore } from "../core/raft/index.ts";
@@ -28,6 +29,7 @@ export const engineLimits = (budget: MemoryBudget): Omit<LevelEngineOptions, "pa
 export const storeLimits = (budget: MemoryBudget): StoreOptions => ({
   cacheBytesMax: budget.rowCacheBytes,
   keyIndexBytesMax: budget.keyIndexBytes,
+  keyFilterBytesMax: budget.keyFilterBytes,
   flushBytes: budget.flushBytes,
   memtableBytesMax: budget.memtableBytes,
   throttlesWrites: true,
@@ -41,17 +43,21 @@ export function controlMemory(
   { engine, store, raft }: { readonly engine: ThreadEngine; readonly store: Store; readonly raft: RaftCore },
 ): MemoryController {
   limitYoungGeneration(budget.totalBytes * YOUNG_GENERATION_FRACTION);
+  const heap = new ThreadHeap();
   const controller = new MemoryController(budget, {
-    heap: new ThreadHeap(),
+    heap,
+    // An embedded node shares its process with a program that the budget does not limit.
+    residentBytes: isMainThread ? () => heap.residentBytes : () => 0,
     engineBytes: engine.memoryBytes,
     raftBytes: () => raft.counters.heldBytes,
     rows: () => store,
     limitRowCache: (bytes) => store.limitCache(bytes),
+    limitKeyIndex: (bytes, shrinkAboveBytes) => store.limitKeyIndex(bytes, shrinkAboveBytes),
   });
   log("info", `the memory budget is ${mib(budget.totalBytes)} MiB`, {
     rowCacheMib: mib(controller.rowCacheLimitBytes),
     memtableMib: mib(budget.memtableBytes),
-    keyIndexMib: mib(budget.keyIndexBytes),
+    keyIndexMib: mib(controller.keyIndexLimitBytes),
     tableCacheMib: mib(budget.tableCacheBytes),
     inputMib: mib(budget.inputBytes),
     outputMib: mib(budget.outputBytes),

@@ -11,6 +11,9 @@ class Model {
   engineBytes = 20 * MIB;
   garbageBytes = 0;
   cacheBytes = 0;
+  keyIndexBytes = 0;
+  shrinkAboveBytes = 0;
+  residentBytes = 0;
 
   constructor(totalMib: number, cacheMib?: number) {
     this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
@@ -22,7 +25,11 @@ class Model {
       },
       engineBytes: () => this.engineBytes,
       raftBytes: () => 0,
-      rows: () => ({ cacheBytes: this.cacheBytes, memtableBytes: 0 }),
+      rows: () => ({ cacheBytes: this.cacheBytes, memtableBytes: 0, keyIndexBytes: this.keyIndexBytes }),
+      residentBytes: () => this.residentBytes,
+      limitKeyIndex: (_bytes, shrinkAboveBytes) => {
+        this.shrinkAboveBytes = shrinkAboveBytes;
+      },
       limitRowCache: (bytes) => {
         this.garbageBytes += Math.max(0, this.cacheBytes - bytes);
         this.cacheBytes = bytes;
@@ -31,7 +38,7 @@ class Model {
   }
 
   get heapBytes(): number {
-    return this.otherBytes + this.cacheBytes + this.garbageBytes;
+    return this.otherBytes + this.keyIndexBytes + this.cacheBytes + this.garbageBytes;
   }
 
   /** Runs ticks that each produce this much garbage. Returns the peak of the heap and the engine together. */

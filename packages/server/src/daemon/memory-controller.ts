@@ -9,6 +9,12 @@ const MIB = 1024 * 1024;
 const RUNTIME_BYTES = (Number.parseInt(process.versions.node, 10) > 20 ? 148 : 124) * MIB;
 /** The part of the budget for memory that has been freed, but that the C library has not reused or given back. */
 const FRAGMENTATION_FRACTION = 1 / 8;
+/** The part of the budget that stays free for what RSS gains after the row cache has filled. */
+const MARGIN_FRACTION = 1 / 32;
+/** RSS that no measured user explains takes at most this part of the budget from the heap. */
+const UNEXPLAINED_FRACTION_MAX = 1 / 4;
+/** The references within the key index can address 8 GiB, which must also hold the entries of cached rows. */
+const KEY_INDEX_BYTES_MAX = 4096 * MIB;
 /** The part of the budget for garbage. The smaller it is, the more often a full garbage collection has to be forced. */
 const GARBAGE_FRACTION = 1 / 10;
 const GARBAGE_BYTES_MAX = 512 * MIB;
@@ -23,17 +29,21 @@ const RELEASED_BYTES_MIN = 32 * MIB;
 /** The users of memory that the controller watches. */
 export interface MemoryUsers {
   readonly heap: Heap;
+  /** Returns the RSS of the process, or 0 if it says nothing about the node. */
+  residentBytes(): number;
   /** Returns the memory of the storage engine. */
   engineBytes(): number;
   /** Returns the size of the entries in the Raft core. */
   raftBytes(): number;
-  /** Returns the size of the rows in memory, which are part of the heap. */
-  rows(): { readonly cacheBytes: number; readonly memtableBytes: number };
+  /** Returns the size of the rows in memory and of the key index, which are part of the heap. */
+  rows(): { readonly cacheBytes: number; readonly memtableBytes: number; readonly keyIndexBytes: number };
+  limitKeyIndex(bytes: number, shrinkAboveBytes: number): void;
   limitRowCache(bytes: number): void;
 }
 
 /**
- * Keeps a node within its memory budget, by giving the row cache only the memory that nothing else needs.
+ * Keeps a node within its memory budget, by giving the key index and the row cache only the memory that nothing else
+ * needs. The key index comes first, until the cache is down to its floor.
  *
  * It measures the heap instead of adding up queues, so it sees every user of memory. A measurement includes garbage,
  * and therefore only gives an upper bound. That is enough to raise the cache's limit. The limit is lowered only after a
@@ -41,7 +51,8 @@ export interface MemoryUsers {
  * would let garbage grow with the size of the cache.
  */
 export class MemoryController implements BudgetUse {
-  rowCacheLimitBytes: number;
+  rowCacheLimitBytes = 0;
+  keyIndexLimitBytes = 0;
   engineBytes = 0;
   forcedCollections = 0;
   readonly #budget: MemoryBudget;
@@ -49,49 +60,75 @@ export class MemoryController implements BudgetUse {
   readonly #garbageBytes: number;
   /** The Raft core's memory never shrinks, so its peak counts. */
   #raftPeakBytes = 0;
+  /** The largest size of the heap whose memory the process may still hold, and can reuse. */
+  #heapPeakBytes = 0;
+  /** The lowest measurement of the heap's other users since the last forced garbage collection. */
+  #othersBytes = Number.POSITIVE_INFINITY;
   #hasJustCollected = false;
   /** The smallest size of the heap since the last forced garbage collection. */
   #lowBytes = 0;
-  /** The largest size of the row cache since then. */
+  /** The largest size of the row cache and the key index since then. */
   #cachePeakBytes = 0;
 
   constructor(budget: MemoryBudget, users: MemoryUsers) {
     this.#budget = budget;
     this.#users = users;
     this.#garbageBytes = Math.min(GARBAGE_BYTES_MAX, budget.totalBytes * GARBAGE_FRACTION);
-    this.rowCacheLimitBytes = Math.min(budget.rowCacheBytes, ROW_CACHE_BYTES_MIN);
-    users.limitRowCache(this.rowCacheLimitBytes);
     this.tick();
   }
 
   /** Must be called about every TICK_MS. */
   tick(): void {
     const users = this.#users;
-    const { totalBytes, memtableBytes, rowCacheBytes } = this.#budget;
-    this.engineBytes = users.engineBytes();
-    this.#raftPeakBytes = Math.max(this.#raftPeakBytes, users.raftBytes());
-    const heapBytesMax =
-      totalBytes * (1 - FRAGMENTATION_FRACTION) - RUNTIME_BYTES - this.engineBytes - this.#raftPeakBytes;
+    const { memtableBytes } = this.#budget;
     const heapBytes = users.heap.bytes();
+    const heapBytesMax = this.#measureHeapLimit(heapBytes);
     const rows = users.rows();
-    const othersBytes = heapBytes - rows.cacheBytes - Math.min(rows.memtableBytes, memtableBytes);
-    const freeBytes = Math.floor(heapBytesMax - this.#garbageBytes - memtableBytes - othersBytes);
-    const limit = Math.min(rowCacheBytes, Math.max(ROW_CACHE_BYTES_MIN, freeBytes));
-    if (this.#hasJustCollected || limit > this.rowCacheLimitBytes) {
-      this.rowCacheLimitBytes = limit;
-      users.limitRowCache(limit);
-    }
+    const cachedBytes = rows.cacheBytes + rows.keyIndexBytes;
+    const othersBytes = heapBytes - cachedBytes - Math.min(rows.memtableBytes, memtableBytes);
+    if (this.#hasJustCollected || othersBytes < this.#othersBytes) this.#othersBytes = othersBytes;
+    this.#divide(Math.floor(heapBytesMax - this.#garbageBytes - memtableBytes - this.#othersBytes), rows.keyIndexBytes);
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
-    this.#cachePeakBytes = Math.max(this.#cachePeakBytes, rows.cacheBytes);
+    this.#cachePeakBytes = Math.max(this.#cachePeakBytes, cachedBytes);
     // A garbage collection is pointless unless the heap has grown since the last one.
     const isOver = heapBytes > heapBytesMax && heapBytes - this.#lowBytes >= this.#garbageBytes / 2;
-    const hasReleased = this.#cachePeakBytes - rows.cacheBytes >= Math.max(RELEASED_BYTES_MIN, rows.cacheBytes);
+    const hasReleased = this.#cachePeakBytes - cachedBytes >= Math.max(RELEASED_BYTES_MIN, cachedBytes);
     // The rows that a lowered limit has evicted are garbage too, although the heap has not grown.
-    const hasEvicted = heapBytes > heapBytesMax && this.#cachePeakBytes - rows.cacheBytes >= this.#garbageBytes / 2;
+    const hasEvicted = heapBytes > heapBytesMax && this.#cachePeakBytes - cachedBytes >= this.#garbageBytes / 2;
     this.#hasJustCollected = isOver || hasReleased || hasEvicted;
     if (!this.#hasJustCollected) return;
-    this.#cachePeakBytes = rows.cacheBytes;
+    this.#cachePeakBytes = cachedBytes;
     this.forcedCollections += 1;
     users.heap.collect();
+  }
+
+  /**
+   * Returns how large the heap may become. The C library keeps the memory of evicted rows, and the engine cannot reuse
+   * it. So the heap must never take what the engine will need later, or what RSS shows to be in use elsewhere.
+   */
+  #measureHeapLimit(heapBytes: number): number {
+    const { totalBytes, tableCacheBytes, blockCacheBytes, flushBytes } = this.#budget;
+    this.engineBytes = this.#users.engineBytes();
+    this.#raftPeakBytes = Math.max(this.#raftPeakBytes, this.#users.raftBytes());
+    const fixedBytes = RUNTIME_BYTES + this.#raftPeakBytes;
+    const heldBytes = Math.max(0, this.#users.residentBytes() - fixedBytes - this.engineBytes);
+    this.#heapPeakBytes = Math.min(heldBytes, Math.max(this.#heapPeakBytes, heapBytes));
+    const unexplainedBytes = Math.min(heldBytes - this.#heapPeakBytes, totalBytes * UNEXPLAINED_FRACTION_MAX);
+    const engineGrowthBytes = Math.max(0, tableCacheBytes + blockCacheBytes + 2 * flushBytes - this.engineBytes);
+    const reservedBytes = engineGrowthBytes + unexplainedBytes + totalBytes * MARGIN_FRACTION;
+    return totalBytes - fixedBytes - this.engineBytes - Math.max(reservedBytes, totalBytes * FRAGMENTATION_FRACTION);
+  }
+
+  /** Divides memory between the key index and the row cache. The index shrinks only when the cache has nothing left. */
+  #divide(freeBytes: number, usedByIndexBytes: number): void {
+    const { rowCacheBytes, rowCacheFloorBytes, keyIndexBytes } = this.#budget;
+    const indexLimit = Math.min(KEY_INDEX_BYTES_MAX, Math.max(keyIndexBytes, freeBytes - rowCacheFloorBytes));
+    this.keyIndexLimitBytes = Math.floor(indexLimit);
+    // The entries of cached rows can take the index a little beyond its limit, which is no reason to shrink it.
+    const hasNothingLeft = usedByIndexBytes > freeBytes;
+    this.#users.limitKeyIndex(indexLimit, hasNothingLeft ? indexLimit * 1.125 : Number.POSITIVE_INFINITY);
+    const limit = Math.min(rowCacheBytes, Math.max(ROW_CACHE_BYTES_MIN, freeBytes - usedByIndexBytes));
+    if (limit !== this.rowCacheLimitBytes) this.#users.limitRowCache(limit);
+    this.rowCacheLimitBytes = limit;
   }
 }

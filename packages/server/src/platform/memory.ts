@@ -32,6 +32,8 @@ export interface Heap {
 const REMEASURE_BYTES = 1024 * 1024;
 
 export class ThreadHeap implements Heap {
+  /** The RSS of the process when `bytes` last measured the heap. */
+  residentBytes = 0;
   #bytes = 0;
   #counted = Number.NEGATIVE_INFINITY;
   #gc: (() => void) | undefined;
@@ -40,7 +42,8 @@ export class ThreadHeap implements Heap {
     const { used_heap_size: used, external_memory: external } = getHeapStatistics();
     if (Math.abs(used + external - this.#counted) >= REMEASURE_BYTES) {
       this.#counted = used + external;
-      const { heapTotal, arrayBuffers } = process.memoryUsage();
+      const { heapTotal, arrayBuffers, rss } = process.memoryUsage();
+      this.residentBytes = rss;
       this.#bytes = heapTotal + arrayBuffers;
     }
     return this.#bytes;

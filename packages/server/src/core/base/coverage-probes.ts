@@ -170,6 +170,8 @@ export const COVERAGE_PROBES = [
   "store: incoming snapshot discarded at startup",
   "store: incoming snapshot dropped",
   "store: incoming snapshot resumed",
+  "store: key filter discarded",
+  "store: key index gives up an entry",
   "store: key index scan finished",
   "store: key index scan on demand",
   "store: key scan queued",

@@ -17,7 +17,12 @@ export interface MemoryBudget {
   readonly totalBytes: number;
   /** The most that the row cache may take. It gets less if the other users of memory leave less. */
   readonly rowCacheBytes: number;
+  /** The key index takes memory from the row cache until that and the key filters have this much left. */
+  readonly rowCacheFloorBytes: number;
+  /** What the entries of the key index may take under any pressure. */
   readonly keyIndexBytes: number;
+  /** The Bloom filters of the keys for which the key index has no room. */
+  readonly keyFilterBytes: number;
   /** A flush starts when this many bytes of rows have changed. */
   readonly flushBytes: number;
   /** Entries are not applied while this many bytes of rows are unflushed. */
@@ -43,6 +48,8 @@ export interface MemoryBudget {
 export interface BudgetUse {
   /** The present limit of the row cache. */
   readonly rowCacheLimitBytes: number;
+  /** The present limit of the entries of the key index. */
+  readonly keyIndexLimitBytes: number;
   /** The memory of the storage engine, which never shrinks. */
   readonly engineBytes: number;
   /** The number of garbage collections that were forced to stay within the budget. */
@@ -55,16 +62,21 @@ const share = (bytes: number, min: number, max: number): number =>
 
 /**
  * Divides a budget. The table cache, the key index, input and output can all reach their limits at once. Whatever they
- * do not use goes to the row cache, which is why its limit overlaps theirs.
+ * do not use goes to the row cache, which is why its limit overlaps theirs. The key index can borrow from that.
  */
 export function memoryBudget(totalBytes: number, rowCacheBytes: number = ROW_CACHE_BYTES_MAX): MemoryBudget {
   // The rest is for the runtime, flushes, uncollected garbage and fragmentation.
   const divisible = (totalBytes * 3) / 4 - 160 * MIB;
   const flushBytes = share(totalBytes / 64, 4 * MIB, FLUSH_BYTES);
+  const keyFilterBytes = share(divisible / 10, 0, 2048 * MIB);
+  // The key index does not borrow from a row cache whose size the operator has chosen.
+  const isCacheChosen = rowCacheBytes < Math.min(ROW_CACHE_BYTES_MAX, totalBytes);
   return {
     totalBytes,
     rowCacheBytes: Math.min(rowCacheBytes, ROW_CACHE_BYTES_MAX, totalBytes),
-    keyIndexBytes: share(divisible / 5, 0, 2048 * MIB),
+    rowCacheFloorBytes: keyFilterBytes + (isCacheChosen ? rowCacheBytes : totalBytes / 16),
+    keyIndexBytes: share(divisible / 7, 0, 2048 * MIB),
+    keyFilterBytes,
     flushBytes,
     memtableBytes: 3 * flushBytes,
     fetchedBytes: share(totalBytes / 16, 16 * MIB, FETCHED_BYTES_MAX),

@@ -73,6 +73,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
       cacheBytesPeak: 0,
       pinnedBytes: 0,
       keyIndexBytes: 0,
+      keyFilterBytes: 0,
       cacheHits: 0,
       cacheMisses: 0,
       flushes: 0,

@@ -3,7 +3,7 @@ import { groupId, index, latin1Bytes } from "../../base/index.ts";
 import type { IncomingSnapshot, Keyspace, Pins, StoreOptions } from "./index.ts";
 import { KEY_INDEX_LOOKUPS_MIN } from "./limits.ts";
 import { ColdRecords } from "./rows/cold-records.ts";
-import { MemoryRows } from "./rows/memory-rows.ts";
+import { KeyIndexes } from "./rows/key-indexes.ts";
 import { chunksOf, flush, makeKeyspace, peek, put, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
@@ -44,7 +44,7 @@ test("a key that was evicted while the key index was full is found, even if the 
   while (!isPassed() && world.step());
   expect([isPassed(), peek(keyspace, "d7"), peek(keyspace, "b")]).toEqual([true, "v", undefined]);
   vi.spyOn(ColdRecords.prototype, "hasFree", "get").mockReturnValue(false);
-  const isFull = vi.spyOn(MemoryRows.prototype, "keyIndexFull", "get").mockReturnValue(true);
+  const isFull = vi.spyOn(KeyIndexes.prototype, "isFull", "get").mockReturnValue(true);
   pins?.release();
   store.runIteration();
   isFull.mockRestore();

@@ -4,13 +4,15 @@ import type { Databases } from "./databases.ts";
 import { KEY_HEADER_BYTES, keySlot, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_INDEX_LOOKUPS_MIN, KEY_INDEX_RANGE_SLOTS, KEY_INDEX_START_BYTES_MAX } from "./limits.ts";
-import { RangeReader, READ_LIMITS } from "./range-reader.ts";
+import { RangeReader } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { MemoryRows } from "./rows/memory-rows.ts";
 import type { StoreOptions } from "./types.ts";
 
 /** One lookup in the engine is taken to cost as much as a scan of this many uncompressed bytes. */
 const SCAN_BYTES_PER_LOOKUP = 8 * 1024;
+/** The main thread adds the keys of one engine read in one event. */
+const READ_LIMITS = { rowsMax: 4_000, bytesMax: 1_048_576 } as const;
 
 /** The parts of a keyspace that the loader needs. */
 interface KeyspaceParts {
@@ -36,6 +38,8 @@ interface Load {
 interface Scan extends Load {
   readonly snapshot: EngineSnapshot;
   readonly reader: RangeReader;
+  /** False if the index was full when the scan began. The keys then go to its filters, which need no values. */
+  readonly values: boolean;
 }
 
 /**
@@ -90,7 +94,7 @@ export class KeyIndexLoader {
 
   /** Counts an engine lookup whose result a complete index would have known. */
   countLookup(keyIndex: KeyIndex, slot: Slot): void {
-    if (keyIndex.isPageIndex || keyIndex.isComplete(slot) || this.#rows.keyIndexNearlyFull) return;
+    if (keyIndex.isPageIndex || keyIndex.isComplete(slot) || this.#rows.keyIndexes.isExhausted) return;
     let demands = this.#demands.get(keyIndex);
     if (demands === undefined) {
       demands = new Map();
@@ -137,14 +141,20 @@ export class KeyIndexLoader {
 
   #begin(load: Load): void {
     const { keyIndex, from, end } = load;
-    if (!this.#isLive(keyIndex) || keyIndex.hasAllKeys(from, end) || this.#rows.keyIndexNearlyFull) {
+    if (!this.#isLive(keyIndex) || keyIndex.hasAllKeys(from, end) || this.#rows.keyIndexes.isExhausted) {
       this.#forgetDemand(load);
       return this.#env.requestIteration();
     }
     keyIndex.beginLoading(from, end);
     const bounds = boundsOf(load);
     const snapshot = this.#engine.snapshot();
-    const scan = { ...load, snapshot, reader: new RangeReader(snapshot, { ...bounds, ...READ_LIMITS }) };
+    const values = !this.#rows.keyIndexes.isFull;
+    const scan = {
+      ...load,
+      snapshot,
+      values,
+      reader: new RangeReader(snapshot, { ...bounds, ...READ_LIMITS, values }),
+    };
     this.#scan = scan;
     const onSize = ([bytes]: readonly number[]): void => {
       if (!this.#admit(load, bytes as number)) this.#close(scan);
@@ -178,12 +188,14 @@ export class KeyIndexLoader {
     const { keyIndex, end } = scan;
     // Corruption only stops the scan. The first fetch of an affected row reports it.
     if (!keyIndex.isLoading(end - 1) || corruption !== undefined) return this.#finish(scan);
+    const { currentKey, keyIndexes } = this.#rows;
+    if (keyIndexes.isExhausted) return this.#finish(scan);
     let slot = scan.from;
     for (const [key, value] of rows) {
-      if (this.#rows.keyIndexNearlyFull) return this.#finish(scan);
       slot = keySlot(key);
-      this.#rows.currentKey.set(key, KEY_HEADER_BYTES);
-      this.#rows.addCold(keyIndex, slot, this.#codec.readRow(key, value));
+      currentKey.set(key, KEY_HEADER_BYTES);
+      if (scan.values) this.#rows.addCold(keyIndex, slot, this.#codec.readRow(key, value));
+      else this.#rows.addOmitted(keyIndex, slot);
     }
     keyIndex.markLoadedBelow(complete ? end : slot);
     if (complete) this.#finish(scan);

@@ -16,11 +16,10 @@ export const ENGINE_READ_BYTES: number = 2 * MIB;
 export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
 /** The number of most recent write batches whose markers must be present when the store opens (`write-queue.ts`). */
 export const BATCH_MARKERS_KEPT = 4_096;
-/**
- * The size limit of a node's key index. A key that is not in memory takes 29 to 40 bytes, so this is enough for about
- * 50 million keys. Beyond the limit, the store reads the engine for every key that the index lacks.
- */
+/** The default size limit of the entries of a node's key index. A key that is not in memory takes 27 to 40 bytes. */
 export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
+/** The default size at which the Bloom filters of the keys beyond that limit stop growing. A key takes 2 to 4 bytes. */
+export const KEY_FILTER_BYTES_MAX: number = 128 * MIB;
 /** A start scans at most this many uncompressed bytes to load key indexes. Other slots are loaded on demand. */
 export const KEY_INDEX_START_BYTES_MAX: number = 128 * MIB;
 /** This many slots are loaded together on demand, because each scan has a fixed cost. It must divide SLOT_COUNT. */

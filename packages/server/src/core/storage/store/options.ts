@@ -16,8 +16,12 @@ export interface StoreOptions {
   readonly fetchedBytesMax?: number;
   readonly engineReadBytes?: number;
   readonly smallValueBytesMax?: number;
-  /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
+  /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index has entries only for keys whose rows are in memory. */
   readonly keyIndexBytesMax?: number;
+  /** See `Store.limitKeyIndex`. By default, the key index never has to shrink. */
+  readonly keyIndexShrinkAboveBytes?: number;
+  /** Defaults to KEY_FILTER_BYTES_MAX. */
+  readonly keyFilterBytesMax?: number;
   /**
    * How long the store waits after opening before it loads the key index. Without the delay, the loading would compete
    * for the engine with the replay of the write-ahead log. Defaults to 0.

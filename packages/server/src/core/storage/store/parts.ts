@@ -14,6 +14,7 @@ import { PausedCompactions } from "./paused-compactions.ts";
 import { PrefixAllocator } from "./prefix-allocator.ts";
 import { PrefixGc } from "./prefix-gc.ts";
 import { Prefixes } from "./prefixes.ts";
+import { KeyIndexShrinker } from "./rows/key-index-shrinker.ts";
 import { MemoryRows } from "./rows/memory-rows.ts";
 import { ReplacedRows } from "./size/replaced-rows.ts";
 import { SizeScanner } from "./size/size-scanner.ts";
@@ -30,6 +31,8 @@ export interface StoreParts {
   readonly codec: RowCodec;
   /** The memtable, the row cache, and the hash tables that find a key's row in them. */
   readonly rows: MemoryRows;
+  /** Frees memory of those hash tables. */
+  readonly keyIndexShrinker: KeyIndexShrinker;
   /** The list of keyspaces, one per replica. */
   readonly keyspaces: Keyspaces;
 
@@ -82,6 +85,8 @@ export function createParts(
     fingerprintSeeds: options.fingerprintSeeds ?? [env.random32(), env.random32(), env.random32(), env.random32()],
     smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
     keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
+    keyIndexShrinkAboveBytes: options.keyIndexShrinkAboveBytes,
+    keyFilterBytesMax: options.keyFilterBytesMax,
     spareBytesMax: options.flushBytes ?? FLUSH_BYTES,
     overwritesFreedBlocks: options.overwritesFreedBlocks === true,
     ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
@@ -125,6 +130,7 @@ export function createParts(
     keyspaces,
     fetches,
     keyIndexLoader,
+    keyIndexShrinker: new KeyIndexShrinker(rows.keyIndexes),
     keyScanner: new KeyScanner(env, engine, codec, rows),
     expiryIndexReader: new ExpiryIndexReader(env, engine, codec),
     sizes: new SlotSizes(engine, rows, () => keyspaces.all),

@@ -85,6 +85,7 @@ class NodeStore implements Store {
     const { env, rows, fetches, keyIndexLoader, flusher, writes } = this.#parts;
     const hasMoreToEvict = rows.evict(EVICT_ROWS_PER_ITERATION, this.#cacheBytesMax);
     if (hasMoreToEvict) env.requestIteration();
+    if (this.#parts.keyIndexShrinker.run()) env.requestIteration();
     fetches.runIteration(hasMoreToEvict);
     keyIndexLoader.runIteration();
     this.#parts.replacedRows.runIteration();
@@ -99,6 +100,7 @@ class NodeStore implements Store {
     gc.tick(flusher.flushedRows);
     incomingSnapshots.tick();
     keyIndexLoader.tick();
+    if (this.#parts.keyIndexShrinker.plan()) env.requestIteration();
     this.#parts.replacedRows.tick();
     this.#parts.sizeScanner.tick(keyspaces.all, isDiskNearlyFull);
     rows.frequencies.tick(env.monotonicMs());
@@ -247,6 +249,14 @@ class NodeStore implements Store {
     if (this.cacheBytes > bytes) this.#parts.env.requestIteration();
   }
 
+  get keyIndexBytes(): number {
+    return this.#parts.rows.keyIndexBytes;
+  }
+
+  limitKeyIndex(bytes: number, shrinkAboveBytes: number): void {
+    this.#parts.rows.keyIndexes.limit(bytes, shrinkAboveBytes);
+  }
+
   get averageExpiryMs(): number | undefined {
     return averageExpiryOf(this.#parts.rows);
   }
@@ -261,6 +271,7 @@ class NodeStore implements Store {
       cacheBytesPeak: this.#arena.cacheBytesPeak,
       pinnedBytes: fetches.pinnedBlocks * this.#arena.blockWords * 4,
       keyIndexBytes: rows.keyIndexBytes,
+      keyFilterBytes: rows.keyIndexes.filterBytes,
       cacheHits: rows.hits,
       cacheMisses: fetches.misses,
       engineWrites: writes.durations,

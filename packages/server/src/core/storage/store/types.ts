@@ -451,6 +451,9 @@ export interface Store {
   readonly cacheBytes: number;
   /** Changes the limit of the row cache. Rows beyond it are evicted over the following event-loop iterations. */
   limitCache(bytes: number): void;
+  readonly keyIndexBytes: number;
+  /** Limits the key index's entries. Above `bytes` it omits further keys, and above the other size those that it has. */
+  limitKeyIndex(bytes: number, shrinkAboveBytes: number): void;
   readonly stats: StoreStats;
   /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
@@ -466,6 +469,8 @@ export interface StoreStats {
   readonly pinnedBytes: number;
   /** The size of the key index. */
   readonly keyIndexBytes: number;
+  /** The part of `keyIndexBytes` in the Bloom filters of omitted keys. */
+  readonly keyFilterBytes: number;
   /** The number of calls of `get` and `metadata` that found their row in memory. */
   readonly cacheHits: number;
   /** The number of rows that were read from the engine. */

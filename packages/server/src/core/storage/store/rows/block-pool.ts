@@ -32,6 +32,8 @@ export class Block implements BlockMemory {
   top: number = FIRST_WORD;
   /** The size of the live rows, which are those that a key index still points to. */
   liveWords = 0;
+  /** The part of `liveWords` in tombstones that were written to the memtable. */
+  tombstoneWords = 0;
   /** The number of pins that keep the block in memory. */
   pins = 0;
   /** True if replies, which are sent later, may reference the block's memory. */
@@ -99,11 +101,16 @@ export class BlockPool {
     return seen;
   }
 
+  /** Returns memory that is not zeroed. The key index grows with it too, so the rows that it displaces leave no garbage. */
+  takeMemory(words: number): Int32Array {
+    return (words === this.blockWords ? this.#spare.pop() : undefined) ?? new Int32Array(words);
+  }
+
   /** Allocates a block and returns its number. */
   add(flushNumber: number): number {
     const number = this.#free.pop() ?? this.#blocks.length;
     assert(number < BLOCKS_MAX, "the arena stays within its address range");
-    const words = this.#spare.pop() ?? new Int32Array(this.blockWords);
+    const words = this.takeMemory(this.blockWords);
     this.#memory[number] = words;
     this.#blocks[number] = new Block(words, flushNumber);
     this.count += 1;

@@ -89,7 +89,7 @@ test("a full index does not lose its entries as their rows pass through the cach
   const keys = keysOf(40_000);
   writeAndEvict(keys, ROW);
   const cold = keys.filter((key) => find(key) === COLD);
-  expect([rows.keyIndexFull, cold.length > 1_000]).toEqual([true, true]);
+  expect([rows.keyIndexes.isFull, cold.length > 1_000]).toEqual([true, true]);
   writeAndEvict(cold.slice(1), ROW);
   expect(cold.filter((key) => find(key) !== COLD)).toEqual([]);
 });

@@ -8,6 +8,8 @@ const LENGTH_WORD = 3;
 /** Records are allocated in slabs that are as large as a table with 2^10 entries. */
 const SLAB_LOG2 = 10;
 const SLAB_WORDS = ENTRY_WORDS << SLAB_LOG2;
+/** Fewer slabs than this are not worth a compaction. */
+const SPARSE_SLABS_MIN = 32;
 const SIGN_BIT = 1 << 31;
 
 const recordOf = (value: number): number => value & ~(SIGN_BIT | COLD_FLAGS);
@@ -21,6 +23,8 @@ const recordOf = (value: number): number => value & ~(SIGN_BIT | COLD_FLAGS);
 export class ColdRecords {
   readonly #memory: TableMemory;
   readonly #slabs: number[] = [];
+  /** The slabs that the running compaction empties. Their records are not reused. */
+  readonly #oldSlabs: Set<number> = new Set();
   /** The unused part of the newest slab. */
   #top = 0;
   #end = 0;
@@ -30,6 +34,16 @@ export class ColdRecords {
 
   constructor(memory: TableMemory) {
     this.#memory = memory;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** True if less than a third of the records are in use. */
+  get isSparse(): boolean {
+    const slabs = this.#slabs.length;
+    return slabs >= SPARSE_SLABS_MIN && 3 * this.#count * RECORD_WORDS < slabs * SLAB_WORDS;
   }
 
   /** True if `add` will reuse a released record. */
@@ -63,18 +77,46 @@ export class ColdRecords {
   /** Frees a record for reuse. The slabs are freed with the last record. */
   release(value: number): void {
     const record = recordOf(value);
-    this.#memory.words(record)[record & 0xffff] = this.#free;
-    this.#free = record;
+    if (!this.#isOld(record)) {
+      this.#memory.words(record)[record & 0xffff] = this.#free;
+      this.#free = record;
+    }
     this.#count -= 1;
     if (this.#count === 0) this.clear();
   }
 
   clear(): void {
-    for (const slab of this.#slabs) this.#memory.release(slab);
+    this.beginCompaction();
+    this.endCompaction();
+    this.#count = 0;
+  }
+
+  /** The caller must then `move` or `release` every record, and call `endCompaction`. */
+  beginCompaction(): void {
+    for (const slab of this.#slabs) this.#oldSlabs.add(slab);
     this.#slabs.length = 0;
     this.#top = this.#end;
     this.#free = 0;
-    this.#count = 0;
+  }
+
+  /** Moves a record out of the slabs that are being emptied, and returns the new value for its entry. */
+  move(value: number): number {
+    const old = recordOf(value);
+    if (!this.#isOld(old)) return value;
+    const record = this.#allocate();
+    const from = this.#memory.words(old);
+    const to = this.#memory.words(record);
+    for (let i = 0; i < RECORD_WORDS; i += 1) to[(record & 0xffff) + i] = from[(old & 0xffff) + i] as number;
+    return SIGN_BIT | record | (value & COLD_FLAGS);
+  }
+
+  endCompaction(): void {
+    for (const slab of this.#oldSlabs) this.#memory.release(slab);
+    this.#oldSlabs.clear();
+  }
+
+  #isOld(record: number): boolean {
+    return this.#oldSlabs.size > 0 && this.#oldSlabs.has(record & -SLAB_WORDS);
   }
 
   #allocate(): number {

@@ -3,7 +3,7 @@ import { HAS_EXPIRY, REMOVED, USED } from "./key-entry.ts";
 import type { KeyHash } from "./key-hash.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { KeyIndexes } from "./key-indexes.ts";
-import type { RowArena } from "./row-arena.ts";
+import { NO_FLUSH, type RowArena } from "./row-arena.ts";
 import {
   DELETED,
   expiryAt,
@@ -56,8 +56,6 @@ export class Evictor {
   readonly #arena: RowArena;
   readonly #keyIndexes: KeyIndexes;
   readonly #key: KeyHash;
-  /** Returns true if the key index has the capacity to keep entries for evicted rows. */
-  readonly #keyIndexHasCapacity: () => boolean;
   /** The block that is being emptied, with its number and the next word to visit. */
   #victim: Block | undefined;
   #victimNumber = -1;
@@ -77,11 +75,10 @@ export class Evictor {
   #sweepEnd = 0;
 
   /** The evictor overwrites `key` to compute the fingerprints of evicted rows. */
-  constructor(arena: RowArena, keyIndexes: KeyIndexes, key: KeyHash, keyIndexHasCapacity: () => boolean) {
+  constructor(arena: RowArena, keyIndexes: KeyIndexes, key: KeyHash) {
     this.#arena = arena;
     this.#keyIndexes = keyIndexes;
     this.#key = key;
-    this.#keyIndexHasCapacity = keyIndexHasCapacity;
   }
 
   /**
@@ -176,7 +173,7 @@ export class Evictor {
     const isInEngine = block.flushNumber !== this.#arena.nextFlushNumber;
     const isUsed = ((table.words[entry] as number) & USED) !== 0;
     let cost = ROW_COST;
-    if (isInEngine && kindIn(flags) === DELETED) this.#dropTombstone(keyIndex, entry, words, at);
+    if (isInEngine && kindIn(flags) === DELETED) this.#dropTombstone(keyIndex, entry, block, at);
     else if (isInEngine && this.#evicting && !isUsed) this.#evict(keyIndex, entry, block, at);
     else {
       cost += sizeAt(words, at) / WORDS_PER_COST;
@@ -188,8 +185,10 @@ export class Evictor {
   }
 
   /** Removes a tombstone that has been flushed. While the key index is being loaded, a cold entry takes its place. */
-  #dropTombstone(keyIndex: KeyIndex, entry: number, words: Int32Array, at: number): void {
+  #dropTombstone(keyIndex: KeyIndex, entry: number, { words, flushNumber }: Block, at: number): void {
     const { table } = keyIndex;
+    // Other tombstones only cache that a lookup has found nothing.
+    if (flushNumber !== NO_FLUSH) keyIndex.countDeletion(partitionAt(words, at), words[at + Word.hashCode] as number);
     if (keyIndex.isLoading(slotIn(words[at + Word.flags] as number))) {
       table.words[entry + 1] = this.#addColdRecord(keyIndex, words, at, REMOVED);
     } else {
@@ -203,11 +202,11 @@ export class Evictor {
     const { words } = block;
     if (((words[at + Word.flags] as number) & Flag.external) !== 0) {
       table.words[entry + 1] = this.#arena.copyMetadata(block, at);
-    } else if (keyIndex.coldRecords.hasFree || this.#keyIndexHasCapacity()) {
+    } else if (!this.#keyIndexes.isFull || (keyIndex.coldRecords.hasFree && !this.#keyIndexes.mustShrink)) {
       table.words[entry + 1] = this.#addColdRecord(keyIndex, words, at, expiryAt(words, at) === 0 ? 0 : HAS_EXPIRY);
     } else {
       table.remove(partitionAt(words, at), entry);
-      keyIndex.markIncomplete();
+      keyIndex.omit(partitionAt(words, at), words[at + Word.hashCode] as number);
     }
   }
 
@@ -246,9 +245,14 @@ export class Evictor {
       const block = arena.movableBlock(number);
       if (block === undefined) continue;
       if (block.liveWords === 0) arena.remove(number);
-      else if (block.liveWords < arena.blockWords * VERY_SPARSE) this.#verySparse.push(number);
-      else if (block.liveWords < arena.blockWords * SPARSE) this.#sparse.push(number);
+      else if (this.#wordsToKeep(block) < arena.blockWords * VERY_SPARSE) this.#verySparse.push(number);
+      else if (this.#wordsToKeep(block) < arena.blockWords * SPARSE) this.#sparse.push(number);
     }
+  }
+
+  /** Flushed tombstones do not count, so that deleted keys free their memory even if the cache is not full. */
+  #wordsToKeep({ liveWords, tombstoneWords, flushNumber }: Block): number {
+    return this.#arena.isFlushed(flushNumber) ? liveWords - tombstoneWords : liveWords;
   }
 
   /** Takes a block that is still sparse. Listed blocks may have been freed, and their numbers reused. */
@@ -257,7 +261,7 @@ export class Evictor {
       const number = numbers.pop();
       if (number === undefined) return -1;
       const block = this.#arena.movableBlock(number);
-      if (block !== undefined && block.liveWords < this.#arena.blockWords * SPARSE) return number;
+      if (block !== undefined && this.#wordsToKeep(block) < this.#arena.blockWords * SPARSE) return number;
     }
   }
 

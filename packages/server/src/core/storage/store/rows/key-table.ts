@@ -26,7 +26,8 @@ interface Directory {
  *
  * The caller assigns each key to one of SLOT_COUNT partitions. Each partition has its own small table, with open
  * addressing and linear probing. A table doubles until it has 2,048 entries, and then splits in two (extendible
- * hashing). No insertion therefore moves more entries than that, however the keys are distributed.
+ * hashing). No insertion therefore moves more entries than that, however the keys are distributed. A table that is
+ * mostly empty is halved.
  *
  * The tables are in `TableMemory`. A variable named `table` is a reference into that memory, or 0 for none.
  */
@@ -86,13 +87,23 @@ export class KeyTable {
   /** Adds an entry, even if the hash code is already present, and returns its offset in `words`. */
   add(partition: number, hashCode: number): number {
     this.seek(partition, hashCode);
-    while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
+    while (this.#mask === 0 || this.#mustGrow()) {
       this.#grow(partition, hashCode);
       this.seek(partition, hashCode);
     }
     this.size += 1;
     (this.words as Int32Array)[this.#base] = (this.words[this.#base] as number) + 4;
     return insert(this.words, this.#base, this.#mask, hashCode);
+  }
+
+  /**
+   * All tables fill at about the same rate. At the memory's limit they accept a higher load, because otherwise a few more
+   * cached rows could double them all.
+   */
+  #mustGrow(): boolean {
+    const capacity = this.#mask + 1;
+    const count = this.#count();
+    return count >= (capacity * 3) >> 2 && (!this.#memory.isFull || count >= (capacity * 7) >> 3);
   }
 
   /**
@@ -130,6 +141,39 @@ export class KeyTable {
       hole = i;
     }
     words.fill(0, base + hole * ENTRY_WORDS, base + (hole + 1) * ENTRY_WORDS);
+    if (this.#count() > ((mask + 1) * 3) >> 4) return;
+    const old = this.tableOf(partition, hashCode);
+    this.#resize(partition, hashCode, old, this.#memory.log2Of(old) - 1);
+  }
+
+  /**
+   * Replaces the value of each entry of a partition with the result of `update`, or removes the entry if that is 0.
+   * Returns the number of visited entries.
+   */
+  updateAll(partition: number, update: (hashCode: number, value: number) => number): number {
+    const root = this.#roots[partition >>> 8]?.[partition & 0xff] ?? 0;
+    if (root === 0) return 0;
+    let visited = 0;
+    const removed: number[] = [];
+    for (const table of root > 0 ? [root] : new Set((this.#directories[~root] as Directory).tables)) {
+      if (table === 0) continue;
+      const words = this.#memory.words(table);
+      const end = (table & 0xffff) + (ENTRY_WORDS << this.#memory.log2Of(table));
+      for (let at = (table & 0xffff) + ENTRY_WORDS; at < end; at += ENTRY_WORDS) {
+        const hashCode = (words[at] as number) & ~2;
+        if (hashCode === 0) continue;
+        visited += 1;
+        words[at + 1] = update(hashCode, words[at + 1] as number);
+        if (words[at + 1] === 0) removed.push(hashCode);
+      }
+    }
+    // A removal moves other entries, so it cannot be part of the loop above.
+    for (const hashCode of removed) {
+      let at = this.seek(partition, hashCode);
+      while (this.words[at + 1] !== 0) at = this.next(hashCode, at);
+      this.remove(partition, at);
+    }
+    return visited;
   }
 
   /** Frees all tables. */
@@ -151,13 +195,17 @@ export class KeyTable {
     const memory = this.#memory;
     const old = this.tableOf(partition, hashCode);
     const log2 = old === 0 ? LOG2_MIN - 1 : memory.log2Of(old);
-    if (log2 === LOG2_MAX) this.#split(this.#directoryOf(partition, old), old, hashCode);
-    else {
-      const table = this.#newTable(log2 + 1);
-      if (old !== 0) this.#move(old, table, table, 0);
-      this.#setTable(partition, hashCode, table);
-    }
-    if (old !== 0) memory.release(old);
+    if (log2 < LOG2_MAX) return this.#resize(partition, hashCode, old, log2 + 1);
+    this.#split(this.#directoryOf(partition, old), old, hashCode);
+    memory.release(old);
+  }
+
+  #resize(partition: number, hashCode: number, old: number, log2: number): void {
+    const table = this.#newTable(log2);
+    this.#setTable(partition, hashCode, table);
+    if (old === 0) return;
+    this.#move(old, table, table, 0);
+    this.#memory.release(old);
   }
 
   #newTable(log2: number): number {

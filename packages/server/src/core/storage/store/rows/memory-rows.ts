@@ -90,13 +90,12 @@ export class MemoryRows {
   /** The key that `find`, `put` and the other methods look up or write. */
   readonly currentKey: KeyHash;
   readonly arena: RowArena;
-  readonly #tableMemory: TableMemory = new TableMemory();
-  readonly #keyIndexes: KeyIndexes = new KeyIndexes(this.#tableMemory);
+  readonly #tableMemory: TableMemory;
+  readonly keyIndexes: KeyIndexes;
   readonly #evictor: Evictor;
   readonly #smallValueBytesMax: number;
   /** The largest payload that can be edited in place. */
   readonly #capacityBytesMax: number;
-  readonly #keyIndexBytesMax: number;
   #staleExpiries: StaleExpiry[] = [];
   /** The offset in `KeyTable.words` of the entry that the last `find` matched, or -1 if it matched none. */
   #lastEntry = -1;
@@ -108,33 +107,26 @@ export class MemoryRows {
   /** The number of lookups that found their row in memory. */
   hits = 0;
 
-  constructor({ seeds, smallValueBytesMax, keyIndexBytesMax, spareBytesMax, ...options }: MemoryRowsOptions) {
+  constructor(options: MemoryRowsOptions) {
+    const { seeds, smallValueBytesMax, spareBytesMax } = options;
     this.currentKey = new KeyHash(...seeds, options.fingerprintSeeds);
     const blocks = new BlockPool(options.blockWords ?? BLOCK_WORDS, spareBytesMax, options.overwritesFreedBlocks);
     this.arena = new RowArena(blocks);
+    this.#tableMemory = new TableMemory((words) => blocks.takeMemory(words));
+    this.keyIndexes = new KeyIndexes(this.#tableMemory, options);
     this.prefetcher = new CpuCachePrefetcher(this.#tableMemory, blocks, this.frequencies);
     this.#smallValueBytesMax = smallValueBytesMax;
     this.#capacityBytesMax = Math.min(this.arena.externalBytesMin - 1, CAPACITY_BYTES_MAX);
-    this.#keyIndexBytesMax = keyIndexBytesMax;
-    this.#evictor = new Evictor(this.arena, this.#keyIndexes, this.currentKey, () => !this.keyIndexFull);
+    this.#evictor = new Evictor(this.arena, this.keyIndexes, this.currentKey);
   }
 
   get keyIndexBytes(): number {
-    return this.#tableMemory.bytes;
-  }
-
-  /** Loading stops here, and leaves the rest to new keys. A key that does not fit makes its whole index incomplete. */
-  get keyIndexNearlyFull(): boolean {
-    return this.#tableMemory.bytes >= this.#keyIndexBytesMax * 0.9;
-  }
-
-  get keyIndexFull(): boolean {
-    return this.#tableMemory.bytes > this.#keyIndexBytesMax;
+    return this.#tableMemory.bytes + this.keyIndexes.filterBytes;
   }
 
   /** Creates an empty index. It is *complete* (it lacks no key) if the engine has no rows under this key prefix. */
   addKeyIndex(prefix: PrefixId, isComplete: boolean, isPageIndex = false): KeyIndex {
-    return this.#keyIndexes.add(prefix, isComplete, isPageIndex);
+    return this.keyIndexes.add(prefix, isComplete, isPageIndex);
   }
 
   /** Drops a key index, which makes its rows garbage. A flush in flight still writes the rows that it has frozen. */
@@ -146,7 +138,7 @@ export class MemoryRows {
 
   /** Returns the key index that the row at word `at` of the block belongs to. */
   keyIndexOf(block: Block, at: number): KeyIndex {
-    return this.#keyIndexes.of(block, at);
+    return this.keyIndexes.of(block, at);
   }
 
   /** Does a bounded amount of eviction work (`Evictor.run`). */
@@ -176,8 +168,7 @@ export class MemoryRows {
     this.#lastEntry = coldEntry;
     // A cold entry with the flag REMOVED records that the key was deleted.
     if (coldEntry >= 0) return ((table.words[coldEntry + 1] as number) & REMOVED) === 0 ? COLD : ABSENT;
-    // The key has no entry. That proves its absence only if the index has all keys of this slot.
-    return keyIndex.isComplete(slot) ? ABSENT : UNKNOWN;
+    return keyIndex.isComplete(slot) && !keyIndex.mayHaveOmitted(key.partitionOf(slot), hashCode) ? ABSENT : UNKNOWN;
   }
 
   #hasCurrentKey(address: number): boolean {
@@ -433,12 +424,19 @@ export class MemoryRows {
    * before the key is next looked up. `row` is undefined if it is corrupt: HAS_EXPIRY then makes a write read it first.
    */
   addCold(keyIndex: KeyIndex, slot: number, row: RowMetadata | undefined): void {
+    if (this.keyIndexes.isFull) return this.addOmitted(keyIndex, slot);
+    const key = this.currentKey;
     this.find(keyIndex, slot);
-    // An existing entry is at least as new.
-    if (this.#lastEntry >= 0) return;
-    if (this.keyIndexFull) return keyIndex.markIncomplete();
+    // An existing entry is at least as new, and an omitted key may have changed since the caller read its row.
+    if (this.#lastEntry >= 0 || keyIndex.mayHaveOmitted(key.partitionOf(slot), key.hashCode)) return;
     const flags = row?.expiresAtMs === 0 ? 0 : HAS_EXPIRY;
     this.#setEntry(keyIndex, slot, keyIndex.coldRecords.add(this.currentKey, row?.payload.length ?? 0, flags));
+  }
+
+  /** Like `addCold`, but adds the key only to the index's filter. */
+  addOmitted(keyIndex: KeyIndex, slot: number): void {
+    this.find(keyIndex, slot);
+    if (this.#lastEntry < 0) keyIndex.omit(this.currentKey.partitionOf(slot), this.currentKey.hashCode);
   }
 
   /** Adds an entry, or changes the one that `find` has just matched and frees its row or record. Returns its offset. */

@@ -9,6 +9,9 @@ export interface MemoryRowsOptions {
   readonly smallValueBytesMax: number;
   /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
   readonly keyIndexBytesMax: number;
+  /** See `StoreOptions`. */
+  readonly keyIndexShrinkAboveBytes?: number | undefined;
+  readonly keyFilterBytesMax?: number | undefined;
   /** How many bytes of free blocks are kept for reuse. It should be the size of one flush. Defaults to FLUSH_BYTES. */
   readonly spareBytesMax?: number;
   /** Tests use small blocks. */

@@ -2,10 +2,21 @@ import { canRetainWithoutCopy, OWN_BUFFER_BYTES_MIN } from "../../../base/index.
 import type { Row } from "../types.ts";
 import { addressOf, BLOCK_WORDS, type Block, type BlockPool, wordOf } from "./block-pool.ts";
 import { type KeyHash, PARTITION_BITS } from "./key-hash.ts";
-import { capacityBits, expiryAt, FIRST_WORD, Flag, HEADER_WORDS, payloadAt, sizeAt, Word } from "./row-layout.ts";
+import {
+  capacityBits,
+  DELETED,
+  expiryAt,
+  FIRST_WORD,
+  Flag,
+  HEADER_WORDS,
+  kindIn,
+  payloadAt,
+  sizeAt,
+  Word,
+} from "./row-layout.ts";
 
 /** The flush number of blocks that are filled with rows which the engine already has. */
-const NO_FLUSH = 0;
+export const NO_FLUSH = 0;
 /**
  * A payload of at least this share of a block gets its own buffer, because it could leave much of a block unused.
  * Smaller payloads are stored in blocks, which is cheaper because blocks are reused. New buffers are costly: V8 runs a
@@ -155,6 +166,7 @@ export class RowArena {
     if (target === "memtable") {
       this.#countActive(size, external ? payload.length : 0);
       this.activeWrites += 1;
+      if ((kind as number) === DELETED) block.tombstoneWords += size;
     }
     return address;
   }
@@ -205,6 +217,7 @@ export class RowArena {
       externalBytes = payload.length;
       this.#externalBytes += externalBytes;
     }
+    if (changed && kindIn(flags) === DELETED) block.tombstoneWords += size;
     if (changed) this.#countActive(size, externalBytes);
     return address;
   }
@@ -244,6 +257,7 @@ export class RowArena {
     words[at + Word.flags] =
       flags | (flushNumber === this.nextFlushNumber ? Flag.replacedBeforeFreeze : Flag.replacedAfterFreeze);
     block.liveWords -= size;
+    if (flushNumber !== NO_FLUSH && kindIn(flags) === DELETED) block.tombstoneWords -= size;
     const externalBytes = (flags & Flag.external) === 0 ? 0 : (words[at + Word.length] as number);
     if (flushNumber === this.nextFlushNumber) {
       this.activeRows -= 1;

@@ -29,6 +29,18 @@ export class TableMemory {
   readonly #partial: readonly number[][] = Array.from({ length: LOG2_MAX + 1 }, () => []);
   /** The numbers of the empty chunks. */
   readonly #spare: number[] = [];
+  readonly #takeMemory: (words: number) => Int32Array;
+  /** Allocations succeed beyond this size too, because each row in memory needs an entry. */
+  bytesMax: number = Number.POSITIVE_INFINITY;
+
+  /** `takeMemory` provides the chunks, which need not be zeroed. */
+  constructor(takeMemory = (words: number): Int32Array => new Int32Array(words)) {
+    this.#takeMemory = takeMemory;
+  }
+
+  get isFull(): boolean {
+    return this.bytes > this.bytesMax;
+  }
 
   get bytes(): number {
     return (this.#chunks.length - 1 - this.#spare.length) * CHUNK_WORDS * 4;
@@ -95,7 +107,7 @@ export class TableMemory {
 
   #newChunk(log2: number): number {
     const chunk = this.#spare.pop() ?? this.#chunks.length;
-    if ((this.#chunks[chunk] ?? NO_WORDS) === NO_WORDS) this.#chunks[chunk] = new Int32Array(CHUNK_WORDS);
+    if ((this.#chunks[chunk] ?? NO_WORDS) === NO_WORDS) this.#chunks[chunk] = this.#takeMemory(CHUNK_WORDS);
     this.#log2Sizes[chunk] = log2;
     this.#used[chunk] = 0;
     this.#free[chunk] = -1;
