@@ -82,6 +82,16 @@ const EAGER_LEADERS: TrafficLimits = {
   attractingCrossShardRequests: 3,
 };
 
+/** The key index is allocated in chunks of 256 KiB. With the limit of one chunk, it gains and loses entries all the time. */
+function drawKeyIndexLimits(random: Random): Partial<Profile["sizes"]["store"]> {
+  if (random.chance(0.6)) return {};
+  return {
+    keyIndexBytesMax: random.pick([0, 256, 512]) * KIB,
+    keyIndexShrinkAboveBytes: random.pick([256, 4_096]) * KIB,
+    keyFilterBytesMax: random.pick([2, 1_024]) * KIB,
+  };
+}
+
 /** Draws the parameters of a run. `name` is a key of `PROFILES`. */
 export function drawProfile(random: Random, name = "default"): Profile {
   const kind = PROFILES[name];
@@ -138,6 +148,7 @@ export function drawProfile(random: Random, name = "default"): Profile {
       largeRequests: FITS_FRAMES,
       ...drawn.sizes,
       store: {
+        ...drawKeyIndexLimits(random.stream("key index")),
         ...drawn.sizes.store,
         ...(compacting && drawn.engineMs === SLOW_ENGINE_MS && SLOW_ENGINE_STORE),
         throttlesWrites: !random.stream("backpressure").chance(kind.withoutBackpressure ?? 0),

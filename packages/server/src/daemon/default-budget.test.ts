@@ -14,5 +14,5 @@ test("the nodes of a host share half of its memory, or three quarters of a conta
 
 test("the default budget grows to hold a row cache that was asked for", () => {
   expect(defaultMemoryMib(1, 64, host(8))).toBe(4_096);
-  expect(defaultMemoryMib(1, 4_096, host(8))).toBe(6_528);
+  expect(defaultMemoryMib(1, 4_096, host(8))).toBe(7_552);
 });

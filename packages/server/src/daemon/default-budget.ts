@@ -17,7 +17,7 @@ export function defaultMemoryMib(
   { bytes, isLimit }: AvailableMemory = availableMemory(),
 ): number {
   const shareMib = (bytes * (isLimit ? CONTAINER_LIMIT_FRACTION : HOST_MEMORY_FRACTION)) / nodes / MIB;
-  return Math.floor(Math.max(shareMib, MEMORY_BUDGET_BYTES_MIN / MIB + 1.5 * (cacheMib ?? 0)));
+  return Math.floor(Math.max(shareMib, MEMORY_BUDGET_BYTES_MIN / MIB + 1.75 * (cacheMib ?? 0)));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { MEMORY_BUDGET_BYTES_MIN, memoryBudget } from "../core/base/index.ts";
+import { defaultMemoryMib } from "./default-budget.ts";
 import { MemoryController } from "./memory-controller.ts";
 
 const MIB = 1024 * 1024;
@@ -56,7 +57,7 @@ class Model {
 test("an idle node gives most of its budget to the row cache, and forces no collection", () => {
   const node = new Model(4_096);
   node.run(100, 0);
-  expect(node.cacheBytes).toBeGreaterThan(2_800 * MIB);
+  expect(node.cacheBytes).toBeGreaterThan(2_400 * MIB);
   expect(node.controller.forcedCollections).toBe(0);
   expect(new Model(4_096, 8).cacheBytes).toBe(8 * MIB);
 });
@@ -71,6 +72,11 @@ test("garbage is collected within the budget, and costs the row cache little", (
 
 test("the row cache yields to clients and the engine, and takes the clients' memory back", () => {
   const node = new Model(1_024);
+  // The engine has used up its reserve.
+  node.engineBytes = 200 * MIB;
+  node.run(60, 2);
+  node.garbageBytes = 0;
+  node.run(1, 0);
   const full = node.cacheBytes;
   node.otherBytes += 200 * MIB;
   node.engineBytes += 100 * MIB;
@@ -106,10 +112,53 @@ test("the rows of an emptied cache are collected, although the node is idle and 
   expect(node.garbageBytes).toBe(0);
 });
 
+test("a full row cache leaves room for the engine's growth, and for what only RSS shows", () => {
+  const node = new Model(2_048);
+  const { tableCacheBytes, memtableBytes } = memoryBudget(2_048 * MIB);
+  const unmeasuredBytes = 400 * MIB;
+  let heapPeakBytes = 0;
+  // The cache fills first and the engine later. RSS never falls.
+  for (let tick = 0; tick < 400; tick += 1) {
+    node.cacheBytes = Math.min(node.controller.rowCacheLimitBytes, tick * 10 * MIB);
+    if (tick > 200) node.engineBytes += tableCacheBytes / 200;
+    heapPeakBytes = Math.max(heapPeakBytes, node.heapBytes);
+    node.residentBytes = heapPeakBytes + node.engineBytes + unmeasuredBytes;
+    node.run(1, 5);
+  }
+  expect(node.residentBytes + memtableBytes).toBeLessThan(2_048 * MIB);
+  // An emptied cache can fill again, because it reuses the memory that RSS still includes.
+  node.cacheBytes = 0;
+  node.run(10, 0);
+  expect(node.controller.rowCacheLimitBytes).toBeGreaterThan(800 * MIB);
+});
+
+test("the key index takes the row cache's memory down to a floor, and shrinks only when the cache has nothing left", () => {
+  const node = new Model(2_048);
+  node.keyIndexBytes = node.controller.keyIndexLimitBytes;
+  node.run(10, 0);
+  expect(node.keyIndexBytes).toBeGreaterThan(800 * MIB);
+  expect(node.cacheBytes).toBe(memoryBudget(2_048 * MIB).rowCacheFloorBytes);
+  const mustShrinkAfter = (mib: number): boolean => {
+    node.otherBytes += mib * MIB;
+    node.run(100, 5);
+    return node.keyIndexBytes > node.shrinkAboveBytes;
+  };
+  expect([200, 200].map(mustShrinkAfter)).toEqual([false, true]);
+});
+
+test.each([64, 512, 1_024, 2_048, 8_192])("the default budget holds a chosen row cache of %i MiB", (cacheMib) => {
+  const node = new Model(defaultMemoryMib(1, cacheMib, { bytes: 0, isLimit: false }), cacheMib);
+  node.keyIndexBytes = (cacheMib * MIB) / 10;
+  node.run(10, 0);
+  expect(node.cacheBytes).toBe(cacheMib * MIB);
+});
+
 test("the limits that can be reached at once fit into every budget", () => {
   for (let total = MEMORY_BUDGET_BYTES_MIN; total < 2 ** 40; total *= 1.25) {
-    const { inputBytes, outputBytes, keyIndexBytes, tableCacheBytes } = memoryBudget(total);
-    expect(inputBytes + outputBytes + keyIndexBytes + tableCacheBytes).toBeLessThan(0.75 * total - 160 * MIB);
+    const { inputBytes, outputBytes, keyIndexBytes, keyFilterBytes, tableCacheBytes } = memoryBudget(total);
+    expect(inputBytes + outputBytes + keyIndexBytes + keyFilterBytes + tableCacheBytes).toBeLessThan(
+      0.75 * total - 160 * MIB,
+    );
     // The largest command of format level 2 fits twice, as it must for MULTI.
     expect(inputBytes).toBeGreaterThan(17 * MIB);
   }

@@ -1,8 +1,9 @@
-import { latin1 } from "sherd/core/base";
+import { latin1, SLOT_COUNT } from "sherd/core/base";
 import type { KeyBounds } from "sherd/core/env";
-import { RowClass } from "sherd/core/storage/store";
+import { KeyIndex, RowClass } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
 
 /** An engine key has its class after the key prefix and the slot (docs/formats/store.md). */
 const CLASS_AT = 6;
@@ -25,11 +26,24 @@ const slotCompleteEarly: Sabotage = {
     }),
 };
 
+const filterMissesLoadedKeys = patched(KeyIndex, (original) => ({
+  omit(partition, hashCode) {
+    if (this.hasAllKeys(0, SLOT_COUNT)) original.omit.call(this, partition, hashCode);
+  },
+}));
+
 export const keyIndexBugs: readonly Bug[] = [
   {
     name: "slot-complete-early",
     what: "a slot that is loaded into the key index on demand counts as complete before its scan has ended",
     make: () => slotCompleteEarly,
+    profile: "key-index",
+    breaks: "replicas apply entries identically",
+  },
+  {
+    name: "filter-misses-keys",
+    what: "a full key index adds an omitted key to its Bloom filter only if all slots are complete",
+    make: () => filterMissesLoadedKeys,
     profile: "key-index",
     breaks: "replicas apply entries identically",
   },

@@ -14,6 +14,16 @@ export const MEMORY: readonly MetricDefinition[] = [
     ({ connections }) => connections.serverInfo.budgetUse?.rowCacheLimitBytes ?? 0,
   ),
   gauge(
+    "sherd_key_index_limit_bytes",
+    "Current limit of the key index, without its Bloom filters. The index takes its memory from the row cache.",
+    ({ connections }) => connections.serverInfo.budgetUse?.keyIndexLimitBytes ?? 0,
+  ),
+  gauge(
+    "sherd_key_filters_bytes",
+    "Size of the Bloom filters of the keys that did not fit into the key index. Overwriting such a key reads the disk.",
+    ({ node }) => node.store.keyFilterBytes,
+  ),
+  gauge(
     "sherd_engine_memory_bytes",
     "Memory of the storage engine: its table cache, block cache and write batches. It never shrinks.",
     ({ connections }) => connections.serverInfo.budgetUse?.engineBytes ?? 0,

@@ -31,7 +31,8 @@
  *   look orphaned.
  * - An in-memory key index knows every key, even if its row is only in the engine. Looking up a missing key, or
  *   overwriting a key without a TTL, therefore reads nothing. There are two exceptions: in slots that have not been
- *   loaded since the start (`key-index-loader.ts`), and when the index has reached its size limit.
+ *   loaded since the start (`key-index-loader.ts`), and for the keys that a full index has omitted. Bloom filters of
+ *   those keys still answer for nearly all missing keys.
  * - The time to open the store does not depend on the number of keys.
  *
  * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A
@@ -55,6 +56,7 @@ export {
 } from "./raw-row.ts";
 export { newRow } from "./row.ts";
 export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
+export { KeyIndex } from "./rows/key-index.ts";
 export { DatabaseSize, logicalBytesOf } from "./size/database-size.ts";
 export type { MeasuredSize } from "./size/keyspace-size.ts";
 export { openStore } from "./store.ts";

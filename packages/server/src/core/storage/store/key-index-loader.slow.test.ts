@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { groupId, index, latin1Bytes } from "../../base/index.ts";
+import { index, latin1Bytes } from "../../base/index.ts";
 import type { IncomingSnapshot, Keyspace, Pins, StoreOptions } from "./index.ts";
 import { KEY_INDEX_LOOKUPS_MIN } from "./limits.ts";
 import { ColdRecords } from "./rows/cold-records.ts";
@@ -30,7 +30,7 @@ function restartWith(keys: Record<string, string>, options: Partial<StoreOptions
 test("a key that was evicted while the key index was full is found, even if the index has capacity before the scan ends", () => {
   const before = new World();
   // Keys that start with d are in slot 0, and keys that start with b in slot 2.
-  put(makeKeyspace(before), 1, { ...keysOf("d", 1_500), ...keysOf("b", 2_500) });
+  put(makeKeyspace(before), 1, { ...keysOf("d", 1_500), ...keysOf("b", 10_000) });
   flush(before);
   const world = before.crash();
   const store = world.open(1, world.engine);
@@ -49,7 +49,7 @@ test("a key that was evicted while the key index was full is found, even if the 
   store.runIteration();
   isFull.mockRestore();
   world.runUntilIdle();
-  expect([peek(keyspace, "d7"), peek(keyspace, "d")]).toEqual([undefined, undefined]);
+  expect([peek(keyspace, "d7"), peek(keyspace, "d")]).toEqual([undefined, null]);
   expect(read(world, keyspace, "d7", "d", "b7", "b")).toEqual(["v", null, "v", null]);
 });
 
@@ -63,23 +63,25 @@ test("a snapshot does not grow the key index beyond its limit, and all of its ke
   for (const chunk of chunksOf(source, from))
     expect(world.get<boolean>((done) => incoming.add(chunk, done))).toBe(true);
   world.done((done) => incoming.commit(done));
-  expect(store.stats.keyIndexBytes).toBeLessThan(600_000);
+  expect(store.stats.keyIndexBytes).toBeLessThan(600_000 + store.stats.keyFilterBytes);
+  const keys = Object.keys(keysOf("d", 40_000));
+  expect([...keys, "d"].filter((key) => peek(incoming.keyspace, key) === null)).toEqual(["d"]);
   expect(read(world, incoming.keyspace, "d0", "d39999", "d")).toEqual(["v", "v", null]);
 });
 
-test("keys that were left out of a full key index are loaded when it has capacity again", () => {
-  const world = new World();
-  const store = world.open(1, world.engine, { keyIndexBytesMax: 600_000 });
-  const [keyspace, other] = [makeKeyspace(world), makeKeyspace(world, groupId(8))];
-  put(other, 1, keysOf("a", 60_000));
-  put(keyspace, 1, { d: "v" });
+test("a full key index loads its filters after a restart, and again after most of their keys are deleted", () => {
+  const keys = Object.keys(keysOf("d", 100));
+  const { world, keyspace } = restartWith({ a0: "v", ...keysOf("d", 100) }, { keyIndexBytesMax: 0 });
+  const absent = (): string[] => ["d", ...keys].filter((key) => peek(keyspace, key) === null);
+  for (const prefix of ["a", "d"]) miss(world, keyspace, prefix, KEY_INDEX_LOOKUPS_MIN);
+  expect(absent()).toEqual(["d"]);
+  const deleted = keys.slice(10);
+  put(keyspace, 2, Object.fromEntries(deleted.map((key) => [key, null])));
   flush(world);
-  world.elapse(1_000);
-  expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, undefined]);
-  world.done((done) => store.dropKeyspace(other, done));
+  world.elapse(100);
+  expect(absent()).toEqual([]);
   miss(world, keyspace, "d", KEY_INDEX_LOOKUPS_MIN);
-  expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, null]);
-  expect(read(world, keyspace, "d")).toEqual(["v"]);
+  expect(absent()).toEqual(["d", ...deleted]);
 });
 
 test("the key index scan does not start before its delay", () => {
@@ -155,8 +157,11 @@ test("a key that is deleted and flushed during the scan of its slot stays delete
   expect(["d", "d6", "d7"].map((key) => peek(keyspace, key))).toEqual([null, undefined, null]);
 });
 
-test("a slot that does not fit is not scanned again, and the loaded slots stay complete", () => {
-  const { world, store, keyspace } = restartWith(keysOf("d", 100_000), { keyIndexBytesMax: 3_000_000 });
+test("a slot that does not fit into the filters either is not scanned again, and the loaded slots stay complete", () => {
+  const { world, store, keyspace } = restartWith(keysOf("d", 100_000), {
+    keyIndexBytesMax: 2_700_000,
+    keyFilterBytesMax: 16_384,
+  });
   miss(world, keyspace, "a", KEY_INDEX_LOOKUPS_MIN);
   miss(world, keyspace, "d", 500);
   expect(store.stats.keyIndexBytes).toBeGreaterThan(2_500_000);

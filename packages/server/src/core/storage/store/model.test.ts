@@ -343,6 +343,7 @@ test("in any order of requests, completions and crashes, reads return the newest
     smallValueBytesMax: fc.constantFrom(0, 100),
     // The key index has no capacity (so absences are read from the engine), too little at times, or plenty.
     keyIndexBytesMax: fc.constantFrom(0, 300_000, PLENTY),
+    keyFilterBytesMax: fc.constantFrom(0, PLENTY),
     keyIndexStartBytesMax: fc.constantFrom(0, PLENTY),
     keyIndexRangeSlots: fc.constantFrom(1, 2, 64),
     keyIndexLookupsMin: fc.constantFrom(1, 3),
