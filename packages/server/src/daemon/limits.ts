@@ -37,6 +37,8 @@ export const WATCH_MS = 1_000;
 export const MISSED_POLLS_MAX: number = (LOG_WRITE_HANG_MS + 5_000) / WATCH_MS;
 /** The same limit for a node that is not ready yet. Recovery reads the write-ahead log without yielding. */
 export const MISSED_POLLS_STARTING_MAX: number = 120_000 / WATCH_MS;
+/** After a start was killed, the next gets this many times as long, because the write-ahead log may be long. */
+export const SLOW_START_FACTOR = 5;
 /** The delays before consecutive restarts. The first restart after a crash is immediate. */
 export const RESTART_BACKOFF_MS: readonly number[] = [0, 500, 1_000, 2_000, 4_000, 8_000, 10_000];
 /** After a node has been ready for this long, its restart backoff is reset. */

@@ -93,3 +93,14 @@ test("a node that was told to stop is neither killed as hung nor restarted", () 
   node.ready(200);
   expect(node.state).toBe("stopped");
 });
+
+test("a start that was killed gets more time, so that a long write-ahead log causes no endless restarts", () => {
+  const node = started();
+  const pollsUntilKilled = (): number => {
+    let polls = 0;
+    while (node.poll().length === 0) polls += 1;
+    node.exited(0, null, "SIGKILL");
+    return polls;
+  };
+  expect([pollsUntilKilled(), pollsUntilKilled(), pollsUntilKilled()]).toEqual([10, 50, 50]);
+});

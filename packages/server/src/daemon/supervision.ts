@@ -3,6 +3,7 @@ import {
   MISSED_POLLS_STARTING_MAX,
   READY_BACKOFF_MS_MAX,
   RESTART_BACKOFF_MS,
+  SLOW_START_FACTOR,
   STABLE_MS,
   WATCH_MS,
 } from "./limits.ts";
@@ -59,6 +60,7 @@ export class Supervision {
   #failures = 0;
   #servingSinceMs = 0;
   #killed = false;
+  #startFactor = 1;
 
   constructor(name: string, limits: SupervisionLimits = DEFAULTS) {
     this.#name = name;
@@ -82,6 +84,7 @@ export class Supervision {
     if (this.#state !== "starting" && this.#state !== "waiting") return;
     this.#state = "serving";
     this.#servingSinceMs = nowMs;
+    this.#startFactor = 1;
   }
 
   waiting(): void {
@@ -103,9 +106,10 @@ export class Supervision {
     this.#countComputing(this.#missedPolls > 1 ? cpuTicks() : undefined);
     const { missedPollsMax, missedPollsStartingMax } = this.#limits;
     const extra = Math.min(this.#computingPolls, Math.max(0, missedPollsStartingMax - missedPollsMax));
-    const max = this.#state === "serving" ? missedPollsMax + extra : missedPollsStartingMax;
+    const max = this.#state === "serving" ? missedPollsMax + extra : missedPollsStartingMax * this.#startFactor;
     if (this.#missedPolls <= max) return [];
     this.#killed = true;
+    if (this.#state === "starting") this.#startFactor = SLOW_START_FACTOR;
     const seconds = Math.round((max * WATCH_MS) / 1000);
     return [{ kind: "print", text: `${this.#name} has not responded for ${seconds} s; killing it` }, { kind: "kill" }];
   }

@@ -146,7 +146,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
-    this.#deps.deferredAppends.runIteration();
+    if (!this.#deps.deferredAppends.isEmpty) this.#deps.deferredAppends.runIteration();
     this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();
     store.runIteration();

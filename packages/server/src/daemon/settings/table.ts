@@ -206,7 +206,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: NODES_AND_SUPERVISORS,
     unit: "MiB",
     min: 256,
-    max: 65_536,
+    max: 16_384,
     defaultText: "2048",
   },
   closeWhenCutOff: {

@@ -38,6 +38,10 @@ export class DeferredAppends {
     this.#deps = deps;
   }
 
+  get isEmpty(): boolean {
+    return this.#queues.size === 0;
+  }
+
   /** Passes a message to the Raft core, now or later. */
   step(replica: Replica, message: Uint8Array): void {
     const waits = (this.#queues.has(replica) || this.#mustWait(replica)) && isAppend(message);
@@ -52,7 +56,6 @@ export class DeferredAppends {
 
   /** Call this after entries have been applied. */
   runIteration(): void {
-    if (this.#queues.size === 0) return;
     for (const [replica, { term, messages }] of this.#queues) {
       const isObsolete = !replica.serves || replica.term !== term;
       if (!isObsolete && this.#mustWait(replica)) continue;

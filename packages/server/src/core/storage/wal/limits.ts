@@ -15,9 +15,9 @@ export const LOG_ABSENT_BYTES_MAX: number = 2048 * MIB;
 export const LOG_ARCHIVE_BYTES_MIN: number = 1024 * MIB;
 /**
  * The entries that a replica or an archiver needs are *pinned* while it makes progress. To keep them, the WAL may
- * exceed its usual limit by this much, which bounds its open files and the time of a start.
+ * exceed its usual limit by this much, which a slow disk still reads within the time that supervisors allow a start.
  */
-export const LOG_PINNED_BYTES_MAX: number = 64 * 1024 * MIB;
+export const LOG_PINNED_BYTES_MAX: number = 16 * 1024 * MIB;
 /**
  * The WAL may take this share of the space that would be free without it. It is then no larger than the space that
  * stays free, so any number of nodes can share a disk.

@@ -83,7 +83,7 @@ test("surplus files are deleted under load, and the rest is recovered", () => {
   leader.write(20);
   expect(log.bytesFrom(G1, index(1))).toBeGreaterThan(19 * SEGMENT);
   log.pin(G1, undefined);
-  leader.write(12);
+  leader.write(16);
   expect(world.disk.paths()).toHaveLength(6);
   world.disk.crash();
   const after = world.open();
