@@ -17,6 +17,7 @@ import { table } from "../terminal/text-table.ts";
 import { resolveCluster } from "./admin/address.ts";
 import { certificateLines } from "./admin/certificate-lines.ts";
 import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
+import { copyLines } from "./admin/copy-progress.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
@@ -112,6 +113,7 @@ export function formatStatus(status: ClusterStatus): string {
       ...groups,
     ]),
     "",
+    ...(status.copies.length === 0 ? [] : [...copyLines(status.copies), ""]),
     ...linkTable(status.network),
     verdict,
     ...describeStalls(status),

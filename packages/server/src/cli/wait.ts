@@ -4,6 +4,7 @@ import { CertificateFailure } from "../remote/diagnosis.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../status/status-summary.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { type AdminClient, adminClient } from "./admin/client.ts";
+import { CopyWatch, copyLines, describeCopy } from "./admin/copy-progress.ts";
 import { Poll } from "./admin/poll.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
@@ -14,11 +15,15 @@ interface WaitOptions extends ConnectionOptions, ReportOptions {
   readonly ready?: boolean;
   /** The caller restarts no node afterwards, so a quorum may depend on a relay. */
   readonly allowsRelays?: boolean;
-  readonly timeout: number;
+  /** Without it, the wait ends after TIMEOUT_S without progress. */
+  readonly timeout?: number;
 }
 
 /** The interval between status requests. */
 const POLL_MS = 500;
+const NOTICE_MS = 5_000;
+/** The problems that say why a copy is slow or does not start. */
+const COPY_PROBLEMS: readonly string[] = ["writes-slowed", "copy-impossible"];
 const TIMEOUT_S = 300;
 const TIMEOUT_S_MAX = 86_400;
 
@@ -29,15 +34,21 @@ export function register(program: Command): void {
       "--ready",
       "also wait until every node is ready and no replica is moving, so that the next node can be restarted",
     )
-    .option("--timeout <seconds>", "maximum time to wait", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
+    .option(
+      "--timeout <seconds>",
+      `maximum time to wait (default: until no replica has made progress for ${TIMEOUT_S} s)`,
+      integerIn(1, TIMEOUT_S_MAX),
+    )
     .action((options: WaitOptions) => runSubcommand(() => waitForCluster(adminClient(options, "reads"), options)));
 }
 
 export async function waitForCluster(cluster: AdminClient, options: WaitOptions): Promise<ExitCode> {
-  const poll = new Poll({ timeoutMs: 1_000 * options.timeout, intervalMs: POLL_MS });
+  const { timeout = TIMEOUT_S } = options;
+  const poll = new Poll({ timeoutMs: 1_000 * timeout, intervalMs: POLL_MS, noticeIntervalMs: NOTICE_MS });
+  const watch = options.timeout === undefined ? new CopyWatch() : undefined;
   let waitedFor = "";
   for (;;) {
-    const missing = await whatIsMissing(cluster, options);
+    const { status, missing } = await observe(cluster, options);
     if (missing.length === 0) {
       const done = options.ready === true ? "Every node is ready." : "Every shard has a leader.";
       printReport(options, { ok: true, waitingFor: [] }, [done]);
@@ -49,14 +60,25 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
     ].join(", ");
     if (names !== waitedFor) process.stderr.write(`Waiting for ${names}\n`);
     waitedFor = names;
+    if (status !== undefined && watch?.hasAdvanced(status) === true) poll.progressed();
+    const progress = status === undefined ? [] : progressLines(status);
+    if (progress.length > 0) poll.notice(progress.join("\n"));
     if (!(await poll.next())) {
       process.stderr.write(
-        `Timed out after ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
+        `Timed out after ${timeout} s${watch === undefined ? "" : " without progress"}:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
       );
       printReport(options, { ok: false, waitingFor: missing.map(({ who, why }) => ({ name: who, reason: why })) });
       return EXIT.no;
     }
   }
+}
+
+function progressLines({ copies, nodes }: ClusterStatus): string[] {
+  const kinds = copies.length > 0 ? COPY_PROBLEMS : [...COPY_PROBLEMS, "catching-up"];
+  const problems = nodes.flatMap((node) =>
+    node.problems.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => `${node.name}: ${text}`),
+  );
+  return [...copyLines(copies), ...problems];
 }
 
 interface Missing {
@@ -69,15 +91,26 @@ interface Missing {
 const hasStoppedEverywhere = ({ replicas }: Pick<GroupSummary, "replicas">): boolean =>
   replicas.length > 0 && replicas.every(({ failedCommand }) => failedCommand !== undefined);
 
-async function whatIsMissing(cluster: AdminClient, options: WaitOptions): Promise<Missing[]> {
+async function observe(
+  cluster: AdminClient,
+  options: WaitOptions,
+): Promise<{ status?: ClusterStatus; missing: Missing[] }> {
   let status: ClusterStatus;
   try {
     status = await cluster.status();
   } catch (error) {
     // An unreachable node may be restarting, so keep waiting. Other errors do not go away by waiting.
     if (!(error instanceof SherdError) || error.code !== "SHERD_UNREACHABLE") throw error;
-    return [{ who: cluster.name, why: error.detail.trimEnd(), needsAction: error instanceof CertificateFailure }];
+    return {
+      missing: [{ who: cluster.name, why: error.detail.trimEnd(), needsAction: error instanceof CertificateFailure }],
+    };
   }
+  const copies = options.ready === true ? status.copies : [];
+  const copying = copies.map((copy) => ({ who: copy.to, why: `copy of ${copy.name}: ${describeCopy(copy)}` }));
+  return { status, missing: [...whatIsMissing(status, options), ...copying] };
+}
+
+function whatIsMissing(status: ClusterStatus, options: WaitOptions): Missing[] {
   const unready = status.nodes.filter(({ state }) => state !== "ready");
   if (options.ready === true && unready.length > 0) {
     return unready.flatMap(({ name: who, problems }) =>

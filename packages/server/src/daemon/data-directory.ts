@@ -18,6 +18,7 @@ import {
   openIdentity,
   writeIdentity,
 } from "./identity.ts";
+import type { StartProgress } from "./start-progress.ts";
 
 /** The directory holds all values and password hashes, so other users of the host must not read it. */
 const PRIVATE = 0o700;
@@ -30,6 +31,7 @@ export interface RunFile {
   readonly readyAtMs?: number | undefined;
   /** What an operator must do before the node can become ready. */
   readonly waitsFor?: string | undefined;
+  readonly progress?: StartProgress | undefined;
   readonly addresses: NodeAddresses;
 }
 

@@ -23,6 +23,7 @@ import {
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
+import { type CopySummary, summarizeCopies } from "./copy-summary.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
@@ -36,6 +37,8 @@ export interface ClusterStatus {
   readonly mapVersion: number;
   /** True while replicas are being added, moved or removed after a membership change. */
   readonly rebalancing: boolean;
+  /** Leaders before 0.7.0 do not report their copies. */
+  readonly copies: readonly CopySummary[];
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
   readonly groups: readonly GroupSummary[];
@@ -221,6 +224,7 @@ export function summarize(
     clusterId: map.clusterId,
     mapVersion: map.version,
     rebalancing,
+    copies: summarizeCopies(map, groups, replies),
     nodes,
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),

@@ -5,6 +5,7 @@ import { actionsOn } from "../../model/plans.ts";
 import { useSignedIn } from "../common/hooks.ts";
 import { Badge, Card, Table } from "../common/parts.tsx";
 import { CancelDialog, LABELS, MemberDialog, MoveDialog } from "./actions.tsx";
+import { Copies } from "./copies.tsx";
 import { Links } from "./links.tsx";
 import { Shards } from "./shards.tsx";
 
@@ -15,6 +16,7 @@ interface Props {
 export const Cluster = ({ cluster }: Props) => (
   <>
     <Nodes cluster={cluster} />
+    <Copies copies={cluster.copies} />
     <Slots cluster={cluster} />
     <Shards cluster={cluster} />
     <Links network={cluster.network} />

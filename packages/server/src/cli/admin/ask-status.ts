@@ -62,6 +62,7 @@ const replySchema = z.looseObject({
       commit: integer,
       stopped: z.string().optional(),
       damaged: z.string().optional(),
+      copies: z.array(z.looseObject({ replica: integer, phase: z.string(), bytes: integer })).optional(),
       voterSets: z.array(z.array(integer)).optional(),
     }),
   ),

@@ -7,7 +7,8 @@ import {
   STATE_PHRASES,
 } from "../../daemon/agent/index.ts";
 import type { ClusterFile } from "../../planning/cluster-file.ts";
-import { pollUntil } from "../admin/poll.ts";
+import { describeSize, formatNumber } from "../../terminal/output.ts";
+import { type Poll, pollUntil } from "../admin/poll.ts";
 import type { AgentClient } from "./options.ts";
 
 /** A node, with the host and the cluster that it belongs to. */
@@ -67,7 +68,7 @@ export async function findNodes(
   return all.filter((found) => wanted.includes(found.location) || wanted.includes(labelOf(found)));
 }
 
-/** Allows for replaying a long write-ahead log. */
+/** Allows for replaying a long write-ahead log. It counts from the latest progress of a node that fetches its data. */
 const READY_MS_MAX = 120_000;
 /** The wait is abandoned after a node has exited this many times in a row without becoming ready. */
 const FAILURES_MAX = 3;
@@ -84,11 +85,37 @@ export async function waitUntilReady(
   const machines = [...new Set(nodes.map(({ machine }) => machine))];
   const labels = new Set(nodes.map(labelOf));
   const isMissing = (found: FoundNode): boolean => labels.has(labelOf(found)) && found.report.state !== "ready";
+  const best = new Map<string, Progress>();
   return pollUntil(
-    { timeoutMs: READY_MS_MAX },
-    async () => (await allNodes(request, machines)).filter(isMissing),
+    { timeoutMs: READY_MS_MAX, noticeIntervalMs: 5_000 },
+    async (poll) => {
+      const missing = (await allNodes(request, machines)).filter(isMissing);
+      followProgress(missing, best, poll);
+      return missing;
+    },
     (missing) => missing.length === 0 || missing.some(isHopeless) || isCancelled(),
   );
+}
+
+type Progress = NonNullable<NodeReport["progress"]>;
+
+/** Prints the nodes' progress, and extends the wait if one has come further than `best` says. */
+function followProgress(nodes: readonly FoundNode[], best: Map<string, Progress>, poll: Poll): void {
+  const lines: string[] = [];
+  for (const found of nodes) {
+    const { progress } = found.report;
+    if (progress === undefined) continue;
+    const { receivedBytes, entriesBehind } = progress;
+    const before = best.get(labelOf(found));
+    if (before?.receivedBytes !== receivedBytes || entriesBehind < before.entriesBehind) {
+      best.set(labelOf(found), progress);
+      poll.progressed();
+    }
+    lines.push(
+      `${labelOf(found)} has received ${describeSize(receivedBytes)}, and is ${formatNumber(entriesBehind)} entries behind.`,
+    );
+  }
+  if (lines.length > 0) poll.notice(`${lines.join("\n")} \`sherd status\` shows the remaining time.`);
 }
 
 const isHopeless = ({ report: { state, failures } }: FoundNode): boolean =>

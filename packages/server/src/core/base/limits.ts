@@ -241,6 +241,8 @@ export const SNAPSHOT_WINDOW_CHUNKS = 4;
  * engine snapshot (at most one per node) and the rows that the receiver has stored so far.
  */
 export const SNAPSHOT_KEPT_MS = 180_000;
+/** A transfer that has come far is kept longer: 200 ms for each of its chunks, up to half an hour. */
+export const snapshotKeptMs = (chunks: number): number => Math.min(Math.max(SNAPSHOT_KEPT_MS, 200 * chunks), 1_800_000);
 
 // --- Peers
 /** The connections that a node relays for others. A broken link needs two, and each takes two file descriptors. */

@@ -271,6 +271,8 @@ const FIRST_LEVELS = {
   // Level 7: catching up
   /** A leader whose WAL runs out of room for a lagging replica asks the other nodes to slow their clients. */
   sendsWriteLimits: 7,
+  /** The setting `replica-copy-rate` exists. */
+  limitsCopyRate: 7,
   // Level 7: counters in values
   /** A collection's page numbers wrap around, instead of running out. */
   wrapsPageNumbers: 7,

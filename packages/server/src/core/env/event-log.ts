@@ -29,6 +29,7 @@ export const EVENT_LEVELS = {
   "replica-resumed": "info",
   "replica-corrupt": "error",
   "replica-rebuilt": "info",
+  "copy-restarted": "warn",
   "disk-stuck": "error",
   "disk-slow": "warn",
   "disk-recovered": "info",

@@ -43,7 +43,8 @@ export class LogEvents implements LogHandler {
     env.log("warn", "a log write is slow: transferring leadership to other nodes", { runningMs });
     eligibility.diskWasSlow(env.monotonicMs());
     hints.send();
-    leadership.transferAll();
+    // One slow write does not justify repeating a long copy. If the disk stays slow, its monitor moves that group too.
+    leadership.transferAll(({ transfers }) => transfers.outgoing.isCostlyToRepeat);
     env.requestIteration();
   }
 

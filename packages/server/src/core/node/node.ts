@@ -44,6 +44,7 @@ import {
   CANNOT_COMPARE,
   CANNOT_COMPRESS,
   CANNOT_LIMIT,
+  CANNOT_LIMIT_COPIES,
   CANNOT_ORDER_BY_SLOT,
   type ChangeMembers,
   type ReshardCompletion,
@@ -266,6 +267,8 @@ export class Node implements NodeApi {
 
   changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
     const { mapChanges } = this.components;
+    if ("replicaCopyRate" in given && !clusterRules(this.components).limitsCopyRate)
+      return complete(CANNOT_LIMIT_COPIES);
     const { readOnly, ...withoutReadOnly } = given;
     const { hasReadOnly } = clusterRules(this.components);
     if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);

@@ -34,6 +34,8 @@ import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
 import {
+  COPY_FAILURES,
+  type CopyFailure,
   FailureTracker,
   type HostingNode,
   offersSnapshot,
@@ -55,8 +57,9 @@ import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist-queue.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
+import { describeGroups } from "./status/names.ts";
 import { TransferLocks } from "./transfer-locks.ts";
-import type { UniqueNumbers } from "./unique-numbers.ts";
+import { bootOf, type UniqueNumbers } from "./unique-numbers.ts";
 
 /** The diagnostic log level for each of Redis' levels, from `redis.LOG_DEBUG` to `redis.LOG_WARNING`. */
 const SCRIPT_LOG_LEVELS = ["debug", "info", "info", "warn"] as const;
@@ -102,7 +105,9 @@ export class ReplicaHost implements HostingNode {
   readonly admission: AdmissionControl;
   readonly largeRequests: LargeRequestLimits;
   readonly moveLimits: NodeOptions["moveLimits"];
-  readonly transferLocks: TransferLocks = new TransferLocks();
+  readonly transferLocks: TransferLocks;
+  /** The copies that have begun again, by their cause. */
+  readonly copyRestarts: Map<CopyFailure, number> = new Map();
   /** Statistics that all shards on this node share: the commands per slot, and the keyspace hits and misses. */
   readonly slotLoad: SlotLoad = new SlotLoad();
   readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
@@ -121,6 +126,9 @@ export class ReplicaHost implements HostingNode {
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
     this.moveLimits = options.moveLimits;
+    this.transferLocks = new TransferLocks(this.env, () =>
+      Array.from(deps.replicas.values(), ({ transfers }) => transfers),
+    );
     this.#options = options;
     this.#deps = deps;
   }
@@ -225,6 +233,28 @@ export class ReplicaHost implements HostingNode {
     const message = encodeTransferMessage(group, from, to, bytes);
     this.#deps.links.send(node, offersSnapshot(bytes) ? this.#deps.history.attach(group, message) : message);
     this.env.requestIteration();
+  }
+
+  get copyBytesPerSecond(): number {
+    return clusterSettingsOf(this.#deps.map.current).replicaCopyRate;
+  }
+
+  onCopyRestarted(group: GroupId, to: ReplicaId, cause: CopyFailure): void {
+    const map = this.#deps.map.current;
+    const node = this.nodeOf(group, to);
+    const name = (node && map.nodes.get(node)?.name) ?? `replica ${to}`;
+    const text = `the copy of ${describeGroups(map, [group])} to ${name} begins again, because ${COPY_FAILURES[cause]}`;
+    this.copyRestarts.set(cause, (this.copyRestarts.get(cause) ?? 0) + 1);
+    recordEvent(this.env, { kind: "copy-restarted", group, text, error: cause });
+  }
+
+  areOfOneBoot(left: number, right: number): boolean {
+    return bootOf(left) === bootOf(right);
+  }
+
+  isCaughtUp(group: GroupId): boolean {
+    const replica = this.#deps.replicas.get(group);
+    return replica !== undefined && this.#deps.catchUp.isCaughtUp(replica);
   }
 
   get eviction(): EvictionServices {

@@ -1,19 +1,47 @@
+import type { Env } from "../env/index.ts";
 import type { TransferHolder } from "../replication/replica/index.ts";
 
 type Direction = "send" | "receive";
+
+/** An interrupted transfer with this many chunks goes first, because they could expire during another long transfer. */
+const PRECEDENCE_CHUNKS_MIN = 32;
+/** Other transfers wait for it this long, which allows for its backoff and an election. */
+const PRECEDENCE_MS = 10_000;
+/** Waiting replicas ask more often than this. After a longer gap, the lock was held or the peer was away. */
+const CLAIM_GAP_MS = 5_000;
 
 /** Limits a node to one outgoing and one incoming snapshot transfer at a time. */
 export class TransferLocks {
   /** The replica whose transfer was interrupted most recently. */
   #interrupted: TransferHolder | undefined;
   readonly #holders: Record<Direction, TransferHolder | undefined> = { send: undefined, receive: undefined };
+  /** The current series of claims that have found the lock free. */
+  readonly #claims: Partial<Record<Direction, { readonly firstMs: number; readonly lastMs: number }>> = {};
+  readonly #env: Pick<Env, "monotonicMs">;
+  readonly #all: () => readonly TransferHolder[];
 
-  /** Takes the lock. Returns false if another replica holds it. */
+  constructor(env: Pick<Env, "monotonicMs">, all: () => readonly TransferHolder[]) {
+    this.#env = env;
+    this.#all = all;
+  }
+
+  /** Takes the lock. Returns false if another replica holds it, or may be about to resume its transfer. */
   claim(direction: Direction, replica: TransferHolder): boolean {
     const holder = this.#holders[direction];
     if (holder !== undefined && holder !== replica) return false;
+    if (holder === undefined && this.#mustYield(direction, replica)) return false;
     this.#holders[direction] = replica;
     return true;
+  }
+
+  #mustYield(direction: Direction, replica: TransferHolder): boolean {
+    const goesFirst = (one: TransferHolder): boolean => one.resumableChunks(direction) >= PRECEDENCE_CHUNKS_MIN;
+    if (goesFirst(replica) || !this.#all().some(goesFirst)) return false;
+    const nowMs = this.#env.monotonicMs();
+    const claims = this.#claims[direction];
+    const firstMs = claims !== undefined && nowMs - claims.lastMs < CLAIM_GAP_MS ? claims.firstMs : nowMs;
+    this.#claims[direction] = { firstMs, lastMs: nowMs };
+    return nowMs - firstMs < PRECEDENCE_MS;
   }
 
   /**

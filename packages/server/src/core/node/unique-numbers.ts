@@ -8,6 +8,8 @@ import { counterStart } from "../base/index.ts";
 const NUMBERS_PER_BOOT = 2 ** 36;
 const BOOTS = 2 ** 17;
 
+export const bootOf = (number: number): number => Math.floor(number / NUMBERS_PER_BOOT);
+
 /**
  * Generates ids for proposals, ReadIndex rounds and forwarded requests that are unique across restarts of the node.
  * An id is never 0. Ids that are compared by order need an instance of their own, which is used too rarely to wrap.

@@ -131,6 +131,7 @@ export class HostedNode {
       ...(!this.running && wasRemoved(directory) && { removed: true }),
       failures: this.#supervision.failures(performance.now()),
       problem: run?.waitsFor ?? this.#problem,
+      progress: run?.progress,
     };
   }
 

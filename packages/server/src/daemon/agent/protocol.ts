@@ -10,6 +10,7 @@ import {
   nodeSchema,
 } from "../../planning/cluster-file.ts";
 import { socketSchema } from "../settings/index.ts";
+import type { StartProgress } from "../start-progress.ts";
 import type { Joining } from "./location.ts";
 
 /** The default port of the host agent. */
@@ -79,6 +80,8 @@ export interface NodeReport {
   readonly failures: number;
   /** What the node is waiting for, or its last unexpected exit with its last output. */
   readonly problem?: string | undefined;
+  /** Set while a starting node fetches its data. Agents before 0.7.0 do not report it. */
+  readonly progress?: StartProgress | undefined;
 }
 
 /** The part of a cluster that is on one host. */

@@ -71,6 +71,10 @@ export function findingsOf(status: ClusterStatus): Finding[] {
     const advice = "Start this release on every node, then run `sherd cluster upgrade --finish`.";
     findings.push({ severity: "warning", text: "The upgrade is not finished.", advice });
   }
+  if (status.copies.length > 0) {
+    const text = `Data is being copied to ${listed([...new Set(status.copies.map(({ to }) => to))])}.`;
+    findings.push({ severity: "notice", text, advice: "The Cluster view shows the progress." });
+  }
   if (status.rebalancing) {
     const advice = "This ends by itself, provided that enough nodes are running.";
     findings.push({ severity: "notice", text: "Replicas are being moved between nodes.", advice });

@@ -1,5 +1,6 @@
 import { AVAILABILITY } from "./availability.ts";
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
+import { COPIES } from "./copies.ts";
 import { CROSS_SHARD } from "./cross-shard.ts";
 import { LINKS } from "./links.ts";
 import { MEMORY } from "./memory.ts";
@@ -21,6 +22,7 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...AVAILABILITY,
   ...LINKS,
   ...CROSS_SHARD,
+  ...COPIES,
   ...MOVES,
   ...TLS,
 ];

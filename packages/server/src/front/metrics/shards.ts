@@ -7,7 +7,7 @@ const heading = "Shards";
 const { gauge, counter } = metricsUnder(heading);
 
 /** Returns the `shard` label, which names a group as `sherd status` does. */
-const shard = (replica: ReplicaState): { shard: string } => ({
+export const shard = (replica: ReplicaState): { shard: string } => ({
   shard: replica.group === 0 ? "meta" : replica.isCoordinator ? "coordinator" : String(replica.group),
 });
 

@@ -223,6 +223,8 @@ export class MembershipController {
     if (replica?.leads !== true || replica.term !== step.mark.term) return;
     if (replica.configurations !== step.mark.changes) return;
     if (step.kind === "transfer") {
+      // The controller repeats the step, so the leader leaves after its copy.
+      if (replica.transfers.outgoing.isCostlyToRepeat) return;
       raft.transferLeader(step.group, step.to);
       return env.requestIteration();
     }

@@ -92,6 +92,9 @@ const NOT_UPGRADED: ErrorReply = err(
 const CANNOT_RECORD: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
 );
+export const CANNOT_LIMIT_COPIES: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "`replica-copy-rate` needs format level 7.").message,
+);
 export const CANNOT_COMPRESS: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`table-compression` needs format level 4.").message,
 );

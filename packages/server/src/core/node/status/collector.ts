@@ -216,6 +216,7 @@ export class StatusCollector {
       store: store.stats,
       raftMemoryBytes: raft.memoryBytes,
       snapshotSentBytes: host.snapshotSentBytes,
+      copyRestarts: host.copyRestarts,
       corruptReplicasRemoved: this.#deps.reconciler.corruptReplicasRemoved,
       keyspace: host.keyspaceCounts,
       keysLed: this.#shardsLed().reduce((sum, { stateMachine }) => sum + stateMachine.keyspace.keys, 0),
@@ -267,6 +268,8 @@ export class StatusCollector {
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,
       snapshots: replica.transfers.counts,
+      copies: replica.transfers.outgoing.status,
+      receivedBytes: replica.transfers.incoming.receivedBytes,
     };
   }
 

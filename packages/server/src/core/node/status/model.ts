@@ -14,7 +14,7 @@ import type { Role } from "../../raft/index.ts";
 import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
 import type { ClockState } from "../../replication/leadership/index.ts";
-import { type FailedCommand } from "../../replication/replica/index.ts";
+import { type CopyStatus, type FailedCommand } from "../../replication/replica/index.ts";
 import type { RoutingCounts } from "../../replication/routing/index.ts";
 import type { StoreStats } from "../../storage/store/index.ts";
 import type { LogStats } from "../../storage/wal/index.ts";
@@ -111,6 +111,8 @@ export interface NodeObservations {
   readonly store: StoreStats;
   readonly raftMemoryBytes: number;
   readonly snapshotSentBytes: number;
+  /** The copies that have begun again, by their cause. */
+  readonly copyRestarts: ReadonlyMap<string, number>;
   /** The number of corrupt replicas that were removed from this node in order to be rebuilt. */
   readonly corruptReplicasRemoved: number;
   /** Keyspace hits, misses and expired keys. */
@@ -192,6 +194,10 @@ export interface GroupStatus {
   readonly failedCommand?: FailedCommand | undefined;
   /** Undefined for the meta group, for a vote-only replica, and below format level 4. */
   readonly check?: CheckStatus | undefined;
+  /** The copies to other replicas, if this one leads and has any. */
+  readonly copies?: readonly CopyStatus[] | undefined;
+  /** The compressed bytes of the snapshots that the replica has received since the node started, if any. */
+  readonly receivedBytes?: number | undefined;
   /** The voters in the replica's Raft configuration. A joint one has two sets. Nodes before 0.5.0 do not report this. */
   readonly voterSets?: readonly (readonly ReplicaId[])[] | undefined;
 }

@@ -84,6 +84,7 @@ function toLevelsStatus(levels: NodeLevels): LevelsStatus {
 function toGroupStatus(state: ReplicaState): GroupStatus {
   const { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged } =
     state;
+  const { copies = [], receivedBytes = 0 } = state;
   return {
     group,
     replica,
@@ -100,6 +101,8 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
     damaged,
     check: state.check,
     voterSets: state.voterSets,
+    ...(copies.length > 0 && { copies }),
+    ...(receivedBytes > 0 && { receivedBytes }),
     ...(state.failedCommand && { failedCommand: state.failedCommand }),
   };
 }

@@ -83,6 +83,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     },
     raftMemoryBytes: 0,
     snapshotSentBytes: 0,
+    copyRestarts: new Map(),
     corruptReplicasRemoved: 0,
     keyspace: new KeyspaceStatistics(),
     keysLed: 0,

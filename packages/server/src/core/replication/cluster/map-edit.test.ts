@@ -88,6 +88,7 @@ test("an edit of settings keeps the other settings", () => {
     readOnly: false,
     replicaCheckInterval: 86_400,
     replicaCheckRate: 4 * 1024 * 1024,
+    replicaCopyRate: 0,
     maxDataSize: 0,
     maxmemoryPolicy: "noeviction",
   };

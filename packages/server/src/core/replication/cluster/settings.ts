@@ -42,6 +42,8 @@ export interface ClusterSettings {
   readonly maxmemoryPolicy: MaxmemoryPolicy;
   /** Nodes refuse their clients' writes. It needs format level 6. */
   readonly readOnly: boolean;
+  /** The uncompressed bytes per second of the snapshots that a node sends, or 0 for no limit. It needs format level 7. */
+  readonly replicaCopyRate: number;
 }
 
 /** At a lower `replicaCheckRate`, rows would stay pinned for too long. */
@@ -63,6 +65,7 @@ const DEFAULTS: ClusterSettings = {
   maxDataSize: 0,
   maxmemoryPolicy: "noeviction",
   readOnly: false,
+  replicaCopyRate: 0,
 };
 
 /** The settings in which a new cluster differs from an upgraded one. */

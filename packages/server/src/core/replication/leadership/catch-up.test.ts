@@ -5,11 +5,14 @@ import { CatchUp } from "./catch-up.ts";
 
 const G = groupId(1);
 
-function replica(applied: number, of: { leads?: boolean; leader?: number; appliedTerm?: number } = {}): Replica {
+function replica(
+  applied: number,
+  of: { leads?: boolean; leader?: number; appliedTerm?: number; isReceiving?: boolean } = {},
+): Replica {
   const { leads = false, leader = 2, appliedTerm = 3 } = of;
   const stateMachine = { applied: { term: term(appliedTerm) } };
   const plain = { group: G, leads, leader: replicaId(leader), applied: index(applied), term: term(3), stateMachine };
-  return plain as unknown as Replica;
+  return { ...plain, transfers: { isReceiving: of.isReceiving } } as unknown as Replica;
 }
 
 test("a follower is caught up once it reaches the index in its leader's first hint, even if the leader has moved on", () => {
@@ -49,4 +52,21 @@ test("any hint suffices from a leader whose version does not report its last ind
   const catchUp = new CatchUp();
   catchUp.heard(G, undefined);
   expect([catchUp.isCaughtUp(replica(1)), catchUp.entriesBehind(replica(1))]).toEqual([true, 0]);
+});
+
+test("a follower that took long to reach its target must also apply what was written meanwhile", () => {
+  const catchUp = new CatchUp();
+  for (let last = 100; last <= 5_000; last += 100) catchUp.heard(G, index(last));
+  expect(catchUp.isCaughtUp(replica(150))).toBe(false);
+  catchUp.heard(G, index(5_100));
+  expect(catchUp.isCaughtUp(replica(5_000))).toBe(true);
+});
+
+test("a follower that receives a snapshot is not caught up, although it has never lost its leader", () => {
+  const catchUp = new CatchUp();
+  catchUp.heard(G, index(100));
+  expect(catchUp.isCaughtUp(replica(100))).toBe(true);
+  catchUp.heard(G, index(5_000));
+  expect(catchUp.isCaughtUp(replica(100, { isReceiving: true }))).toBe(false);
+  expect(catchUp.isCaughtUp(replica(4_000))).toBe(false);
 });

@@ -1,6 +1,9 @@
 import { type GroupId, type Index, index, NO_REPLICA } from "../../base/index.ts";
 import type { Replica } from "../replica/index.ts";
 
+/** A follower that needs more hints than this to reach its target, which is about 5 s, gets a new target. */
+const ROUND_HINTS_MAX = 10;
+
 /** The last log indexes that a group's leader has reported. */
 interface ReportedIndexes {
   /**
@@ -8,8 +11,15 @@ interface ReportedIndexes {
    * has had no hint since.
    */
   target: Index | undefined;
+  /** The hints since the target was set. Undefined once the replica has reached it in time. */
+  hints: number | undefined;
   latest: Index;
   previous: Index;
+}
+
+function startRound(known: ReportedIndexes): void {
+  known.target = known.latest;
+  known.hints = 0;
 }
 
 /**
@@ -19,6 +29,9 @@ interface ReportedIndexes {
  * Under load, every follower is always a few entries behind. A follower therefore counts as caught up from when it has
  * applied the index in its leader's first hint until it loses its leader. It counts as lagging while it has not applied
  * the index in the second-to-last hint.
+ *
+ * After a copy or a long catch-up, that first index is far in the past. The follower then catches up in rounds, until
+ * one of them is short.
  */
 export class CatchUp {
   readonly #reported: Map<GroupId, ReportedIndexes> = new Map();
@@ -30,12 +43,13 @@ export class CatchUp {
     const reported = last ?? index(0);
     const known = this.#reported.get(group);
     if (known === undefined) {
-      this.#reported.set(group, { target: reported, latest: reported, previous: reported });
+      this.#reported.set(group, { target: reported, hints: 0, latest: reported, previous: reported });
       return;
     }
     known.previous = known.latest;
     known.latest = reported;
-    known.target ??= reported;
+    if (known.target === undefined) startRound(known);
+    else if (known.hints !== undefined) known.hints += 1;
   }
 
   /** Resets the target when the replica loses its leader, because the next leader may be far ahead. */
@@ -47,8 +61,13 @@ export class CatchUp {
   isCaughtUp(replica: Replica): boolean {
     // A leader has all committed entries, and has applied them once it has applied an entry of its own term.
     if (replica.leads) return replica.stateMachine.applied.term === replica.term;
-    const target = this.#reported.get(replica.group)?.target;
-    return target !== undefined && replica.applied >= target;
+    const known = this.#reported.get(replica.group);
+    if (known?.target === undefined) return false;
+    const isLate = replica.applied >= known.target && (known.hints ?? 0) > ROUND_HINTS_MAX;
+    if (isLate || replica.transfers.isReceiving) startRound(known);
+    if (replica.applied < known.target) return false;
+    known.hints = undefined;
+    return true;
   }
 
   /** Returns the index that a follower has by now, unless it lags. */

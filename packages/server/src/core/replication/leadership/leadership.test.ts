@@ -138,7 +138,7 @@ test.each<[string, Work, boolean]>([
     leads: true,
     serves: true,
     applied: 7,
-    transfers: { running: work.sendsSnapshot },
+    transfers: { running: work.sendsSnapshot, outgoing: {} },
     requests: work,
   };
   const targets: number[] = [];

@@ -264,7 +264,7 @@ export class Leadership {
   }
 
   #followTraffic(replica: Replica): void {
-    if (!replica.leads || this.#hasLongWork(replica)) return;
+    if (!replica.leads || this.#hasLongWork(replica) || replica.transfers.outgoing.needsThisLeader) return;
     const member = this.#destinationOf(replica);
     if (member === undefined || !this.#tryTransfer(replica, member)) return;
     coverageProbe("leadership: given to the node with the traffic");
@@ -276,6 +276,7 @@ export class Leadership {
     const { self, map } = this.#deps;
     if (!replica.leads || this.#hasLongWork(replica)) return;
     if (this.#deps.eligibility.linksUnhealthy) return this.#giveWay(replica);
+    if (replica.transfers.outgoing.needsThisLeader) return;
     if (this.#keepsForOwnClients(replica) || this.#keepsForCoordinator(replica)) return;
     if (this.#destinationOf(replica) !== undefined) return;
     const preferred = preferredLeader(map.current, replica.group);
@@ -322,10 +323,10 @@ export class Leadership {
    * Starts a leadership transfer to the most up-to-date eligible member of each group that this node leads. Returns the
    * number of transfers started, which excludes groups without an eligible member.
    */
-  transferAll(): number {
+  transferAll(keeps?: (replica: Replica) => boolean): number {
     let started = 0;
     for (const replica of this.#deps.replicas.values()) {
-      if (replica.leads && this.#transferToAnyMember(replica)) started += 1;
+      if (replica.leads && keeps?.(replica) !== true && this.#transferToAnyMember(replica)) started += 1;
     }
     return started;
   }

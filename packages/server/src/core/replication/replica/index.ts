@@ -52,6 +52,7 @@ export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.t
 export type { HotKey } from "./hot-keys.ts";
 export { LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
+export type { CopyStatus } from "./outgoing-copies.ts";
 export { OverdueCheck } from "./overdue-check.ts";
 export { PendingRead } from "./pending-read.ts";
 export { ReadIndexQueue } from "./read-index-queue.ts";
@@ -62,8 +63,8 @@ export { type HostingNode, Replica } from "./replica.ts";
 export { ReplicaRequests } from "./replica-requests.ts";
 export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
-export { RecentRate } from "./snapshot-progress.ts";
 export { SnapshotTransfers } from "./snapshot-transfers.ts";
+export { COPY_FAILURES, type CopyFailure, RecentRate } from "./snapshot-progress.ts";
 export { offersSnapshot } from "./transfer-codec.ts";
 export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";
 export { type ReplicaView } from "./types.ts";

@@ -1,4 +1,4 @@
-import { type Index, type ReplicaId, SNAPSHOT_KEPT_MS, type Term } from "../../base/index.ts";
+import { type Index, type ReplicaId, snapshotKeptMs, type Term } from "../../base/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import type { SnapshotReader } from "../../storage/store/index.ts";
 import { RecentRate, type SnapshotProgress } from "./snapshot-progress.ts";
@@ -46,12 +46,25 @@ export class OpenSnapshot {
     this.position = position;
     this.#reader = reader;
     this.#acknowledgedMs = nowMs;
-    this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
+    this.untilMs = nowMs + snapshotKeptMs(0);
   }
 
   /** The snapshot can no longer be read, so a new one has to be opened. */
   get isLost(): boolean {
     return this.#reader.isLost;
+  }
+
+  get acknowledgedChunks(): number {
+    return this.#acknowledgedChunks;
+  }
+
+  bytesBefore(chunk: number): number {
+    return this.#reader.bytesBefore(chunk);
+  }
+
+  /** The peer has all that the rate limit has allowed, so it is not idle. */
+  throttled(nowMs: number): void {
+    this.#acknowledgedMs = nowMs;
   }
 
   progressAt(nowMs: number): SnapshotProgress {
@@ -85,7 +98,7 @@ export class OpenSnapshot {
     if (chunks <= this.#acknowledgedChunks) return;
     this.#acknowledgedChunks = chunks;
     this.#acknowledgedMs = nowMs;
-    this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
+    this.untilMs = nowMs + snapshotKeptMs(chunks);
   }
 
   /**

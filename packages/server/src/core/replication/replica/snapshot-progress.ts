@@ -11,13 +11,14 @@ export interface SnapshotProgress {
   readonly bytesPerSecond: number | undefined;
   /** Undefined while the total or the rate is unknown, and while the rate is 0. */
   readonly remainingMs: number | undefined;
-  /** The time since the peer last stored a new chunk. */
+  /** The time since the peer last stored a new chunk, or the transfer last waited for its rate limit. */
   readonly idleMs: number;
 }
 
 /** Why a transfer has ended early, or a snapshot was given up. The keys are public, as the `error` of an event. */
 export const COPY_FAILURES = {
   "leader-changed": "the leader has changed",
+  "sender-restarted": "the sender has restarted",
   "receiver-unreachable": "the receiver was unreachable",
   "receiver-silent": "the receiver stopped answering",
   "receiver-refused": "the receiver ended the transfer",

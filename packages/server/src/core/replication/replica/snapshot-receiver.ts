@@ -1,5 +1,6 @@
 import { coverageProbe, type Index, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../../base/index.ts";
 import type { IncomingSnapshot, Keyspace } from "../../storage/store/index.ts";
+import { storedNameOf } from "./incoming-copy.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
@@ -21,6 +22,7 @@ type Phase = "receiving" | "received" | "stepped" | "installing" | "closed";
 export class SnapshotReceiver {
   readonly from: ReplicaId;
   readonly id: number;
+  readonly snapshot: number;
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
   /** Makes the owner end this transfer. */
@@ -50,7 +52,8 @@ export class SnapshotReceiver {
     this.#replica = replica;
     this.from = from;
     this.id = id;
-    const name = `${from}:${snapshot}`;
+    this.snapshot = snapshot;
+    const name = storedNameOf(from, snapshot);
     const kept = node.store.keptChunks(replica.keyspace, name) ?? 0;
     this.#received = kept;
     this.#written = kept;

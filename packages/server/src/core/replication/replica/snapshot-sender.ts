@@ -9,7 +9,9 @@ import {
 import type { SnapshotReader } from "../../storage/store/index.ts";
 import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_STORE_WAIT_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
+import type { OutgoingCopies } from "./outgoing-copies.ts";
 import type { CopyFailure } from "./snapshot-progress.ts";
+import { SnapshotThrottle } from "./snapshot-throttle.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 import type { WalPins } from "./wal-pins.ts";
@@ -39,24 +41,25 @@ export class SnapshotSender {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
   readonly #pins: WalPins;
+  readonly #copies: OutgoingCopies;
+  readonly #throttle: SnapshotThrottle = new SnapshotThrottle();
   /** Returns the position of the flush that had this applied index. */
   readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
   #phase: Phase = "asking";
   /** After a failure, another transfer may resume this snapshot. */
   snapshot: OpenSnapshot | undefined;
-  /** Set when the transfer has failed. */
-  failure: CopyFailure | undefined;
   #sent = 0;
   #acknowledged = 0;
   #isReading = false;
   #idleTicks = 0;
   #storeWaitTicks = 0;
+  #throttledTicks = 0;
 
   constructor(
     node: NodeServices,
     replica: ReplicaView,
     peer: ReplicaId,
-    pins: WalPins,
+    { pins, copies }: { readonly pins: WalPins; readonly copies: OutgoingCopies },
     positionAt: (applied: Index) => SnapshotPosition | undefined,
     interrupted: OpenSnapshot | undefined,
   ) {
@@ -64,6 +67,7 @@ export class SnapshotSender {
     this.#replica = replica;
     this.peer = peer;
     this.#pins = pins;
+    this.#copies = copies;
     this.#positionAt = positionAt;
     this.#id = node.nextNumber();
     this.snapshot = interrupted;
@@ -88,17 +92,19 @@ export class SnapshotSender {
       case "ack":
         this.#acknowledged = Math.max(this.#acknowledged, Math.min(message.chunks, this.#sent));
         this.snapshot?.acknowledged(this.#acknowledged, this.#node.env.monotonicMs());
+        this.#copies.acknowledged(this.peer, this.snapshot?.bytesBefore(this.#acknowledged) ?? 0);
         this.#sendChunks();
         break;
       case "received":
         if (this.#phase === "ended") this.#provideToRaft();
         break;
       case "installed":
+        if (this.snapshot !== undefined) this.#copies.installed(this.peer, this.snapshot.position.index);
         this.#pins.installed(this.peer);
         this.#close(true);
         break;
       case "refused":
-        this.failure = "receiver-refused";
+        this.#copies.interrupted(this.peer, "receiver-refused");
         this.#pins.drop(this.peer);
         this.#close(false);
         break;
@@ -114,17 +120,24 @@ export class SnapshotSender {
   }
 
   /**
-   * Abandons the transfer if the peer is silent for too long. While this side waits for its own store, it sends
-   * keepalives.
+   * Abandons the transfer if the peer is silent for too long. While this side waits for its own store or for the rate
+   * limit, it sends keepalives.
    */
   tick(): void {
     this.snapshot?.measure(this.#node.env.monotonicMs());
+    this.#sendChunks();
     if (this.#waitsForStore) {
       this.#storeWaitTicks += 1;
       if (this.#storeWaitTicks >= SNAPSHOT_STORE_WAIT_TICKS_MAX || this.snapshot?.isLost === true) {
         this.#closeSnapshot();
         this.giveUp("read-failed");
       } else if (this.#storeWaitTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
+      return;
+    }
+    if (this.#phase === "reading" && this.#sent === this.#acknowledged) {
+      this.snapshot?.throttled(this.#node.env.monotonicMs());
+      this.#throttledTicks += 1;
+      if (this.#throttledTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
       return;
     }
     this.#idleTicks += 1;
@@ -146,7 +159,7 @@ export class SnapshotSender {
   /** Abandons the transfer and tells the peer, so that it can take another snapshot. */
   giveUp(cause: CopyFailure): void {
     if (this.closed) return;
-    this.failure = cause;
+    this.#copies.interrupted(this.peer, cause);
     this.#send({ type: "cancelled", id: this.#id });
     this.#pins.drop(this.peer);
     this.#close(false);
@@ -158,6 +171,7 @@ export class SnapshotSender {
     const { position } = this.snapshot;
     const { group } = this.#replica;
     const chunk = this.snapshot.resumeAfter(chunks);
+    this.#copies.granted(this.peer, chunk);
     this.#node.env.log("info", "resuming a snapshot transfer", {
       group,
       peer: this.peer,
@@ -180,6 +194,7 @@ export class SnapshotSender {
 
   #open(): void {
     this.#phase = "opening";
+    this.#copies.granted(this.peer, 0);
     // The entries are pinned before the flush, because the WAL may drop whatever the flush makes durable.
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
     const onOpen = (reader: SnapshotReader): void => {
@@ -225,8 +240,10 @@ export class SnapshotSender {
   #sendChunks(): void {
     if (this.#phase !== "reading" || this.#isReading) return;
     if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
+    if (!this.#throttle.allows(this.#node.copyBytesPerSecond, this.#node.env.monotonicMs())) return;
+    const snapshot = this.snapshot as OpenSnapshot;
     this.#isReading = true;
-    (this.snapshot as OpenSnapshot).next((chunk) => {
+    snapshot.next((chunk) => {
       if (this.closed) return;
       this.#isReading = false;
       this.#resetTimeouts();
@@ -236,6 +253,7 @@ export class SnapshotSender {
         return;
       }
       this.#send({ type: "chunk", id: this.#id, sequence: this.#sent, bytes: chunk });
+      this.#throttle.charge(snapshot.bytesBefore(this.#sent + 1) - snapshot.bytesBefore(this.#sent));
       this.#sent += 1;
       this.#sendChunks();
     });

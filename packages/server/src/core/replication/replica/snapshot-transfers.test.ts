@@ -73,6 +73,11 @@ class World {
   #dependencies(): NodeServices {
     let number = 0;
     const dependencies = {
+      copyBytesPerSecond: 0,
+      isCaughtUp: () => false,
+      isDiskNearlyFull: () => false,
+      nodeOf: () => "peer",
+      onCopyRestarted: () => {},
       nextNumber: () => (number += 1),
       env: { log: () => {}, monotonicMs: () => this.nowMs },
       log: {
@@ -96,6 +101,7 @@ class World {
           this.opened += 1;
           this.opening.push(done);
         },
+        keptSnapshot: () => undefined,
         keptChunks: (_: unknown, snapshot: string) => this.kept.get(snapshot),
         receiveSnapshot: (_: unknown, snapshot: string, done: (incoming: IncomingSnapshot) => void) => {
           const incoming = { dropped: false, kept: false };

@@ -1,7 +1,9 @@
 import { assert, coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
+import { IncomingCopy, storedNameOf } from "./incoming-copy.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
+import { OutgoingCopies } from "./outgoing-copies.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
 import type { CopyFailure, SnapshotProgress } from "./snapshot-progress.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
@@ -12,6 +14,8 @@ import { WalPins } from "./wal-pins.ts";
 
 /** The positions of this many flushes are remembered, because an engine snapshot opens some time after its flush. */
 const FLUSH_POSITIONS_KEPT = 8;
+/** A nearly full disk still takes this many chunks, because a small snapshot may replace many rows or restore a quorum. */
+const FULL_DISK_CHUNKS_MAX = 32;
 
 interface InstallingReplica extends ReplicaView {
   replaceKeyspace(keyspace: Keyspace): void;
@@ -27,6 +31,8 @@ export class SnapshotTransfers {
   readonly pins: WalPins;
   /** The peers that get no snapshot for now, because the WAL has no room for the writes during a copy. */
   readonly postponed: Set<ReplicaId> = new Set();
+  readonly outgoing: OutgoingCopies;
+  readonly incoming: IncomingCopy;
   readonly #node: NodeServices;
   readonly #replica: InstallingReplica;
   readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
@@ -40,6 +46,8 @@ export class SnapshotTransfers {
     this.#node = node;
     this.#replica = replica;
     this.pins = new WalPins(node, replica, () => [this.#sender?.snapshot, this.#keptSnapshot]);
+    this.outgoing = new OutgoingCopies(node, replica, this);
+    this.incoming = new IncomingCopy(node, replica);
   }
 
   /** A flush has frozen the memtable at this applied position, so an engine snapshot may be opened exactly there. */
@@ -56,6 +64,7 @@ export class SnapshotTransfers {
 
   /** The Raft core calls this at about every heartbeat for as long as the peer needs a snapshot. */
   send(peer: ReplicaId): void {
+    if (this.#replica.leads) this.outgoing.needed(peer);
     if (this.#sender !== undefined || this.#backOff.waits(peer) || this.postponed.has(peer)) return;
     // The Raft core may call once more before its group is closed. A sender started then would never be ticked or
     // release its pins.
@@ -66,7 +75,7 @@ export class SnapshotTransfers {
       this.#node,
       this.#replica,
       peer,
-      this.pins,
+      { pins: this.pins, copies: this.outgoing },
       positionAt,
       this.#takeKeptSnapshot(peer),
     );
@@ -80,6 +89,7 @@ export class SnapshotTransfers {
 
   /** Ends the copy to the peer and closes its snapshot, so the next copy starts from the beginning. */
   abandon(peer: ReplicaId, cause: CopyFailure): void {
+    this.outgoing.interrupted(peer, cause);
     if (this.#sender?.peer === peer) this.#sender.giveUp(cause);
     this.#removeClosedSender();
     if (this.#keptSnapshot?.peer === peer) this.closeKeptSnapshot();
@@ -125,6 +135,7 @@ export class SnapshotTransfers {
     if (!this.#replica.serves) this.closeKeptSnapshot();
     this.pins.clear();
     this.#backOff.clear();
+    this.outgoing.clear();
   }
 
   #removeClosedSender(): void {
@@ -160,9 +171,16 @@ export class SnapshotTransfers {
       this.#removeClosedSender();
     }
     const receiver = this.#receiver;
-    if (receiver !== undefined && receiver.from === from && receiver.id === message.id && !receiver.receive(message)) {
-      this.stopReceiving();
+    if (receiver?.from !== from || receiver.id !== message.id) return;
+    if (message.type === "chunk" && !receiver.isHandedToRaft) {
+      if (this.#lacksRoomAfter(message.sequence)) return this.stopReceiving();
+      this.incoming.onChunk(from, receiver.snapshot, message.sequence, message.bytes.length);
     }
+    if (!receiver.receive(message)) this.stopReceiving();
+  }
+
+  #lacksRoomAfter(chunks = 0): boolean {
+    return chunks >= FULL_DISK_CHUNKS_MAX && this.#node.isDiskNearlyFull();
   }
 
   #onAsk(from: ReplicaId, id: number, snapshot: number): void {
@@ -170,18 +188,31 @@ export class SnapshotTransfers {
     if (this.#receiver?.from === from && this.#receiver.id === id) return;
     // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
     if (this.#receiver?.isHandedToRaft === false) this.stopReceiving();
-    const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
+    const refuses =
+      this.#receiver !== undefined ||
+      this.#replica.stopped !== undefined ||
+      this.#lacksRoomAfter(node.store.keptChunks(this.#replica.keyspace, storedNameOf(from, snapshot)));
     if (refuses || !node.transferLocks.claim("receive", this)) {
       coverageProbe("snapshot: requested while busy");
       node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
       return;
     }
+    this.incoming.recall();
     this.#receiver = new SnapshotReceiver(node, this.#replica, from, id, snapshot, () => this.stopReceiving());
   }
 
   /** A snapshot is being sent or received. */
   get running(): boolean {
     return this.#sender !== undefined || this.#receiver !== undefined;
+  }
+
+  get isReceiving(): boolean {
+    return this.#receiver !== undefined;
+  }
+
+  resumableChunks(direction: "send" | "receive"): number {
+    if (direction === "receive") return this.#node.store.keptSnapshot(this.#replica.keyspace)?.chunks ?? 0;
+    return this.#replica.leads ? (this.#keptSnapshot?.acknowledgedChunks ?? 0) : 0;
   }
 
   get installing(): boolean {
@@ -228,6 +259,8 @@ export class SnapshotTransfers {
       this.closeKeptSnapshot();
     this.pins.tick();
     this.#backOff.tick();
+    this.outgoing.tick();
+    this.incoming.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();
   }
 

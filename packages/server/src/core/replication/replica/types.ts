@@ -24,6 +24,7 @@ import type { Log } from "../../storage/wal/index.ts";
 import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import type { MoveLimits } from "./move-limits.ts";
 import type { SlotLoad } from "./slot-load.ts";
+import type { CopyFailure } from "./snapshot-progress.ts";
 
 /**
  * A follower's current term, which it sends with a forwarded read. The follower looks the term up after the read has
@@ -145,6 +146,14 @@ export interface NodeServices {
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
   /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
+  /** The limit for the uncompressed bytes of a snapshot transfer, or 0 for none. */
+  readonly copyBytesPerSecond: number;
+  /** Records that the copy to a replica begins again from its start. */
+  onCopyRestarted(group: GroupId, to: ReplicaId, cause: CopyFailure): void;
+  /** Whether a node has drawn these two results of `nextNumber` without a restart in between. */
+  areOfOneBoot(left: number, right: number): boolean;
+  /** Whether the local replica has caught up with its leader. */
+  isCaughtUp(group: GroupId): boolean;
   readonly transferLocks: {
     /**
      * A node sends at most one snapshot and receives at most one at a time. Returns false if another replica holds the
@@ -164,6 +173,8 @@ export interface NodeServices {
 export interface TransferHolder {
   /** Closes the snapshot that is kept open for another attempt. */
   closeKeptSnapshot(): void;
+  /** The number of chunks after which an interrupted transfer could resume. */
+  resumableChunks(direction: "send" | "receive"): number;
 }
 
 /** The view of a replica that its components have. */

@@ -1,10 +1,11 @@
-import { coverageProbe, type SherdError, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
+import { coverageProbe, type SherdError, snapshotKeptMs } from "../../base/index.ts";
 import type { Keyspaces } from "./keyspaces.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { type PrefixRecord, PrefixStatus } from "./prefix-records.ts";
 import { deleteProgress, PROGRESS_ROW, readProgress, type SnapshotProgress } from "./snapshot-progress.ts";
 import { KeyspaceSnapshotWriter, type SnapshotWriterDependencies } from "./snapshot-writer.ts";
 import { readSystemRows } from "./system-row-format.ts";
+import type { Keyspace } from "./types.ts";
 
 export interface IncomingSnapshotsDependencies extends SnapshotWriterDependencies {
   readonly keyspaces: Keyspaces;
@@ -19,7 +20,7 @@ interface InterruptedTransfer {
  * Manages the snapshots that this node's replicas are receiving, at most one per replica. Each is written into a new
  * keyspace, which finally replaces the replica's `old` keyspace.
  *
- * An interrupted transfer is kept for SNAPSHOT_KEPT_MS, even across a restart, so that it can be resumed. A transfer of
+ * An interrupted transfer is kept for `snapshotKeptMs`, even across a restart, so that it can be resumed. A transfer of
  * another snapshot discards it.
  */
 export class IncomingSnapshots {
@@ -52,6 +53,10 @@ export class IncomingSnapshots {
   keptChunks(old: MemoryKeyspace, snapshotId: string): number | undefined {
     const writer = this.#interrupted.get(old)?.writer;
     return writer?.snapshotId === snapshotId && writer.canResume ? writer.chunks : undefined;
+  }
+
+  keptSnapshot(old: Keyspace): KeyspaceSnapshotWriter | undefined {
+    return this.#interrupted.get(old as MemoryKeyspace)?.writer;
   }
 
   dropInterrupted(old: MemoryKeyspace): void {
@@ -107,7 +112,7 @@ export class IncomingSnapshots {
       },
       onInterrupted: () => {
         this.dropInterrupted(old);
-        this.#interrupted.set(old, { writer, dropAtMs: env.monotonicMs() + SNAPSHOT_KEPT_MS });
+        this.#interrupted.set(old, { writer, dropAtMs: env.monotonicMs() + snapshotKeptMs(writer.chunks) });
       },
     });
     return writer;

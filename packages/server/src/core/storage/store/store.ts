@@ -215,6 +215,10 @@ class NodeStore implements Store {
     incomingSnapshots.startOrResume(keyspaces.require(old), snapshotId, done);
   }
 
+  keptSnapshot(old: Keyspace): ReturnType<Store["keptSnapshot"]> {
+    return this.#parts.incomingSnapshots.keptSnapshot(old);
+  }
+
   keptChunks(old: Keyspace, snapshotId: string): number | undefined {
     const { keyspaces, incomingSnapshots } = this.#parts;
     return incomingSnapshots.keptChunks(keyspaces.require(old), snapshotId);

@@ -350,7 +350,7 @@ export interface IncomingSnapshot {
    */
   commit(done: () => void): void;
   /**
-   * Keeps the chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart.
+   * Keeps the chunks of an interrupted transfer for `snapshotKeptMs`, even across a restart.
    * `Store.receiveSnapshot` resumes the transfer if it gets the same snapshot.
    */
   keep(): void;
@@ -393,6 +393,8 @@ export interface Store {
   receiveSnapshot(old: Keyspace, snapshotId: string, done: (incoming: IncomingSnapshot) => void): void;
   /** Returns the number of chunks that were kept of this snapshot, or undefined if none were kept. */
   keptChunks(old: Keyspace, snapshotId: string): number | undefined;
+  /** Returns the interrupted transfer that is kept for the keyspace, of whichever snapshot. */
+  keptSnapshot(old: Keyspace): { readonly snapshotId: string; readonly chunks: number } | undefined;
   /**
    * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. `from` is the time at
    * which to start, or an earlier result after which to continue. The result has fewer than `keysMax` only if there are

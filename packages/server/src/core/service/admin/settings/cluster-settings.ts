@@ -35,6 +35,22 @@ const integerFrom = (name: string, min: number): Syntax<number> => ({
   },
 });
 
+/** A lower rate is almost certainly a number whose unit was forgotten. */
+const COPY_RATE_MIN = 256 * 1024;
+
+/** A number of bytes with an optional unit, where 0 means no limit. */
+const byteLimit = (name: string, min = 0): Syntax<number> => ({
+  name,
+  format: String,
+  parse(text) {
+    const parsed = memory(text);
+    if (typeof parsed === "string") return `${parsed}: an integer, optionally with the unit k, kb, m, mb, g or gb`;
+    const value = Number(parsed.normalized);
+    if (!Number.isSafeInteger(value)) return `argument must be between 0 and ${Number.MAX_SAFE_INTEGER} inclusive`;
+    return value === 0 || value >= min ? { value } : `argument must be 0 for no limit, or at least ${min}`;
+  },
+});
+
 export function parseEventClasses(text: string): Problem | { readonly value: string } {
   const value = normalizeEventSetting(text);
   return value === undefined ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : { value };
@@ -58,18 +74,8 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   tableCompression: yesOrNo("table-compression"),
   replicaCheckInterval: integerFrom("replica-check-interval", 0),
   replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),
-  maxDataSize: {
-    name: "max-data-size",
-    format: String,
-    parse(text) {
-      const parsed = memory(text);
-      if (typeof parsed === "string") return `${parsed}: an integer, optionally with the unit k, kb, m, mb, g or gb`;
-      const value = Number(parsed.normalized);
-      return Number.isSafeInteger(value)
-        ? { value }
-        : `argument must be between 0 and ${Number.MAX_SAFE_INTEGER} inclusive`;
-    },
-  },
+  replicaCopyRate: byteLimit("replica-copy-rate", COPY_RATE_MIN),
+  maxDataSize: byteLimit("max-data-size"),
   maxmemoryPolicy: {
     name: "maxmemory-policy",
     format: (value) => value,

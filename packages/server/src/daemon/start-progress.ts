@@ -1,0 +1,26 @@
+import type { NodeStatus } from "../core/node/index.ts";
+
+const INTERVAL_MS = 2_000;
+
+/** How far a node that is not ready yet has come in fetching its data, summed over its replicas. */
+export interface StartProgress {
+  readonly receivedBytes: number;
+  readonly entriesBehind: number;
+}
+
+/** Waits until the node is ready, and reports each change of its progress meanwhile. */
+export async function followStart(
+  node: { readonly ready: Promise<unknown>; status(): Pick<NodeStatus, "groups"> },
+  report: (progress: StartProgress) => void,
+): Promise<void> {
+  let last: StartProgress = { receivedBytes: 0, entriesBehind: 0 };
+  const timer = setInterval(() => {
+    const { groups } = node.status();
+    const receivedBytes = groups.reduce((sum, group) => sum + (group.receivedBytes ?? 0), 0);
+    const entriesBehind = groups.reduce((sum, { behind }) => sum + behind, 0);
+    if (receivedBytes === last.receivedBytes && entriesBehind === last.entriesBehind) return;
+    last = { receivedBytes, entriesBehind };
+    report(last);
+  }, INTERVAL_MS).unref();
+  await node.ready.finally(() => clearInterval(timer));
+}
