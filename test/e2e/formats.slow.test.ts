@@ -216,6 +216,7 @@ test("no table is compressed until the upgrade is finished", async () => {
   for (const key of keys) await redis.set(key, "x".repeat(1_000_000));
   expect(await directory.compact()).toMatchObject({ code: 1, output: expect.stringContaining("upgrade --finish") });
   await expect(redis.config("SET", "table-compression", "yes")).rejects.toThrow(/upgrade/);
+  await expect(redis.config("SET", "replica-copy-rate", "1mb")).rejects.toThrow(/level 7/);
   await redis.call("SHERD.COMPACT", "START");
   await expect.poll(() => redis.call("SHERD.COMPACT", "STATUS"), { timeout: 30_000 }).toContain('"ended"');
   expect(largest()).toBeGreaterThan(1_000_000);

@@ -141,7 +141,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The replica of shard {{ $labels.shard }} on {{ $labels.instance }} is lagging
-          description: The replica is {{ $value }} entries behind its leader. The node's disk or network is too slow.
+          description: The replica is {{ $value }} entries behind its leader. Unless `sherd status` shows a copy, the node's disk or network is too slow.
+      - alert: SherdCopyRestarted
+        # The second part covers a node that has counted a restart before its first scrape.
+        expr: >-
+          increase(sherd_copy_restarts_total[30m]) > 0
+          or (sherd_copy_restarts_total > 0 unless last_over_time(sherd_copy_restarts_total[1h] offset 30m))
+        labels: { severity: warning }
+        annotations:
+          summary: A copy from or to {{ $labels.instance }} has begun again ({{ $labels.cause }})
+          description: Run `sherd events --kind copy-restarted` (docs/guide/runbook.md#a-copy-is-slow-or-begins-again).
+      - alert: SherdCopyImpossible
+        expr: max_over_time(sherd_copy_impossible[5m]) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no room to bring a replica up to date"
+          description: Run `sherd status`, which says what is missing (docs/guide/runbook.md#a-copy-is-slow-or-begins-again).
+      - alert: SherdCopySlowsWrites
+        expr: max_over_time(sherd_copy_slows_writes[1m]) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} slows writes so that a replica can catch up"
+          description: Run `sherd status`, which shows the remaining time (docs/guide/runbook.md#a-copy-is-slow-or-begins-again).
       - alert: SherdNodesNotConnected
         # This matches only peers that are running. SherdNodeDown reports the others.
         expr: sherd_peer_up == 0 and on (job, peer) label_replace(sherd_info, "peer", "$1", "node", "(.*)")

@@ -1,4 +1,5 @@
 import { accessSync, constants, existsSync, readdirSync, rmSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { bootCounter, type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/replication/cluster/index.ts";
@@ -49,6 +50,8 @@ export interface DataDirectory {
   incrementBootCounter(): Identity;
   /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
   writeRunFile(changes: Partial<RunFile>): void;
+  /** Adds the progress to the run file. A copy keeps the disk busy, so this does not block. */
+  writeProgress(progress: StartProgress): Promise<void>;
   release(): Promise<void>;
 }
 
@@ -94,6 +97,11 @@ export async function openDataDirectory(
         writeRunFile: (changes) => {
           run = { ...run, ...changes };
           writeFileDurably(dataPaths(path).runFile, `${JSON.stringify(run, undefined, 2)}\n`);
+        },
+        writeProgress: async (progress) => {
+          const { runFile } = dataPaths(path);
+          await writeFile(`${runFile}.tmp`, `${JSON.stringify({ ...run, progress }, undefined, 2)}\n`, { flush: true });
+          await rename(`${runFile}.tmp`, runFile);
         },
         release: () => lock.release(),
       };

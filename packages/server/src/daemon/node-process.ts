@@ -25,7 +25,7 @@ import { membershipMarkerPath } from "./membership-marker.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
 import { isLateAddress, socketText, usableListenHost, withFreePorts } from "./ports.ts";
-import { followStart } from "./start-progress.ts";
+import { followStart, type StartProgress } from "./start-progress.ts";
 import { onStopSignals } from "./stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
 import { withTimeout } from "./timeout.ts";
@@ -208,7 +208,7 @@ async function serve(
     const node = await startNode(config);
     lifecycle.listens(node);
     lifecycle.inform(`${config.name} listens: ${describe(config.addresses)}`);
-    await followStart(node, (progress) => lifecycle.note({ progress }));
+    await followStart(node, lifecycle.noteProgress);
   } catch (error) {
     return lifecycle.fatal(error);
   }
@@ -406,18 +406,23 @@ class NodeLifecycle {
     if (text === this.#waitsFor) return;
     this.#waitsFor = text;
     this.#log.process.warn(text);
-    this.note({ waitsFor: text });
+    this.#note({ waitsFor: text });
     this.#send({ kind: "waiting", text });
   }
 
   ready(tookMs: number): void {
     this.inform(`${this.#options.name} is ready after ${tookMs} ms`);
-    this.note({ readyAtMs: Date.now(), waitsFor: undefined, progress: undefined });
+    this.#note({ readyAtMs: Date.now(), waitsFor: undefined });
     const ignored = this.#node?.status().problems.filter(({ kind }) => kind === "setting-ignored") ?? [];
     this.#send({ kind: "ready", warnings: ignored.map(({ text }) => text) });
   }
 
-  note(news: Partial<RunFile>): void {
+  readonly noteProgress = (progress: StartProgress): Promise<void> =>
+    this.#directory.writeProgress(progress).catch(({ message }: Error) => {
+      this.#log.process.warn({ error: message }, "run.json could not be written");
+    });
+
+  #note(news: Partial<RunFile>): void {
     try {
       this.#directory.writeRunFile(news);
     } catch (error) {

@@ -11,16 +11,21 @@ export interface StartProgress {
 /** Waits until the node is ready, and reports each change of its progress meanwhile. */
 export async function followStart(
   node: { readonly ready: Promise<unknown>; status(): Pick<NodeStatus, "groups"> },
-  report: (progress: StartProgress) => void,
+  report: (progress: StartProgress) => Promise<void>,
 ): Promise<void> {
   let last: StartProgress = { receivedBytes: 0, entriesBehind: 0 };
+  let reporting: Promise<void> | undefined;
   const timer = setInterval(() => {
+    if (reporting !== undefined) return;
     const { groups } = node.status();
     const receivedBytes = groups.reduce((sum, group) => sum + (group.receivedBytes ?? 0), 0);
     const entriesBehind = groups.reduce((sum, { behind }) => sum + behind, 0);
     if (receivedBytes === last.receivedBytes && entriesBehind === last.entriesBehind) return;
     last = { receivedBytes, entriesBehind };
-    report(last);
+    reporting = report(last).finally(() => {
+      reporting = undefined;
+    });
   }, INTERVAL_MS).unref();
   await node.ready.finally(() => clearInterval(timer));
+  await reporting;
 }

@@ -1,6 +1,6 @@
 import { nodeOf } from "../../core/replication/cluster/index.ts";
 import { COPY_FAILURES, type CopyStatus } from "../../core/replication/replica/index.ts";
-import type { MetricDefinition } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 import { shard } from "./shards.ts";
 
@@ -26,7 +26,15 @@ const perCopy = (name: string, help: string, value: (copy: CopyStatus) => number
     ),
 });
 
+const { gauge } = metricsUnder(heading);
+
 export const COPIES: readonly MetricDefinition[] = [
+  gauge("sherd_copy_slows_writes", "1 while this node slows writes so that a replica can catch up.", ({ node }) =>
+    Number(node.problems.some(({ kind }) => kind === "writes-slowed")),
+  ),
+  gauge("sherd_copy_impossible", "1 while this node lacks the room for the writes during a copy.", ({ node }) =>
+    Number(node.problems.some(({ kind }) => kind === "copy-impossible")),
+  ),
   perCopy(
     "sherd_copy_done_bytes",
     "Uncompressed bytes that the peer has stored. The phase is waiting, copying, interrupted or catching-up.",

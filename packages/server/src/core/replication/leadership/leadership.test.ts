@@ -110,6 +110,7 @@ test("when a leader exits and no other node is eligible, they campaign one after
 
 interface Work {
   readonly sendsSnapshot?: true;
+  readonly needsThisLeader?: true;
   readonly isStaging?: true;
   readonly isExportingSlots?: true;
   readonly isCoordinator?: true;
@@ -119,6 +120,7 @@ interface Work {
 test.each<[string, Work, boolean]>([
   ["is idle", {}, true],
   ["sends a snapshot", { sendsSnapshot: true }, false],
+  ["has a peer that catches up after its copy", { needsThisLeader: true }, false],
   ["stages a large write", { isStaging: true }, false],
   ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
   ["coordinates a move", { isResharding: true, isCoordinator: true }, false],
@@ -138,7 +140,7 @@ test.each<[string, Work, boolean]>([
     leads: true,
     serves: true,
     applied: 7,
-    transfers: { running: work.sendsSnapshot, outgoing: {} },
+    transfers: { running: work.sendsSnapshot, outgoing: work },
     requests: work,
   };
   const targets: number[] = [];

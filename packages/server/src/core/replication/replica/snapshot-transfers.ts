@@ -1,4 +1,4 @@
-import { assert, coverageProbe, type Index, type ReplicaId, ShortInput } from "../../base/index.ts";
+import { assert, coverageProbe, type Index, type ReplicaId, ShortInput, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
 import { IncomingCopy, storedNameOf } from "./incoming-copy.ts";
@@ -255,13 +255,20 @@ export class SnapshotTransfers {
   tick(): void {
     this.#sender?.tick();
     this.#removeClosedSender();
-    if (this.#keptSnapshot !== undefined && this.#node.env.monotonicMs() >= this.#keptSnapshot.untilMs)
-      this.closeKeptSnapshot();
+    if (this.#keptSnapshot !== undefined && this.#hasExpired(this.#keptSnapshot)) this.closeKeptSnapshot();
     this.pins.tick();
     this.#backOff.tick();
     this.outgoing.tick();
     this.incoming.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();
+  }
+
+  /** An open snapshot holds disk space, so it gets its extra time only while a resumption is likely. */
+  #hasExpired(kept: OpenSnapshot): boolean {
+    const [node, { leads, group }] = [this.#node, this.#replica];
+    const nowMs = node.env.monotonicMs();
+    const mayStay = leads && node.nodeOf(group, kept.peer) !== undefined && !node.isDiskNearlyFull();
+    return nowMs >= kept.untilMs || (!mayStay && kept.progressAt(nowMs).idleMs >= SNAPSHOT_KEPT_MS);
   }
 
   close(): void {
