@@ -21,7 +21,7 @@ test("the copy to a replaced node keeps to its limit, and shows its progress unt
   const directory = join(cluster.data, "node-3");
   rmSync(directory, { recursive: true });
   await expect.poll(() => sherd("cluster", "replace", "node-3", ...flags), PATIENT).toMatchObject({ code: 0 });
-  const started = cluster.start("node-3");
+  cluster.spawn("node-3");
   const wait = new SherdProcess(["wait", "--ready", ...flags]);
   onTestFinished(async () => void (await wait.signal("SIGKILL")));
   const line = /Copy of shard 1 from (node-\d) to node-3: [\d.]+ MiB of about 2\d MiB at \d+ KiB\/s, \d+ \w+ left/;
@@ -31,10 +31,13 @@ test("the copy to a replaced node keeps to its limit, and shows its progress unt
   const sender = cluster.node(line.exec(output)![1]!);
   const metrics = await (await fetch(`http://${sender.host}:${sender.httpPort}/metrics`)).text();
   expect(metrics).toMatch(/^sherd_copy_remaining_seconds\{shard="1",peer="node-3",phase="copying"\} \d/m);
+
+  // A host agent reads the progress of a starting node from its run file.
+  await cluster.kill("node-3");
+  cluster.spawn("node-3");
   await expect.poll(() => readFileSync(join(directory, "run.json"), "utf8"), PATIENT).toMatch(/"receivedBytes": [1-9]/);
 
   await ask(client, "CONFIG", "SET", "replica-copy-rate", "0");
-  await started;
   expect(await wait.exited).toMatchObject({ code: 0 });
   expect((await cluster.status()).copies).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { PEERS_FILE } from "../core/transport/index.ts";
 import type { ClusterFile } from "../planning/cluster-file.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
-import { ensureDirectory, syncDirectory, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,
   checkForeign,
@@ -100,8 +100,10 @@ export async function openDataDirectory(
         },
         writeProgress: async (progress) => {
           const { runFile } = dataPaths(path);
-          await writeFile(`${runFile}.tmp`, `${JSON.stringify({ ...run, progress }, undefined, 2)}\n`, { flush: true });
-          await rename(`${runFile}.tmp`, runFile);
+          await writeFile(runFile + TEMP_SUFFIX, `${JSON.stringify({ ...run, progress }, undefined, 2)}\n`, {
+            flush: true,
+          });
+          await rename(runFile + TEMP_SUFFIX, runFile);
         },
         release: () => lock.release(),
       };

@@ -60,7 +60,6 @@ function copyOver(mibPerSecond: number): { chunks: number; appendMsMax: number }
     }
     queue.writeTo(stream);
   }
-  console.log("RATE", mibPerSecond, result);
   return result;
 }
 
@@ -68,10 +67,14 @@ test("at a round trip of 20 ms, the windows let a snapshot send well over 50 MiB
   expect(copyOver(1_000).chunks).toBeGreaterThan(90);
 });
 
-test.each([10, 110])("a snapshot that fills a link of %i MiB/s delays appends by less than a tick", (mibPerSecond) => {
+// A full link queues data for 30 ms, plus the minimum window and one turn of a lane.
+test.each([
+  [10, 60],
+  [110, 10],
+])("a snapshot that fills a link of %i MiB/s delays appends by less than %i ms", (mibPerSecond, msMax) => {
   const { chunks, appendMsMax } = copyOver(mibPerSecond);
   expect(chunks).toBeGreaterThan(0.7 * mibPerSecond);
-  expect(appendMsMax).toBeLessThan(50);
+  expect(appendMsMax).toBeLessThan(msMax);
 });
 
 test("a sender keeps to the window of 0.6.0, whose receivers end a transfer that exceeds it", () => {

@@ -314,6 +314,21 @@ describe("an interrupted transfer", () => {
     expect([world.provided, world.closed]).toEqual([[50], 1]);
   });
 
+  test("is kept for longer if it has come far, but only while the replica leads", () => {
+    world.chunks.push(...Array.from({ length: 3_000 }, () => new Uint8Array(1)));
+    world.transfers.send(PEER);
+    world.answer("granted");
+    world.opens();
+    for (let chunks = 1; chunks <= 2_000; chunks += 1) world.hear({ type: "ack", id: 1, chunks });
+    world.transfers.unreachable(PEER);
+    world.nowMs += 2 * SNAPSHOT_KEPT_MS;
+    world.tick();
+    expect(world.closed).toBe(0);
+    world.replica.leads = false;
+    world.tick();
+    expect(world.closed).toBe(1);
+  });
+
   test("starts over if the log no longer reaches back to the snapshot", () => {
     breakOff();
     world.first = 52;

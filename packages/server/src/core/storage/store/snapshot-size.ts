@@ -3,7 +3,7 @@ import type { Engine } from "../../env/index.ts";
 import { prefixStart } from "./engine-format.ts";
 
 /** The correction takes effect gradually over about this many bytes, because the engine measures in whole blocks. */
-const SAMPLE_BYTES = 1024 * 1024;
+const SAMPLE_BYTES = 16 * 1024 * 1024;
 
 /** How far a snapshot has been read: `bytes` of rows, up to the key `from` in the database at index `section`. */
 interface ReadPosition {
@@ -34,7 +34,7 @@ export function estimateSnapshotBytes(
   engine.rangeSizes(ranges, (sizes) => {
     const read = sum(sizes.slice(0, section + 1));
     const unread = sum(sizes.slice(section + 1));
-    done(Math.round(bytes + (unread * (bytes + SAMPLE_BYTES)) / (read + SAMPLE_BYTES)));
+    done(Math.round(bytes + unread * ((bytes + SAMPLE_BYTES) / (read + SAMPLE_BYTES))));
   });
 }
 
