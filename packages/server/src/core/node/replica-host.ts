@@ -126,9 +126,13 @@ export class ReplicaHost implements HostingNode {
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
     this.moveLimits = options.moveLimits;
-    this.transferLocks = new TransferLocks(this.env, () =>
-      Array.from(deps.replicas.values(), ({ transfers }) => transfers),
-    );
+    this.transferLocks = new TransferLocks(this.env, {
+      all: () => Array.from(deps.replicas.values(), ({ transfers }) => transfers),
+      isExempt: (holder) =>
+        [META_GROUP, coordinatorOf(deps.map.current)].some(
+          (group) => group !== undefined && deps.replicas.get(group)?.transfers === holder,
+        ),
+    });
     this.#options = options;
     this.#deps = deps;
   }

@@ -8,7 +8,10 @@ test.each(["send", "receive"] as const)(
   (direction) => {
     let nowMs = 0;
     const [interrupted, other] = [holderOf(5_000), holderOf(0)];
-    const locks = new TransferLocks({ monotonicMs: () => nowMs }, () => [interrupted, other]);
+    const locks = new TransferLocks(
+      { monotonicMs: () => nowMs },
+      { all: () => [interrupted, other], isExempt: () => false },
+    );
     for (; nowMs < 10_000; nowMs += 1_000) {
       expect([locks.claim(direction, other), locks.claim(direction, interrupted)]).toEqual([false, true]);
       locks.release(direction, interrupted);

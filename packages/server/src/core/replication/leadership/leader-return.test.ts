@@ -26,7 +26,13 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
     settings: { leadersFollowTraffic: true },
     membership: { leaving: isPeerLeaving ? [{ node: PEER }] : [] },
   };
-  const state = { serves: true, leader: 2, applied: 0, transfers: { outgoing: {} }, requests: {} };
+  const state = {
+    serves: true,
+    leader: 2,
+    applied: 0,
+    transfers: { pins: { following: [] }, outgoing: {} },
+    requests: {},
+  };
   const depsOf = (self: NodeId, id: number) => ({
     self,
     map: { current },

@@ -140,7 +140,7 @@ test.each<[string, Work, boolean]>([
     leads: true,
     serves: true,
     applied: 7,
-    transfers: { running: work.sendsSnapshot, outgoing: work },
+    transfers: { running: work.sendsSnapshot, pins: { following: [] }, outgoing: work },
     requests: work,
   };
   const targets: number[] = [];

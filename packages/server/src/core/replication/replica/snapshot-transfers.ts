@@ -22,8 +22,8 @@ interface InstallingReplica extends ReplicaView {
 }
 
 /**
- * The snapshot transfers of one replica. A replica, and also a node, sends at most one and receives at most one at a
- * time.
+ * The snapshot transfers of one replica. It sends at most one and receives at most one at a time, and so do all
+ * shards of a node together.
  */
 export class SnapshotTransfers {
   /** Counters since the start of the process. `sent` and `failed` count outgoing transfers. */

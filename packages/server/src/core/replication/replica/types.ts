@@ -156,8 +156,8 @@ export interface NodeServices {
   isCaughtUp(group: GroupId): boolean;
   readonly transferLocks: {
     /**
-     * A node sends at most one snapshot and receives at most one at a time. Returns false if another replica holds the
-     * lock.
+     * A node sends at most one shard's snapshot and receives at most one at a time. Returns false if it is another
+     * replica's turn.
      */
     claim(direction: "send" | "receive", holder: TransferHolder): boolean;
     release(direction: "send" | "receive", holder: TransferHolder): void;

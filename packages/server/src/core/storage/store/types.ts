@@ -349,10 +349,7 @@ export interface IncomingSnapshot {
    * old keyspace works until `done`, which is called in the same event as the switch.
    */
   commit(done: () => void): void;
-  /**
-   * Keeps the chunks of an interrupted transfer for `snapshotKeptMs`, even across a restart.
-   * `Store.receiveSnapshot` resumes the transfer if it gets the same snapshot.
-   */
+  /** Keeps the chunks for `snapshotKeptMs`, even across a restart, so that `Store.receiveSnapshot` can resume. */
   keep(): void;
   drop(): void;
 }
