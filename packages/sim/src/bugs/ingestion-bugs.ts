@@ -17,6 +17,6 @@ export const ingestionBugs: readonly Bug[] = [
     what: "a snapshot is installed without the chunks that do not fill a table",
     make: () => lastChunksUnwritten,
     profile: "tight",
-    breaks: "replicas catch up",
+    breaks: "the comparison finds equal replicas",
   },
 ];

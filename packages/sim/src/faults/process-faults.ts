@@ -8,7 +8,7 @@ const LONG_PAUSE_MS = [4_000, 16_000] as const;
 /** For scale, a node's startup makes a few hundred calls to `env`. */
 const REQUESTS_MAX = 1_500;
 /** The name prefixes of rare calls. A crash happens within `RARE_REQUESTS_MAX` calls of the chosen kind. */
-const RARE_REQUESTS = ["disk write", "disk", "engine write", "engine", "links send", "deflate", "inflate"] as const;
+const RARE_REQUESTS = ["disk write", "disk", "engine write", "engine", "links send", "compress", "decompress"] as const;
 const RARE_REQUESTS_MAX = 60;
 
 const drawKind = (random: Random): CrashKind => (random.chance(0.5) ? "process" : "power");

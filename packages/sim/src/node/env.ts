@@ -68,16 +68,25 @@ export class SimEnv implements Env {
     return latin1(bytes);
   }
 
-  readonly lz4: Env["lz4"] = lz4;
+  readonly lz4: Env["lz4"] = {
+    compress: (bytes, bytesMax) => {
+      this.#process.request("compress");
+      return lz4.compress(bytes, bytesMax);
+    },
+    decompress: (bytes, bytesMax) => {
+      this.#process.request("decompress");
+      return lz4.decompress(bytes, bytesMax);
+    },
+  };
 
   deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void {
-    this.#process.request("deflate");
+    this.#process.request("compress");
     const compressed = new Uint8Array(deflateRawSync(bytes));
     this.#later(COMPRESS_MS, () => done(compressed));
   }
 
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void {
-    this.#process.request("inflate");
+    this.#process.request("decompress");
     const plain = inflateOrUndefined(bytes, bytesMax);
     this.#later(COMPRESS_MS, () => done(plain));
   }
