@@ -6,23 +6,15 @@
  * - *System rows* hold a replica's metadata, such as its sessions and key counts. Clients cannot see them.
  * - An *event* is one call into core from outside, such as a completed disk write. Nothing else runs until it returns.
  */
-import type {
-  DurationHistogram,
-  GroupId,
-  Index,
-  Level,
-  PrefixId,
-  ReplicaId,
-  SherdError,
-  Slot,
-  SlotRange,
-} from "../../base/index.ts";
+import type { GroupId, Index, Level, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
 import type { KeyspaceSize } from "./size/keyspace-size.ts";
+import type { StoreStats } from "./stats.ts";
 
 export type { StoreOptions } from "./options.ts";
 export { NEVER_MS, NO_ROW, type Row, RowKind, type RowMetadata } from "./row.ts";
+export type { StoreStats } from "./stats.ts";
 
 export interface RowKey {
   readonly slot: Slot;
@@ -456,33 +448,6 @@ export interface Store {
   readonly stats: StoreStats;
   /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
-}
-
-export interface StoreStats {
-  /** The size of the changed rows that are not durable in the engine yet, including those of a flush in flight. */
-  readonly memtableBytes: number;
-  readonly cacheBytes: number;
-  /** The highest value of `cacheBytes` so far. */
-  readonly cacheBytesPeak: number;
-  /** The size of the blocks of memory that fetches have pinned. A block counts once for each pin. */
-  readonly pinnedBytes: number;
-  /** The size of the key index. */
-  readonly keyIndexBytes: number;
-  /** The part of `keyIndexBytes` in the Bloom filters of omitted keys. */
-  readonly keyFilterBytes: number;
-  /** The number of calls of `get` and `metadata` that found their row in memory. */
-  readonly cacheHits: number;
-  /** The number of rows that were read from the engine. */
-  readonly cacheMisses: number;
-  readonly flushes: number;
-  readonly flushedRows: number;
-  /**
-   * The duration of each write batch, from its first row until it was durable. This covers flushes, incoming snapshots
-   * and garbage collection.
-   */
-  readonly engineWrites: DurationHistogram;
-  /** The size of the keys and values in those batches. */
-  readonly engineWrittenBytes: number;
 }
 
 /** A change to the earliest field expiry of a hash. The value 0 means that no field has a TTL. */
