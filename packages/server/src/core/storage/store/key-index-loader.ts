@@ -119,13 +119,17 @@ export class KeyIndexLoader {
     if (this.#scan !== undefined) this.#close(this.#scan);
   }
 
-  /** Starts at most one engine request per event-loop iteration. */
+  /** Starts an engine request, unless one is in flight. */
   runIteration(): void {
     if (this.#stopped || this.#isReading) return;
     const scan = this.#scan;
-    if (scan !== undefined) scan.reader.next(this.#await((result) => this.#addKeys(scan, result)));
+    if (scan !== undefined) this.#read(scan);
     else if (this.#waiting.length > 0 && this.#env.monotonicMs() >= this.#beginsMs)
       this.#begin(this.#waiting.shift() as Load);
+  }
+
+  #read(scan: Scan): void {
+    scan.reader.next(this.#await((result) => this.#addKeys(scan, result)));
   }
 
   /** Returns the callback for an engine request, and pauses the loader until it is called. */
@@ -190,6 +194,8 @@ export class KeyIndexLoader {
     if (!keyIndex.isLoading(end - 1) || corruption !== undefined) return this.#finish(scan);
     const { currentKey, keyIndexes } = this.#rows;
     if (keyIndexes.isExhausted) return this.#finish(scan);
+    // Clients pay for lookups until this scan ends, so the engine reads on while these keys are added.
+    if (!complete && scan.demand !== undefined) this.#read(scan);
     let slot = scan.from;
     for (const [key, value] of rows) {
       slot = keySlot(key);

@@ -98,6 +98,7 @@ test("deleting most keys frees their memory although the cache has room, while o
   scan(0, 300_000);
   const before = rows.keyIndexBytes;
   write(30_000, 300_000, null, PLENTY);
+  expect(keyIndex.table.size).toBe(30_000);
   expect([shrinker.plan(), shrinker.run()]).toEqual([true, true]);
   write(0, 1_000, { ...ROW, payload: new Uint8Array(9) });
   while (shrinker.run());
