@@ -26,7 +26,7 @@ export const laggingReplicaBugs: readonly Bug[] = withProfile(LAGGING_REPLICA, [
     name: "returning-replica-unpinned",
     what: "a replica that catches up without a snapshot gets no pin",
     make: () => patched(WalPins, () => ({ search() {} })),
-    breaks: INVARIANTS.copies,
+    breaks: [INVARIANTS.copies, INVARIANTS.current],
   },
   {
     name: "clients-never-give-way",
