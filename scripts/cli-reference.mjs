@@ -16,6 +16,7 @@ const NEGATIVE_RESULTS = {
   "cluster replace": NOT_CHANGED,
   "cluster remove": NOT_CHANGED,
   "cluster drain": NOT_CHANGED,
+  "cluster replicas": `${NOT_CHANGED}, or another change replaces the awaited one`,
   "cluster heal": REFUSED,
   "cluster token": REFUSED,
   "cluster reshard": NOT_MOVED,

@@ -12,6 +12,7 @@ image:
 replicaCount: 3
 
 # The cluster as it is first created. Never change `id`, `nodes`, `shards` or `replicas` afterwards: the nodes would refuse to start.
+# `sherd cluster reshard` and `sherd cluster replicas` change a running cluster.
 bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
   id: ""

@@ -8,6 +8,8 @@ import {
   membershipOf,
   placementsOf,
   replaceNode,
+  setReplicaCount,
+  stayingNodesOf,
 } from "sherd/core/replication/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator, RETRY_MS } from "./operator.ts";
@@ -36,7 +38,8 @@ const once =
  * change until a node acknowledges it.
  *
  * In some runs the operator enables automatic replacement first, and then leaves failed hosts to the cluster. In some
- * runs a disk also loses rows, and its node must rebuild the replica or be replaced.
+ * runs a disk also loses rows, and its node must rebuild the replica or be replaced. In others, the number of replicas
+ * changes.
  */
 export class Members {
   readonly #world: World;
@@ -51,6 +54,8 @@ export class Members {
   #awaitsCorruption = false;
   #isCorrupted = false;
   #hasJoined = false;
+  /** The number of replicas that the operator wants. It always returns to `COPIES`. */
+  #copies = COPIES;
   readonly #heals: boolean;
 
   /** With `hasRivals`, other operators change the membership concurrently. */
@@ -83,12 +88,29 @@ export class Members {
     const random = this.#world.random.stream("damage of members");
     const corruptsEarly = random.chance(0.3);
     const joinsFirst = !corruptsEarly && rivals === undefined && random.chance(0.4);
-    if (!corruptsEarly && !joinsFirst) return;
+    if (!corruptsEarly && !joinsFirst) {
+      if (rivals === undefined && random.chance(0.5)) this.#addHost(() => this.#varyReplicaCount(random));
+      return;
+    }
     this.#awaitsCorruption = rivals === undefined;
     // Reserve a spare host in case the corrupt node cannot recover.
     const spare = this.#spares.pop() as SimHost;
     if (joinsFirst) this.#addHost(() => this.#corruptRows(random, spare));
     else this.#world.after(random.between(...CORRUPTION_DELAY_MS), () => this.#corruptRows(random, spare));
+  }
+
+  /** Changes the number of replicas, and restores it after a while, whether or not the change is complete. */
+  #varyReplicaCount(random: Random): void {
+    if (this.#over) return;
+    const again = (): void => this.#world.after(random.between(...STEP_MS), () => this.#varyReplicaCount(random));
+    if (!this.present.some(({ node }) => node?.rulesOf(META_GROUP).choosesReplicaCount)) return again();
+    const ask = (count: number, done: () => void): void => {
+      this.#copies = count;
+      const make: ChangeMembers = (draft) =>
+        setReplicaCount(draft, Math.min(this.#copies, Math.max(COPIES, stayingNodesOf(draft.map).length)));
+      this.#operator.say(`replicas ${count}`, make, done);
+    };
+    ask(random.pick([1, 2, 5, 5]), () => this.#world.after(3 * random.between(...STEP_MS), () => ask(COPIES, again)));
   }
 
   /** Asks for one more host to join, as soon as the cluster has bootstrapped. */
@@ -235,6 +257,7 @@ export class Members {
     const hosts = this.present;
     const map = hosts[0]?.node?.map;
     if (this.#operator.open > 0 || this.#rivals?.isIdle === false || map === undefined) return false;
+    if (this.#copies !== COPIES) return false;
     const there = new Set(hosts.map(({ info }) => info.id));
     // A node that was given up stays in the map until another node takes its name.
     if (membershipOf(map).leaving.some(({ node, elsewhere }) => there.has(node) || elsewhere === undefined))

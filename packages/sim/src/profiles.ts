@@ -379,6 +379,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0.2,
   },
+  "replica-count": {
+    what: "the number of replicas rises and falls, while machines crash or are cut off",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0.2,
+  },
   "broken-links": {
     what: "some links stay broken, and every node that reaches a quorum within one relay must serve meanwhile",
     faults: [],

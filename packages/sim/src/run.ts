@@ -27,7 +27,7 @@ import { LAGGING_REPLICA, playLaggingReplica } from "./lagging-replica/index.ts"
 import { LEADER_RETURN, playLeaderReturn } from "./leader-return/index.ts";
 import { LeaseOperator } from "./lease-operator.ts";
 import { LOST_QUORUM, playLostQuorum, type ScenarioName } from "./lost-quorum/index.ts";
-import { GROWTH, MACHINES, playGrowth, playMachines } from "./machines/index.ts";
+import { GROWTH, MACHINES, playGrowth, playMachines, playReplicaCount, REPLICA_COUNT } from "./machines/index.ts";
 import { COPIES, Members } from "./members.ts";
 import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
@@ -147,6 +147,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === FENCE) return runScripted(options, playFence);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);
+    if (options.profile === REPLICA_COUNT) return runScripted(options, playReplicaCount);
     if (options.profile === MACHINES) return runScripted(options, playMachines);
     if (options.profile === MISMATCH) return runScripted(options, playMismatch);
     if (options.profile === OLD_COPY) return runScripted(options, playOldCopy);

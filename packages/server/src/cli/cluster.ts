@@ -10,6 +10,7 @@ import { registerCreate } from "./cluster/create.ts";
 import { registerGrow } from "./cluster/grow.ts";
 import { registerMembers } from "./cluster/members.ts";
 import { registerRecover } from "./cluster/recover.ts";
+import { registerReplicas } from "./cluster/replicas.ts";
 import { registerReshard } from "./cluster/reshard.ts";
 import { registerResume } from "./cluster/resume.ts";
 import { registerVerify } from "./cluster/verify.ts";
@@ -40,6 +41,7 @@ export function register(program: Command): void {
     )
     .action((options: UpgradeOptions) => runAdminCommand(options, () => upgrade(options)));
   registerMembers(cluster);
+  registerReplicas(cluster);
   registerReshard(cluster);
   registerRecover(cluster);
   registerResume(cluster);

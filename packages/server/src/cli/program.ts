@@ -49,7 +49,7 @@ const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
 };
 
 const CLUSTER_TASKS: Readonly<Record<string, readonly string[]>> = {
-  "Add and remove nodes:": ["create", "grow", "token", "drain", "remove"],
+  "Add and remove nodes:": ["create", "grow", "token", "drain", "remove", "replicas"],
   "Move slots between shards:": ["reshard", "move-slots", "rebalance"],
   "Maintain a cluster:": ["upgrade", "verify", "compact"],
   "Recover from failures:": ["replace", "heal", "recover", "resume"],

@@ -88,15 +88,13 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   }
 }
 
-function describeBeginning({ created, file, shards }: LocalCluster, data: string): string {
+function describeBeginning({ created, file, shards, replicas }: LocalCluster, data: string): string {
   const size = `${countOf(file.nodes.length, "node")}, ${countOf(shards, "shard")}`;
-  // After nodes have joined, the replica count in the file may be out of date, so it is not printed.
+  // Joining nodes may be about to raise the replica count, so it is not printed.
   if (file.nodes.some(({ joined }) => joined)) return `Starting the cluster in ${data}: ${size}.`;
-  const shape = `${size}, ${countOf(file.replicas, "replica")} per shard`;
+  const shape = `${size}, ${countOf(replicas, "replica")} per shard`;
   const risk =
-    file.replicas < 3
-      ? ` With ${countOf(file.replicas, "replica")}, the cluster does not tolerate a node failure.`
-      : "";
+    replicas < 3 ? ` With ${countOf(replicas, "replica")}, the cluster does not tolerate a node failure.` : "";
   return `Starting ${created ? "a new cluster" : "the cluster"} in ${data}: ${shape}.${risk}`;
 }
 

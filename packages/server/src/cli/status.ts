@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { isOlderLevel, LEVEL_NEWEST, META_GROUP } from "../core/base/index.ts";
 import { slotCountOf } from "../core/replication/cluster/index.ts";
 import type { LinkSummary, NetworkSummary } from "../status/network-summary.ts";
+import { describeReplication } from "../status/replication-summary.ts";
 import {
   allGroupsOf,
   type ClusterStatus,
@@ -132,6 +133,7 @@ export function formatStatus(status: ClusterStatus): string {
     ...describeReadOnly(status),
     ...(status.crossShard === undefined ? [] : [describeCrossShard(status.crossShard)]),
     ...(status.reshard === undefined ? [] : [`Slots are being moved. ${describeProgress(status.reshard)}`]),
+    ...(status.replication.pending.length > 0 ? [describeReplication(status.replication)] : []),
     ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
     ...status.advice.flatMap(({ text, command, manual }) => [
       "",

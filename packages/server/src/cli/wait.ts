@@ -73,7 +73,7 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
   }
 }
 
-function progressLines({ copies, nodes }: ClusterStatus): string[] {
+export function progressLines({ copies, nodes }: ClusterStatus): string[] {
   const kinds = copies.length > 0 ? COPY_PROBLEMS : [...COPY_PROBLEMS, "catching-up"];
   const problems = nodes.flatMap((node) =>
     node.problems.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => `${node.name}: ${text}`),

@@ -234,7 +234,7 @@ function checkOwner(identity: Identity, path: string, file: ClusterFile | undefi
   const is = `${file.shards} with ${file.replicas} on ${file.nodes.map((node) => node.name).join(", ")}`;
   throw new SherdError(
     "SHERD_CLUSTER_FILE",
-    `The cluster was bootstrapped with ${was}; the file now says ${is}. Only addresses, machines and zones can be changed in the file: restore the original shards, replicas, nodes and assignment, if it had one. \`sherd cluster reshard\` changes the number of shards of a running cluster.`,
+    `The cluster was bootstrapped with ${was}; the file now says ${is}. Only addresses, machines and zones can be changed in the file: restore the original shards, replicas, nodes and assignment, if it had one. \`sherd cluster reshard\` changes the number of shards of a running cluster, and \`sherd cluster replicas\` that of replicas.`,
   );
 }
 

@@ -1,8 +1,10 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { encodeMap, membershipOf, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
+import { bootstrapPlan } from "../planning/plan.ts";
 import { type LocalCluster, type LocalClusterOptions, openLocalCluster } from "./local-cluster.ts";
 import { checkPortsFree } from "./ports.ts";
 
@@ -68,6 +70,16 @@ test.each([
   await begin();
   await expect(open(options)).rejects.toThrow(message);
   expect((await begin({ nodes: 3, shards: 5, replicas: 3 })).created).toBe(false);
+});
+
+test("after the number of replicas has changed, a start accepts the original number and the current one", async () => {
+  const plan = bootstrapPlan((await begin({ replicas: 1 })).file);
+  const map = { ...plan, version: 9, membership: { ...membershipOf(plan), copies: 3 } };
+  mkdirSync(join(data(), "node-1"));
+  writeFileSync(join(data(), "node-1", SAVED_MAP_FILE), encodeMap(map));
+  for (const replicas of [1, 3])
+    expect(await begin({ replicas })).toMatchObject({ replicas: 3, file: { replicas: 1 } });
+  await expect(open({ replicas: 2 })).rejects.toThrow(/has 3 now.*`sherd cluster replicas 2`/);
 });
 
 test("a second start on the same data is refused while the first runs", async () => {

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
-import { decodeMap, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
+import { decodeMap, membershipOf, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
 import type { RespPortMode } from "../core/service/admin/index.ts";
 import {
   type ClusterFile,
@@ -52,6 +52,8 @@ export interface LocalCluster {
   readonly path: string;
   /** The present number of shards, which differs from the file's after resharding. */
   readonly shards: number;
+  /** The present number of replicas per shard. */
+  readonly replicas: number;
   /** False if the cluster already existed. */
   readonly created: boolean;
   /** The given or remembered mode, if any. */
@@ -86,11 +88,10 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
           writeFileDurably(path, formatClusterFile(file));
         });
       const running = { ...file, nodes: remainingNodesOf(file, options.data) };
-      const shards = currentShardsOf(file, options.data);
       return {
         file: running,
         path,
-        shards,
+        ...currentShapeOf(file, options.data),
         respPortMode,
         created: found === undefined,
         save,
@@ -140,27 +141,28 @@ function newCluster(options: LocalClusterOptions): ClusterFile {
 }
 
 /**
- * Returns the current number of shards, from the newest cluster map that a node has saved. The cluster file has only
- * the original number.
+ * Returns the current numbers of shards and replicas, from the newest cluster map that a node has saved. The cluster file
+ * has only the original numbers.
  */
-function currentShardsOf(file: ClusterFile, data: string): number {
-  let newest = { version: 0, shards: file.shards };
+function currentShapeOf(file: ClusterFile, data: string): Pick<LocalCluster, "shards" | "replicas"> {
+  let newest = { version: 0, shards: file.shards, replicas: file.replicas };
   for (const { name } of file.nodes) {
     const path = join(data, name, SAVED_MAP_FILE);
     try {
-      const { version, shards } = decodeMap(readFileSync(path), path);
-      if (version > newest.version) newest = { version, shards: shards.length };
+      const map = decodeMap(readFileSync(path), path);
+      if (map.version > newest.version)
+        newest = { version: map.version, shards: map.shards.length, replicas: membershipOf(map).copies };
     } catch {
       // A node has no map before its first start. It reports an unreadable one itself, and the other nodes must still
       // start.
     }
   }
-  return newest.shards;
+  return { shards: newest.shards, replicas: newest.replicas };
 }
 
 function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: string): ClusterFile {
-  const shards = currentShardsOf(found, options.data);
-  // The original number of shards is accepted too, so that a service definition need not change after resharding.
+  const { shards, replicas } = currentShapeOf(found, options.data);
+  // The original numbers are accepted too, so that a service definition need not change with the cluster.
   if (options.shards !== undefined && options.shards !== found.shards && options.shards !== shards) {
     const now = shards === found.shards ? "" : ` and has ${shards} now`;
     throw new SherdError(
@@ -168,10 +170,11 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
       `The cluster in ${path} was created with --shards ${found.shards}${now}, so it cannot start with --shards ${options.shards}: omit the option, and then run \`sherd cluster reshard --shards ${options.shards}\`.`,
     );
   }
-  if (options.replicas !== undefined && options.replicas !== found.replicas) {
+  if (options.replicas !== undefined && options.replicas !== found.replicas && options.replicas !== replicas) {
+    const now = replicas === found.replicas ? "" : ` and has ${replicas} now`;
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `The cluster in ${path} was created with --replicas ${found.replicas}, so it cannot start with --replicas ${options.replicas}: omit the option, or choose another --data.`,
+      `The cluster in ${path} was created with --replicas ${found.replicas}${now}, so it cannot start with --replicas ${options.replicas}: omit the option, and then run \`sherd cluster replicas ${options.replicas}\`.`,
     );
   }
   const running = remainingNodesOf(found, options.data).length;

@@ -45,3 +45,16 @@ test("a move is pending while a group has both the old replica and the new one",
     ),
   ).toBe(true);
 });
+
+test("a higher number of replicas is reached only when the new ones vote", () => {
+  const map = changed(bootstrapPlan(fileWith([1, 2, 3])), (draft) => draft.set({ areCopiesChosen: true }));
+  const { group, replicas } = map.shards[0] as ClusterMap["shards"][number];
+  const voterSets = [replicas.slice(0, 2).map(({ replica }) => replica)];
+  const replyOf = (id: NodeId) => statusOf(map, id, (one) => (one.group === group ? { ...one, voterSets } : one));
+  const { rebalancing, replication, survival } = summarize(
+    map,
+    new Map([...map.nodes.keys()].map((id) => [id, replyOf(id)])),
+  );
+  expect(replication).toEqual({ replicas: 3, pending: [{ group, wanted: 3, voters: 2, learners: 1 }] });
+  expect([rebalancing, survival[0]?.survives]).toEqual([true, false]);
+});

@@ -26,8 +26,9 @@ import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type CopySummary, summarizeCopies } from "./copy-summary.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
+import { type ReplicationSummary, summarizeReplication } from "./replication-summary.ts";
 import { type ReshardSummary, summarizeReshard } from "./reshard-summary.ts";
-import { type LossSummary, summarizeSurvival } from "./survival.ts";
+import { type LossSummary, summarizeSurvival, votersByGroup } from "./survival.ts";
 
 /** The state of a cluster, as `sherd status` shows it. */
 export interface ClusterStatus {
@@ -39,6 +40,7 @@ export interface ClusterStatus {
   readonly rebalancing: boolean;
   /** Leaders before 0.7.0 do not report their copies. */
   readonly copies: readonly CopySummary[];
+  readonly replication: ReplicationSummary;
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
   readonly groups: readonly GroupSummary[];
@@ -218,13 +220,15 @@ export function summarize(
   ];
   const nodes = summarizeNodes(map, groups, leads, replies, noReplyReasons);
   const ok = groups.every((group) => group.leader !== undefined);
+  const replication = summarizeReplication(map, votersByGroup(map, replies));
   const rebalancing = hasPendingMoves(map, (node) => replies.has(node), rulesAt(groups[0]?.level ?? LEVEL_NEWEST));
   return {
     ok,
     clusterId: map.clusterId,
     mapVersion: map.version,
-    rebalancing,
     copies: summarizeCopies(map, groups, replies),
+    rebalancing: rebalancing || replication.pending.some(({ learners }) => learners > 0),
+    replication,
     nodes,
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),

@@ -52,7 +52,7 @@ function isWorking(replica: ReplicaReport | undefined, { problems = [] }: Report
   return !DISABLING_PROBLEMS.some(has) && !(replica.behind > 0 && has("catching-up"));
 }
 
-function votersByGroup(
+export function votersByGroup(
   map: ClusterMap,
   reports: ReadonlyMap<NodeId, Report>,
 ): (GroupVoters & { readonly group: GroupId })[] {

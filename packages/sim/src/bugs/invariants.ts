@@ -40,6 +40,7 @@ export const INVARIANTS = [
   "a restore has every earlier write",
   "a restore has whole transactions",
   "a shard with a healthy quorum serves in bounded time",
+  "a shrinking group gives up its failed replicas",
   "a skipped command has no effect",
   "a small hash keeps its insertion order",
   "a snapshot is one moment of the whole cluster",

@@ -1,6 +1,6 @@
-import { Balancer, Spread } from "sherd/core/replication/cluster";
+import { Balancer, Spread, Surplus } from "sherd/core/replication/cluster";
 import { ClockVotes } from "sherd/core/replication/leadership";
-import { GROWTH, MACHINES } from "../machines/index.ts";
+import { GROWTH, MACHINES, REPLICA_COUNT } from "../machines/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -45,6 +45,14 @@ const sharedMachineBugs: readonly Bug[] = withProfile(MACHINES, [
 
 export const machineBugs: readonly Bug[] = [
   ...sharedMachineBugs,
+  ...withProfile(REPLICA_COUNT, [
+    {
+      name: "shrinking-keeps-failed-replicas",
+      what: "a group with too many replicas chooses those that leave without regard to their health",
+      make: () => patched(Surplus, () => ({ hasFailed: () => false, isBehind: () => false })),
+      breaks: "a shrinking group gives up its failed replicas",
+    },
+  ]),
   ...withProfile(GROWTH, [
     {
       name: "moves-without-limit",

@@ -1,2 +1,2 @@
 /** Runs in which several nodes share a machine, and each fault hits all nodes of one machine. */
-export { GROWTH, MACHINES, playGrowth, playMachines, SITUATIONS } from "./run.ts";
+export { GROWTH, MACHINES, playGrowth, playMachines, playReplicaCount, REPLICA_COUNT, SITUATIONS } from "./run.ts";

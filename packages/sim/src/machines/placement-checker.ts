@@ -1,4 +1,4 @@
-import type { GroupId, ReplicaId } from "sherd/core/base";
+import { type GroupId, META_GROUP, type ReplicaId } from "sherd/core/base";
 import { type ClusterMap, MOVES_PER_NODE_MAX, membersOf, placementsOf } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
@@ -7,6 +7,9 @@ import { Violation } from "../world/index.ts";
 export class PlacementChecker {
   /** The newest map that any node has had. */
   map: ClusterMap;
+  /** The wanted sizes of the shards and of the meta group. */
+  replicas = 3;
+  metaReplicas = 3;
   readonly #hosts: readonly SimHost[];
   readonly #machines = new Map<ReplicaId, string | undefined>();
   readonly #latest = new Map<GroupId, { readonly index: number; readonly voters: readonly ReplicaId[] }>();
@@ -21,11 +24,12 @@ export class PlacementChecker {
     return [...this.map.nodes.values()].every(({ machine }) => machine !== undefined);
   }
 
-  /** Every group has three voters on three machines, and those are all its replicas. */
+  /** Every group has the wanted number of voters, each on its own machine, and those are all its replicas. */
   get isSpread(): boolean {
     return placementsOf(this.map).every(({ group, replicas }) => {
       const voters = this.#latest.get(group)?.voters ?? [];
-      return replicas.length === 3 && new Set(voters.map((voter) => this.#machines.get(voter))).size === 3;
+      const wanted = group === META_GROUP ? this.metaReplicas : this.replicas;
+      return replicas.length === wanted && new Set(voters.map((voter) => this.#machines.get(voter))).size === wanted;
     });
   }
 

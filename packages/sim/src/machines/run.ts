@@ -12,6 +12,7 @@ import {
   planCopysets,
   replaceAfter,
   replaceNode,
+  setReplicaCount,
 } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { Cluster } from "../cluster.ts";
@@ -28,6 +29,7 @@ import { PlacementChecker } from "./placement-checker.ts";
 
 export const MACHINES = "machines";
 export const GROWTH = "growth";
+export const REPLICA_COUNT = "replica-count";
 
 /** Consecutive seeds play these in turn, from seed 1 on. */
 export const SITUATIONS = ["clock", "loss", "reshard", "upgrade", "long outage", "removal"] as const;
@@ -49,7 +51,7 @@ const POLL_MS = 50;
 const SERVED_WRITES = 2;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
-type Situation = (typeof SITUATIONS)[number] | typeof GROWTH;
+type Situation = (typeof SITUATIONS)[number] | typeof GROWTH | typeof REPLICA_COUNT;
 
 interface Options {
   readonly engine?: EngineKind | undefined;
@@ -57,10 +59,14 @@ interface Options {
 }
 
 /** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playMachines = (world: World, options: Options): number => new Run(world, options, false).play();
+export const playMachines = (world: World, options: Options): number => new Run(world, options).play();
 
 /** Like `playMachines`, for three machines with many shards that each get a second node. */
-export const playGrowth = (world: World, options: Options): number => new Run(world, options, true).play();
+export const playGrowth = (world: World, options: Options): number => new Run(world, options, GROWTH).play();
+
+/** Like `playMachines`, for five machines whose operator changes the number of replicas. */
+export const playReplicaCount = (world: World, options: Options): number =>
+  new Run(world, options, REPLICA_COUNT).play();
 
 /** A plan without machines, which puts each group on consecutive nodes. */
 function oldPlan(machines: readonly string[], shardCount: number): ClusterMap {
@@ -89,16 +95,18 @@ class Run {
   /** The members that are neither lost nor removed. */
   #hosts: readonly SimHost[];
 
-  constructor(world: World, { engine, sabotage }: Options, grows: boolean) {
+  constructor(world: World, { engine, sabotage }: Options, situation?: Situation) {
+    const grows = situation === GROWTH;
     const runs = SITUATIONS.length * LAYOUTS.length;
     const turn = Number((world.seed + BigInt(runs - 1)) % BigInt(runs));
-    const machines = (grows ? "abc" : (LAYOUTS[Math.floor(turn / SITUATIONS.length)] as string)).split("");
+    const layout = situation === REPLICA_COUNT ? "aabcde" : (LAYOUTS[Math.floor(turn / SITUATIONS.length)] as string);
+    const machines = (grows ? "abc" : layout).split("");
     const shards = grows ? GROWTH_SHARDS : SHARDS;
     const spares = grows ? machines : [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
     const profile = drawProfile(world.random.stream("profile"), MACHINES);
     this.#world = world;
     this.#random = world.random.stream(MACHINES);
-    this.#situation = grows ? GROWTH : (SITUATIONS[turn % SITUATIONS.length] as Situation);
+    this.#situation = situation ?? (SITUATIONS[turn % SITUATIONS.length] as Situation);
     const isOld = this.#situation === "upgrade";
     this.#cluster = new Cluster(world, {
       nodes: machines.length,
@@ -153,6 +161,7 @@ class Run {
 
   readonly #situations: Readonly<Record<Situation, () => void>> = {
     growth: () => this.#grow(),
+    [REPLICA_COUNT]: () => this.#changeReplicaCount(),
     clock: () => this.#setLargestClockAhead(),
     loss: () => {
       const lost = this.#pickMachine();
@@ -204,6 +213,39 @@ class Run {
       return undefined;
     });
     disturbUntil("two copysets", () => planCopysets(placement.map).copysetsBefore === 2);
+  }
+
+  #changeReplicaCount(): void {
+    const change = (count: number): void => {
+      this.#clients.start();
+      this.#order(`replicas ${count}`, (draft) => setReplicaCount(draft, count));
+      this.#placement.replicas = count;
+      this.#runFor(this.#random.between(0, REACTION_MS / 2));
+      this.#clients.stop();
+    };
+    this.#placement.metaReplicas = 5;
+    change(5);
+    this.#outage(this.#pickMachine(), (others) => {
+      if (this.#random.chance(0.5)) this.#addShard(this.#random.pick(others));
+    });
+    this.#awaitSpread();
+    const first = this.#pickMachine();
+    const { machine } = this.#random.pick(this.#without(first)).info;
+    this.#outage([...first, ...this.#hosts.filter(({ info }) => info.machine === machine)], (others) => {
+      this.#runFor(REACTION_MS);
+      change(this.#random.pick([1, 2, 3]));
+      const isRunning = (node: NodeId): boolean => others.some(({ info }) => info.id === node);
+      const isDone = (): boolean =>
+        this.#placement.isSpread &&
+        this.#placement.map.shards.every(({ replicas }) => replicas.every(({ node }) => isRunning(node)));
+      this.#until("fewer replicas", isDone, "a shrinking group gives up its failed replicas");
+      this.#serve(others);
+    });
+    // Each of these changes may interrupt the previous one.
+    for (const count of [this.#random.pick([1, 5]), this.#random.pick([1, 2, 4]), COPIES]) {
+      change(count);
+      if (this.#random.chance(0.5)) this.#restart(this.#pickMachine());
+    }
   }
 
   #setLargestClockAhead(): void {

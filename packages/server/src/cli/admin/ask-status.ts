@@ -13,7 +13,7 @@ import { type ClusterStatus, type NodeReport, summarize } from "../../status/sta
 type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
 interface MapDetails extends Pick<ClusterMap, "settings"> {
-  readonly membership?: Pick<Membership, "copies" | "leaving" | "targets">;
+  readonly membership?: Pick<Membership, "copies" | "areCopiesChosen" | "leaving" | "targets">;
 }
 
 const integer = z.int().min(0);
@@ -27,6 +27,7 @@ const mapDetailsSchema = z.object({
     membership: z
       .object({
         copies: integer,
+        areCopiesChosen: z.literal(true).optional(),
         leaving: z.array(
           z.looseObject({
             node: z

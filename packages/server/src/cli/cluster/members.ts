@@ -139,7 +139,7 @@ function finishFirst([word, ...nodes]: readonly string[]): string {
 }
 
 /** Sends a CLUSTER subcommand, and returns its reply. Throws a `Refusal` for an error reply. */
-async function changeMembership(client: AdminClient, args: readonly string[]): Promise<string> {
+export async function changeMembership(client: AdminClient, args: readonly string[]): Promise<string> {
   const status = await client.status();
   const node = nodeForMapChanges(
     status,

@@ -273,6 +273,9 @@ const FIRST_LEVELS = {
   sendsWriteLimits: 7,
   /** The setting `replica-copy-rate` exists. */
   limitsCopyRate: 7,
+  // Level 7: membership
+  /** An operator can choose the number of replicas, and the membership records that choice. */
+  choosesReplicaCount: 7,
   // Level 7: counters in values
   /** A collection's page numbers wrap around, instead of running out. */
   wrapsPageNumbers: 7,

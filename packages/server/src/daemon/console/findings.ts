@@ -1,5 +1,6 @@
 import { LEVEL_NEWEST, META_GROUP } from "../../core/base/index.ts";
 import { describeMismatch } from "../../core/replication/cluster/index.ts";
+import { describeReplication } from "../../status/replication-summary.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary, needsUpgradeTo } from "../../status/status-summary.ts";
 import type { Finding } from "./api.ts";
 
@@ -75,9 +76,11 @@ export function findingsOf(status: ClusterStatus): Finding[] {
     const text = `Data is being copied to ${listed([...new Set(status.copies.map(({ to }) => to))])}.`;
     findings.push({ severity: "notice", text, advice: "The Cluster view shows the progress." });
   }
-  if (status.rebalancing) {
+  const isResizing = status.replication.pending.length > 0;
+  if (status.rebalancing || isResizing) {
     const advice = "This ends by itself, provided that enough nodes are running.";
-    findings.push({ severity: "notice", text: "Replicas are being moved between nodes.", advice });
+    const text = isResizing ? describeReplication(status.replication) : "Replicas are being moved between nodes.";
+    findings.push({ severity: "notice", text, advice });
   }
   return findings.sort((left, right) => SEVERITIES.indexOf(left.severity) - SEVERITIES.indexOf(right.severity));
 }

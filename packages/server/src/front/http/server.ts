@@ -205,7 +205,12 @@ function statusBody(node: NodeApi, request: IncomingMessage, traffic: Traffic | 
       settings,
       reshard: node.map.reshard,
       // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
-      membership: membership && { copies: membership.copies, leaving: membership.leaving, targets: membership.targets },
+      membership: membership && {
+        copies: membership.copies,
+        areCopiesChosen: membership.areCopiesChosen,
+        leaving: membership.leaving,
+        targets: membership.targets,
+      },
     },
   };
 }

@@ -1,53 +1,17 @@
-import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../../base/index.ts";
+import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from "../../base/index.ts";
 import { reinstateReturnedNode, replaceDeadNode } from "./auto-replace.ts";
-import { Balancer } from "./balancer.ts";
-import { kindOf, plannedNodesOf, type Rank, sortedByRank } from "./loads.ts";
 import {
-  countDeclaredMachines,
-  MAJORITY_MACHINES_MIN,
-  metaGroupSize,
-  metaReplicaCount,
-  stayingNodesOf,
-} from "./machines.ts";
+  ClusterView,
+  type ConfigurationVersion,
+  type GroupReport,
+  isCurrent,
+  type Observations,
+} from "./cluster-view.ts";
+import { plannedNodesOf } from "./loads.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
-import { type SpreadOf, spreadsOf } from "./spread.ts";
-import type { ClusterMap, ReplicaInfo } from "./types.ts";
-
-/**
- * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
- */
-interface ConfigurationVersion {
-  readonly term: Term;
-  readonly changes: number;
-}
-
-/** A leader's report on the members of its group. */
-export interface GroupReport extends ConfigurationVersion {
-  readonly group: GroupId;
-  readonly leader: ReplicaId;
-  readonly voters: readonly ReplicaId[];
-  readonly learners: readonly ReplicaId[];
-  /** True during joint consensus, and while a restart could bring back a configuration with a removed voter. */
-  readonly joint: boolean;
-  /** Members that replied recently, including the leader. */
-  readonly active: readonly ReplicaId[];
-  /** Members whose log has reached a recent index of the leader's log. */
-  readonly caughtUp: readonly ReplicaId[];
-}
-
-export interface Observations {
-  readonly reports: ReadonlyMap<GroupId, GroupReport>;
-  /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
-  readonly corrupt: ReadonlySet<ReplicaId>;
-  /** True once the upgrade is finished and no node has changed its machine for a while. Repairs wait for that. */
-  readonly areMachinesStable?: boolean;
-  /** The nodes that have joined so recently that others of their machine may be about to follow. */
-  readonly newNodes?: Pick<ReadonlySet<NodeId>, "has">;
-  isUp(node: NodeId): boolean;
-  /** How long the node has been unreachable, or 0 if it is reachable. */
-  unreachableMs(node: NodeId): number;
-}
+import { Surplus } from "./surplus.ts";
+import type { ClusterMap } from "./types.ts";
 
 /** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
 interface Reconfiguration {
@@ -133,114 +97,6 @@ type Step =
   | Pick<GroupStep & { kind: "configure" }, "kind" | "change">
   | Pick<GroupStep & { kind: "transfer" }, "kind" | "to">;
 
-/** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
-class ClusterView {
-  readonly draft: MembershipDraft;
-  readonly observed: Observations;
-  readonly staying: readonly NodeId[];
-  /** The replaced nodes whose successors have not joined yet. They count toward a group's wanted size. */
-  readonly vacancies: readonly NodeId[];
-  readonly spreadOf: SpreadOf;
-  readonly #staying: ReadonlySet<NodeId>;
-
-  constructor(draft: MembershipDraft, observed: Observations) {
-    this.draft = draft;
-    this.observed = observed;
-    const { leaving, copies } = draft.membership;
-    this.staying = stayingNodesOf(draft.map);
-    this.#staying = new Set(this.staying);
-    this.spreadOf = spreadsOf(draft.map, copies);
-    this.vacancies = leaving
-      .filter(
-        ({ why, successor, elsewhere }) => why === "replaced" && successor === undefined && elsewhere === undefined,
-      )
-      .map(({ node }) => node);
-  }
-
-  stays({ node, leaves }: ReplicaInfo): boolean {
-    return leaves === undefined && this.#staying.has(node);
-  }
-
-  /** True if automatic replacement is on, and the node has been unreachable for as long as that allows. */
-  isOverdue(node: NodeId): boolean {
-    const { replaceAfterMs } = this.draft.membership;
-    return replaceAfterMs !== undefined && this.observed.unreachableMs(node) >= replaceAfterMs;
-  }
-
-  wantedReplicaCount(group: GroupId): number {
-    const { map, membership } = this.draft;
-    const nodes = Math.max(1, this.staying.length + this.vacancies.length);
-    if (group !== META_GROUP) return Math.min(membership.copies, nodes);
-    if (this.observed.areMachinesStable === true || countDeclaredMachines(map) === 0) {
-      return metaGroupSize(map, [...this.staying, ...this.vacancies]);
-    }
-    // The number of machines may be about to change again, so the group keeps its size for now.
-    const size = plannedNodesOf({ replicas: map.metaReplicas }).length;
-    return metaReplicaCount(Math.min(nodes, Math.max(MAJORITY_MACHINES_MIN, size)));
-  }
-
-  balancer(moving: ReadonlySet<GroupId>): Balancer {
-    return new Balancer(this.draft, this.spreadOf, this.observed.areMachinesStable === true, moving);
-  }
-
-  /** Ranks nodes as hosts of the group: by zones and machines, then by their own replicas, then by copysets. */
-  fitness(group: GroupId): (node: NodeId) => Rank {
-    const { draft } = this;
-    const hosts = plannedNodesOf({ replicas: draft.replicasOf(group) }).filter((node) => this.staying.includes(node));
-    return (node) => [
-      this.spreadOf(group).crowding(node, hosts),
-      ...draft.loads.rank(kindOf(draft.map, group), node, hosts),
-      draft.loads.all.on(node),
-    ];
-  }
-
-  /** False if the node's machine has another replica of the group that will remain, and may have only one. */
-  mayHost(group: GroupId, node: NodeId): boolean {
-    const remaining = this.draft
-      .replicasOf(group)
-      .filter((one) => this.stays(one) && !this.observed.corrupt.has(one.replica));
-    return this.spreadOf(group).allows(
-      node,
-      remaining.map((one) => one.node),
-    );
-  }
-
-  /** Returns the best reachable node for another replica of the group. */
-  nodeFor(group: GroupId): NodeId | undefined {
-    const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
-    const free = this.staying.filter(
-      (node) => !taken.has(node) && this.observed.isUp(node) && this.mayHost(group, node),
-    );
-    const nodes = sortedByRank(free, this.fitness(group));
-    const lost = this.draft.membership.leaving.filter(({ node, why }) => why === "replaced" && taken.has(node));
-    if (lost.length === 0 || !this.spreadOf(group).isStrict) return nodes[0];
-    // Each successor gets its predecessor's replicas. Otherwise the first to start would get those of the whole machine.
-    const own = nodes.find((node) => lost.some(({ successor }) => successor === node));
-    return own ?? nodes.find((node) => this.observed.newNodes?.has(node) !== true);
-  }
-
-  /** Returns those of `voters` that are on the replica's machine, if that machine may have only one voter. */
-  conflictsOf(group: GroupId, replica: ReplicaId, voters: readonly ReplicaId[]): ReplicaId[] {
-    const members = this.draft.replicasOf(group);
-    const node = members.find((one) => one.replica === replica)?.node;
-    if (node === undefined) return [];
-    return members
-      .filter((one) => voters.includes(one.replica) && this.spreadOf(group).conflicts(node, one.node))
-      .map((one) => one.replica);
-  }
-
-  /**
-   * True if the corrupt replica may be removed without a replacement: no other node can host one, and a majority of the
-   * remaining voters is active and caught up.
-   */
-  mayRemoveWithoutReplacement({ group, leader, voters, active, caughtUp }: GroupReport, corrupt: ReplicaId): boolean {
-    if (corrupt === leader || this.nodeFor(group) !== undefined) return false;
-    const others = voters.filter((voter) => voter !== corrupt);
-    const ready = others.filter((voter) => voter === leader || (active.includes(voter) && caughtUp.includes(voter)));
-    return ready.length * 2 > others.length;
-  }
-}
-
 /**
  * Plans the next step for one group. Returns an instruction for its leader, `converged` if the group has the replicas
  * that it should have, `lacksNode` if it needs a replica that no node can host, or `wait`. Changes of the map go into
@@ -262,21 +118,30 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   );
   if (dead !== undefined) return { kind: "configure", change: { remove: dead.replica } };
 
-  // Add the replicas that the map lists but the Raft configuration lacks, one learner at a time.
+  const staying = report.voters.filter((voter) => stays.has(voter));
+  const surplus = new Surplus(view, report, staying);
+  if (surplus.dropNewReplica() || surplus.swapFailedVoter()) return "wait";
+
+  // Add the replicas that the map lists but the Raft configuration lacks.
+  const learnersMax = growsByTwo(view, report, staying) ? 2 : 1;
   const unconfigured = members.filter(({ replica }) => !configured.has(replica));
   for (const { replica, node } of unconfigured) {
     // Also retire a replica whose node went down before it was added, so that another node can host the replica.
     if (!stays.has(replica) || !view.observed.isUp(node)) draft.retire(group, replica);
-    else if (report.learners.length === 0) return { kind: "configure", change: { addLearner: replica } };
+    else if (report.learners.length < learnersMax) return { kind: "configure", change: { addLearner: replica } };
   }
 
-  const staying = report.voters.filter((voter) => stays.has(voter));
   const successors = staying.filter((voter) => !view.observed.corrupt.has(voter));
   const learner = report.learners[0];
-  if (learner !== undefined && !report.caughtUp.includes(learner)) return "wait";
+  if (report.learners.slice(0, learnersMax).some((one) => !report.caughtUp.includes(one))) return "wait";
+  if (learnersMax === 2 && report.learners.length === 1 && view.nodeFor(group) !== undefined)
+    return addReplica(view, group, configured);
   const departing = departingVoters(view, report, staying);
   // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
-  const leaving = departing.find((voter) => !report.active.includes(voter)) ?? departing[0];
+  const leaving =
+    departing.find((voter) => !report.active.includes(voter)) ??
+    departing.find((voter) => !isCurrent(report, voter)) ??
+    departing[0];
   if (leaving !== undefined && stays.has(leaving)) {
     draft.markLeaving(group, leaving);
     return "wait";
@@ -288,8 +153,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   // If the group is about to have too many replicas, choose one that leaves.
   const wanted = view.wantedReplicaCount(group);
   if (staying.length + report.learners.length > wanted) {
-    const surplus = surplusOf(view, group, staying);
-    if (surplus !== undefined) draft.markLeaving(group, surplus);
+    surplus.dropVoter();
     return "wait";
   }
   // Remove a leaving voter once the group can do without it. A learner is promoted in the same change.
@@ -301,6 +165,16 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   // A leaving voter that `departingVoters` holds back needs a replacement, even if enough others stay.
   if (staying.length >= wanted && staying.length === report.voters.length) return "converged";
   return addReplica(view, group, configured);
+}
+
+/**
+ * True if two learners must catch up before either is promoted. Four voters in three zones do not survive the loss of a
+ * zone, so a group should not have an even size for as long as a copy takes. A second voter is worth having at once.
+ */
+function growsByTwo(view: ClusterView, { group, voters }: GroupReport, staying: readonly ReplicaId[]): boolean {
+  const { length } = voters;
+  if (view.draft.membership.areCopiesChosen === undefined || staying.length < length) return false;
+  return length > 1 && length % 2 === 1 && length + 2 <= view.wantedReplicaCount(group);
 }
 
 /**
@@ -345,25 +219,22 @@ function addReplica(view: ClusterView, group: GroupId, configured: ReadonlySet<R
   return "wait";
 }
 
-/** Chooses the surplus replica to remove: the one on the worst host. */
-function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
-  const rankOf = view.fitness(group);
-  const members = view.draft.replicasOf(group).filter(({ replica }) => staying.includes(replica));
-  return sortedByRank(members, ({ node }) => rankOf(node).map((value) => -value))[0]?.replica;
-}
-
 /** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
 function remove(
-  { leader, voters, active }: GroupReport,
+  report: GroupReport,
   removed: ReplicaId,
   successors: readonly ReplicaId[],
   promote: ReplicaId | undefined,
 ): Step | "wait" {
+  const { leader, voters, active } = report;
   const after = [...voters.filter((voter) => voter !== removed), ...(promote === undefined ? [] : [promote])];
-  if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "wait";
+  // In a group that shrinks, writes would wait for a voter that is still catching up.
+  const counts = (voter: ReplicaId): boolean =>
+    promote === undefined ? isCurrent(report, voter) : active.includes(voter);
+  if (after.filter(counts).length * 2 <= after.length) return "wait";
   if (removed !== leader)
     return { kind: "configure", change: { remove: removed, ...(promote !== undefined && { promote }) } };
-  const successor = successors.find((voter) => voter !== removed && active.includes(voter));
+  const successor = successors.find((voter) => voter !== removed && counts(voter));
   if (successor !== undefined) return { kind: "transfer", to: successor };
   // Only the incoming learner could take over leadership, so promote it first.
   return promote === undefined ? "wait" : { kind: "configure", change: { promote } };

@@ -6,6 +6,7 @@
  * - `operator-commands.ts` and `join.ts` decide which nodes are members. `controller.ts` then plans how replicas move.
  * - `placement.ts` chooses the nodes for replicas, by the rules in `spread.ts` and the machines in `machines.ts`.
  *   `balancer.ts` improves an existing placement, and `copysets.ts` plans a new one at an operator's request.
+ * - `surplus.ts` chooses the replicas that a group gives up when it has too many.
  * - `reshard.ts` plans how slots move, and `shard-count.ts` recommends a number of shards.
  * - `directory-levels.ts` has the format levels that are recorded in a node's data directory.
  *
@@ -25,6 +26,7 @@
  */
 export { decodeAnnouncement } from "./announcement.ts";
 export { Balancer, MOVES_PER_NODE_MAX } from "./balancer.ts";
+export type { GroupReport } from "./cluster-view.ts";
 export {
   acknowledgeMismatches,
   addMismatch,
@@ -36,7 +38,7 @@ export {
   requestCheck,
   toMismatchStatus,
 } from "./comparison.ts";
-export { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
+export { type GroupStep, nextSteps } from "./controller.ts";
 export { planCopysets } from "./copysets.ts";
 export {
   DirectoryLevels,
@@ -95,6 +97,7 @@ export {
   type JoinCredentials,
   replaceAfter,
   replaceNode,
+  setReplicaCount,
   undrainNode,
 } from "./operator-commands.ts";
 export { OUTDATED } from "./outdated.ts";
@@ -115,6 +118,7 @@ export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecom
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";
 export { slotCountOf } from "./slot-balance.ts";
 export { Spread } from "./spread.ts";
+export { Surplus } from "./surplus.ts";
 export type { CommandSkip } from "./types.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

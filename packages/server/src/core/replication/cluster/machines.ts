@@ -4,12 +4,14 @@ import type { ClusterMap } from "./types.ts";
 
 /** With fewer declared machines, no majority survives the loss of any one of them, so majorities count nodes. */
 export const MAJORITY_MACHINES_MIN = 3;
-/** More replicas than this make the meta group slower and hardly safer. */
+/** More replicas than this make the meta group slower and hardly safer, unless the shards have more too. */
 const META_REPLICAS_MAX = 5;
 
 /** The part of a cluster map that says where nodes run, and which of them leave. */
 export type Topology = Pick<ClusterMap, "nodes"> & {
-  readonly membership?: Pick<NonNullable<ClusterMap["membership"]>, "leaving"> | undefined;
+  readonly membership?:
+    | Pick<NonNullable<ClusterMap["membership"]>, "leaving" | "copies" | "areCopiesChosen">
+    | undefined;
 };
 
 export interface Machine {
@@ -70,14 +72,17 @@ export const countDeclaredMachines = (map: Topology): number =>
 export const countsMachines = (map: Topology): boolean => countDeclaredMachines(map) >= MAJORITY_MACHINES_MIN;
 
 /** The count is odd, because a group of even size tolerates no more failures than one with a replica less. */
-export function metaReplicaCount(nodes: number): number {
-  const count = Math.min(nodes, META_REPLICAS_MAX);
+export function metaReplicaCount(nodes: number, membership?: Topology["membership"]): number {
+  const count = Math.min(nodes, Math.max(META_REPLICAS_MAX, membership?.areCopiesChosen ? membership.copies : 0));
   return count % 2 === 0 ? Math.max(1, count - 1) : count;
 }
 
 /** The number of replicas that the meta group should have if `hosts` are the nodes that can have one. */
 export function metaGroupSize(map: Topology, hosts: readonly NodeId[] = stayingNodesOf(map)): number {
-  const byNodes = metaReplicaCount(hosts.length);
+  const byNodes = metaReplicaCount(hosts.length, map.membership);
   if (!countsMachines(map)) return byNodes;
-  return Math.min(byNodes, metaReplicaCount(Math.max(MAJORITY_MACHINES_MIN, countFailureDomains(map, hosts))));
+  return Math.min(
+    byNodes,
+    metaReplicaCount(Math.max(MAJORITY_MACHINES_MIN, countFailureDomains(map, hosts)), map.membership),
+  );
 }

@@ -1,5 +1,12 @@
-import { NODES_MAX, type NodeId } from "../../base/index.ts";
-import { countDeclaredMachines, countedNodesOf, countFailureDomains, stayingNodesOf } from "./machines.ts";
+import { GROUPS_PER_NODE_MAX, NODES_MAX, type NodeId, REPLICAS_PER_GROUP_MAX } from "../../base/index.ts";
+import {
+  countDeclaredMachines,
+  countedNodesOf,
+  countFailureDomains,
+  countsMachines,
+  stayingNodesOf,
+} from "./machines.ts";
+import { allShardsOf } from "./membership.ts";
 import type { MembershipDraft } from "./membership-draft.ts";
 import { Spread } from "./spread.ts";
 import type { ClusterMap, JoinToken, NodeInfo } from "./types.ts";
@@ -101,6 +108,32 @@ export function replaceAfter(draft: MembershipDraft, ms: number | undefined): st
   return undefined;
 }
 
+/** Sets the number of replicas per shard. It replaces a change that is still in progress. */
+export function setReplicaCount(draft: MembershipDraft, count: number): string | undefined {
+  if (!(Number.isInteger(count) && count >= 1 && count <= REPLICAS_PER_GROUP_MAX))
+    return `the number of replicas must be between 1 and ${REPLICAS_PER_GROUP_MAX}`;
+  const { copies, areCopiesChosen } = draft.membership;
+  const refusal = count > copies ? lackOfRoomFor(draft.map, count) : undefined;
+  if (refusal !== undefined) return refusal;
+  // The targets of a rebalance were planned for the old number.
+  if (count !== copies) draft.set({ copies: count, targets: undefined });
+  if (areCopiesChosen === undefined) draft.set({ areCopiesChosen: true });
+  return undefined;
+}
+
+function lackOfRoomFor(map: ClusterMap, count: number): string | undefined {
+  const nodes = stayingNodesOf(map);
+  if (nodes.length < count)
+    return `${count} replicas need ${count} nodes, but only ${nodes.length} can host replicas: add nodes first (\`sherd node --join\`)`;
+  // More replicas than machines would lift the rule that keeps a quorum off any one machine.
+  const machines = countFailureDomains(map, nodes);
+  if (countsMachines(map) && machines < count)
+    return `${count} replicas need ${count} machines, but only ${machines} can host replicas: add nodes on other machines first (\`sherd node --join\`)`;
+  if (Math.ceil((allShardsOf(map).length * count) / nodes.length) >= GROUPS_PER_NODE_MAX)
+    return `a node would host more than ${GROUPS_PER_NODE_MAX} replicas: merge shards or add nodes first`;
+  return undefined;
+}
+
 export function addToken(draft: MembershipDraft, token: JoinToken, nowMs: number): undefined {
   const valid = draft.membership.tokens.filter(({ untilMs, hash }) => untilMs > nowMs && hash !== token.hash);
   draft.set({ tokens: [...valid, token].slice(-JOIN_TOKENS_MAX) });
@@ -160,8 +193,8 @@ function leavesTooFewMachines(
 }
 
 /** See COPIES_GROWN_MAX. Once shards have one replica on each of several machines, only a further machine adds one. */
-function raisesCopies({ map, membership: { copies } }: MembershipDraft, info: NodeInfo): boolean {
-  if (copies >= COPIES_GROWN_MAX) return false;
+function raisesCopies({ map, membership: { copies, areCopiesChosen } }: MembershipDraft, info: NodeInfo): boolean {
+  if (areCopiesChosen || copies >= COPIES_GROWN_MAX) return false;
   if (countDeclaredMachines(map) <= 1) return copies === map.nodes.size;
   const nodes = [...map.nodes.keys()];
   return copies === countFailureDomains(map, nodes) && !sharesMachine(map, info, nodes);

@@ -145,6 +145,8 @@ export interface Membership {
   readonly version: number;
   /** The replication factor: replicas per shard, provided that there are enough nodes. */
   readonly copies: number;
+  /** An operator has set `copies`, so joining nodes do not raise it. It needs format level 7. */
+  readonly areCopiesChosen?: true | undefined;
   /** A node that is unreachable for this long is replaced automatically. Undefined disables automatic replacement. */
   readonly replaceAfterMs?: number | undefined;
   /** The next replica id to assign. Ids are never reused. */

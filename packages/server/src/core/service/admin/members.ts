@@ -1,4 +1,4 @@
-import { latin1, NODES_MAX, utf8, utf8Bytes } from "../../base/index.ts";
+import { latin1, META_GROUP, NODES_MAX, SherdError, utf8, utf8Bytes } from "../../base/index.ts";
 import { AsyncReply, bulkText, err, type NodeHandlers, OK, type Reply } from "../../execution/commands/index.ts";
 import type { ChangeMembers, NodeApi } from "../../node/index.ts";
 import {
@@ -7,6 +7,7 @@ import {
   type MembershipDraft,
   replaceAfter,
   replaceNode,
+  setReplicaCount,
   undrainNode,
 } from "../../replication/cluster/index.ts";
 import type { AdminSources } from "./sources.ts";
@@ -16,6 +17,9 @@ export const NODE_NAME_BYTES_MAX = 255;
 /** The lifetime of a join token. It leaves time to copy the token to another host and start the node there. */
 const TOKEN_MS = 24 * 60 * 60 * 1_000;
 const TOKEN_BYTES = 20;
+const NOT_UPGRADED = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Changing the number of replicas needs format level 7.").message,
+);
 
 const textOf = (name: Uint8Array | undefined): string =>
   utf8((name ?? new Uint8Array(0)).subarray(0, NODE_NAME_BYTES_MAX));
@@ -68,5 +72,10 @@ export function memberHandlers(sources: AdminSources): NodeHandlers<unknown> {
     },
     "cluster|replace-node": (names) =>
       changeNodes(node, names, (draft, name) => replaceNode(draft, name, (id) => id === node.id || node.isUp(id))),
+    "cluster|set-replicas": ([count]) => {
+      if (!node.rulesOf(META_GROUP).choosesReplicaCount) return NOT_UPGRADED;
+      const text = textOf(count);
+      return change(node, (draft) => setReplicaCount(draft, /^\d+$/.test(text) ? Number(text) : Number.NaN));
+    },
   };
 }

@@ -26,6 +26,9 @@ export function rebalanceReplicas(node: NodeApi, args: readonly Uint8Array[]): R
         return `${name} is unreachable; start or remove it first`;
       if (!staying.includes(id) && hosts.has(id)) return `${name} is leaving; wait until its replicas have moved`;
     }
+    const sizes = map.shards.map(({ replicas }) => replicas.filter(({ leaves }) => leaves === undefined).length);
+    if (membership.areCopiesChosen && sizes.some((size) => size !== membership.copies))
+      return "the number of replicas is still changing; `sherd cluster replicas --wait` waits for that";
     const { targets, moves, copysetsBefore, copysetsAfter } = planCopysets(map);
     result = array([moves, copysetsBefore, copysetsAfter].map(integer));
     if (mode !== "dryrun" && moves > 0 && membership.targets === undefined) draft.set({ targets });

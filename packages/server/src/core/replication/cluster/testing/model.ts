@@ -11,7 +11,8 @@ import {
   replicaId,
   term,
 } from "../../../base/index.ts";
-import { type GroupReport, type GroupStep, nextSteps } from "../controller.ts";
+import type { GroupReport } from "../cluster-view.ts";
+import { type GroupStep, nextSteps } from "../controller.ts";
 import { changeMembers, placementsOf } from "../membership.ts";
 import { MembershipDraft } from "../membership-draft.ts";
 import type { ClusterMap, NodeInfo } from "../types.ts";
@@ -29,6 +30,8 @@ export class Model {
   map: ClusterMap;
   readonly down: Set<NodeId> = new Set();
   readonly damaged: Set<ReplicaId> = new Set();
+  /** Nodes whose replicas reply, but have not caught up. */
+  readonly lagging: Set<NodeId> = new Set();
   readonly groups: Map<GroupId, { voters: ReplicaId[]; learners: ReplicaId[]; leader: ReplicaId; changes: number }>;
   /** Removed replicas. None may return. */
   readonly gone: Set<ReplicaId> = new Set();
@@ -96,7 +99,8 @@ export class Model {
       const active = [...state.voters, ...state.learners].filter((replica) => this.#works(group, replica));
       const leads = (one: ReplicaId): boolean => active.includes(one) && !this.damaged.has(one);
       if (!leads(state.leader)) state.leader = state.voters.find(leads) as ReplicaId;
-      reports.set(group, { group, term: term(1), joint: false, active, caughtUp: active, ...state });
+      const caughtUp = active.filter((replica) => !this.lagging.has(this.nodeOf(group, replica) as NodeId));
+      reports.set(group, { group, term: term(1), joint: false, active, caughtUp, ...state });
     }
     const unreachableMs = (node: NodeId): number => (this.down.has(node) ? this.awayMs : 0);
     const isUp = (node: NodeId): boolean => !this.down.has(node);

@@ -1,0 +1,121 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { groupId } from "../../base/index.ts";
+import { membersOf } from "./membership.ts";
+import { MembershipDraft } from "./membership-draft.ts";
+import { admitNode, drainNode, setReplicaCount } from "./operator-commands.ts";
+import { Model, nodeNamed } from "./testing/model.ts";
+
+const SHARD = groupId(1);
+const change = (model: Model, count: number): void =>
+  model.operator((draft) => expect(setReplicaCount(draft, count)).toBeUndefined());
+const hostsOf = ({ map }: Model) => membersOf(map, SHARD).map(({ node }) => node);
+
+function turns(model: Model, count: number): void {
+  for (let turn = 0; turn < count; turn += 1) model.turn(() => true);
+}
+
+/** Each letter is the machine or zone of one node. */
+function modelOn(kind: "machine" | "zone", letters: string, copies: number): Model {
+  const model = new Model(letters.length, 3, copies);
+  const nodes = new Map([...model.map.nodes].map(([id, info], at) => [id, { ...info, [kind]: letters[at] }]));
+  model.map = { ...model.map, nodes };
+  model.converge();
+  return model;
+}
+
+test("changes that interrupt each other converge, whichever nodes fail meanwhile", () => {
+  const step = fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(8), fc.nat(7));
+  const layout = fc.constantFrom("aaaaaaa", "aaaabbb", "aabbcde", "abcdefg");
+  fc.assert(
+    fc.property(layout, fc.array(step, { minLength: 1 }), (letters, steps) => {
+      const model = modelOn("machine", letters, 3);
+      for (const [count, length, failed] of steps) {
+        change(model, count);
+        turns(model, length);
+        model.down.clear();
+        if (model.canLose(nodeNamed(failed).id)) model.down.add(nodeNamed(failed).id);
+      }
+      model.converge();
+      model.down.clear();
+      model.converge();
+      model.expectFullyReplicated(steps.at(-1)?.[0] as number);
+    }),
+  );
+});
+
+test("the meta group is never the weakest group", () => {
+  const model = new Model(7, 1, 1);
+  for (const [count, meta] of [
+    [7, 7],
+    [1, 5],
+  ] as const) {
+    change(model, count);
+    model.converge();
+    model.expectFullyReplicated(count);
+    expect(model.map.metaReplicas).toHaveLength(meta);
+  }
+});
+
+test.each(["machine", "zone"] as const)("a lower number keeps a replica in each %s without copying", (kind) => {
+  const model = modelOn(kind, "aabbc", 5);
+  const before = membersOf(model.map, SHARD);
+  change(model, 3);
+  turns(model, 2);
+  const kept = membersOf(model.map, SHARD).filter(({ leaves }) => leaves === undefined);
+  expect(before).toEqual(expect.arrayContaining(kept));
+  expect(kept.map(({ node }) => model.map.nodes.get(node)?.[kind]).join("")).toBe("abc");
+});
+
+test.each(["down", "lagging", "corrupt"] as const)("replicas that are %s leave first", (fault) => {
+  const model = new Model(5, 1, 5, 5);
+  const healthy = hostsOf(model).slice(0, 3);
+  for (const { node, replica } of membersOf(model.map, SHARD).slice(3)) {
+    if (fault === "corrupt") model.damaged.add(replica);
+    else model[fault].add(node);
+  }
+  change(model, 3);
+  model.converge();
+  expect([hostsOf(model), model.made]).toEqual([healthy, 0]);
+});
+
+test.each([
+  ["down", 1],
+  ["lagging", 3],
+] as const)("a group does not shrink to a replica that is %s since it was chosen", (fault, size) => {
+  const model = new Model(3, 1, 3);
+  change(model, 1);
+  turns(model, 2);
+  for (const { node, leaves } of membersOf(model.map, SHARD)) if (leaves === undefined) model[fault].add(node);
+  model.converge();
+  expect(hostsOf(model).filter((node) => !model.down.has(node))).toHaveLength(size);
+});
+
+test("three voters do not become four while the fifth is copied, and the old number abandons the copies", () => {
+  const model = new Model(5, 1, 3, 5);
+  const before = hostsOf(model);
+  model.lagging.add(nodeNamed(5).id);
+  change(model, 5);
+  model.converge();
+  expect(model.groups.get(SHARD)).toMatchObject({ voters: { length: 3 }, learners: { length: 2 } });
+  change(model, 3);
+  model.converge();
+  expect(new Set(hostsOf(model))).toEqual(new Set(before));
+});
+
+test("a joining node does not raise a chosen number", () => {
+  const model = new Model(1, 1, 1);
+  change(model, 1);
+  model.operator((draft) => admitNode(draft, nodeNamed(2), { certified: true, tokenHash: undefined, nowMs: 0 }));
+  expect([model.map.nodes.size, model.map.membership?.copies]).toEqual([2, 1]);
+});
+
+test("a number without room is refused", () => {
+  const refusalOf = ({ map }: Model, count: number) => setReplicaCount(new MembershipDraft(map), count);
+  const model = new Model(5, 1, 3);
+  for (const count of [0, 8, Number.NaN]) expect(refusalOf(model, count)).toContain("between 1 and 7");
+  model.operator((draft) => drainNode(draft, "n5", "drained"));
+  expect(refusalOf(model, 5)).toContain("5 nodes, but only 4");
+  expect(refusalOf(modelOn("machine", "aabbc", 3), 5)).toContain("5 machines, but only 3");
+  expect(refusalOf(new Model(3, 4_096, 1), 3)).toContain("more than 4096 replicas");
+});
