@@ -18,9 +18,9 @@ import type { LoadGuard } from "./archive/load-guard.ts";
 import { type ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import type { ArchiveSource } from "./archive/source.ts";
 import type { StandbyReport } from "./archive/standby-lag.ts";
+import type { WriteGate } from "./catch-up/index.ts";
 import type { ChangeMembers, ReshardCompletion, ReshardRequest } from "./cluster-map/operator-changes.ts";
 import type { ChangeUsers } from "./cluster-map/user-changes.ts";
-import type { WriteSlowdown } from "./data-size/write-slowdown.ts";
 import { type SkipOrder } from "./failed-commands/index.ts";
 import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
@@ -107,7 +107,7 @@ export interface NodeApi {
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
   /** The caller must also be admitted here before it executes a client's write. */
-  readonly slowdown: Pick<WriteSlowdown, "admits">;
+  readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
   /**
    * Estimates how many bytes each replica must read or copy to apply the write, not counting the arguments. Returns 0
    * for a cheap write, such as HSET or a plain SET, which needs no admission.

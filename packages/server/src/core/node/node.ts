@@ -40,6 +40,7 @@ import type { LoadGuard } from "./archive/load-guard.ts";
 import { CANNOT_BE_READ_ONLY, ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import { ArchiveSource } from "./archive/source.ts";
 import type { StandbyReport } from "./archive/standby-lag.ts";
+import { WriteGate } from "./catch-up/index.ts";
 import {
   CANNOT_COMPARE,
   CANNOT_COMPRESS,
@@ -101,11 +102,7 @@ export class Node implements NodeApi {
     this.log = options.log;
     this.components = wireNode(options);
     this.admission = this.components.admission;
-    const { dataSize, writeLimiter } = this.components;
-    this.slowdown = {
-      admits: (client, spec, args, slot) =>
-        dataSize.slowdown.admits(client, spec, args, slot) && writeLimiter.admits(client, spec, args, slot),
-    };
+    this.slowdown = new WriteGate(this.components.writeLimiter, this.components.dataSize.slowdown);
     this.recovery = this.components.recovery;
     this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;

@@ -7,6 +7,7 @@ import {
   Outcome,
   type Reply,
 } from "../../core/execution/commands/index.ts";
+import { WRITES_SLOWED } from "../../core/service/dispatch/index.ts";
 import type { InFlightLimit, LimitedCall } from "./inflight.ts";
 import { RETRY_MS } from "./limits.ts";
 
@@ -132,6 +133,8 @@ export class DeadlineCall implements LimitedCall {
   }
 
   #mayRepeat(error: ErrorReply): boolean {
+    // Slowed writes must leave room for reads.
+    if (error === WRITES_SLOWED && this.#inflight.isHalfFull) return false;
     return isRetryableError(error) || (this.#work.isInSession && error.kind === INDETERMINATE.kind);
   }
 

@@ -34,6 +34,10 @@ export class InFlightLimit {
     return `${this.#running.size} calls are in flight on this node and ${this.#waiting.size} are queued; nothing was done, try again later or raise --max-inflight`;
   }
 
+  get isHalfFull(): boolean {
+    return 2 * this.#running.size > this.#max || 2 * this.#runningBytes > this.#bytesMax.running;
+  }
+
   /** Starts or queues the call. Returns false if the queue is full. */
   enter(call: LimitedCall): boolean {
     const { bytes } = call;

@@ -7,12 +7,16 @@ export const PLANNED_SHARE: number = 3 / 4;
 const BURST_SHARE = 1 / 4;
 /** While clients give way, they may write this share of what the peer catches up on. */
 const CLIENT_SHARE = 1 / 2;
-/** A backlog that has not shrunk for this long is not expected to shrink by itself. */
-const SHRINK_WAIT_MS = 30_000;
+/** Clients give way to a follower when its backlog would reach the planned share within this time. */
+const FORESIGHT_SECONDS = 60;
+/** In each such period of giving way, the backlog must shrink at a quarter of the floor's rate or faster. */
+const TRIAL_SECONDS = 30;
+/** An estimate stops a copy only within this first share of its rows, or beyond this share of the room. */
+const STOPPABLE = { copiedShare: 1 / 10, usedShare: 1 / 2 } as const;
 /** A copy is stopped when every estimate during this time has said that it cannot fit. */
 const HOPELESS_MS = 10_000;
 
-type Room = Pick<LogRoom, "backlogBytesMax" | "absentBytes" | "floorBytesPerSecond">;
+type Room = Pick<LogRoom, "backlogBytesMax" | "floorBytesPerSecond">;
 
 /**
  * The part of the WAL that one peer has yet to get, with the bytes of all other groups in between. It computes how fast
@@ -21,9 +25,11 @@ type Room = Pick<LogRoom, "backlogBytesMax" | "absentBytes" | "floorBytesPerSeco
 export class Backlog {
   readonly #room: Room;
   readonly #caughtUp: RecentRate = new RecentRate();
-  #lowest = { bytes: Number.POSITIVE_INFINITY, atMs: 0 };
-  /** Once set, it lasts until the peer is current. Otherwise the backlog would stay at the threshold for ever. */
-  #clientsGiveWay = false;
+  readonly #growth: RecentRate = new RecentRate();
+  /** The start of the current period. Periods go on until the peer is current, or it would stay at the threshold. */
+  #trial: { readonly bytes: number; readonly atMs: number } | undefined;
+  /** The peer's rate when slowing the clients did not help. They give way again if it doubles. */
+  insufficientRate: number | undefined;
   #fittedAtMs: number | undefined;
 
   constructor(room: Room) {
@@ -41,18 +47,29 @@ export class Backlog {
   }
 
   /** `finalBytes` is the size that the backlog will at least have at the end of the copy. */
-  isHopeless(finalBytes: number, nowMs: number): boolean {
+  isHopeless(bytes: number, finalBytes: number, copiedShare: number, nowMs: number): boolean {
     if (this.#fittedAtMs === undefined || finalBytes <= this.#room.backlogBytesMax) this.#fittedAtMs = nowMs;
-    return nowMs - this.#fittedAtMs >= HOPELESS_MS;
+    const mayStop = copiedShare < STOPPABLE.copiedShare || bytes >= STOPPABLE.usedShare * this.#room.backlogBytesMax;
+    return mayStop && nowMs - this.#fittedAtMs >= HOPELESS_MS;
   }
 
   /** `writtenBytes` is all that the WAL has written so far. */
   rateWhileFollowing(bytes: number, writtenBytes: number, nowMs: number): number {
-    const { backlogBytesMax, absentBytes, floorBytesPerSecond } = this.#room;
+    const { backlogBytesMax, floorBytesPerSecond } = this.#room;
     this.#caughtUp.sample(writtenBytes - bytes, nowMs);
-    if (bytes < this.#lowest.bytes || bytes <= absentBytes) this.#lowest = { bytes, atMs: nowMs };
-    this.#clientsGiveWay ||= bytes >= PLANNED_SHARE * backlogBytesMax || nowMs - this.#lowest.atMs >= SHRINK_WAIT_MS;
-    if (!this.#clientsGiveWay) return Number.POSITIVE_INFINITY;
-    return Math.max(floorBytesPerSecond, CLIENT_SHARE * (this.#caughtUp.perSecond ?? 0));
+    this.#growth.sample(bytes, nowMs);
+    const peerRate = this.#caughtUp.perSecond ?? 0;
+    if (this.#trial !== undefined && nowMs - this.#trial.atMs >= 1_000 * TRIAL_SECONDS) {
+      const hasShrunk = this.#trial.bytes - bytes >= (TRIAL_SECONDS * floorBytesPerSecond) / 4;
+      this.#trial = hasShrunk ? { bytes, atMs: nowMs } : undefined;
+      if (!hasShrunk) this.insufficientRate = peerRate;
+    }
+    if (peerRate > Math.max(floorBytesPerSecond, 2 * (this.insufficientRate ?? 0))) this.insufficientRate = undefined;
+    const expectedBytes = bytes + FORESIGHT_SECONDS * (this.#growth.perSecond ?? 0);
+    const runsOut = bytes >= BURST_SHARE * backlogBytesMax && expectedBytes >= PLANNED_SHARE * backlogBytesMax;
+    if (runsOut && this.insufficientRate === undefined) this.#trial ??= { bytes, atMs: nowMs };
+    return this.#trial === undefined
+      ? Number.POSITIVE_INFINITY
+      : Math.max(floorBytesPerSecond, CLIENT_SHARE * peerRate);
   }
 }

@@ -1,6 +1,6 @@
 import { coverageProbe, type GroupId, type NodeId, type ReplicaId, rulesAt } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
-import { type CurrentMap, nodeOf } from "../../replication/cluster/index.ts";
+import { type CurrentMap, clusterSettingsOf, nodeOf } from "../../replication/cluster/index.ts";
 import { encodeWriteLimit } from "../../replication/messages/index.ts";
 import type { PinnedPeer, Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
@@ -48,6 +48,8 @@ interface Peer {
 interface Shortage extends Peer {
   readonly neededBytes: number;
   readonly copySeconds: number;
+  /** The setting `replica-copy-rate` at that time. */
+  readonly rateLimit: number;
   readonly retryAtMs: number;
 }
 
@@ -62,6 +64,7 @@ export class CatchUpPacer {
   readonly #deps: Dependencies;
   #backlogs: Map<string, Backlog> = new Map();
   readonly #shortages: Set<Shortage> = new Set();
+  #tooSlow: (Peer & { readonly rate: number })[] = [];
   #checked = { atMs: Number.NEGATIVE_INFINITY, writtenBytes: 0 };
   /** The WAL's average growth. All rates are in bytes per second. */
   #averageRate = 0;
@@ -76,9 +79,13 @@ export class CatchUpPacer {
       this.#shortages,
       (shortage): Problem => ({ kind: "copy-impossible", unready: false, text: this.#describe(shortage) }),
     );
+    for (const slow of this.#tooSlow) {
+      const text = `${this.#nameOf(slow)} cannot catch up: it advances by ${(slow.rate / MIB).toFixed(1)} MiB/s, and slowing the writes did not help. Check its node's disk and link, or replace that node`;
+      problems.push({ kind: "copy-impossible", unready: false, text });
+    }
     if (this.#slowed === undefined) return problems;
-    const rate = (this.#slowed.rate / MIB).toFixed(1);
-    const text = `writes to this node's shards are slowed to ${rate} MiB/s, so that ${this.#nameOf(this.#slowed)} can catch up`;
+    const rate = (this.#slowed.ratePerNode / MIB).toFixed(1);
+    const text = `writes to this node's shards are slowed to ${rate} MiB/s for the clients of each node, so that ${this.#nameOf(this.#slowed)} can catch up`;
     return [...problems, { kind: "writes-slowed", unready: false, text }];
   }
 
@@ -101,6 +108,7 @@ export class CatchUpPacer {
     const { log, replicas } = this.#deps;
     const before = this.#backlogs;
     this.#backlogs = new Map();
+    this.#tooSlow = [];
     let neediest: (Peer & { rate: number }) | undefined;
     for (const replica of replicas.values()) {
       if (!replica.leads) continue;
@@ -112,6 +120,8 @@ export class CatchUpPacer {
         const rate = copying.includes(pin)
           ? this.#checkCopy(replica, pin, backlog, nowMs)
           : backlog.rateWhileFollowing(log.bytesFrom(replica.group, pin.from), this.#checked.writtenBytes, nowMs);
+        if (backlog.insufficientRate !== undefined && following.includes(pin))
+          this.#tooSlow.push({ replica, peer: pin.peer, rate: backlog.insufficientRate });
         if (rate < (neediest?.rate ?? Number.POSITIVE_INFINITY)) neediest = { replica, peer: pin.peer, rate };
       }
     }
@@ -120,24 +130,29 @@ export class CatchUpPacer {
 
   /** Returns the rate that the copy allows, or stops the copy. */
   #checkCopy(replica: Replica, { peer, from }: PinnedPeer, backlog: Backlog, nowMs: number): number {
-    const { log, env } = this.#deps;
+    const { log, env, map } = this.#deps;
     const { group, transfers } = replica;
     const progress = transfers.progressOf(peer);
     if (progress === undefined) return Number.POSITIVE_INFINITY;
     const { remainingMs, totalBytes = 0, bytesPerSecond = 0, idleMs } = progress;
-    const lowestRate = Math.min(this.#averageRate, log.room.floorBytesPerSecond);
+    const floor = log.room.floorBytesPerSecond;
+    // A receiver that is slower than the floor would not catch up after its copy, so nobody gives way to it.
+    const maySlow = bytesPerSecond >= floor;
+    const canSlowMore = maySlow && this.#slowed?.ratePerNode !== floor;
+    const lowestRate = canSlowMore ? Math.min(this.#averageRate, floor) : this.#averageRate;
     const isLost = from < log.first(group);
     const bytes = isLost ? log.room.backlogBytesMax : log.bytesFrom(group, from);
     const finalBytes = bytes + (lowestRate * (remainingMs ?? 0)) / 1_000;
     if (!isLost) {
       const isAtRisk = bytes > 0 && idleMs < COPY_IDLE_MS_MAX;
-      if (!backlog.isHopeless(isAtRisk ? finalBytes : 0, nowMs))
-        return isAtRisk ? backlog.rateWhileCopying(bytes, remainingMs) : Number.POSITIVE_INFINITY;
+      if (!backlog.isHopeless(bytes, isAtRisk ? finalBytes : 0, progress.bytes / totalBytes, nowMs))
+        return isAtRisk && maySlow ? backlog.rateWhileCopying(bytes, remainingMs) : Number.POSITIVE_INFINITY;
     }
     coverageProbe("snapshot: stopped for lack of room");
     const copySeconds = bytesPerSecond > 0 ? totalBytes / bytesPerSecond : 0;
     const neededBytes = finalBytes / PLANNED_SHARE;
-    const shortage = { replica, peer, neededBytes, copySeconds, retryAtMs: nowMs + RETRY_MS };
+    const rateLimit = clusterSettingsOf(map.current).replicaCopyRate;
+    const shortage = { replica, peer, rateLimit, neededBytes, copySeconds, retryAtMs: nowMs + RETRY_MS };
     this.#shortages.add(shortage);
     transfers.postponed.add(peer);
     transfers.abandon(peer, "no-room");
@@ -145,14 +160,15 @@ export class CatchUpPacer {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Allows another copy once there is more room, or once the clients write little enough. */
+  /** Allows another copy once there is more room or another rate limit, or once the clients write little enough. */
   #reviewShortages(nowMs: number): void {
     const { log, map } = this.#deps;
     for (const shortage of this.#shortages) {
       const { replica, peer, neededBytes, copySeconds, retryAtMs } = shortage;
       const fits = Math.min(neededBytes, (this.#averageRate * copySeconds) / PLANNED_SHARE) <= log.room.backlogBytesMax;
       const isWanted = replica.leads && nodeOf(map.current, replica.group, peer) !== undefined;
-      if (isWanted && !fits && nowMs < retryAtMs) continue;
+      const hasSameLimit = shortage.rateLimit === clusterSettingsOf(map.current).replicaCopyRate;
+      if (isWanted && !fits && hasSameLimit && nowMs < retryAtMs) continue;
       this.#shortages.delete(shortage);
       replica.transfers.postponed.delete(peer);
     }
@@ -168,7 +184,7 @@ export class CatchUpPacer {
     const wanted = before === undefined ? neediest.rate : (before.ratePerNode / before.rate) * neediest.rate * step;
     if (wanted > UNUSED_FACTOR * neediest.rate) return;
     coverageProbe("replica: writes slowed for a lagging peer");
-    const ratePerNode = Math.ceil(Math.max(wanted, log.room.floorBytesPerSecond / nodes.size));
+    const ratePerNode = Math.ceil(Math.max(wanted, log.room.floorBytesPerSecond));
     this.#slowed = { ...neediest, ratePerNode };
     writeLimiter.limit(self, ratePerNode);
     if (!rulesAt(upgrade.levels.inForce).sendsWriteLimits) return;

@@ -3,6 +3,8 @@ import { groupId, latin1Bytes, nodeId, slot, TICK_MS } from "../../base/index.ts
 import { type CommandSpec, commandByName } from "../../execution/commands/index.ts";
 import type { ClusterMap } from "../../replication/cluster/index.ts";
 import { decodeMessage, encodeWriteLimit } from "../../replication/messages/index.ts";
+import { WriteSlowdown } from "../data-size/write-slowdown.ts";
+import { WriteGate } from "./write-gate.ts";
 import { WRITE_LIMIT_MS, WriteLimiter } from "./write-limiter.ts";
 
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
@@ -38,7 +40,7 @@ function limited() {
     return client;
   };
   pass(TICK_MS);
-  return { pass, writer };
+  return { pass, writer, limiter };
 }
 
 test.each([1_000, 50_000])("writers of %i bytes share the rate, and do not hold up a light writer", (bytes) => {
@@ -63,4 +65,33 @@ test("the message has fixed bytes, and cannot stop all writes", () => {
   expect([...encodeWriteLimit(258)]).toEqual([89, 2, 1, 0, 0, 0, 0, 0, 0]);
   expect(decodeMessage(encodeWriteLimit(258))).toMatchObject({ bytesPerSecond: 258 });
   expect(() => decodeMessage(encodeWriteLimit(0))).toThrow(RangeError);
+});
+
+test("a caller that cannot wait gets its share beside a waiting writer", () => {
+  const { pass, writer, limiter } = limited();
+  writer(1_000, 1e6);
+  let bytes = 0;
+  for (let ms = 0; ms < 10_000; ms += TICK_MS) {
+    while (limiter.admits(undefined, SET, [new Uint8Array(1_000)], slot(1))) bytes += 1_000;
+    pass(TICK_MS);
+  }
+  expect(bytes / (10 * RATE)).toBeCloseTo(0.5, 1);
+});
+
+test("a large write passes while eviction slows writes too", () => {
+  const { pass, writer, limiter } = limited();
+  const eviction = Object.assign(new WriteSlowdown(), { isActive: true });
+  const gate = new WriteGate(limiter, eviction);
+  writer(50_000, 1e6);
+  let isDone = false;
+  const client = {
+    client: undefined,
+    runTimeSlice: (): boolean => (isDone ||= gate.admits(client, SET, [new Uint8Array(100_000)], slot(1))),
+  };
+  client.runTimeSlice();
+  for (let ms = 0; ms < 3_000; ms += TICK_MS) {
+    eviction.tick();
+    pass(TICK_MS);
+  }
+  expect(isDone).toBe(true);
 });

@@ -30,6 +30,9 @@ export class WriteLimiter {
   #nextLargeMs = 0;
   #bytesPerMs = 0;
   #credit = 0;
+  /** Credit that is set aside for callers that cannot wait. The waiting clients would leave them none. */
+  #reserve = 0;
+  #hasRefused = false;
   #tickMs = 0;
 
   constructor(deps: Dependencies) {
@@ -44,18 +47,22 @@ export class WriteLimiter {
     this.#limits.set(node, { bytesPerSecond, untilMs: this.#deps.env.monotonicMs() + WRITE_LIMIT_MS });
   }
 
-  /** Returns false if the command must wait. The client is then resumed when it should try again. */
-  admits(client: ScheduledWork, spec: CommandSpec, args: readonly Uint8Array[], slot?: Slot): boolean {
+  /** Returns false if the command must wait. The client, if there is one, is resumed when it should try again. */
+  admits(client: ScheduledWork | undefined, spec: CommandSpec, args: readonly Uint8Array[], slot?: Slot): boolean {
     if (this.#shards.size === 0) return true;
     if (slot === undefined ? !mayGrowData(spec) : !this.#shards.has(this.#deps.map.shardOf(slot))) return true;
     const bytes = COMMAND_BYTES + encodedBytesOf(args);
     const costMs = bytes / this.#bytesPerMs;
-    if (this.#credit <= 0 || (costMs > BURST_MS && this.#tickMs < this.#nextLargeMs)) {
-      this.#waiting.add(client);
+    const usesReserve = client === undefined && this.#reserve > 0;
+    if ((this.#credit <= 0 && !usesReserve) || (costMs > BURST_MS && this.#tickMs < this.#nextLargeMs)) {
+      if (client === undefined) this.#hasRefused = true;
+      else this.#waiting.add(client);
       return false;
     }
     if (costMs > BURST_MS) this.#nextLargeMs = this.#tickMs + costMs;
-    this.#credit -= Math.min(bytes, BURST_MS * this.#bytesPerMs);
+    const cost = Math.min(bytes, BURST_MS * this.#bytesPerMs);
+    if (usesReserve) this.#reserve -= cost;
+    else this.#credit -= cost;
     return true;
   }
 
@@ -64,10 +71,16 @@ export class WriteLimiter {
     const elapsedMs = nowMs - this.#tickMs;
     this.#tickMs = nowMs;
     this.#updateLimits(nowMs);
-    if (this.isActive)
-      return this.#resume(Math.min(this.#credit + elapsedMs * this.#bytesPerMs, BURST_MS * this.#bytesPerMs));
+    if (this.isActive) return this.#refill(Math.min(elapsedMs, BURST_MS) * this.#bytesPerMs);
     this.#nextLargeMs = 0;
     this.#resume(Number.MAX_SAFE_INTEGER);
+  }
+
+  #refill(bytes: number): void {
+    const reserved = this.#hasRefused && this.#reserve <= 0 ? bytes / 2 : 0;
+    this.#hasRefused = false;
+    this.#reserve += reserved;
+    this.#resume(Math.min(this.#credit + bytes - reserved, BURST_MS * this.#bytesPerMs));
   }
 
   #updateLimits(nowMs: number): void {

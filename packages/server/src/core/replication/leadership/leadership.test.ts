@@ -123,6 +123,8 @@ test.each<[string, Work, boolean]>([
   ["has a peer that catches up after its copy", { needsThisLeader: true }, false],
   ["stages a large write", { isStaging: true }, false],
   ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
+  ["has a peer that catches up", { hasFollower: true }, false],
+  ["has such a peer, but poor links", { hasFollower: true, linksUnhealthy: true }, true],
   ["coordinates a move", { isResharding: true, isCoordinator: true }, false],
   ["takes no part in a move", { isResharding: true }, true],
   ["was the source of a move that has ended", { isExportingSlots: true }, true],
@@ -140,7 +142,7 @@ test.each<[string, Work, boolean]>([
     leads: true,
     serves: true,
     applied: 7,
-    transfers: { running: work.sendsSnapshot, pins: { following: [] }, outgoing: work },
+    transfers: { running: work.sendsSnapshot, pins: { following: work.hasFollower ? [{}] : [] }, outgoing: work },
     requests: work,
   };
   const targets: number[] = [];
@@ -153,7 +155,9 @@ test.each<[string, Work, boolean]>([
     raft: raft as unknown as RaftCore,
     map: { current: map as unknown as ClusterMap },
     replicas: new Map([[G, leader as unknown as Replica]]),
-    eligibility: new LeaderEligibility({ isDisputed: false }),
+    eligibility: Object.assign(new LeaderEligibility({ isDisputed: false }), {
+      linksUnhealthy: work.linksUnhealthy === true,
+    }),
     diskReports: new Map(),
     hints: steadyHints(() => true),
     traffic: new Traffic(),

@@ -258,13 +258,18 @@ export class Leadership {
 
   /** Whether a change of the group's leader could restart the copy of a replica, a large write or a move of slots. */
   #hasLongWork({ group, transfers, requests }: Replica): boolean {
-    if (transfers.running || transfers.pins.following.length > 0 || requests.isStaging) return true;
+    if (transfers.running || requests.isStaging) return true;
     const map = this.#deps.map.current;
     return map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
   }
 
+  /** Whether a peer needs a snapshot or entries that only this leader may have. */
+  #hasLaggingPeer({ transfers }: Replica): boolean {
+    return transfers.outgoing.needsThisLeader || transfers.pins.following.length > 0;
+  }
+
   #followTraffic(replica: Replica): void {
-    if (!replica.leads || this.#hasLongWork(replica) || replica.transfers.outgoing.needsThisLeader) return;
+    if (!replica.leads || this.#hasLongWork(replica) || this.#hasLaggingPeer(replica)) return;
     const member = this.#destinationOf(replica);
     if (member === undefined || !this.#tryTransfer(replica, member)) return;
     coverageProbe("leadership: given to the node with the traffic");
@@ -276,7 +281,7 @@ export class Leadership {
     const { self, map } = this.#deps;
     if (!replica.leads || this.#hasLongWork(replica)) return;
     if (this.#deps.eligibility.linksUnhealthy) return this.#giveWay(replica);
-    if (replica.transfers.outgoing.needsThisLeader) return;
+    if (this.#hasLaggingPeer(replica)) return;
     if (this.#keepsForOwnClients(replica) || this.#keepsForCoordinator(replica)) return;
     if (this.#destinationOf(replica) !== undefined) return;
     const preferred = preferredLeader(map.current, replica.group);

@@ -3,7 +3,7 @@ import { databaseOf, hashSlotOf, type Slot, utf8Bytes } from "../../base/index.t
 import { ADMISSION_LIMITS } from "../../execution/admission/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../../execution/commands/index.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
-import { CoordinatorRoute, Dispatcher, USE_HANDLER } from "./dispatcher.ts";
+import { CoordinatorRoute, Dispatcher, USE_HANDLER, WRITES_SLOWED } from "./dispatcher.ts";
 
 /** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
 function setUp(coordinator = false) {
@@ -85,4 +85,16 @@ test("an expensive write waits until the one in flight has completed", () => {
   expect(node.executed).toEqual(["set", "set"]);
   node.answer();
   expect(replies).toHaveLength(2);
+});
+
+test("a slowed write with a deadline is refused, and is not queued", () => {
+  const { node, dispatcher } = setUp();
+  node.slowdown = { refuses: () => true, admits: () => expect.unreachable() };
+  const [spec, args] = parse("SET foo 1");
+  const replies: Reply[] = [];
+  dispatcher.executeWhenAdmitted(
+    { spec, args, slot: 0 as Slot, ...RESP_PORT, complete: (reply) => replies.push(reply) },
+    "a",
+  );
+  expect(replies).toEqual([WRITES_SLOWED]);
 });

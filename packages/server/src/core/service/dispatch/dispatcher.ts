@@ -8,6 +8,7 @@ import {
   keysOf,
   type NodeHandlers,
   needsCoordinator,
+  noEffectError,
   ONE_SHARD,
   type Reply,
   type ShardOf,
@@ -26,6 +27,12 @@ import {
 } from "../keyspace/index.ts";
 import { isAtomicRead, scatterGatherHandlers } from "./scatter-gather.ts";
 import { NOT_A_SCRIPT, ScriptRoutes } from "./script-routes.ts";
+
+/** The reply to a write that cannot wait while writes are slowed, because its caller has a deadline. */
+export const WRITES_SLOWED: Reply = noEffectError(
+  "TRYAGAIN",
+  "Writes are slowed so that a replica can catch up. This one had no effect",
+);
 
 /**
  * The route of a command that needs several requests, such as BLPOP, or an MGET over several shards. The caller must
@@ -267,6 +274,7 @@ export class Dispatcher {
         return true;
       },
     };
+    if (this.#node.slowdown.refuses(waiter, write.spec, write.args, write.slot)) return write.complete(WRITES_SLOWED);
     waiter.runTimeSlice(Number.POSITIVE_INFINITY);
   }
 }

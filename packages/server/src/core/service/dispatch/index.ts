@@ -23,5 +23,6 @@ export {
   mayUseAnyKey,
   type RoutedRequest,
   USE_HANDLER,
+  WRITES_SLOWED,
 } from "./dispatcher.ts";
 export { combinedScriptId, NOT_A_SCRIPT, scriptIdOf } from "./script-routes.ts";

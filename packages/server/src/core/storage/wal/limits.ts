@@ -30,7 +30,7 @@ export const indexedEntriesMaxFor = (budgetBytes: number): number =>
   Math.max(LOG_INDEXED_ENTRIES_MIN, budgetBytes / 16 / 8);
 /** Pins are not stored. A node that starts with a long WAL keeps it for this long, so that its readers can return. */
 export const LOG_START_GRACE_MS = 60_000;
-/** Clients are never slowed below this rate for the sake of a lagging replica. */
+/** The clients of a node are never slowed below this rate for the sake of a lagging replica. */
 export const LOG_FLOOR_BYTES_PER_SECOND: number = MIB;
 /** A busy WAL deletes one surplus file in this time, because deletions delay the syncs of a file system. */
 export const LOG_REMOVAL_INTERVAL_MS = 200;

@@ -120,8 +120,19 @@ export class Retention {
 
   /** See `Log.exceedsRetention`. An entry is kept until its rows are in an SSTable, which needs a flush. */
   exceedsRetention(state: GroupState): boolean {
-    const isOldest = state.firstNeeded(state.lastIndexInSSTables) <= this.#frames.firstLive;
-    return isOldest && this.retainedBytes > this.#room.voteOnlyBytes;
+    const [bytes, room, oldest] = [this.retainedBytes, this.#room, this.#frames.firstLive];
+    if (bytes <= room.voteOnlyBytes || state.firstNeeded(state.lastIndexInSSTables) > oldest) return false;
+    // Concurrent appends can defeat every rewrite, so even a small group has a limit.
+    if (bytes > room.pinnedBytes + room.voteOnlyBytes - room.usualBytes) return true;
+    for (const other of this.#groups.values()) {
+      const first = Math.max(this.#firstKeptForReaders(other, bytes), other.truncatedIndex + 1);
+      if (first <= other.last && other.locations.segmentNumber(first) <= oldest) return false;
+    }
+    return state.bytesAbove(state.lastIndexInSSTables, this.#rewriteLimit) > this.#rewriteLimit;
+  }
+
+  get #rewriteLimit(): number {
+    return Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
   }
 
   tick(nowMs: number): void {
@@ -131,6 +142,8 @@ export class Retention {
     // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.segmentNumber) return this.#flushRequests.clear();
     for (const state of this.#groups.values()) {
+      // After a start or an election, the match index of an absent follower is 0, which means that it is unknown.
+      if (state.neededByFollowersFrom > 1) state.hasLostFollower = state.neededByFollowersFrom <= state.truncatedIndex;
       state.neededByArchiveFrom = this.firstKeptForArchive(state.id, "all");
       state.pinnedByArchiveFrom = this.firstKeptForArchive(state.id, "progressing");
     }
@@ -174,12 +187,17 @@ export class Retention {
 
   /** Returns the last index that the group may drop from a WAL of this size. */
   #lastIndexToDrop(state: GroupState, bytes: number): number {
+    return Math.min(state.lastIndexInSSTables, this.#firstKeptForReaders(state, bytes) - 1);
+  }
+
+  #firstKeptForReaders(state: GroupState, bytes: number): number {
     const room = this.#room;
-    let first = state.lastIndexInSSTables + 1;
+    let first = Number.POSITIVE_INFINITY;
     if (bytes <= room.pinnedBytes) first = Math.min(first, state.pinnedFrom, state.pinnedByArchiveFrom);
     if (bytes <= room.archiveBytes) first = Math.min(first, state.neededByArchiveFrom);
-    if (bytes <= room.absentBytes) first = Math.min(first, state.neededByFollowersFrom);
-    return first - 1;
+    if (bytes <= (state.hasLostFollower ? room.usualBytes : room.absentBytes))
+      first = Math.min(first, state.neededByFollowersFrom);
+    return first;
   }
 
   /** Releases the oldest segments for as long as all who need them are beyond their limits. */
@@ -223,6 +241,7 @@ export class Retention {
       const drop = state.locations.firstIn(segmentNumber) - 1;
       if (drop <= state.truncatedIndex) continue;
       assert(drop <= state.lastIndexInSSTables, "only entries that the store has durably flushed are dropped");
+      state.hasLostFollower ||= state.neededByFollowersFrom <= drop;
       state.dropThrough(drop);
       this.#handler.onTruncated(state.id, index(drop));
     }
@@ -265,7 +284,7 @@ export class Retention {
 
   /** Rewrites the group's needed entries at the end of the WAL. Returns false if they are too large. */
   #rewrite(state: GroupState): boolean {
-    const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
+    const limit = this.#rewriteLimit;
     const lastIndexToDrop = this.#lastIndexToDrop(state, this.retainedBytes);
     let keepAfter = Math.max(state.truncatedIndex, lastUnneededIndex(state));
     if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, lastIndexToDrop);

@@ -35,11 +35,14 @@ test.each([
   [1, 4],
   [7, 7],
   [50, 10],
-])("with data of %i segments, an absent follower gets %i", (data, kept) => {
+])("with data of %i segments, an absent follower gets %i until it needs a copy anyway", (data, kept) => {
   const leader = new Leader();
   leader.log.room.dataBytes = data * SEGMENT;
-  leader.write(15);
-  expect(leader.segments).toBe(kept);
+  const sizes = Array.from({ length: 15 }, () => {
+    leader.write(1);
+    return leader.segments;
+  });
+  expect([Math.max(...sizes), leader.segments]).toEqual([kept, 4]);
 });
 
 test("an idle group that is too large to rewrite keeps the entries of its absent follower", () => {
@@ -121,4 +124,18 @@ test("a reader that is far behind gets many entries per disk read, although othe
     world.append(log, G2, entries(at, at, 1, 20_000));
   }
   expect(world.read(log, G1, 1, 101)).toHaveLength(100);
+});
+
+test.each([1, 3])("a group with %i KB that never flushes is blamed only if it alone keeps the WAL long", (count) => {
+  const leader = new Leader({ voteOnlyBytesMax: SEGMENT });
+  const { log, world } = leader;
+  world.append(log, G2, entries(1, count, 1, 1_000));
+  log.pin(G1, log.last(G1));
+  for (let segment = 0; segment < 12; segment += 1) {
+    leader.write(1);
+    expect(log.exceedsRetention(G2)).toBe(false);
+  }
+  log.pin(G1, undefined);
+  log.tick();
+  expect(log.exceedsRetention(G2)).toBe(count === 3);
 });

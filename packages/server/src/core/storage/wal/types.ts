@@ -64,7 +64,7 @@ export interface LogRoom {
   readonly backlogBytesMax: number;
   /** What determines `backlogBytesMax`: the free disk space, the memory of the index, or the fixed limit. */
   readonly limitedBy: "disk" | "memory" | "size";
-  /** The WAL may grow at this rate however little room is left. */
+  /** The clients of each node may write at this rate however little room is left. */
   readonly floorBytesPerSecond: number;
 }
 

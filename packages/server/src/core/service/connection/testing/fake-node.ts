@@ -143,7 +143,7 @@ export class FakeNode implements NodeApi {
   readonly #context: CommandContext;
   readonly #scripts: ReturnType<typeof testScripts>["scripts"];
   nowMs = 0;
-  slowdown: NodeApi["slowdown"] = { admits: () => true };
+  slowdown: NodeApi["slowdown"] = { admits: () => true, refuses: () => false };
   /** The clock of admission control. */
   clockMs: () => number = () => this.nowMs;
   /** A test may change these before it opens a client. */
