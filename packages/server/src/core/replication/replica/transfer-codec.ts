@@ -41,7 +41,7 @@ export const offersSnapshot = (bytes: Uint8Array): boolean =>
   bytes[0] === TYPES.indexOf("ask") || bytes[0] === TYPES.indexOf("install");
 
 export function encodeTransfer(message: TransferMessage): Uint8Array {
-  const out = new ByteWriter(64);
+  const out = new ByteWriter(64 + (message.type === "chunk" ? message.bytes.length : 0));
   out.u8(TYPES.indexOf(message.type));
   out.u64(message.id);
   switch (message.type) {
@@ -63,7 +63,7 @@ export function encodeTransfer(message: TransferMessage): Uint8Array {
     default:
       break;
   }
-  return out.copy();
+  return out.view();
 }
 
 /**

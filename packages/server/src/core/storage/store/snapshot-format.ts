@@ -19,6 +19,7 @@ const HEADER_BYTES = 24;
 /** The checksum covers everything after it. */
 const CRC_AT = 4;
 const COVERED_AT = 8;
+const SAMPLE_BYTES = 64 * 1024;
 
 /** One chunk of a snapshot; see docs/formats/snapshot.md. */
 export interface Chunk {
@@ -65,6 +66,13 @@ export function decodeChunk(env: Env, bytes: Uint8Array): Chunk | undefined {
   return { version, sequence, final, database, rows, plainBytes, body: fields.take(fields.remaining) };
 }
 
+/** LZ4 takes the main threads of both nodes, so it must save an eighth of a sample. */
+function isIncompressible(env: Env, plain: Uint8Array): boolean {
+  if (plain.length < 4 * SAMPLE_BYTES) return false;
+  const sample = plain.subarray(plain.length >> 1).subarray(0, SAMPLE_BYTES);
+  return env.lz4.compress(sample, SAMPLE_BYTES - SAMPLE_BYTES / 8) === undefined;
+}
+
 /** `done` may be called synchronously. */
 export function compressBody(
   env: Env,
@@ -73,7 +81,7 @@ export function compressBody(
   done: (body: Uint8Array) => void,
 ): void {
   if (version === ChunkVersion.deflate) return env.deflate(plain, done);
-  if (plain.length === 0 || plain.length > LZ4_BYTES_MAX) return done(plain);
+  if (plain.length === 0 || plain.length > LZ4_BYTES_MAX || isIncompressible(env, plain)) return done(plain);
   done(env.lz4.compress(plain, plain.length - 1) ?? plain);
 }
 
