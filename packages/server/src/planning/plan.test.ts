@@ -128,5 +128,5 @@ test("a single node holds all replicas", () => {
 });
 
 test("the meta group has an odd number of members, five at most", () => {
-  expect([1, 2, 3, 4, 5, 6, 100].map(metaReplicaCount)).toEqual([1, 1, 3, 3, 5, 5, 5]);
+  expect([1, 2, 3, 4, 5, 6, 100].map((nodes) => metaReplicaCount(nodes))).toEqual([1, 1, 3, 3, 5, 5, 5]);
 });

@@ -1,5 +1,5 @@
 import { Transform } from "node:stream";
-import { promisify } from "node:util";
+import { callbackify, promisify } from "node:util";
 import { constants, crc32, deflateRaw, type ZlibOptions } from "node:zlib";
 
 /** The blocks that are compressed concurrently in the thread pool. One thread cannot produce input for more. */
@@ -67,8 +67,8 @@ export function parallelGzip(level: number): Transform {
   };
   const stream = new Transform({
     readableHighWaterMark: BLOCK_BYTES,
-    transform: (bytes: Buffer, _encoding, done) => void add(bytes).then(() => done(), done),
-    flush: (done) => void end().then(() => done(), done),
+    transform: (bytes: Buffer, _encoding, done) => callbackify(add)(bytes, done),
+    flush: callbackify(end),
   });
   return stream;
 }

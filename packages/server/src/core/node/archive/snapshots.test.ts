@@ -19,7 +19,15 @@ function reading() {
   const close = (): void => {
     state.closed += 1;
   };
-  const reader = { applied: index(7), isLost: false, next: () => undefined, seek: () => undefined, close };
+  const reader = {
+    applied: index(7),
+    isLost: false,
+    next: () => undefined,
+    seek: () => undefined,
+    bytesBefore: () => 0,
+    estimateBytes: () => undefined,
+    close,
+  };
   const replica = {
     serves: true,
     keyspace: {},

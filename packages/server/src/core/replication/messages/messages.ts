@@ -169,11 +169,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, comparison: decodeComparison(input) };
     case MessageTag.dataSizes:
       return { tag, sizes: decodeDataSizes(input.take(input.remaining)) };
-    case MessageTag.history: {
-      const [history, message] = [decodeHistory(input), input.take(input.remaining)];
-      if (message[0] === MessageTag.history) throw new RangeError("a history within a history");
-      return { tag, history, message };
-    }
+    case MessageTag.history:
+      return decodeWithHistory(input);
     case MessageTag.historyRequest:
       return { tag, group: groupId(input.u32()) };
     case MessageTag.diskReport:
@@ -210,6 +207,12 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     default:
       throw new RangeError(`message of kind ${tag}`);
   }
+}
+
+function decodeWithHistory(input: ByteReader): PeerMessage {
+  const [history, message] = [decodeHistory(input), input.take(input.remaining)];
+  if (message[0] === MessageTag.history) throw new RangeError("a history within a history");
+  return { tag: MessageTag.history, history, message };
 }
 
 function decodeTransfer(input: ByteReader): PeerMessage {

@@ -98,7 +98,7 @@ function fillKeyHeader(bytes: Uint8Array, at: number, prefix: PrefixId, slot: nu
   bytes[at + 6] = rowClass;
 }
 
-export function fillPrefixId(bytes: Uint8Array, at: number, prefix: PrefixId): void {
+function fillPrefixId(bytes: Uint8Array, at: number, prefix: PrefixId): void {
   bytes[at] = prefix >>> 24;
   bytes[at + 1] = prefix >>> 16;
   bytes[at + 2] = prefix >>> 8;

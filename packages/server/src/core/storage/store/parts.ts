@@ -72,15 +72,8 @@ const snapshotTableBytes = ({
   flushBytes = FLUSH_BYTES,
 }: StoreOptions): number => Math.min(SNAPSHOT_CHUNKS_PER_TABLE * snapshotChunkBytes, flushBytes);
 
-/** Creates the parts and connects them to each other and to the engine. The list of keyspaces is still empty. */
-export function createParts(
-  env: Env,
-  engine: Engine,
-  codec: RowCodec,
-  options: StoreOptions,
-  metadata: StoreMetadata,
-): StoreParts {
-  const rows = new MemoryRows({
+const createRows = (env: Env, options: StoreOptions): MemoryRows =>
+  new MemoryRows({
     seeds: [env.random32(), env.random32()],
     fingerprintSeeds: options.fingerprintSeeds ?? [env.random32(), env.random32(), env.random32(), env.random32()],
     smallValueBytesMax: options.smallValueBytesMax ?? SMALL_VALUE_BYTES_MAX,
@@ -91,6 +84,16 @@ export function createParts(
     overwritesFreedBlocks: options.overwritesFreedBlocks === true,
     ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
   });
+
+/** Creates the parts and connects them to each other and to the engine. The list of keyspaces is still empty. */
+export function createParts(
+  env: Env,
+  engine: Engine,
+  codec: RowCodec,
+  options: StoreOptions,
+  metadata: StoreMetadata,
+): StoreParts {
+  const rows = createRows(env, options);
   const keyIndexLoader: KeyIndexLoader = new KeyIndexLoader(env, engine, codec, rows, () => keyspaces.all, options);
   const fetches = new Fetches(env, engine, codec, rows, keyIndexLoader, {
     cacheBytesMax: options.cacheBytesMax,
