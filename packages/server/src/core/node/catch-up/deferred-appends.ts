@@ -45,7 +45,7 @@ export class DeferredAppends {
   /** Passes a message to the Raft core, now or later. */
   step(replica: Replica, message: Uint8Array): void {
     const waits = (this.#queues.has(replica) || this.#mustWait(replica)) && isAppend(message);
-    if (!waits) return void this.#deps.raft.step(replica.group, message);
+    if (!waits) return this.#deps.raft.step(replica.group, message);
     if (this.#bytes + bytesOf(message) > DEFERRED_BYTES_MAX) return;
     coverageProbe("replica: append deferred");
     const queue = this.#queues.get(replica) ?? { term: replica.term, messages: [] };
