@@ -5,6 +5,7 @@ import {
   type ServiceDefinition,
   status,
 } from "@grpc/grpc-js";
+import type { StatusModel } from "../../core/node/index.ts";
 import type { Proto } from "./protos.ts";
 import { Watchers } from "./watchers.ts";
 
@@ -20,8 +21,18 @@ const SERVING: HealthResponse = { status: 1 };
 const NOT_SERVING: HealthResponse = { status: 2 };
 const SERVICE_UNKNOWN: HealthResponse = { status: 3 };
 
+/** Like `/readyz`, but `catching-up` counts only if it fails `/servingz`, because all nodes may have a learner at once. */
+export function isHealthy({
+  ready,
+  problems,
+  notServing,
+}: Pick<StatusModel, "ready" | "problems" | "notServing">): boolean {
+  const reasons = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
+  return ready || (reasons.size === 1 && reasons.has("catching-up") && notServing.length === 0);
+}
+
 /**
- * The service `grpc.health.v1`. SERVING means the same as `/readyz`. The npm package is not used because it keeps every
+ * The service `grpc.health.v1`. The npm package is not used because it keeps every
  * name that was ever watched in memory, and its watch streams delay the node's shutdown.
  */
 export class Health {

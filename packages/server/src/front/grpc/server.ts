@@ -6,7 +6,7 @@ import { CLOSE_GRACE_MS, type Front, type ListenOptions, listen, type SocketServ
 import { AuthFailureLimit } from "./auth-failure-limit.ts";
 import { authInterceptor, methodsOf } from "./auth-interceptor.ts";
 import { type CallOptions, Calls } from "./calls.ts";
-import { Health } from "./health.ts";
+import { Health, isHealthy } from "./health.ts";
 import { addKvStore } from "./kvstore.ts";
 import {
   GRPC_CONNECTIONS_MAX,
@@ -52,7 +52,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     server,
     healthProto,
     stores.keys(),
-    () => node.status().ready,
+    () => isHealthy(node.inspect()),
     () => node.map.nodes.keys(),
   );
   addReflection(server, loadProto("reflection.proto"), [proto, kvStoreProto, healthProto]);

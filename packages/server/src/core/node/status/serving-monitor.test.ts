@@ -2,11 +2,12 @@ import { expect, test } from "vitest";
 import { ServingMonitor } from "./serving-monitor.ts";
 
 /** A node with one replica, which has been healthy for a while. */
-function start(shards = [{ group: 1 }]) {
-  const state = { hasLeader: true, isCaughtUp: true, stoppedShards: new Map<number, string>() };
+function start(shards = [{ group: 1 }], voters = [7], learners: number[] = []) {
+  const confState = { voters, learners, votersOutgoing: [] };
+  const state = { hasLeader: true, isCaughtUp: voters.includes(7), stoppedShards: new Map<number, string>() };
   const monitor = new ServingMonitor({
     map: { current: { shards } },
-    replicas: new Map([[1, { group: 1, stateMachine: { applied: { confState: { learners: [] } } } }]]),
+    replicas: new Map([[1, { group: 1, id: 7, stateMachine: { applied: { confState } } }]]),
     hints: { hasActiveLeader: () => state.hasLeader },
     catchUp: { isCaughtUp: () => state.isCaughtUp },
     stoppedShards: state.stoppedShards,
@@ -53,4 +54,12 @@ test("catching up is forgiven briefly, and a shutdown never", () => {
   expect(monitor.reasonsAmong(problems)).toEqual(["stopping"]);
   run(1_500);
   expect(monitor.reasonsAmong(problems)).toEqual(["catching-up", "stopping"]);
+});
+
+test.each<[string, number[], number[]]>([
+  ["is a learner", [1], [7]],
+  ["has no configuration yet", [], []],
+])("a node serves while its replica %s", (_name, voters, learners) => {
+  const { monitor } = start(undefined, voters, learners);
+  expect(monitor.reasonsAmong([{ kind: "catching-up", unready: true, text: "" }])).toEqual([]);
 });

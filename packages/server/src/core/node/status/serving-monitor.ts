@@ -21,6 +21,12 @@ interface ServingDependencies {
 export const isCatchingUp = (replica: Replica, catchUp: CatchUp): boolean =>
   replica.stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica);
 
+/** Other replicas do not count, because a higher number of replicas gives all nodes a learner at the same time. */
+function isVoter({ id, stateMachine }: Replica): boolean {
+  const { voters, votersOutgoing } = stateMachine.applied.confState;
+  return voters.includes(id) || votersOutgoing.includes(id);
+}
+
 /**
  * Judges whether clients are better off on another node. Readiness is stricter, because it says whether another node
  * may be restarted.
@@ -34,7 +40,7 @@ export class ServingMonitor {
   /** For how long the node has reached no shard, and at least one shard. One of the two is 0. */
   #unreachedMs = 0;
   #reachedMs = 0;
-  /** For how long each replica has been catching up with a leader. */
+  /** For how long each voter has been catching up with a leader. */
   #catchingUpMs: ReadonlyMap<GroupId, number> = new Map();
   /** The node has caught up since it started or was cut off. Until then, none of its problems is routine. */
   #hasCaughtUp = false;
@@ -79,7 +85,12 @@ export class ServingMonitor {
     const catchingUpMs = new Map<GroupId, number>();
     for (const replica of replicas.values()) {
       const { group } = replica;
-      if (isCatchingUp(replica, catchUp) && hints.hasActiveLeader(group) && !stoppedShards.has(group))
+      if (
+        isCatchingUp(replica, catchUp) &&
+        isVoter(replica) &&
+        hints.hasActiveLeader(group) &&
+        !stoppedShards.has(group)
+      )
         catchingUpMs.set(group, (this.#catchingUpMs.get(group) ?? 0) + elapsedMs);
     }
     this.#catchingUpMs = catchingUpMs;

@@ -12,6 +12,9 @@ import type { MembershipDraft } from "./membership-draft.ts";
 import { type SpreadOf, spreadsOf } from "./spread.ts";
 import type { ReplicaInfo } from "./types.ts";
 
+/** A node that has been unreachable for longer than this is not merely restarting. */
+const RESTART_MS_MAX = 10 * 60 * 1_000;
+
 /**
  * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
  */
@@ -134,6 +137,14 @@ export class ClusterView {
     // Each successor gets its predecessor's replicas. Otherwise the first to start would get those of the whole machine.
     const own = nodes.find((node) => lost.some(({ successor }) => successor === node));
     return own ?? nodes.find((node) => this.observed.newNodes?.has(node) !== true);
+  }
+
+  /** True if a node that could host another replica of the group is down, but may be back soon. */
+  expectsNodeFor(group: GroupId): boolean {
+    const { draft, observed } = this;
+    return this.staying
+      .filter((node) => !observed.isUp(node) && !this.isOverdue(node) && observed.unreachableMs(node) < RESTART_MS_MAX)
+      .some((node) => draft.replicasOf(group).every((one) => one.node !== node) && this.mayHost(group, node));
   }
 
   /** Returns those of `voters` that are on the replica's machine, if that machine may have only one voter. */

@@ -7,7 +7,7 @@ import {
   isCurrent,
   type Observations,
 } from "./cluster-view.ts";
-import { plannedNodesOf } from "./loads.ts";
+import { plannedNodesOf, sortedByRank } from "./loads.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
 import { Surplus } from "./surplus.ts";
@@ -62,7 +62,7 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   if (reinstateReturnedNode(draft, liveness)) return { map: draft.change, groups: [] };
   const groups: GroupStep[] = [];
   const unconverged = new Set<GroupId>();
-  /** No group has a change in progress or ahead of it. A group may still lack a replica that no node can host. */
+  /** No replica is moving or about to. A group may still grow, or lack a replica that no node can host. */
   let isAtRest = true;
   for (const { group } of draft.placements) {
     const report = observed.reports.get(group);
@@ -71,11 +71,11 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
       isAtRest = false;
       continue;
     }
-    const step = stepOf(view, group, report);
+    const step = stepOf(view, group, withCurrentLearnersFirst(report));
     if (step === "converged") continue;
     unconverged.add(group);
     if (step === "lacksNode") continue;
-    isAtRest = false;
+    if (!onlyGrows(view, group)) isAtRest = false;
     if (step !== "wait") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
   }
   if (draft.change === undefined) removeDepartedNodes(view);
@@ -83,6 +83,17 @@ export function nextSteps(map: ClusterMap, observed: Observations): Steps {
   if (isAtRest && draft.change === undefined) replaceDeadNode(draft, liveness);
   if (mayBalance(view, unconverged)) view.balancer(unconverged).plan();
   return { map: draft.change, groups };
+}
+
+function withCurrentLearnersFirst(report: GroupReport): GroupReport {
+  if (report.learners.length < 2) return report;
+  return { ...report, learners: sortedByRank(report.learners, (one) => [Number(!isCurrent(report, one))]) };
+}
+
+/** True if the group's new replicas replace none. Reaching a higher number can take hours, so repairs do not wait. */
+function onlyGrows(view: ClusterView, group: GroupId): boolean {
+  const { draft } = view;
+  return draft.membership.areCopiesChosen === true && draft.replicasOf(group).every((one) => view.stays(one));
 }
 
 /** Returns true if a group could be spread better, or if the meta group's size does not fit the declared machines. */
@@ -134,8 +145,10 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   const successors = staying.filter((voter) => !view.observed.corrupt.has(voter));
   const learner = report.learners[0];
   if (report.learners.slice(0, learnersMax).some((one) => !report.caughtUp.includes(one))) return "wait";
-  if (learnersMax === 2 && report.learners.length === 1 && view.nodeFor(group) !== undefined)
-    return addReplica(view, group, configured);
+  if (learnersMax === 2 && report.learners.length === 1) {
+    if (view.nodeFor(group) !== undefined) return addReplica(view, group, configured);
+    if (view.expectsNodeFor(group)) return "wait";
+  }
   const departing = departingVoters(view, report, staying);
   // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
   const leaving =
@@ -148,7 +161,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   }
   const corrupt = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
   if (corrupt !== undefined && learner === undefined && view.mayRemoveWithoutReplacement(report, corrupt)) {
-    return remove(report, corrupt, successors, undefined);
+    return remove(view, report, corrupt, successors, undefined);
   }
   // If the group is about to have too many replicas, choose one that leaves.
   const wanted = view.wantedReplicaCount(group);
@@ -158,7 +171,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   }
   // Remove a leaving voter once the group can do without it. A learner is promoted in the same change.
   if (leaving !== undefined && (learner !== undefined || staying.length >= wanted)) {
-    return remove(report, leaving, successors, learner);
+    return remove(view, report, leaving, successors, learner);
   }
   if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
   if (unconfigured.length > 0) return "wait";
@@ -169,12 +182,15 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
 
 /**
  * True if two learners must catch up before either is promoted. Four voters in three zones do not survive the loss of a
- * zone, so a group should not have an even size for as long as a copy takes. A second voter is worth having at once.
+ * zone, so a group should not have an even size for as long as a copy takes. A second voter is worth having at once,
+ * and so is one that makes up for a corrupt or dead voter.
  */
 function growsByTwo(view: ClusterView, { group, voters }: GroupReport, staying: readonly ReplicaId[]): boolean {
   const { length } = voters;
   if (view.draft.membership.areCopiesChosen === undefined || staying.length < length) return false;
-  return length > 1 && length % 2 === 1 && length + 2 <= view.wantedReplicaCount(group);
+  if (length === 1 || length % 2 === 0 || length + 2 > view.wantedReplicaCount(group)) return false;
+  const members = view.draft.replicasOf(group).filter(({ replica }) => voters.includes(replica));
+  return !members.some(({ replica, node }) => view.observed.corrupt.has(replica) || view.isOverdue(node));
 }
 
 /**
@@ -184,7 +200,7 @@ function growsByTwo(view: ClusterView, { group, voters }: GroupReport, staying: 
  */
 function departingVoters(
   view: ClusterView,
-  { group, voters, learners }: GroupReport,
+  { group, voters, learners, active }: GroupReport,
   staying: readonly ReplicaId[],
 ): ReplicaId[] {
   const leaving = voters.filter((voter) => !staying.includes(voter));
@@ -195,7 +211,13 @@ function departingVoters(
   }
   // A group that shrinks gives up no machine while another has two voters, which could then be a quorum.
   const sharesMachine = (voter: ReplicaId): boolean => view.conflictsOf(group, voter, voters).length > 0;
-  return leaving.length > 0 && voters.some(sharesMachine) ? leaving.filter(sharesMachine) : leaving;
+  if (leaving.length === 0 || !voters.some(sharesMachine)) return leaving;
+  const sharing = leaving.filter(sharesMachine);
+  // If the majority depends on each of these, only a failed voter can go first.
+  const working = voters.filter((voter) => active.includes(voter));
+  const isNeeded = (voter: ReplicaId): boolean =>
+    working.includes(voter) && (working.length - 1) * 2 <= voters.length - 1;
+  return sharing.length > 0 && sharing.every(isNeeded) ? leaving.filter((voter) => !working.includes(voter)) : sharing;
 }
 
 /** Plans another replica for a group that has too few. */
@@ -221,6 +243,7 @@ function addReplica(view: ClusterView, group: GroupId, configured: ReadonlySet<R
 
 /** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
 function remove(
+  { observed }: ClusterView,
   report: GroupReport,
   removed: ReplicaId,
   successors: readonly ReplicaId[],
@@ -232,6 +255,8 @@ function remove(
   const counts = (voter: ReplicaId): boolean =>
     promote === undefined ? isCurrent(report, voter) : active.includes(voter);
   if (after.filter(counts).length * 2 <= after.length) return "wait";
+  // A corrupt voter logs writes, so it counts towards the majority, but it has no rows.
+  if (after.filter(counts).every((voter) => observed.corrupt.has(voter))) return "wait";
   if (removed !== leader)
     return { kind: "configure", change: { remove: removed, ...(promote !== undefined && { promote }) } };
   const successor = successors.find((voter) => voter !== removed && counts(voter));
@@ -257,7 +282,9 @@ function replaceCorrupt(view: ClusterView): void {
     const learner = newlyCorrupt.find(({ replica }) => report.learners.includes(replica));
     if (learner !== undefined) return draft.markCorrupt(group, learner.replica);
     const isChanging = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
-    if (isChanging || report.joint) return;
+    // A rebuild in place also looks like growth by one, so a group that tolerates no failure meanwhile is waited for.
+    const isFragile = report.voters.length < 3 && report.voters.length + 1 >= view.wantedReplicaCount(group);
+    if (report.joint || (isChanging && (isFragile || !onlyGrows(view, group)))) return;
     const next = newlyCorrupt.find(
       ({ replica }) => view.nodeFor(group) !== undefined || view.mayRemoveWithoutReplacement(report, replica),
     );
@@ -280,7 +307,7 @@ function mayBalance(view: ClusterView, unconverged: ReadonlySet<GroupId>): boole
   const { draft, staying, observed } = view;
   if (staying.length < 2 || !staying.every((node) => observed.isUp(node))) return false;
   if (unconverged.size === 0) return draft.change === undefined;
-  // A corrupt replica is replaced only when no group is changing.
+  // A corrupt replica is replaced only when no replica is moving.
   if (observed.corrupt.size > 0) return false;
   return [...unconverged].every((group) => {
     const replicas = draft.replicasOf(group);

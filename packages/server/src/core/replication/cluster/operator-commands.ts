@@ -125,10 +125,10 @@ function lackOfRoomFor(map: ClusterMap, count: number): string | undefined {
   const nodes = stayingNodesOf(map);
   if (nodes.length < count)
     return `${count} replicas need ${count} nodes, but only ${nodes.length} can host replicas: add nodes first (\`sherd node --join\`)`;
-  // More replicas than machines would lift the rule that keeps a quorum off any one machine.
-  const machines = countFailureDomains(map, nodes);
+  // More replicas than declared machines would lift the rule that keeps a quorum off any one machine.
+  const machines = new Set(nodes.flatMap((node) => map.nodes.get(node)?.machine ?? [])).size;
   if (countsMachines(map) && machines < count)
-    return `${count} replicas need ${count} machines, but only ${machines} can host replicas: add nodes on other machines first (\`sherd node --join\`)`;
+    return `${count} replicas need ${count} machines, but only ${machines} can host replicas: add nodes on other machines first (\`sherd node --join\`). A node counts only if it declares its machine (\`--machine\`)`;
   if (Math.ceil((allShardsOf(map).length * count) / nodes.length) >= GROUPS_PER_NODE_MAX)
     return `a node would host more than ${GROUPS_PER_NODE_MAX} replicas: merge shards or add nodes first`;
   return undefined;

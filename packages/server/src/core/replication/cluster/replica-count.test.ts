@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { groupId } from "../../base/index.ts";
+import { groupId, META_GROUP, term } from "../../base/index.ts";
+import { nextSteps } from "./controller.ts";
 import { membersOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
-import { admitNode, drainNode, setReplicaCount } from "./operator-commands.ts";
+import { admitNode, drainNode, replaceAfter, setReplicaCount } from "./operator-commands.ts";
 import { Model, nodeNamed } from "./testing/model.ts";
 
 const SHARD = groupId(1);
@@ -118,4 +119,101 @@ test("a number without room is refused", () => {
   expect(refusalOf(model, 5)).toContain("5 nodes, but only 4");
   expect(refusalOf(modelOn("machine", "aabbc", 3), 5)).toContain("5 machines, but only 3");
   expect(refusalOf(new Model(3, 4_096, 1), 3)).toContain("more than 4096 replicas");
+});
+
+test("nodes that declare no machine do not count as machines", () => {
+  const model = modelOn("machine", "aabbc", 3);
+  for (const number of [6, 7]) model.operator((draft) => draft.putNode(nodeNamed(number)));
+  expect(setReplicaCount(new MembershipDraft(model.map), 5)).toMatch(/5 machines, but only 3.*--machine/);
+});
+
+/** The shard has voters on nodes 1 to 3, and two learners whose copies do not end. */
+function duringRaise(nodes: number): Model {
+  const model = new Model(nodes, 1, 3, 5);
+  model.operator((draft) => replaceAfter(draft, 60_000));
+  change(model, 5);
+  turns(model, 4);
+  expect(model.groups.get(SHARD)?.learners).toHaveLength(2);
+  for (let number = 4; number <= nodes; number += 1) model.lagging.add(nodeNamed(number).id);
+  model.converge();
+  return model;
+}
+
+function loseThirdNode(model: Model): void {
+  model.down.add(nodeNamed(3).id);
+  model.awayMs = 60_000;
+}
+
+test("a raise does not delay the rebuild of another group's corrupt replica", () => {
+  const model = duringRaise(5);
+  model.damage(META_GROUP, 4);
+  model.converge();
+  expect(model.gone).toEqual(model.damaged);
+});
+
+test("a raise does not delay the replacement of a dead node", () => {
+  const model = duringRaise(6);
+  loseThirdNode(model);
+  model.converge();
+  expect(model.map.membership?.leaving).toMatchObject([{ node: nodeNamed(3).id, why: "replaced" }]);
+});
+
+test("groups of three are still rebuilt one at a time after a number was chosen", () => {
+  const model = new Model(3, 2, 3);
+  change(model, 3);
+  model.lagging.add(nodeNamed(3).id);
+  model.damage(SHARD, 2);
+  model.damage(groupId(2), 1);
+  model.converge();
+  expect(model.gone.size).toBe(1);
+});
+
+test.each([
+  ["corrupt", 0],
+  ["corrupt", 1],
+  ["overdue", 0],
+  ["overdue", 1],
+] as const)("if a voter is %s, learner %i does not wait for the other", (fault, at) => {
+  const model = duringRaise(5);
+  const learner = model.groups.get(SHARD)!.learners[at]!;
+  model.lagging.delete(model.nodeOf(SHARD, learner)!);
+  if (fault === "corrupt") model.damage(SHARD, 2);
+  else loseThirdNode(model);
+  model.converge();
+  expect(model.groups.get(SHARD)?.voters).toContain(learner);
+});
+
+test.each([
+  [60_000, 60_000],
+  [undefined, 600_000],
+])("with replacement after %s ms, a fourth voter waits %i ms for the node of the fifth", (afterMs, waitMs) => {
+  const model = new Model(5, 1, 3, 5);
+  model.operator((draft) => replaceAfter(draft, afterMs));
+  model.down.add(nodeNamed(5).id);
+  change(model, 5);
+  const sizes = [waitMs - 1, waitMs].map((awayMs) => {
+    model.awayMs = awayMs;
+    model.converge();
+    return model.groups.get(SHARD)?.voters.length;
+  });
+  expect(sizes).toEqual([3, 4]);
+});
+
+test("a group shrinks to the machine with two voters if the other is lost", () => {
+  const model = modelOn("machine", "aab", 3);
+  loseThirdNode(model);
+  change(model, 1);
+  model.converge();
+  model.expectFullyReplicated(1);
+});
+
+test("the last replica with rows stays while a corrupt one still leads", () => {
+  const model = new Model(2, 1, 2);
+  change(model, 1);
+  model.operator((draft) => drainNode(draft, "n2", "drained"));
+  const state = model.groups.get(SHARD)!;
+  const report = { ...state, group: SHARD, term: term(1), joint: false, active: state.voters, caughtUp: state.voters };
+  const observed = { reports: new Map([[SHARD, report]]), isUp: () => true, unreachableMs: () => 0 };
+  expect(nextSteps(model.map, { ...observed, corrupt: new Set() }).groups).toHaveLength(1);
+  expect(nextSteps(model.map, { ...observed, corrupt: new Set([state.leader]) }).groups).toEqual([]);
 });

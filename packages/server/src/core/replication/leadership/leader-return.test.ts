@@ -30,6 +30,7 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
     serves: true,
     leader: 2,
     applied: 0,
+    stateMachine: { applied: { confState: { voters: [1, 2, 3] } } },
     transfers: { pins: { following: [] }, outgoing: {} },
     requests: {},
   };

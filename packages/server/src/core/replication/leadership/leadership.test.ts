@@ -109,6 +109,8 @@ test("when a leader exits and no other node is eligible, they campaign one after
 });
 
 interface Work {
+  readonly hasFollower?: true;
+  readonly linksUnhealthy?: true;
   readonly sendsSnapshot?: true;
   readonly needsThisLeader?: true;
   readonly isStaging?: true;
@@ -142,6 +144,7 @@ test.each<[string, Work, boolean]>([
     leads: true,
     serves: true,
     applied: 7,
+    stateMachine: { applied: { confState: { voters: [1, 2, 3] } } },
     transfers: { running: work.sendsSnapshot, pins: { following: work.hasFollower ? [{}] : [] }, outgoing: work },
     requests: work,
   };
@@ -163,4 +166,33 @@ test.each<[string, Work, boolean]>([
     traffic: new Traffic(),
   }).tick(0, 0);
   expect(targets).toEqual(isReturned ? [1] : []);
+});
+
+test("a learner is not asked to lead, even if it is preferred and has the longest log", () => {
+  const replicas = nodes.map((node, at) => ({ node, replica: replicaId(at + 1) }));
+  const leader = {
+    group: G,
+    id: 2,
+    leads: true,
+    applied: 7,
+    stateMachine: { applied: { confState: { voters: [2, 3] } } },
+    transfers: { pins: { following: [] }, outgoing: {} },
+    requests: {},
+  };
+  const targets: number[] = [];
+  const leadership = new Leadership({
+    self: nodes[1],
+    raft: {
+      progress: () => [1, 3].map((peer) => ({ peer, recentActive: true, matched: 10 - peer })),
+      transferLeader: (_group: GroupId, to: number) => targets.push(to),
+    },
+    map: { current: { shards: [{ group: G, replicas }] } },
+    replicas: new Map([[G, leader]]),
+    eligibility: new LeaderEligibility({ isDisputed: false }),
+    hints: steadyHints(() => true),
+    traffic: new Traffic(),
+  } as unknown as LeadershipDependencies);
+  leadership.tick(0, 0);
+  leadership.transferAll();
+  expect(targets).toEqual([3]);
 });

@@ -316,10 +316,15 @@ export class Leadership {
     return true;
   }
 
+  /** Whether the member has rows and a vote. The Raft core ignores a transfer to a learner. */
+  #isElectable({ node, replica }: ReplicaInfo, { group, stateMachine }: Replica): boolean {
+    return stateMachine.applied.confState.voters.includes(replica) && !this.#deps.hints.isVoteOnly(node, group);
+  }
+
   /** Whether the member is up, eligible and caught up with the leader. */
   #canTakeOver(member: ReplicaInfo, leader: Replica): boolean {
     const { hints, raft } = this.#deps;
-    if (!hints.isSteady(member.node) || hints.isVoteOnly(member.node, leader.group)) return false;
+    if (!hints.isSteady(member.node) || !this.#isElectable(member, leader)) return false;
     const progress = raft.progress(leader.group).find((peer) => peer.peer === member.replica);
     return progress?.recentActive === true && progress.matched >= leader.applied;
   }
@@ -355,7 +360,7 @@ export class Leadership {
         (candidate) => candidate.replica === peer.peer,
       );
       if (member === undefined || !this.#deps.hints.isUp(member.node) || !mayLead(member.node)) continue;
-      if (this.#deps.hints.isVoteOnly(member.node, replica.group)) continue;
+      if (!this.#isElectable(member, replica)) continue;
       if (best === undefined || peer.matched > best.matched) best = peer;
     }
     return best?.peer;
