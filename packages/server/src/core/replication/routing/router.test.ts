@@ -43,6 +43,7 @@ interface FakeReplica {
   hasRoomForReads: boolean;
   steppedDownMs: number;
   serves: boolean;
+  voters: number[];
   /** The format level. */
   level: number;
   readonly given: string[];
@@ -76,6 +77,7 @@ beforeEach(() => {
     hasRoomForReads: true,
     steppedDownMs: Number.NEGATIVE_INFINITY,
     serves: true,
+    voters: [1, 2, 3],
     level: LEVEL_NEWEST,
     given: [],
     arrivedMs: [],
@@ -147,7 +149,8 @@ function replicaHere(): Replica | undefined {
   return {
     ...replica,
     group: GROUP,
-    stateMachine: { level, applied: { logTimeMs: 0 } },
+    id: 1,
+    stateMachine: { level, applied: { logTimeMs: 0, confState: { voters: replica.voters } } },
     corruption,
     requests,
   } as unknown as Replica;
@@ -405,4 +408,14 @@ test("a request for the coordinator is forwarded even if its client follows redi
   route({ ...client("redirected"), redirect: true });
   route({ ...client("stale", GET), allowStale: true });
   expect([forwarded, done, replica!.given]).toEqual([["redirected", "stale"], [], []]);
+});
+
+test("a new replica serves stale reads only once it votes", () => {
+  replica!.leads = false;
+  remote = OTHER;
+  for (const [name, voters] of Object.entries({ empty: [], learner: [2, 3], voter: [1, 2, 3] })) {
+    replica!.voters = voters;
+    route({ ...client(name, GET), allowStale: true });
+  }
+  expect([forwarded, replica!.given]).toEqual([["empty", "learner"], ["voter"]]);
 });

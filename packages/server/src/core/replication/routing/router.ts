@@ -294,8 +294,10 @@ export class Router {
   #mayReadStale(group: GroupId, { spec }: Request): boolean {
     const { eligibility, map, replicas } = this.#dependencies;
     if (!this.#ownsKeys(group) || eligibility.diskStalled) return false;
-    const isStandby =
-      map.current.standby !== undefined || replicas.get(group)?.stateMachine.fence?.current?.isStandby === true;
+    const replica = replicas.get(group);
+    // Until a new replica votes, it is empty or far behind.
+    if (replica !== undefined && !replica.stateMachine.applied.confState.voters.includes(replica.id)) return false;
+    const isStandby = map.current.standby !== undefined || replica?.stateMachine.fence?.current?.isStandby === true;
     return !isStandby || isFirstRound(spec) || spec === SNAPSHOT_READ;
   }
 
