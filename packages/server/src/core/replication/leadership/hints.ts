@@ -1,7 +1,6 @@
 import {
   DATABASES,
   type GroupId,
-  type Index,
   LEVEL_1,
   type Level,
   NO_REPLICA,
@@ -65,7 +64,7 @@ export interface LeaderHintsDependencies {
   readonly env: Pick<Env, "monotonicMs" | "wallMs" | "log">;
   readonly links: PeerLinks;
   readonly raft: Pick<RaftCore, "progress">;
-  readonly log: Pick<Log, "last">;
+  readonly log: Pick<Log, "first" | "last">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly upgrade: Pick<Upgrade, "levels" | "hashSeeds">;
@@ -213,16 +212,16 @@ export class LeaderHints {
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves) voteOnlyGroups.push(replica.group);
       if (!replica.leads) continue;
-      replica.minMatchIndex = this.#minMatchIndex(replica);
+      this.#updateMatchIndexes(replica);
       replica.release();
-      const { group, term, id, minMatchIndex } = replica;
+      const { group, term, id, retainedAfter } = replica;
       const { keyspace, level } = replica.stateMachine;
       const databases = databasesOf(replica);
       groups.push({
         group,
         term,
         leader: id,
-        minMatchIndex,
+        minMatchIndex: retainedAfter,
         keys: keyspace.keys,
         last: log.last(group),
         databases,
@@ -245,15 +244,23 @@ export class LeaderHints {
   }
 
   /**
-   * Returns the lowest match index in the group, but at most the applied index. Later entries are kept for lagging
-   * members.
+   * Both indexes are at most the applied index. No entries are kept for a peer that waits for a snapshot. Its next index
+   * shows that, whereas a match index of 0 may only mean that the peer has not answered this leader yet.
    */
-  #minMatchIndex(replica: Replica): Index {
-    let lowest = replica.applied as number;
-    for (const peer of this.#deps.raft.progress(replica.group)) {
-      if (peer.peer !== replica.id) lowest = Math.min(lowest, peer.matched);
+  #updateMatchIndexes(replica: Replica): void {
+    const first = this.#deps.log.first(replica.group);
+    const { copying } = replica.transfers.pins;
+    let lowest: number = replica.applied;
+    let lowestServed = lowest;
+    for (const { peer, matched, next } of this.#deps.raft.progress(replica.group)) {
+      if (peer === replica.id) continue;
+      lowest = Math.min(lowest, matched);
+      const pin = copying.find((other) => other.peer === peer);
+      if (pin !== undefined) lowestServed = Math.min(lowestServed, pin.from - 1);
+      else if (next >= first) lowestServed = Math.min(lowestServed, matched);
     }
-    return toIndex(lowest);
+    replica.minMatchIndex = toIndex(lowest);
+    replica.retainedAfter = toIndex(lowestServed);
   }
 
   receive(from: NodeId, hints: Hints): void {
@@ -279,6 +286,7 @@ export class LeaderHints {
       if (hint.term >= replica.term) this.#deps.catchUp.heard(hint.group, hint.last);
       if (replica.leader === hint.leader && replica.term === hint.term) {
         replica.minMatchIndex = hint.minMatchIndex;
+        replica.retainedAfter = hint.minMatchIndex;
         replica.leaderHeardMs = nowMs;
         replica.release();
       }
@@ -288,7 +296,10 @@ export class LeaderHints {
       const mayBeUnconfigured = this.#deps.map.current.membership !== undefined && lacksLeaderOf(replica, hint.term);
       if (replica.serves && !mayBeUnconfigured) return;
       // A replica that has stopped at a command may not follow the leader, but must learn that the leader has passed it.
-      if (replica.commandStop !== undefined) replica.minMatchIndex = hint.minMatchIndex;
+      if (replica.commandStop !== undefined) {
+        replica.minMatchIndex = hint.minMatchIndex;
+        replica.retainedAfter = hint.minMatchIndex;
+      }
     }
     const knownTerm: Term | undefined = this.#leaders.get(hint.group)?.term;
     if (knownTerm !== undefined && knownTerm > hint.term) return;

@@ -61,7 +61,7 @@ export interface GroupHint {
   readonly group: GroupId;
   readonly term: Term;
   readonly leader: ReplicaId;
-  /** The highest index that all members of the group have. */
+  /** The highest index that all members of the group have, apart from those that wait for a snapshot. */
   readonly minMatchIndex: Index;
   readonly keys: number;
   /** The leader's last log index. Undefined if the sender's version does not report it. */

@@ -63,8 +63,10 @@ export class Replica implements ReplicaView, StateEvents {
   electing = false;
   /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
   stopped: SherdError | undefined;
-  /** The lowest match index in the group, as far as it is known. The WAL keeps later entries for the slower members. */
+  /** The lowest match index in the group, if this replica leads. Otherwise it is the index in the leader's hints. */
   minMatchIndex: Index = toIndex(0);
+  /** The WAL keeps the entries after this index for the slower members. */
+  retainedAfter: Index = toIndex(0);
   /**
    * How many configuration changes this process has applied. Together with the term, this count identifies the present
    * configuration.
@@ -348,7 +350,7 @@ export class Replica implements ReplicaView, StateEvents {
   release(): void {
     if (this.stopped !== undefined) return;
     const { releasable } = this.#state;
-    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.minMatchIndex, releasable) + 1));
+    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.retainedAfter, releasable) + 1));
   }
 
   /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */

@@ -26,8 +26,6 @@ export class GroupState {
   lastIndexInSSTables = 0;
   /** The first index that followers still need. */
   neededByFollowersFrom = 0;
-  /** An entry that the slowest follower needs has been dropped, so it will get a snapshot. */
-  hasLostFollower = false;
   /** The first index that a follower needs while it makes progress, or infinity. */
   pinnedFrom: number = Number.POSITIVE_INFINITY;
   /** The first index that an archive needs, or infinity. */

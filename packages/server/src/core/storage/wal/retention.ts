@@ -142,8 +142,6 @@ export class Retention {
     // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.segmentNumber) return this.#flushRequests.clear();
     for (const state of this.#groups.values()) {
-      // After a start or an election, the match index of an absent follower is 0, which means that it is unknown.
-      if (state.neededByFollowersFrom > 1) state.hasLostFollower = state.neededByFollowersFrom <= state.truncatedIndex;
       state.neededByArchiveFrom = this.firstKeptForArchive(state.id, "all");
       state.pinnedByArchiveFrom = this.firstKeptForArchive(state.id, "progressing");
     }
@@ -195,8 +193,7 @@ export class Retention {
     let first = Number.POSITIVE_INFINITY;
     if (bytes <= room.pinnedBytes) first = Math.min(first, state.pinnedFrom, state.pinnedByArchiveFrom);
     if (bytes <= room.archiveBytes) first = Math.min(first, state.neededByArchiveFrom);
-    if (bytes <= (state.hasLostFollower ? room.usualBytes : room.absentBytes))
-      first = Math.min(first, state.neededByFollowersFrom);
+    if (bytes <= room.absentBytes) first = Math.min(first, state.neededByFollowersFrom);
     return first;
   }
 
@@ -241,7 +238,6 @@ export class Retention {
       const drop = state.locations.firstIn(segmentNumber) - 1;
       if (drop <= state.truncatedIndex) continue;
       assert(drop <= state.lastIndexInSSTables, "only entries that the store has durably flushed are dropped");
-      state.hasLostFollower ||= state.neededByFollowersFrom <= drop;
       state.dropThrough(drop);
       this.#handler.onTruncated(state.id, index(drop));
     }

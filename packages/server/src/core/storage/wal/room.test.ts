@@ -35,14 +35,14 @@ test.each([
   [1, 4],
   [7, 7],
   [50, 10],
-])("with data of %i segments, an absent follower gets %i until it needs a copy anyway", (data, kept) => {
+])("with data of %i segments, absent followers get %i, even if one of them has missed more", (data, kept) => {
   const leader = new Leader();
   leader.log.room.dataBytes = data * SEGMENT;
   const sizes = Array.from({ length: 15 }, () => {
     leader.write(1);
     return leader.segments;
   });
-  expect([Math.max(...sizes), leader.segments]).toEqual([kept, 4]);
+  expect([Math.max(...sizes), leader.segments]).toEqual([kept, kept]);
 });
 
 test("an idle group that is too large to rewrite keeps the entries of its absent follower", () => {
