@@ -52,6 +52,26 @@ test("a copy that keeps beginning again stops counting as progress", () => {
   expect(advanced).toHaveLength(3);
 });
 
+test.each([
+  ["counts while it is behind", ["catching-up"], 1_000, true],
+  ["does not count if it cannot catch up", ["catching-up", "copy-impossible"], 1_000, false],
+  ["does not count if it is current", ["catching-up"], 1, false],
+  ["does not count if its node is current", [], 1_000, false],
+])("a replica that advances while its lag grows %s", (_, kinds: string[], lag, counts) => {
+  const status = statusWith();
+  const problems = kinds.map((kind) => ({ kind, unready: false, text: "" }));
+  const at = (step: number): ClusterStatus => ({
+    ...status,
+    nodes: status.nodes.map((node) => ({ ...node, problems })),
+    groups: status.groups.map((shard) => ({
+      ...shard,
+      replicas: shard.replicas.map((replica) => ({ ...replica, applied: 100 * step, lag: lag * step })),
+    })),
+  });
+  const watch = new CopyWatch();
+  expect([1, 2, 2].map((step) => watch.hasAdvanced(at(step)))).toEqual([false, counts, false]);
+});
+
 /** Returns a function that yields the next number, and lets an hour pass. */
 function hourly(numbers: readonly number[]): () => number | undefined {
   let hours = 0;
@@ -72,16 +92,17 @@ test.each([
 });
 
 test.each([
-  [[1, 2], 0],
-  [[1, 1], 1],
-])("if a hosted node has received %j bytes, the wait for it leaves %i nodes unready", async (steps, unready) => {
+  ["receivedBytes", [1, 2], 0],
+  ["receivedBytes", [1, 1], 1],
+  ["entriesApplied", [1, 2], 0],
+])("if a hosted node reports %s of %j, the wait for it leaves %i nodes unready", async (field, steps, unready) => {
   const next = hourly(steps);
   const request = () => {
-    const receivedBytes = next();
+    const value = next();
     const node = {
       name: "a",
-      state: receivedBytes ? "starting" : "ready",
-      progress: { receivedBytes, entriesBehind: 9 },
+      state: value ? "starting" : "ready",
+      progress: { receivedBytes: 0, entriesBehind: 9, [field]: value },
     };
     return Promise.resolve({ clusters: [{ location: "demo", nodes: [node] }] });
   };

@@ -1,5 +1,5 @@
 import type { CopySummary } from "../../status/copy-summary.ts";
-import { allGroupsOf, type ClusterStatus } from "../../status/status-summary.ts";
+import { allGroupsOf, type ClusterStatus, type ReplicaSummary } from "../../status/status-summary.ts";
 import { describeSize, formatNumber } from "../../terminal/output.ts";
 import { describeDuration } from "../cluster/reshard-text.ts";
 
@@ -35,6 +35,9 @@ interface Seen {
   readonly restarts: number;
   /** The lowest lag since the replica last received rows. */
   readonly lag: number;
+  readonly applied: number;
+  /** The leader's commit index. A replica that is current has applied it by the next status. */
+  readonly commit: number;
 }
 
 /** Tells from successive statuses whether replicas are getting closer to being current. */
@@ -42,20 +45,31 @@ export class CopyWatch {
   readonly #seen: Map<string, Seen> = new Map();
 
   hasAdvanced(status: ClusterStatus): boolean {
+    const nodesWith = (problem: string): string[] =>
+      status.nodes.filter(({ problems }) => problems.some(({ kind }) => kind === problem)).map(({ name }) => name);
+    const isPossible = nodesWith("copy-impossible").length === 0;
+    const behind = nodesWith("catching-up");
     const advanced = allGroupsOf(status).flatMap(({ group, replicas }) =>
-      replicas.map(({ node, lag }) => {
+      replicas.map((replica) => {
+        const { node } = replica;
         const copy = status.copies.find((one) => one.group === group && one.to === node);
-        return this.#observe(`${group} ${node}`, copy?.bytes, lag);
+        const catchesUp = isPossible && (copy !== undefined || behind.includes(node));
+        return this.#observe(`${group} ${node}`, copy?.bytes, replica, catchesUp);
       }),
     );
     return advanced.includes(true);
   }
 
-  #observe(replica: string, copied: number | undefined, lag: number = Number.POSITIVE_INFINITY): boolean {
-    const before = this.#seen.get(replica) ?? { bytes: 0, restarts: 0, lag };
+  #observe(key: string, copied: number | undefined, replica: ReplicaSummary, catchesUp: boolean): boolean {
+    const { lag = Number.POSITIVE_INFINITY, applied = 0 } = replica;
+    const commit = applied + (replica.lag ?? 0);
+    const before = this.#seen.get(key) ?? { bytes: 0, restarts: 0, lag, applied, commit };
     const bytes = copied ?? before.bytes;
     const restarts = before.restarts + Number(bytes < before.bytes);
-    this.#seen.set(replica, { bytes, restarts, lag: bytes > before.bytes ? lag : Math.min(lag, before.lag) });
-    return restarts <= RESTARTS_MAX && (bytes > before.bytes || lag < before.lag);
+    const lowestLag = bytes > before.bytes ? lag : Math.min(lag, before.lag);
+    this.#seen.set(key, { bytes, restarts, lag: lowestLag, applied, commit });
+    // The lag may grow for a long time before the leader slows its clients.
+    const advances = catchesUp && applied > before.applied && applied < before.commit;
+    return restarts <= RESTARTS_MAX && (bytes > before.bytes || lag < before.lag || advances);
   }
 }

@@ -105,9 +105,10 @@ function followProgress(nodes: readonly FoundNode[], best: Map<string, Progress>
   for (const found of nodes) {
     const { progress } = found.report;
     if (progress === undefined) continue;
-    const { receivedBytes, entriesBehind } = progress;
+    const { receivedBytes, entriesBehind, entriesApplied = 0 } = progress;
     const before = best.get(labelOf(found));
-    if (before?.receivedBytes !== receivedBytes || entriesBehind < before.entriesBehind) {
+    const advances = entriesApplied > (before?.entriesApplied ?? 0);
+    if (before?.receivedBytes !== receivedBytes || entriesBehind < before.entriesBehind || advances) {
       best.set(labelOf(found), progress);
       poll.progressed();
     }
