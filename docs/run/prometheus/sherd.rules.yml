@@ -155,7 +155,7 @@ groups:
         expr: max_over_time(sherd_copy_impossible[5m]) == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no room to bring a replica up to date"
+          summary: "{{ $labels.instance }} lacks the room for a copy, or leads a replica that is too slow to catch up"
           description: Run `sherd status`, which says what is missing (docs/guide/runbook.md#a-copy-is-slow-or-begins-again).
       - alert: SherdCopySlowsWrites
         expr: max_over_time(sherd_copy_slows_writes[1m]) == 1

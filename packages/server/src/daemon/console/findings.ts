@@ -54,7 +54,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
   "network-slow": ["notice", "Check the node's network, unless the node is meant to be far from the others."],
   "network-partial": ["warning", "Check the routes and firewalls of the node's broken links."],
   "writes-slowed": ["warning", "The limit ends when the replica is current."],
-  "copy-impossible": ["warning", "Give the leader's node more room, or write less."],
+  "copy-impossible": ["warning", "Free space on the node that lacks it, or check a slow receiver's disk and link."],
   "disk-low": ["warning", "Free disk space, enlarge the disk, or add nodes."],
   "certificate-expiring": ["warning", "Renew that certificate. The node reloads its files by itself."],
   "certificate-expired": ["critical", "Renew that certificate, and restart no node until then."],

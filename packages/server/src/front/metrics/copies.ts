@@ -32,8 +32,10 @@ export const COPIES: readonly MetricDefinition[] = [
   gauge("sherd_copy_slows_writes", "1 while this node slows writes so that a replica can catch up.", ({ node }) =>
     Number(node.problems.some(({ kind }) => kind === "writes-slowed")),
   ),
-  gauge("sherd_copy_impossible", "1 while this node lacks the room for the writes during a copy.", ({ node }) =>
-    Number(node.problems.some(({ kind }) => kind === "copy-impossible")),
+  gauge(
+    "sherd_copy_impossible",
+    "1 while this node lacks the room to send or receive a copy, or leads a replica that is too slow to catch up.",
+    ({ node }) => Number(node.problems.some(({ kind }) => kind === "copy-impossible")),
   ),
   perCopy(
     "sherd_copy_done_bytes",

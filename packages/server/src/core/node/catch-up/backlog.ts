@@ -11,8 +11,15 @@ const CLIENT_SHARE = 1 / 2;
 const FORESIGHT_SECONDS = 60;
 /** In each such period of giving way, the backlog must shrink at a quarter of the floor's rate or faster. */
 const TRIAL_SECONDS = 30;
+/** A failed trial is repeated after a delay, which doubles with each failure in a row. */
+const RETRY_MS = { min: 60_000, max: 960_000 } as const;
+/**
+ * Clients that have given way for `afterMs` are released when the backlog is down to `share` of the room. If it grows
+ * back by `regrownShare`, they outrun the peer, and give way until it is current. It would never get there otherwise.
+ */
+const RELEASE = { afterMs: 300_000, share: 1 / 2, regrownShare: 1 / 64 } as const;
 /** An estimate stops a copy only within this first share of its rows, or beyond this share of the room. */
-const STOPPABLE = { copiedShare: 1 / 10, usedShare: 1 / 2 } as const;
+const STOPPABLE = { copiedShare: 1 / 10, usedShare: 7 / 8 } as const;
 /** A copy is stopped when every estimate during this time has said that it cannot fit. */
 const HOPELESS_MS = 10_000;
 
@@ -26,14 +33,19 @@ export class Backlog {
   readonly #room: Room;
   readonly #caughtUp: RecentRate = new RecentRate();
   readonly #growth: RecentRate = new RecentRate();
-  /** The start of the current period. Periods go on until the peer is current, or it would stay at the threshold. */
-  #trial: { readonly bytes: number; readonly atMs: number } | undefined;
-  /** The peer's rate when slowing the clients did not help. They give way again if it doubles. */
-  insufficientRate: number | undefined;
+  /** The start of the current period of giving way. `sinceMs` is the start of the first one in a row. */
+  #trial: { readonly bytes: number; readonly atMs: number; readonly sinceMs: number } | undefined;
+  #failure: { readonly peerRate: number; readonly atMs: number; readonly delayMs: number } | undefined;
+  #releasedAtBytes: number | undefined;
   #fittedAtMs: number | undefined;
 
   constructor(room: Room) {
     this.#room = room;
+  }
+
+  /** The peer's rate when slowing the clients did not help, until that rate doubles or the backlog shrinks. */
+  get insufficientRate(): number | undefined {
+    return this.#failure?.peerRate;
   }
 
   rateWhileCopying(bytes: number, remainingMs: number | undefined): number {
@@ -59,17 +71,34 @@ export class Backlog {
     this.#caughtUp.sample(writtenBytes - bytes, nowMs);
     this.#growth.sample(bytes, nowMs);
     const peerRate = this.#caughtUp.perSecond ?? 0;
-    if (this.#trial !== undefined && nowMs - this.#trial.atMs >= 1_000 * TRIAL_SECONDS) {
-      const hasShrunk = this.#trial.bytes - bytes >= (TRIAL_SECONDS * floorBytesPerSecond) / 4;
-      this.#trial = hasShrunk ? { bytes, atMs: nowMs } : undefined;
-      if (!hasShrunk) this.insufficientRate = peerRate;
+    const growth = this.#growth.perSecond ?? 0;
+    this.#judgeTrial(bytes, peerRate, nowMs);
+    if (this.#failure !== undefined) {
+      const shrinks = growth < 0 && this.#trial === undefined && nowMs - this.#failure.atMs >= 1_000 * TRIAL_SECONDS;
+      if (shrinks || peerRate > Math.max(floorBytesPerSecond, 2 * this.#failure.peerRate)) this.#failure = undefined;
     }
-    if (peerRate > Math.max(floorBytesPerSecond, 2 * (this.insufficientRate ?? 0))) this.insufficientRate = undefined;
-    const expectedBytes = bytes + FORESIGHT_SECONDS * (this.#growth.perSecond ?? 0);
+    const expectedBytes = bytes + FORESIGHT_SECONDS * growth;
     const runsOut = bytes >= BURST_SHARE * backlogBytesMax && expectedBytes >= PLANNED_SHARE * backlogBytesMax;
-    if (runsOut && this.insufficientRate === undefined) this.#trial ??= { bytes, atMs: nowMs };
+    const hasRegrown = bytes - (this.#releasedAtBytes ?? bytes) > RELEASE.regrownShare * backlogBytesMax;
+    const mayTry = this.#failure === undefined || nowMs - this.#failure.atMs >= this.#failure.delayMs;
+    if ((runsOut || hasRegrown) && mayTry) this.#trial ??= { bytes, atMs: nowMs, sinceMs: nowMs };
     return this.#trial === undefined
       ? Number.POSITIVE_INFINITY
       : Math.max(floorBytesPerSecond, CLIENT_SHARE * peerRate);
+  }
+
+  #judgeTrial(bytes: number, peerRate: number, nowMs: number): void {
+    const trial = this.#trial;
+    if (trial === undefined || nowMs - trial.atMs < 1_000 * TRIAL_SECONDS) return;
+    this.#trial = undefined;
+    if (trial.bytes - bytes < (TRIAL_SECONDS * this.#room.floorBytesPerSecond) / 4) {
+      const delayMs = this.#failure === undefined ? RETRY_MS.min : Math.min(2 * this.#failure.delayMs, RETRY_MS.max);
+      this.#failure = { peerRate, atMs: nowMs, delayMs };
+      return;
+    }
+    this.#failure = undefined;
+    const mayRelease = this.#releasedAtBytes === undefined && nowMs - trial.sinceMs >= RELEASE.afterMs;
+    if (mayRelease && bytes <= RELEASE.share * this.#room.backlogBytesMax) this.#releasedAtBytes = bytes;
+    else this.#trial = { ...trial, bytes, atMs: nowMs };
   }
 }

@@ -5,11 +5,21 @@ const MIB = 1024 * 1024;
 
 /** A leader among twenty nodes, with 16 GiB of room and clients that offer 20 MiB/s. Sizes and rates are in MiB. */
 function leader(phase: "copying" | "following") {
-  const state = { backlog: 500, peerRate: 0, background: 0, copied: 0, limit: 20, slowedSeconds: 0, abandoned: 0 };
+  const state = {
+    backlog: 500,
+    peerRate: 0,
+    background: 0,
+    copied: 0,
+    offered: 20,
+    limit: 20,
+    slowedSeconds: 0,
+    abandoned: 0,
+  };
   const stats = { writtenBytes: 0 };
   const settings = { replicaCopyRate: 0 };
   const transfers = {
     pins: { copying: [], following: [], [phase]: [{ peer: 2, from: 1 }] },
+    incoming: { neededFreeBytes: undefined as number | undefined },
     postponed: new Set(),
     progressOf: () =>
       state.abandoned > 0
@@ -36,7 +46,7 @@ function leader(phase: "copying" | "following") {
     },
     upgrade: { levels: { inForce: 6 } },
     replicas: new Map([[1, { group: 1, leads: true, keyspace: { size: { bytes: 0 } }, transfers }]]),
-    writeLimiter: { limit: (_: unknown, rate: number) => (state.limit = Math.min(20, rate / MIB)) },
+    writeLimiter: { limit: (_: unknown, rate: number) => (state.limit = Math.min(state.offered, rate / MIB)) },
   } as unknown as ConstructorParameters<typeof CatchUpPacer>[0]);
   let nowMs = 0;
   const run = (seconds: number, change: Partial<typeof state> = {}): string[] => {
@@ -44,16 +54,16 @@ function leader(phase: "copying" | "following") {
     for (const endMs = nowMs + 1_000 * seconds; nowMs < endMs; nowMs += 1_000) {
       stats.writtenBytes += (state.limit + state.background) * MIB;
       state.backlog += state.limit + state.background - (phase === "following" ? state.peerRate : 0);
-      state.limit = 20;
+      state.limit = state.offered;
       pacer.tick(nowMs);
-      if (state.limit < 20) state.slowedSeconds += 1;
+      if (state.limit < state.offered) state.slowedSeconds += 1;
     }
     return pacer.problems.map(({ kind }) => kind);
   };
   return { state, settings, transfers, run };
 }
 
-test("clients give way to a follower only when the room is about to run out, and then for as long as it gains", () => {
+test("clients give way to a follower only when the room is about to run out, and then while it gains", () => {
   const { state, run } = leader("following");
   expect(run(1_000, { peerRate: 10 })).toEqual([]);
   expect(run(1_000)).toEqual(["writes-slowed"]);
@@ -63,15 +73,16 @@ test("clients give way to a follower only when the room is about to run out, and
 test.each([0.8, 1.1])("a follower with %f MiB/s is reported, and slows clients only briefly", (peerRate) => {
   const { state, run } = leader("following");
   expect(run(700, { peerRate })).toEqual(["copy-impossible"]);
-  expect(state.slowedSeconds).toBeLessThanOrEqual(30);
+  // There have been two trials.
+  expect(state.slowedSeconds).toBeLessThanOrEqual(60);
   expect(run(40, { peerRate: 10 })).toEqual(["writes-slowed"]);
 });
 
 test("a slow minute neither ends an advanced copy nor slows clients", () => {
   const { state, run } = leader("copying");
-  run(60, { copied: 24_000, peerRate: 0.25 });
+  run(60, { backlog: 10_000, copied: 24_000, peerRate: 0.25 });
   expect(state).toMatchObject({ abandoned: 0, slowedSeconds: 0 });
-  expect(run(400)).toEqual(["copy-impossible"]);
+  expect(run(200)).toEqual(["copy-impossible"]);
 });
 
 test("a hopeless copy stops at its start, and may start again when its rate limit changes", () => {
@@ -85,4 +96,30 @@ test("growth that cannot be slowed does not push a node's clients below the floo
   const { state, run } = leader("following");
   run(25, { backlog: 12_500, peerRate: 10, background: 8 });
   expect(state.limit).toBe(1);
+});
+
+test("a trial that background work has spoiled is repeated", () => {
+  const { run } = leader("following");
+  expect(run(40, { backlog: 12_500, peerRate: 10, background: 12 })).toEqual(["copy-impossible"]);
+  expect(run(100, { background: 0 })).toEqual(["writes-slowed"]);
+});
+
+test("a follower whose backlog shrinks is no longer reported", () => {
+  const { run } = leader("following");
+  expect(run(40, { backlog: 12_000, peerRate: 10, background: 12 })).toEqual(["copy-impossible"]);
+  expect(run(40, { background: 0, offered: 2 })).toEqual([]);
+});
+
+test("clients are released when the room is safe, and give way to the end if they outrun the follower again", () => {
+  const { state, run } = leader("following");
+  expect(run(600, { backlog: 12_500, peerRate: 10, offered: 8 })).toEqual(["writes-slowed"]);
+  expect(run(400)).toEqual([]);
+  expect(run(1_600, { offered: 20 })).toEqual(["writes-slowed"]);
+  expect(state.backlog).toBeLessThan(1_000);
+});
+
+test("a receiver reports that it lacks disk space", () => {
+  const { transfers, run } = leader("following");
+  transfers.incoming.neededFreeBytes = MIB;
+  expect(run(1)).toEqual(["copy-impossible"]);
 });

@@ -83,6 +83,12 @@ export class CatchUpPacer {
       const text = `${this.#nameOf(slow)} cannot catch up: it advances by ${(slow.rate / MIB).toFixed(1)} MiB/s, and slowing the writes did not help. Check its node's disk and link, or replace that node`;
       problems.push({ kind: "copy-impossible", unready: false, text });
     }
+    for (const replica of this.#deps.replicas.values()) {
+      const { neededFreeBytes } = replica.transfers.incoming;
+      if (neededFreeBytes === undefined) continue;
+      const text = `${this.#nameOf({ replica, peer: replica.id })} cannot be copied: this node, which receives the copy, lacks disk space. Make room for the whole shard. The copy starts again when ${Math.ceil(neededFreeBytes / MIB)} MiB are free, or within an hour`;
+      problems.push({ kind: "copy-impossible", unready: false, text });
+    }
     if (this.#slowed === undefined) return problems;
     const rate = (this.#slowed.ratePerNode / MIB).toFixed(1);
     const text = `writes to this node's shards are slowed to ${rate} MiB/s for the clients of each node, so that ${this.#nameOf(this.#slowed)} can catch up`;

@@ -159,9 +159,9 @@ export class SnapshotReceiver {
    * Ends the transfer. The received chunks are kept for another attempt, unless the Raft core did not need the
    * snapshot.
    */
-  end(): void {
+  end(chunks: "keep" | "drop" = "keep"): void {
     if (this.#phase === "closed" || this.#phase === "installing") return;
-    if (this.#phase === "stepped") this.#incoming?.drop();
+    if (this.#phase === "stepped" || chunks === "drop") this.#incoming?.drop();
     else this.#incoming?.keep();
     this.#phase = "closed";
     this.send({ type: "refused", id: this.id });

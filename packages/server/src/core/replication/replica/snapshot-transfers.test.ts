@@ -48,6 +48,7 @@ class World {
   last = 100;
   first = 1;
   busy = false;
+  readonly room = { usualBytes: 1_000, diskFreeBytes: 150 * MIB };
   readonly replica = {
     group: 1,
     durable: index(40),
@@ -75,14 +76,14 @@ class World {
     const dependencies = {
       copyBytesPerSecond: 0,
       isCaughtUp: () => false,
-      isDiskNearlyFull: () => false,
+      isDiskNearlyFull: () => this.room.diskFreeBytes < 128 * MIB,
       nodeOf: () => "peer",
       onCopyRestarted: () => {},
       nextNumber: () => (number += 1),
       env: { log: () => {}, monotonicMs: () => this.nowMs },
       log: {
         last: () => index(this.last),
-        room: { usualBytes: 1_000 },
+        room: this.room,
         retainedBytes: 1_000,
         bytesFrom: (_: unknown, from: Index) => this.last - from,
         first: () => index(this.first),
@@ -519,4 +520,27 @@ describe("receiving", () => {
     expect(world.transfers.installing).toBe(false);
     expect(world.sent.at(-1)).toEqual({ type: "installed", id: 7 });
   });
+});
+
+test.each([
+  ["more space is free", 150, 200, 0],
+  ["an hour has passed", 150, 150, 3_600_000],
+  ["the other files that filled it are gone", 9_000, 9_000, 0],
+])("a copy that fills the disk is dropped, and refused until %s", (_, freeMib, laterFreeMib, waitMs) => {
+  world.room.diskFreeBytes = freeMib * MIB;
+  world.hear({ type: "ask", id: 7 });
+  for (let sequence = 0; sequence <= 40; sequence += 1) {
+    if (sequence === 40) world.room.diskFreeBytes = 100 * MIB;
+    world.hear({ type: "chunk", id: 7, sequence, bytes: new Uint8Array(MIB / 2) });
+    world.adding.shift()?.(true);
+  }
+  expect(world.incoming).toEqual([{ dropped: true, kept: false }]);
+  const askAfter = (ms: number, mib: number): string | undefined => {
+    world.room.diskFreeBytes = mib * MIB;
+    world.nowMs += ms;
+    world.tick();
+    world.hear({ type: "ask", id: 8 });
+    return world.sent.at(-1)?.type;
+  };
+  expect([askAfter(1_800_000, 151), askAfter(waitMs, laterFreeMib)]).toEqual(["refused", "granted"]);
 });

@@ -1,7 +1,7 @@
 import { assert, coverageProbe, type Index, type ReplicaId, ShortInput, SNAPSHOT_KEPT_MS } from "../../base/index.ts";
 import type { AppliedState } from "../../execution/state-machine/index.ts";
 import { type Keyspace } from "../../storage/store/index.ts";
-import { IncomingCopy, storedNameOf } from "./incoming-copy.ts";
+import { IncomingCopy } from "./incoming-copy.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
 import { OutgoingCopies } from "./outgoing-copies.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
@@ -14,8 +14,6 @@ import { WalPins } from "./wal-pins.ts";
 
 /** The positions of this many flushes are remembered, because an engine snapshot opens some time after its flush. */
 const FLUSH_POSITIONS_KEPT = 8;
-/** A nearly full disk still takes this many chunks, because a small snapshot may replace many rows or restore a quorum. */
-const FULL_DISK_CHUNKS_MAX = 32;
 
 interface InstallingReplica extends ReplicaView {
   replaceKeyspace(keyspace: Keyspace): void;
@@ -173,14 +171,13 @@ export class SnapshotTransfers {
     const receiver = this.#receiver;
     if (receiver?.from !== from || receiver.id !== message.id) return;
     if (message.type === "chunk" && !receiver.isHandedToRaft) {
-      if (this.#lacksRoomAfter(message.sequence)) return this.stopReceiving();
+      if (!this.incoming.admits(message.sequence)) {
+        receiver.end("drop");
+        return this.stopReceiving();
+      }
       this.incoming.onChunk(from, receiver.snapshot, message.sequence, message.bytes.length);
     }
     if (!receiver.receive(message)) this.stopReceiving();
-  }
-
-  #lacksRoomAfter(chunks = 0): boolean {
-    return chunks >= FULL_DISK_CHUNKS_MAX && this.#node.isDiskNearlyFull();
   }
 
   #onAsk(from: ReplicaId, id: number, snapshot: number): void {
@@ -191,7 +188,7 @@ export class SnapshotTransfers {
     const refuses =
       this.#receiver !== undefined ||
       this.#replica.stopped !== undefined ||
-      this.#lacksRoomAfter(node.store.keptChunks(this.#replica.keyspace, storedNameOf(from, snapshot)));
+      this.incoming.neededFreeBytes !== undefined;
     if (refuses || !node.transferLocks.claim("receive", this)) {
       coverageProbe("snapshot: requested while busy");
       node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));

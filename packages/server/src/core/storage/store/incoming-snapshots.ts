@@ -21,7 +21,7 @@ interface InterruptedTransfer {
  * keyspace, which finally replaces the replica's `old` keyspace.
  *
  * An interrupted transfer is kept for `snapshotKeptMs`, even across a restart, so that it can be resumed. A transfer of
- * another snapshot discards it.
+ * another snapshot discards it, and so does a nearly full disk.
  */
 export class IncomingSnapshots {
   readonly #dependencies: IncomingSnapshotsDependencies;
@@ -79,9 +79,9 @@ export class IncomingSnapshots {
     });
   }
 
-  tick(): void {
+  tick(isDiskNearlyFull: boolean): void {
     for (const [old, { dropAtMs }] of this.#interrupted)
-      if (this.#dependencies.env.monotonicMs() >= dropAtMs) this.dropInterrupted(old);
+      if (isDiskNearlyFull || this.#dependencies.env.monotonicMs() >= dropAtMs) this.dropInterrupted(old);
   }
 
   #start(old: MemoryKeyspace, snapshotId: string, done: (writer: KeyspaceSnapshotWriter) => void): void {

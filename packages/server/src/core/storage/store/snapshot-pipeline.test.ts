@@ -173,3 +173,15 @@ test("garbage collection drops whole tables, and deletes only the other rows one
   };
   expect(writtenBytes(10)).toBeLessThan(0.6 * writtenBytes(1_000));
 });
+
+test("a nearly full disk drops the chunks of an interrupted transfer", () => {
+  const world = opened();
+  const old = makeKeyspace(world);
+  const incoming = receive(world, old);
+  expect(world.get((done) => feed(incoming, chunksAt(LEVEL_7).slice(0, 3), done))).toBe(true);
+  incoming.keep();
+  world.store?.tick(false);
+  expect(world.store?.keptChunks(old, "snapshot")).toBe(3);
+  world.store?.tick(true);
+  expect(world.store?.keptChunks(old, "snapshot")).toBeUndefined();
+});

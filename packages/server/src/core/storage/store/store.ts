@@ -98,7 +98,7 @@ class NodeStore implements Store {
     const { env, rows, keyspaces, gc, incomingSnapshots, keyIndexLoader, pausedCompactions, flusher, writes } =
       this.#parts;
     gc.tick(flusher.flushedRows);
-    incomingSnapshots.tick();
+    incomingSnapshots.tick(isDiskNearlyFull);
     keyIndexLoader.tick();
     if (this.#parts.keyIndexShrinker.plan()) env.requestIteration();
     this.#parts.replacedRows.tick();

@@ -18,6 +18,7 @@ import type { LogOptions, LogRoom } from "./types.ts";
 export class Room implements LogRoom {
   readonly floorBytesPerSecond: number;
   dataBytes = 0;
+  diskFreeBytes: number = Number.POSITIVE_INFINITY;
   /**
    * While this is true, pins are ignored, and the WAL keeps only what fits into its existing files. A snapshot costs
    * less than a full disk, which stops the whole node.
@@ -38,6 +39,7 @@ export class Room implements LogRoom {
   }
 
   setDiskFreeBytes(bytes: number): void {
+    this.diskFreeBytes = bytes;
     this.#diskBytes = LOG_DISK_SHARE * (bytes - DISK_RESERVE_BYTES + this.#segments.fileBytes);
   }
 

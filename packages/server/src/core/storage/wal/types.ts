@@ -55,6 +55,8 @@ export interface LogOptions {
 export interface LogRoom {
   /** The size of the node's data, which the node keeps up to date. */
   dataBytes: number;
+  /** Infinity until the disk has been checked. */
+  readonly diskFreeBytes: number;
   setDiskFreeBytes(bytes: number): void;
   /** The limit if no replica or archiver lags. */
   readonly usualBytes: number;
