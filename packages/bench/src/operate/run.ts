@@ -13,8 +13,8 @@ const TITLES = {
   load: "load one replica",
   "kvrocks-load": "*Kvrocks: load*",
   replicate: "go from one replica to three",
-  serve: "only serve the clients",
   restart: "kill and restart all nodes, with a cold page cache",
+  serve: "only serve the clients, just after that",
   reboot: "a node returns",
   replace: "replace a node, with bulk writes",
   "kvrocks-sync": "*Kvrocks: full sync, with bulk writes*",
@@ -23,7 +23,7 @@ const TITLES = {
   backup: "back up, and verify the backup",
   restore: "restore into one replica",
   delete: "delete nine keys in ten",
-  scan: "restart all nodes, and scan the remaining keys",
+  scan: "scan the remaining keys after another restart",
 } as const;
 
 export type Row = keyof typeof TITLES;

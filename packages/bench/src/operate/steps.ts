@@ -7,6 +7,7 @@ import { type NodeSpec, type ProcessCluster, sherd } from "@sherd/testkit";
 import { diskBytesIn, dropFromPageCache } from "../large/files.ts";
 import { figure } from "../published/figures.ts";
 import { withCluster } from "../with-cluster.ts";
+import { Clients } from "./clients.ts";
 import {
   BULK_KEYS,
   BULK_VALUE_BYTES,
@@ -24,8 +25,8 @@ import { COPY_BULK_MIB_PER_SECOND, type Run } from "./run.ts";
 export const STEPS = [
   "load",
   "replicate",
-  "serve",
   "restart",
+  "serve",
   "reboot",
   "replace",
   "split",
@@ -42,6 +43,7 @@ const SERVE_MS_PER_KEY = 0.001;
 const MISSED_SHARE = 1 / 8;
 /** The cluster refuses to replace a node that has answered recently. */
 const SILENCE_MS = 6_000;
+const WRITES_BEFORE_KILL_MS = 5_000;
 
 /** Runs a subcommand, which must succeed. */
 async function command({ respPort }: NodeSpec, ...args: readonly string[]): Promise<string> {
@@ -107,8 +109,14 @@ export class Steps implements Servers {
     return this.#underLoad(() => delay(this.#keys * SERVE_MS_PER_KEY, ""));
   }
 
-  restart(): Promise<Figures> {
-    return this.#underLoad(() => this.#restartAll());
+  async restart(): Promise<Figures> {
+    const clients = new Clients(this.port, this.#keys, 0);
+    await delay(WRITES_BEFORE_KILL_MS);
+    await Promise.all([this.#cluster.killAll(), clients.stop()]);
+    dropFromPageCache(this.#cluster.directory);
+    const figures = await measure(this, () => this.#cluster.startAll().then(() => "until all are ready"));
+    await clients.check();
+    return figures;
   }
 
   async reboot(): Promise<Figures> {
@@ -136,7 +144,10 @@ export class Steps implements Servers {
   }
 
   split(): Promise<Figures> {
-    return this.#underLoad(() => command(this.#leader, "cluster", "reshard", "--shards", "2", "--wait"));
+    return this.#underLoad(async () => {
+      await command(this.#leader, "cluster", "reshard", "--shards", "2", "--wait");
+      return this.#run.has("delete") ? "only after the deletion" : "";
+    });
   }
 
   compare(): Promise<Figures> {
@@ -170,9 +181,9 @@ export class Steps implements Servers {
   }
 
   /** After a restart, nothing is known about the tombstones that the deletion has left. */
-  scan(): Promise<Figures> {
+  async scan(): Promise<Figures> {
+    await this.restart();
     return measure(this, async () => {
-      await this.#restartAll();
       const connection = await RespConnection.open({ host: "127.0.0.1", port: this.port });
       let [cursor, found] = ["0", 0];
       do {
@@ -197,14 +208,6 @@ export class Steps implements Servers {
 
   #ready(): Promise<string> {
     return command(this.#leader, "wait", "--ready");
-  }
-
-  async #restartAll(): Promise<string> {
-    await this.#cluster.killAll();
-    dropFromPageCache(this.#cluster.directory);
-    const startedMs = performance.now();
-    await this.#cluster.startAll();
-    return `ready ${figure((performance.now() - startedMs) / 1_000)} s after the start`;
   }
 
   async #copies(): Promise<string> {

@@ -37,7 +37,7 @@ export const REPORT_NAMES: Readonly<
   archive: ["archive"],
   standby: ["standby"],
   expiry: ["expiry"],
-  operate: ["operate", "operate-load"],
+  operate: ["operate"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];
