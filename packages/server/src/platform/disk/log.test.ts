@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -93,7 +93,8 @@ test("30 MB of three groups on real files are written, read back, recovered and 
     again.release(groupId(group), index(3000), index(3001));
   }
   // Obsolete segments are recycled, so another 30 MB create no new file.
-  const files = readdirSync(join(root, "log")).length;
+  const inodes = (): number[] => readdirSync(join(root, "log")).map((name) => statSync(join(root, "log", name)).ino);
+  const files = inodes();
   for (let at = 3001; at <= 6000; at += 50) {
     const added = [1, 2, 3].map((group) =>
       append(
@@ -106,8 +107,10 @@ test("30 MB of three groups on real files are written, read back, recovered and 
     for (const group of [1, 2, 3]) again.release(groupId(group), index(at + 49), index(at + 50));
     again.tick();
   }
-  expect(readdirSync(join(root, "log")).length).toBe(files);
   await new Promise<void>((resolve) => again.close(resolve));
+  expect(files).toEqual(expect.arrayContaining(inodes()));
+  // Only the files beyond the retention limit and two more are deleted.
+  expect(inodes()).toHaveLength(6);
 });
 
 test("a read that is in flight when the log closes does not continue on the closed files", async () => {

@@ -221,7 +221,9 @@ describe("a reply with a view of the store's memory", () => {
     shard.write(`lpop ${KEY}`, `lpush ${KEY} a`, `lmove ${KEY} ${KEY} left right`);
     shard.read(`lrange ${KEY} 0 5`);
     const view = shard.keyspace.get(SLOT, latin1Bytes(KEY), false)?.payload;
+    expect(new Set(view).size).toBeGreaterThan(1);
     shard.flush();
-    expect(new Set(view)).toEqual(new Set([0xdd]));
+    // The key index may have reused the block since it was overwritten.
+    expect([[0xdd], [0]]).toContainEqual([...new Set(view)]);
   });
 });
