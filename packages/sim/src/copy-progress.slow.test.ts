@@ -112,6 +112,12 @@ test("a copy survives pauses that are longer than its timeouts, and a new limit 
   expect([counts.sent, run.world.coverage.of("log: resuming a snapshot transfer")]).toEqual([1, 0]);
 });
 
+test("a copy that the quorum depends on ignores the limit", () => {
+  const run = new Copying({ ...SMALL, rate: 100 });
+  run.cluster.hosts.find((host) => host !== run.leader && host !== run.receiver)?.process?.crash("process");
+  run.until(() => run.copy === undefined && run.receiver.node?.status().ready === true);
+});
+
 function restart(...hosts: readonly SimHost[]): void {
   for (const host of hosts) host.process?.crash("process");
   for (const host of hosts) host.start();
@@ -145,7 +151,7 @@ test("one slow write does not take the leadership from the sender of a long copy
   expect([run.leader === leader, run.restarts]).toEqual([true, []]);
 });
 
-test("a receiver with a full disk interrupts the copy, which resumes when there is space", () => {
+test("a receiver with a full disk drops the copy, which begins again when there is space", () => {
   const run = new Copying();
   const { disk } = run.receiver;
   disk.capacityBytes = disk.usedBytes() + 16 * MIB;
@@ -155,5 +161,5 @@ test("a receiver with a full disk interrupts the copy, which resumes when there 
   expect(run.copy).toMatchObject({ phase: "interrupted", cause: "receiver-refused" });
   disk.capacityBytes = Number.POSITIVE_INFINITY;
   run.finish();
-  expect(run.restarts).toEqual([]);
+  expect(run.restarts).toEqual([["receiver-refused", 1]]);
 });

@@ -237,10 +237,22 @@ export class SnapshotSender {
     }
   }
 
+  /** The limit protects clients, so it does not apply while their writes cannot commit without this peer. */
+  #rateLimit(): number {
+    const { copyBytesPerSecond, raft } = this.#node;
+    if (copyBytesPerSecond === 0) return 0;
+    const { group, id, stateMachine } = this.#replica;
+    const { voters } = stateMachine.applied.confState;
+    const working = raft
+      .progress(group)
+      .filter(({ peer, state }) => peer !== id && voters.includes(peer) && state === "replicate");
+    return voters.includes(this.peer) && 1 + working.length <= voters.length / 2 ? 0 : copyBytesPerSecond;
+  }
+
   #sendChunks(): void {
     if (this.#phase !== "reading" || this.#isReading) return;
     if (this.#sent - this.#acknowledged >= SNAPSHOT_WINDOW_CHUNKS) return;
-    if (!this.#throttle.allows(this.#node.copyBytesPerSecond, this.#node.env.monotonicMs())) return;
+    if (!this.#throttle.allows(this.#rateLimit(), this.#node.env.monotonicMs())) return;
     const snapshot = this.snapshot as OpenSnapshot;
     this.#isReading = true;
     snapshot.next((chunk) => {
