@@ -49,6 +49,9 @@ pub struct Group {
     /// The only follower to which ReadIndex rounds are sent, or 0 if they go to all followers. If one follower is
     /// enough for a quorum with the leader, this is the first one that has replied to a round since the last tick.
     read_follower: u64,
+    /// The members that were active at this leader's last quorum check, and the term of that check.
+    active_at_check: Vec<u64>,
+    check_term: u64,
     /// The payload bytes that this leader has proposed in its term and not yet committed.
     uncommitted_bytes: usize,
     uncommitted_bytes_max: usize,
@@ -100,6 +103,8 @@ impl Group {
             pending_reads: VecDeque::new(),
             pending_reads_term: 0,
             read_follower: 0,
+            active_at_check: Vec::new(),
+            check_term: 0,
             uncommitted_bytes: 0,
             uncommitted_bytes_max: settings.uncommitted_bytes_max as usize,
             last_index_at_election: 0,
@@ -138,7 +143,21 @@ impl Group {
         // `read_follower` may have become slow or unreachable, so the next ReadIndex round goes to all followers and
         // finds the fastest one. raft-rs' next heartbeats also repeat the pending round to all of them.
         self.read_follower = 0;
+        let raft = &self.raw_node.raft;
+        if is_leader && raft.election_elapsed + 1 >= raft.election_timeout() {
+            self.check_term = raft.term;
+            self.active_at_check.clear();
+            self.active_at_check.extend(raft.prs().iter().filter(|(_, pr)| pr.recent_active).map(|(peer, _)| *peer));
+        }
         self.raw_node.tick();
+    }
+
+    /// A quorum check marks all followers as inactive until they reply again. A periodic reader could always look at
+    /// that moment, so the check's result still counts for half a period.
+    pub fn was_just_active(&self, peer: u64) -> bool {
+        let raft = &self.raw_node.raft;
+        let is_recent = self.check_term == raft.term && raft.election_elapsed < raft.election_timeout() / 2;
+        is_recent && self.active_at_check.contains(&peer)
     }
 
     /// Delays a leader's next quorum check by one tick. raft-rs times a leadership transfer with the same counter, and

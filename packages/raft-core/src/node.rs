@@ -294,7 +294,7 @@ impl Node {
             out.u64(*peer);
             out.u64(progress.matched);
             out.u64(progress.next_idx);
-            out.u8(u8::from(progress.recent_active));
+            out.u8(u8::from(progress.recent_active || group.was_just_active(*peer)));
             out.u8(match progress.state {
                 raft::ProgressState::Probe => 0,
                 raft::ProgressState::Replicate => 1,
