@@ -26,4 +26,4 @@ test("a node that has missed 400 MiB catches up without a copy, and the WAL then
   await expect.poll(() => set("key:0").then(files), { ...WAIT, interval: 200 }).toBeLessThanOrEqual(6);
   await waitUntilHealthy(cluster);
   expect(cluster.log("node-3")).not.toMatch(/"shard":1,.*snapshot installed/);
-}, 180_000);
+});

@@ -5,7 +5,6 @@ import { type LatencySummary, summarizeLatencies } from "@sherd/testkit";
 import { pipeline } from "../pipeline.ts";
 import { BULK_VALUE_BYTES, bulkKeyAt, isValueOf, KEPT_EVERY, keyAt, newValueOf, noise, textOf } from "./keys.ts";
 
-const TICK_MS = 20;
 const WRITES_PER_TICK = 20;
 const READS_PER_TICK = 5;
 /** A stall should count as latency, so the connections must not refuse the requests that pile up. */
@@ -13,18 +12,27 @@ const LIMITS = { replyTimeoutMs: 60_000, inflightMax: 100_000, unsentBytesMax: 2
 /** The newest acknowledged writes of this many keys are read back. */
 const CHECKED_WRITES_MAX = 100_000;
 
+export interface ClientLoad {
+  /** The number of keys that have been loaded. */
+  readonly keys: number;
+  readonly writesPerSecond: number;
+}
+
 export interface ClientFigures extends LatencySummary {
+  readonly writesPerSecond: number;
   /** The requests that got an error or lost their connection. */
   readonly failed: number;
 }
 
 /**
- * An open-loop load of 1,000 writes and 250 reads a second, on random keys that are never deleted. A latency counts
+ * An open-loop load with a read for every four writes, on random keys that are never deleted. A latency counts
  * from the time at which the request was due.
  */
 export class Clients {
   readonly #port: number;
   readonly #keys: number;
+  readonly #writesPerSecond: number;
+  readonly #tickMs: number;
   readonly #bulkPerTick: number;
   readonly #connections = new Map<string, RespConnection>();
   readonly #acknowledged = new Map<string, string>();
@@ -37,10 +45,12 @@ export class Clients {
   #isStopped = false;
 
   /** `bulkMibPerSecond` adds large writes on a connection of their own. */
-  constructor(port: number, keys: number, bulkMibPerSecond: number) {
+  constructor(port: number, { keys, writesPerSecond }: ClientLoad, bulkMibPerSecond: number) {
     this.#port = port;
     this.#keys = keys;
-    this.#bulkPerTick = (bulkMibPerSecond * 2 ** 20 * TICK_MS) / 1_000 / BULK_VALUE_BYTES;
+    this.#writesPerSecond = writesPerSecond;
+    this.#tickMs = (1_000 * WRITES_PER_TICK) / writesPerSecond;
+    this.#bulkPerTick = (bulkMibPerSecond * 2 ** 20 * this.#tickMs) / 1_000 / BULK_VALUE_BYTES;
     this.#running = this.#run();
   }
 
@@ -49,7 +59,7 @@ export class Clients {
     await this.#running;
     for (const [message, count] of this.#failures) process.stderr.write(`${count} requests failed: ${message}\n`);
     const failed = [...this.#failures.values()].reduce((sum, count) => sum + count, 0);
-    return { ...summarizeLatencies(this.#latenciesMs, 1), failed };
+    return { ...summarizeLatencies(this.#latenciesMs, 1), writesPerSecond: this.#writesPerSecond, failed };
   }
 
   /** Throws if a read was wrong or an acknowledged write is lost. Call it after `stop`. */
@@ -68,14 +78,14 @@ export class Clients {
   async #run(): Promise<void> {
     const startedMs = performance.now();
     for (let tick = 0; !this.#isStopped; tick += 1) {
-      const dueMs = startedMs + tick * TICK_MS;
+      const dueMs = startedMs + tick * this.#tickMs;
       await delay(Math.max(0, dueMs - performance.now()));
       for (let at = 0; at < WRITES_PER_TICK; at += 1) this.#write(dueMs);
       for (let at = 0; at < READS_PER_TICK; at += 1) this.#read(dueMs);
       for (; this.#bulkSent < tick * this.#bulkPerTick; this.#bulkSent += 1)
         this.#send("bulk", ["SET", bulkKeyAt(this.#bulkSent), noise(BULK_VALUE_BYTES)], dueMs, () => {});
     }
-    while (this.#inFlight > 0) await delay(TICK_MS);
+    while (this.#inFlight > 0) await delay(this.#tickMs);
     for (const connection of this.#connections.values()) connection.destroy();
   }
 

@@ -52,7 +52,9 @@ export async function measureKvrocks(run: Run): Promise<void> {
       run.record("kvrocks-load", await measureLoad({ port, pids: () => [primary.pid()] }, keys));
       await system.run(directory, async (replica) => {
         const both = { port, pids: () => [primary.pid(), replica.pid()] };
-        const figures = await measureUnderLoad(both, keys, COPY_BULK_MIB_PER_SECOND, () => fullSync(primary, replica));
+        const figures = await measureUnderLoad(both, run.clientLoad, COPY_BULK_MIB_PER_SECOND, () =>
+          fullSync(primary, replica),
+        );
         await checkSample(replica.port, keys, false);
         run.record("kvrocks-sync", figures);
       });

@@ -2,7 +2,8 @@
  * Operates a large cluster of three nodes while clients write, and measures each step. The directory keeps the cluster
  * and the results, so that a later call can run further steps. Without --only, all steps run that have no result yet.
  *
- *   npm run bench -- operate --data DIR [--keys 30000000] [--memory-mib 2048] [--only STEP,...] [--publish operate]
+ *   npm run bench -- operate --data DIR [--keys 30000000] [--memory-mib 2048] [--writes 1000]
+ *                            [--only STEP,...] [--publish operate]
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     data: { type: "string" },
     keys: { type: "string", default: "30000000" },
     "memory-mib": { type: "string", default: "2048" },
+    writes: { type: "string", default: "1000" },
     only: { type: "string" },
     publish: { type: "string" },
   },
@@ -32,7 +34,8 @@ const known: readonly string[] = [...STEPS, "kvrocks"];
 if (only?.some((step) => !known.includes(step))) throw new RangeError(`--only takes ${known.join(", ")}`);
 
 const output = new Output("operate", values.publish);
-const run = new Run(values.data, keys, wholeNumber("memory-mib", values["memory-mib"], 1));
+const writesPerSecond = wholeNumber("writes", values.writes, 1);
+const run = new Run(values.data, { keys, writesPerSecond }, wholeNumber("memory-mib", values["memory-mib"], 1));
 if (only?.includes("kvrocks") ?? !run.has("kvrocks-sync")) await measureKvrocks(run);
 const chosen = STEPS.filter((step) => only?.includes(step) ?? !run.has(step));
 if (chosen.length > 0) {

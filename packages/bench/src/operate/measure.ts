@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { cpuSecondsOf, memoryMib } from "@sherd/testkit";
 import { figure } from "../published/figures.ts";
-import { type ClientFigures, Clients } from "./clients.ts";
+import { type ClientFigures, type ClientLoad, Clients } from "./clients.ts";
 import { BULK_KEYS, load, writeBulk } from "./keys.ts";
 
 const WARM_UP_MS = 3_000;
@@ -40,14 +40,14 @@ export async function measure(servers: Servers, work: Work): Promise<Figures> {
   };
 }
 
-/** Measures the work while clients use the first `keys` keys, and then checks their writes. */
+/** Measures the work while clients run, and then checks their writes. */
 export async function measureUnderLoad(
   servers: Servers,
-  keys: number,
+  clientLoad: ClientLoad,
   bulkMibPerSecond: number,
   work: Work,
 ): Promise<Figures> {
-  const clients = new Clients(servers.port, keys, bulkMibPerSecond);
+  const clients = new Clients(servers.port, clientLoad, bulkMibPerSecond);
   await delay(WARM_UP_MS);
   const measuring = measure(servers, work);
   await Promise.allSettled([measuring]);

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { figure } from "../published/figures.ts";
 import { table } from "../published/tables.ts";
+import type { ClientLoad } from "./clients.ts";
 import { VALUE_BYTES } from "./keys.ts";
 import type { Figures } from "./measure.ts";
 
@@ -39,8 +40,13 @@ const whole = (number: number): string => Math.round(number).toLocaleString("en-
 function cellsOf(row: Row, { seconds, cpuSeconds, peakMib, clients, remark }: Figures): string[] {
   const seen =
     clients === undefined
-      ? ["", "", ""]
-      : [`${figure(clients.p99Ms)} ms`, `${figure(clients.maxMs)} ms`, whole(clients.failed)];
+      ? ["", "", "", ""]
+      : [
+          `${whole(clients.writesPerSecond)}/s`,
+          `${figure(clients.p99Ms)} ms`,
+          `${figure(clients.maxMs)} ms`,
+          whole(clients.failed),
+        ];
   return [TITLES[row], `${whole(seconds)} s`, `${whole(cpuSeconds)} s`, `${whole(peakMib)} MiB`, ...seen, remark];
 }
 
@@ -48,9 +54,12 @@ function cellsOf(row: Row, { seconds, cpuSeconds, peakMib, clients, remark }: Fi
 export class Run {
   readonly directory: string;
   readonly state: State;
+  readonly clientLoad: ClientLoad;
   readonly #path: string;
 
-  constructor(directory: string, keys: number, memoryMib: number) {
+  constructor(directory: string, clientLoad: ClientLoad, memoryMib: number) {
+    const { keys } = clientLoad;
+    this.clientLoad = clientLoad;
     mkdirSync(directory, { recursive: true });
     this.directory = directory;
     this.#path = join(directory, "run.json");
@@ -76,7 +85,7 @@ export class Run {
   report(): string {
     const { keys, memoryMib, figures } = this.state;
     const rows = (Object.keys(TITLES) as Row[]).flatMap((row) => (figures[row] ? [cellsOf(row, figures[row])] : []));
-    const head = ["", "elapsed", "servers' CPU", "peak RSS", "clients' p99", "longest", "failed", ""];
+    const head = ["", "elapsed", "servers' CPU", "peak RSS", "clients' writes", "p99", "longest", "failed", ""];
     return `**${whole(keys)} keys with values of ${VALUE_BYTES} bytes, and ${whole(memoryMib)} MiB for each server:**\n\n${table(head, rows)}`;
   }
 }

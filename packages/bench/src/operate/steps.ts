@@ -110,7 +110,7 @@ export class Steps implements Servers {
   }
 
   async restart(): Promise<Figures> {
-    const clients = new Clients(this.port, this.#keys, 0);
+    const clients = new Clients(this.port, this.#run.clientLoad, 0);
     await delay(WRITES_BEFORE_KILL_MS);
     await Promise.all([this.#cluster.killAll(), clients.stop()]);
     dropFromPageCache(this.#cluster.directory);
@@ -135,7 +135,7 @@ export class Steps implements Servers {
     await this.#cluster.kill(name);
     rmSync(this.#cluster.dataOf(name), { recursive: true });
     await delay(SILENCE_MS);
-    return measureUnderLoad(this, this.#keys, COPY_BULK_MIB_PER_SECOND, async () => {
+    return measureUnderLoad(this, this.#run.clientLoad, COPY_BULK_MIB_PER_SECOND, async () => {
       await command(this.#leader, "cluster", "replace", name);
       await this.#cluster.start(name);
       await this.#ready();
@@ -203,7 +203,7 @@ export class Steps implements Servers {
   }
 
   #underLoad(work: Work): Promise<Figures> {
-    return measureUnderLoad(this, this.#keys, 0, work);
+    return measureUnderLoad(this, this.#run.clientLoad, 0, work);
   }
 
   #ready(): Promise<string> {
