@@ -3,11 +3,13 @@ import { randomBytes, randomInt } from "node:crypto";
 import { on, once } from "node:events";
 import { connect } from "node:net";
 import type { RespValue } from "@sherd/client";
+import { textSlot } from "@sherd/client/protocol";
+import { SLOT_COUNT } from "sherd/core/base";
 import { scramble } from "../large/data-set.ts";
 import { pipeline } from "../pipeline.ts";
 
 export const VALUE_BYTES = 300;
-/** `deleteMost` keeps the keys whose number is a multiple of this. */
+/** The deletion keeps the keys whose number is a multiple of this. */
 export const KEPT_EVERY = 10;
 /** The keys that bulk writes overwrite, and the size of their values. */
 export const BULK_KEYS = 500;
@@ -15,6 +17,8 @@ export const BULK_VALUE_BYTES = 16_384;
 
 const CONNECTIONS = 8;
 const PIPELINE_DEPTH = 250;
+const KEYS_PER_DEL = 250;
+const DELS_IN_FLIGHT = 16;
 const CHECKED_KEYS = 10_000;
 /** LZ4 cannot compress this text. */
 const NOISE = randomBytes(12 << 20).toString("base64");
@@ -72,15 +76,20 @@ export function load(port: number, from: number, to: number): Promise<void> {
 export const writeBulk = (port: number, values: number): Promise<void> =>
   sendAll(port, values, (at) => set(bulkKeyAt(at), noise(BULK_VALUE_BYTES)), "+OK\r\n");
 
-/** Each `DEL` must find its key, so this also checks that none of them was lost. */
-export function deleteMost(port: number, keys: number): Promise<void> {
-  const numberAt = (at: number): number => at + 1 + Math.floor(at / (KEPT_EVERY - 1));
-  return sendAll(
-    port,
-    keys - keys / KEPT_EVERY,
-    (at) => `*2\r\n$3\r\nDEL\r\n${bulkString(keyAt(numberAt(at)))}`,
-    ":1\r\n",
+/** Returns the numbers of nine keys in ten, as the batches in which `SCAN` would find them. */
+export function batchesToDelete(keys: number): number[][] {
+  const slots = Array.from({ length: SLOT_COUNT }, (): number[] => []);
+  for (let number = 0; number < keys; number += 1) {
+    if (number % KEPT_EVERY !== 0) slots[textSlot(keyAt(number))]?.push(number);
+  }
+  return slots.flatMap((all) =>
+    Array.from({ length: Math.ceil(all.length / KEYS_PER_DEL) }, () => all.splice(0, KEYS_PER_DEL)),
   );
+}
+
+export async function deleteBatches(port: number, batches: readonly number[][]): Promise<void> {
+  const commandAt = (at: number): string[] => ["DEL", ...(batches[at] as number[]).map(keyAt)];
+  await pipeline(port, batches.length, commandAt, (reply) => typeof reply === "number", DELS_IN_FLIGHT);
 }
 
 /** Reads a sample of the keys. */

@@ -11,9 +11,10 @@ import { Clients } from "./clients.ts";
 import {
   BULK_KEYS,
   BULK_VALUE_BYTES,
+  batchesToDelete,
   checkCount,
   checkSample,
-  deleteMost,
+  deleteBatches,
   KEPT_EVERY,
   textOf,
   VALUE_BYTES,
@@ -177,7 +178,8 @@ export class Steps implements Servers {
   }
 
   delete(): Promise<Figures> {
-    return this.#underLoad(() => deleteMost(this.port, this.#keys).then(() => ""));
+    const batches = batchesToDelete(this.#keys);
+    return this.#underLoad(() => deleteBatches(this.port, batches).then(() => ""));
   }
 
   /** After a restart, nothing is known about the tombstones that the deletion has left. */
