@@ -30,7 +30,7 @@ const keys = wholeNumber("keys", values.keys, KEPT_EVERY);
 if (keys % KEPT_EVERY !== 0) throw new RangeError(`--keys must be a multiple of ${KEPT_EVERY}`);
 if (values.data === undefined) throw new RangeError("--data must name a directory for the cluster and the results");
 const only = values.only?.split(",");
-const known: readonly string[] = [...STEPS, "kvrocks"];
+const known: readonly string[] = [...STEPS, "kvrocks", "report"];
 if (only?.some((step) => !known.includes(step))) throw new RangeError(`--only takes ${known.join(", ")}`);
 
 const output = new Output("operate", values.publish);
