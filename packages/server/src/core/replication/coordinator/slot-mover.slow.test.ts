@@ -337,32 +337,31 @@ test("a long garbage collection queue delays the handover without locking the ra
   expect(keyCounts(cluster)).toEqual([1, 0]);
 });
 
-test("large values that follow small ones are not all read at once", () => {
-  const cluster = movingA((filled) => {
-    filled.moveLimits.chunkBytes = 64 * 1024;
-    filled.direct(["mset", ...members(400, "{a}0").flatMap((key) => [key, "1"])]);
-    for (const key of members(600, "{a}1")) filled.direct(["set", key, "x".repeat(8_000)]);
-  });
-  const source = cluster.shards[1]!;
-  source.restart();
-  let most = 0;
-  while (cluster.messages[0]?.request.spec !== LOCK) {
-    const before = source.world.store!.stats.cacheMisses;
-    if (cluster.messages.length > 0) cluster.deliver();
-    most = Math.max(most, source.world.store!.stats.cacheMisses - before);
-    cluster.work();
-  }
-  expect(most).toBeLessThan(800);
-});
-
-test("one step of a scan does not pass over many large values", () => {
+test("a scan does not hold many large values", () => {
   const cluster = new TestCluster(1);
   const shard = cluster.shards[0]!;
   for (const key of members(7, "{a}")) cluster.direct(["set", key, "x".repeat(1_000_000)]);
   shard.restart();
-  const scan = new RangeScan(shard.world.store!, shard.keyspace, { from: 0, to: SLOT_COUNT - 1 }, 4_096);
-  shard.world.get((done) => scan.fill(4_096, done));
-  expect(scan.names.size).toBe(5);
+  const scan = new RangeScan(shard.world.store!, shard.keyspace, { from: 0, to: SLOT_COUNT - 1 }, 4_096, true);
+  for (const _ of [1, 2]) shard.world.get((done) => scan.fill(4_096, done));
+  expect(scan.found.size).toBe(5);
+});
+
+test("a move reads each row from the engine once, and an older value never follows a newer one", () => {
+  const keys = members(200, "{a}");
+  const cluster = movingA((filled) => {
+    Object.assign(filled.moveLimits, { interleavingBacklog: 1, chunkRowsMax: 16 });
+    filled.direct(["mset", ...keys.flatMap((key) => [key, "old"])]);
+    filled.shards[1]!.restart();
+  });
+  cluster.runUntilIdle(EXPORT_ROWS);
+  cluster.deliver();
+  cluster.direct("set {a}99 new");
+  cluster.direct("del {a}98");
+  cluster.runUntilIdle(LOCK);
+  expect(cluster.shards[1]!.world.store!.stats.cacheMisses).toBeLessThan(10);
+  cluster.finishMoves();
+  expect(cluster.direct("mget {a}97 {a}98 {a}99")).toBe('["old" (nil) "new"]');
 });
 
 test("writers of long keys are paused when the names of the changed rows take much memory", () => {

@@ -8,7 +8,7 @@ import {
   withDatabaseNumber,
 } from "../../base/index.ts";
 import { PAGE_NAME_BYTES } from "../../execution/state-machine/index.ts";
-import type { KeyCursor, Keyspace, RowToFetch, Store } from "../../storage/store/index.ts";
+import type { KeyCursor, Keyspace, Row, RowMetadata, RowToFetch, Store } from "../../storage/store/index.ts";
 
 /** The engine serves no other read during a step of a scan. */
 const STEP_BYTES_MAX = 4 * 1024 * 1024;
@@ -34,13 +34,15 @@ export const isMovedPage = (nameBytes: number): boolean => nameBytes === PAGE_NA
 export const slotForClients = (stored: Slot, numbers: readonly number[]): Slot =>
   withDatabaseNumber(numbers.indexOf(databaseOf(stored)), stored);
 
+const hasValue = (row: RowMetadata | undefined): row is Row => row?.payload instanceof Uint8Array;
+
 /**
- * Finds the names of the keys and pages of a range of slots, in all databases. It misses no row that exists throughout
- * the scan.
+ * Finds the keys and pages of a range of slots, in all databases. It misses no row that exists throughout the scan.
  */
 export class RangeScan {
-  /** The names that have been found. The caller deletes those that it has dealt with. */
-  readonly names: Set<RowName> = new Set();
+  readonly #found: Map<RowName, Row | undefined> = new Map();
+  #foundBytes = 0;
+  readonly #withValues: boolean;
   readonly #store: Store;
   readonly #keyspace: Keyspace;
   readonly #range: SlotRange;
@@ -49,23 +51,38 @@ export class RangeScan {
   #part = 0;
   #after: KeyCursor | undefined;
 
-  constructor(store: Store, keyspace: Keyspace, range: SlotRange, stepRows: number) {
+  constructor(store: Store, keyspace: Keyspace, range: SlotRange, stepRows: number, withValues: boolean) {
+    this.#withValues = withValues;
     this.#stepRows = stepRows;
     this.#store = store;
     this.#keyspace = keyspace;
     this.#range = range;
   }
 
+  /**
+   * The rows that have been found and not removed. A row that was read from the engine comes with its value, which may
+   * have changed since then.
+   */
+  get found(): ReadonlyMap<RowName, Row | undefined> {
+    return this.#found;
+  }
+
+  remove(name: RowName): void {
+    this.#foundBytes -= this.#found.get(name)?.payload.length ?? 0;
+    this.#found.delete(name);
+  }
+
   get isOver(): boolean {
-    return this.#part === 2 * DATABASES && this.names.size === 0;
+    return this.#part === 2 * DATABASES && this.#found.size === 0;
   }
 
   /**
-   * Scans until there are `wanted` names, or until a step has reached its size limit and there is at least one.
-   * Afterwards there are names, or the scan is over. `done` gets false if the keyspace has been dropped.
+   * Scans until there are `wanted` rows, or until a size limit is reached and there is at least one.
+   * Afterwards there are rows, or the scan is over. `done` gets false if the keyspace has been dropped.
    */
   fill(wanted: number, done: (isReadable: boolean) => void): void {
-    if (this.names.size >= wanted || this.#part === 2 * DATABASES) return done(true);
+    const hasEnough = this.#found.size >= wanted || this.#foundBytes >= STEP_BYTES_MAX;
+    if (hasEnough || this.#part === 2 * DATABASES) return done(true);
     if (!this.#store.keyspaces.includes(this.#keyspace)) return done(false);
     const [number, ofPages] = [this.#part >> 1, this.#part % 2 === 1];
     const database = this.#keyspace.database(number);
@@ -74,11 +91,15 @@ export class RangeScan {
       return this.fill(wanted, done);
     }
     const after = this.#after ?? { slot: toSlot(this.#range.from), key: undefined };
-    const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, withExpiries: false, ofPages };
-    this.#store.scanKeys(database, { ...range, valueBytesMax: STEP_BYTES_MAX }, (scanned) => {
+    const range = { after, toSlot: toSlot(this.#range.to), keysMax: this.#stepRows, ofPages };
+    const values = { withExpiries: this.#withValues, withRows: this.#withValues, valueBytesMax: STEP_BYTES_MAX };
+    this.#store.scanKeys(database, { ...range, ...values }, (scanned) => {
       if (scanned === undefined) return done(false);
-      for (const { slot, key } of scanned.keys) {
-        if (!ofPages || isMovedPage(key.length)) this.names.add(nameOf(withDatabaseNumber(number, slot), key, ofPages));
+      for (const { slot, key, row } of scanned.keys) {
+        if (ofPages && !isMovedPage(key.length)) continue;
+        const value = hasValue(row) ? row : undefined;
+        this.#found.set(nameOf(withDatabaseNumber(number, slot), key, ofPages), value);
+        this.#foundBytes += value?.payload.length ?? 0;
       }
       this.#after = scanned.complete ? undefined : scanned.upTo;
       if (scanned.complete) this.#part += 1;

@@ -20,6 +20,7 @@ import {
   NEVER_MS,
   newRow,
   type Pins,
+  type Row,
   type RowObserver,
   type RowToFetch,
 } from "../../storage/store/index.ts";
@@ -47,8 +48,8 @@ interface Exporter {
 }
 
 /**
- * Exports the rows of a range of slots while commands keep changing them. It needs no snapshot: a scan finds the names
- * of the rows, an observer adds the name of every row that changes, and each chunk carries the rows' present values.
+ * Exports the rows of a range of slots while commands keep changing them. It needs no snapshot: a scan reads the
+ * rows, and an observer records the name of every row that changes, whose present value a later chunk carries.
  * When the range is locked and no name is left, the chunks together are its exact state.
  */
 export class SlotExport implements RowObserver {
@@ -86,7 +87,7 @@ export class SlotExport implements RowObserver {
     this.#keyspace = replica.keyspace;
     this.#source = source;
     this.#numbers = source.databaseNumbers;
-    this.#scan = new RangeScan(store, replica.keyspace, step.range, moveLimits.scanStepRows);
+    this.#scan = new RangeScan(store, replica.keyspace, step.range, moveLimits.scanStepRows, !step.isCleanup);
     // During a cleanup, only the cleanup itself changes the range.
     if (!step.isCleanup) this.#keyspace.observer = this;
   }
@@ -165,20 +166,23 @@ export class SlotExport implements RowObserver {
     if (!this.#isValid) return this.#answer(NOT_EXPORTING);
     const { chunkBytes, chunkRowsMin, chunkRowsMax, interleavingBacklog } = this.#limits;
     const takesChanged = this.#scan.isOver || (this.#backlog >= interleavingBacklog && step.chunk % 2 === 0);
-    const names = takesChanged ? this.#changed : this.#scan.names;
+    const names = takesChanged ? this.#changed : this.#scan.found.keys();
     const chunk = new ChunkBuilder(this.#keyspace, this.#numbers, step.isCleanup);
     const taken: RowName[] = [];
     const missing: RowToFetch[] = [];
     for (const name of names) {
       if (chunk.bytes >= chunkBytes || taken.length + missing.length >= this.#rowsPerChunk) break;
       const need = needOf(name);
-      if (chunk.add(need)) taken.push(name);
+      if (chunk.add(need, takesChanged ? undefined : this.#scan.found.get(name))) taken.push(name);
       else missing.push(need);
     }
     if (missing.length > 0 && (!isFetched || taken.length === 0))
       return this.#fetch(missing, chunkBytes, () => this.#produce(step, true));
-    for (const name of taken) names.delete(name);
-    if (takesChanged) for (const { length } of taken) this.#changedBytes -= length;
+    for (const name of taken) {
+      // A changed row leaves the scan too, or its older value would follow the present one.
+      this.#scan.remove(name);
+      if (takesChanged && this.#changed.delete(name)) this.#changedBytes -= name.length;
+    }
     const fitting = Math.ceil((taken.length * chunkBytes) / Math.max(1, chunk.bytes));
     if (taken.length > 0) this.#rowsPerChunk = Math.max(chunkRowsMin, Math.min(chunkRowsMax, fitting));
     this.#complete(step, chunk.encode(), taken.length);
@@ -198,7 +202,7 @@ export class SlotExport implements RowObserver {
 }
 
 /**
- * Collects the current values of rows. They are views of the store's memory, so `encode` must follow in the same event.
+ * Collects the values of rows. They can be views of the store's memory, so `encode` must follow in the same event.
  */
 class ChunkBuilder {
   bytes = 0;
@@ -214,17 +218,17 @@ class ChunkBuilder {
     this.#deletesAll = deletesAll;
   }
 
-  /** Returns false if the row is not in memory. */
-  add({ slot: stored, key, isPage }: RowToFetch): boolean {
+  /** Adds the scanned value, or else the present one. Returns false if that is not in memory. */
+  add({ slot: stored, key, isPage }: RowToFetch, scanned: Row | undefined): boolean {
     const [slot, name] = [slotForClients(stored, this.#numbers), latin1Bytes(key)];
     if (isPage === true) {
-      const page = this.#deletesAll ? null : this.#keyspace.page(stored, name, false);
+      const page = this.#deletesAll ? null : (scanned?.payload ?? this.#keyspace.page(stored, name, false));
       if (page === undefined) return false;
       this.#values.push({ slot, valueId: valueIdOfPage(name), pages: [[pageNumberOf(name), page]], unlinked: [] });
       this.bytes += name.length + (page?.length ?? 0);
       return true;
     }
-    const row = this.#deletesAll ? null : this.#keyspace.get(stored, name, false);
+    const row = this.#deletesAll ? null : (scanned ?? this.#keyspace.get(stored, name, false));
     if (row === undefined) return false;
     // The destination adds the marker NEVER_MS itself.
     this.#rows.push({
