@@ -95,3 +95,14 @@ test("a large write passes while eviction slows writes too", () => {
   }
   expect(isDone).toBe(true);
 });
+
+test("a large write that cannot wait passes beside a writer of large values", () => {
+  const { pass, writer, limiter } = limited();
+  writer(50_000, 1e6);
+  let admitted = 0;
+  for (let ms = 0; ms < 10_000; ms += TICK_MS) {
+    if (limiter.admits(undefined, SET, [new Uint8Array(50_000)], slot(1))) admitted += 1;
+    pass(TICK_MS);
+  }
+  expect((admitted * 50_000) / (10 * RATE)).toBeCloseTo(0.5, 0.8);
+});

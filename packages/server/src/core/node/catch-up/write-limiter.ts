@@ -28,6 +28,8 @@ export class WriteLimiter {
   readonly #waiting: Set<ScheduledWork> = new Set();
   /** A command that exceeds a burst is large. Only later large commands wait for the rest of its cost. */
   #nextLargeMs = 0;
+  /** A caller that cannot wait may pass one large command early after each one of a waiting client. */
+  #mayPassLarge = false;
   #bytesPerMs = 0;
   #credit = 0;
   /** Credit that is set aside for callers that cannot wait. The waiting clients would leave them none. */
@@ -54,12 +56,16 @@ export class WriteLimiter {
     const bytes = COMMAND_BYTES + encodedBytesOf(args);
     const costMs = bytes / this.#bytesPerMs;
     const usesReserve = client === undefined && this.#reserve > 0;
-    if ((this.#credit <= 0 && !usesReserve) || (costMs > BURST_MS && this.#tickMs < this.#nextLargeMs)) {
+    const isEarly = this.#tickMs < this.#nextLargeMs && !(client === undefined && this.#mayPassLarge);
+    if ((this.#credit <= 0 && !usesReserve) || (costMs > BURST_MS && isEarly)) {
       if (client === undefined) this.#hasRefused = true;
       else this.#waiting.add(client);
       return false;
     }
-    if (costMs > BURST_MS) this.#nextLargeMs = this.#tickMs + costMs;
+    if (costMs > BURST_MS) {
+      this.#nextLargeMs = Math.max(this.#nextLargeMs, this.#tickMs) + costMs;
+      this.#mayPassLarge = client !== undefined;
+    }
     const cost = Math.min(bytes, BURST_MS * this.#bytesPerMs);
     if (usesReserve) this.#reserve -= cost;
     else this.#credit -= cost;
