@@ -437,7 +437,7 @@ export const bugs: readonly Bug[] = [
     what: "a snapshot omits a row at each page boundary",
     make: () => rowBetweenPages,
     profile: "tight",
-    breaks: "replicas catch up",
+    breaks: ["replicas catch up", "the size equals a recount", "the comparison finds equal replicas"],
   },
   {
     name: "sessions-kept",
