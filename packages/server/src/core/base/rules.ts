@@ -265,6 +265,8 @@ const FIRST_LEVELS = {
   recordsCoordinatorIds: 7,
   /** At its limits, SCRIPT LOAD evicts the least recently used scripts instead of failing. */
   evictsLoadedScripts: 7,
+  /** SCAN in a script or transaction can return pages, and the setting `paged-scans` exists. */
+  pagesScans: 7,
   // Level 7: snapshots
   /** The chunks of a snapshot are compressed with LZ4 instead of deflate. */
   hasLz4Snapshots: 7,

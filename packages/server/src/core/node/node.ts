@@ -47,6 +47,7 @@ import {
   CANNOT_LIMIT,
   CANNOT_LIMIT_COPIES,
   CANNOT_ORDER_BY_SLOT,
+  CANNOT_PAGE_SCANS,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
@@ -266,6 +267,7 @@ export class Node implements NodeApi {
     const { mapChanges } = this.components;
     if ("replicaCopyRate" in given && !clusterRules(this.components).limitsCopyRate)
       return complete(CANNOT_LIMIT_COPIES);
+    if ("pagedScans" in given && !clusterRules(this.components).pagesScans) return complete(CANNOT_PAGE_SCANS);
     const { readOnly, ...withoutReadOnly } = given;
     const { hasReadOnly } = clusterRules(this.components);
     if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);

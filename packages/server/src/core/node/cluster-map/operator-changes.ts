@@ -95,6 +95,9 @@ const CANNOT_RECORD: ErrorReply = err(
 export const CANNOT_LIMIT_COPIES: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`replica-copy-rate` needs format level 7.").message,
 );
+export const CANNOT_PAGE_SCANS: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "`paged-scans` needs format level 7.").message,
+);
 export const CANNOT_COMPRESS: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`table-compression` needs format level 4.").message,
 );

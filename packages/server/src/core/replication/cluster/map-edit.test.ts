@@ -89,6 +89,7 @@ test("an edit of settings keeps the other settings", () => {
     replicaCheckInterval: 86_400,
     replicaCheckRate: 4 * 1024 * 1024,
     replicaCopyRate: 0,
+    pagedScans: false,
     maxDataSize: 0,
     maxmemoryPolicy: "noeviction",
   };

@@ -42,6 +42,8 @@ export interface ClusterSettings {
   readonly maxmemoryPolicy: MaxmemoryPolicy;
   /** Nodes refuse their clients' writes. It needs format level 6. */
   readonly readOnly: boolean;
+  /** SCAN in a script or transaction returns pages in a database of any size. It needs format level 7. */
+  readonly pagedScans: boolean;
   /** The uncompressed bytes per second of the snapshots that a node sends, or 0 for no limit. It needs format level 7. */
   readonly replicaCopyRate: number;
 }
@@ -65,6 +67,7 @@ const DEFAULTS: ClusterSettings = {
   maxDataSize: 0,
   maxmemoryPolicy: "noeviction",
   readOnly: false,
+  pagedScans: false,
   replicaCopyRate: 0,
 };
 

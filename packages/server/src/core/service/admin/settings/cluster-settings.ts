@@ -71,6 +71,7 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   leadersFollowTraffic: yesOrNo("leaders-follow-traffic"),
   readLeases: yesOrNo("read-leases"),
   readOnly: yesOrNo("read-only"),
+  pagedScans: yesOrNo("paged-scans"),
   tableCompression: yesOrNo("table-compression"),
   replicaCheckInterval: integerFrom("replica-check-interval", 0),
   replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),
