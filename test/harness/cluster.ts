@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { ClusterConnections, RespConnection } from "@sherd/client";
 import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
+import { META_GROUP } from "sherd/core/base";
 import { expect, onTestFinished } from "vitest";
 import { askCluster, askNode } from "../../packages/server/src/cli/admin/ask-status.ts";
 import { checkClusterFile } from "../../packages/server/src/planning/index.ts";
@@ -88,7 +89,9 @@ export class TestCluster extends ProcessCluster {
   async #awaitPreferredLeaders(): Promise<void> {
     const deadlineMs = performance.now() + PLACEMENT_MS_MAX;
     while (performance.now() < deadlineMs) {
-      if (allGroupsOf(await this.status()).every(({ leader, replicas }) => leader === replicas[0]?.node)) return;
+      // The meta group's leader stays wherever it was elected.
+      const groups = allGroupsOf(await this.status()).filter(({ group }) => group !== META_GROUP);
+      if (groups.every(({ leader, replicas }) => leader === replicas[0]?.node)) return;
       await sleep(PLACEMENT_POLL_MS);
     }
     console.warn(`the leaders were not at their preferred replicas after ${PLACEMENT_MS_MAX} ms`);

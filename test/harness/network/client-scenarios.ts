@@ -25,14 +25,15 @@ async function powerOffUnder(
   lab: Lab,
   start: (hosts: readonly string[], label: string) => WritingClient[] | Promise<WritingClient[]>,
 ): Promise<{ lost: string; recovered: Promise<unknown> }> {
-  // Another node can be the master after a slow start, but that role returns to the first node.
-  const lost = "node-1";
-  const others = lab.hostsExcept(lost);
+  const master = await lab.sentinelMaster();
+  const others = lab.hostsExcept(master);
   const clients = [
-    ...(await start([lost, ...others], "lost host first")),
-    ...(await start([...others, lost], "lost host last")),
+    ...(await start([master, ...others], "master first")),
+    ...(await start([...others, master], "master last")),
   ];
   await Promise.all(clients.map((client) => client.writesAgain()));
+  // The load of starting the clients can cause an election, and the role does not move back.
+  const lost = await lab.sentinelMaster();
   await until(
     `all clients to depend on ${lost}`,
     async () => (await lab.leadsShard(lost)) && (await lab.sentinelMaster()) === lost,

@@ -110,6 +110,9 @@ export class Lab {
   }
 
   async sentinelMaster(): Promise<string> {
+    await until("an elected master", async () =>
+      Boolean(await this.call("node-2", "SENTINEL", "CKQUORUM", "mymaster")),
+    );
     const [address] = (await this.call("node-2", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")) as [Uint8Array];
     return this.hostAt(Buffer.from(address).toString());
   }

@@ -58,7 +58,7 @@ async function givesUpRoles(lab: Lab, poor: string): Promise<void> {
 
 /** Impairs the links of the Sentinel master while it leads a shard, and returns the other hosts. */
 async function stopsLeading(lab: Lab, impair: (host: string) => void | Promise<void>): Promise<string[]> {
-  const poor = "node-1";
+  const poor = await lab.sentinelMaster();
   const others = lab.hostsExcept(poor);
   await until(`${poor} to lead`, async () => (await lab.leadsShard(poor)) && (await lab.sentinelMaster()) === poor);
   await impair(poor);

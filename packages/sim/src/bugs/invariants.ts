@@ -73,6 +73,7 @@ export const INVARIANTS = [
   "JSON.MSET is atomic",
   "leaders settle on slow disks",
   "leaderships return one at a time",
+  "a healthy leader of the meta group stays",
   "links return to their direct paths",
   "linearizability",
   "log time comes back",

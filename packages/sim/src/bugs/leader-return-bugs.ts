@@ -1,4 +1,4 @@
-import { LeaderReturn } from "sherd/core/replication/leadership";
+import { LeaderReturn, Leadership } from "sherd/core/replication/leadership";
 import { LEADER_RETURN } from "../leader-return/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -15,5 +15,11 @@ export const leaderReturnBugs: readonly Bug[] = withProfile(LEADER_RETURN, [
     what: "a restarted node invites leaderships before it has applied its entries",
     make: () => patched(LeaderReturn, () => ({ keepsUp: () => true })),
     breaks: "a restarted node leads only once it keeps up",
+  },
+  {
+    name: "sentinel-master-returns",
+    what: "a healthy leader of the meta group gives way to the preferred replica",
+    make: () => patched(Leadership, () => ({ staysWhileHealthy: () => false })),
+    breaks: "a healthy leader of the meta group stays",
   },
 ]);

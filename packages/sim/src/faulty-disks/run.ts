@@ -1,3 +1,4 @@
+import { META_GROUP } from "sherd/core/base";
 import type { DiskOperationKind } from "sherd/core/env";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { Cluster } from "../cluster.ts";
@@ -42,6 +43,9 @@ interface Options {
 export const playFaultyDisks = (world: World, options: Options): number => new Run(world, options).play(options.seed);
 
 const leads = ({ node }: SimHost): boolean => [...(node?.replicas() ?? [])].some((replica) => replica.leads);
+/** Whether the node leads a group that comes back to it after a fault, which the meta group does not. */
+export const leadsReturningGroup = ({ node }: SimHost): boolean =>
+  [...(node?.replicas() ?? [])].some((replica) => replica.leads && replica.group !== META_GROUP);
 const reports = ({ node }: SimHost, reason: string): boolean =>
   node?.inspect().problems.some(({ kind }) => kind === reason) === true;
 
@@ -83,7 +87,7 @@ class Run {
     this.#loads = hosts.map((host) => new Load(this.#world, host));
     this.#runFor(this.#random.between(5_000, 7_000));
     const situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1) as (typeof SITUATIONS)[number];
-    const victim = this.#random.pick(hosts.filter(leads));
+    const victim = this.#random.pick(hosts.filter(leadsReturningGroup));
     this.#world.trace.event(`fault: ${situation} (${victim.name})`);
     this.#world.coverage.count(`fault: ${situation}`);
     this.#situations[situation](victim);

@@ -1,4 +1,4 @@
-import { firstLevelOf, type GroupId, LEVEL_NEWEST } from "sherd/core/base";
+import { firstLevelOf, type GroupId, LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
 import { NEW_DIRECTORY, placementsOf } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { Cluster } from "../cluster.ts";
@@ -17,6 +17,7 @@ export const SITUATIONS = [
   "the node crashes again",
   "the peers shut down",
   "the peers run an older release",
+  "the node was the Sentinel master",
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
@@ -45,7 +46,7 @@ class Run {
   readonly #cluster: Cluster;
   readonly #victim: SimHost;
   readonly #peers: readonly SimHost[];
-  /** The groups that prefer the victim. */
+  /** The groups whose leaderships return to the victim. */
   readonly #due: readonly GroupId[];
 
   constructor(world: World, { seed, nodes, shards, sabotage }: Options) {
@@ -79,10 +80,11 @@ class Run {
       host.monitorsDisk = false;
       if (isMixed) host.releaseLevel = OLDER_LEVEL;
     }
-    this.#victim = this.#random.pick(hosts);
+    const masters = hosts.filter(({ info }) => info.id === plan.metaReplicas[0]?.node);
+    this.#victim = this.#random.pick(this.#situation === "the node was the Sentinel master" ? masters : hosts);
     this.#peers = hosts.filter((host) => host !== this.#victim);
     this.#due = placementsOf(plan).flatMap(({ group, replicas }) =>
-      replicas[0]?.node === this.#victim.info.id ? group : [],
+      group !== META_GROUP && replicas[0]?.node === this.#victim.info.id ? group : [],
     );
   }
 
@@ -127,6 +129,15 @@ class Run {
       this.#await("the transfers of a shutdown", 500, () => this.#hasAll());
     },
     "the peers run an older release": () => this.#await("all transfers", 10_000, () => this.#hasAll()),
+    "the node was the Sentinel master": () => {
+      const master = this.#peers.map(({ node }) => node?.replicaOf(META_GROUP)).find((replica) => replica?.leads);
+      const term = master?.term;
+      this.#checkReturn();
+      // The peers balance their leaders without invitations once the return is over.
+      this.#runFor(6_000);
+      if (master?.leads !== true || master.term !== term)
+        throw new Violation("a healthy leader of the meta group stays", `the leader of term ${term} has given way`);
+    },
   };
 
   #restart(): void {

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { runSeed } from "../run.ts";
 import { LEADER_RETURN, SITUATIONS } from "./index.ts";
 
-// The first two situations are the control runs of the deliberate bugs.
-test.each(SITUATIONS.slice(2))("%s", (situation) => {
+// The first two situations and the last are the control runs of the deliberate bugs.
+test.each(SITUATIONS.slice(2, -1))("%s", (situation) => {
   const seed = BigInt(SITUATIONS.indexOf(situation) + 1);
   expect(runSeed({ seed, steps: 0, nodes: 3, shards: 9, profile: LEADER_RETURN }).violation).toBeUndefined();
 });

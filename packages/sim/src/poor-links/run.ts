@@ -1,6 +1,6 @@
 import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { Cluster } from "../cluster.ts";
-import { Load } from "../faulty-disks/index.ts";
+import { Load, leadsReturningGroup } from "../faulty-disks/index.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
 import { Recovery } from "../recovery.ts";
 import type { Program } from "../transactions/index.ts";
@@ -90,7 +90,7 @@ class Run {
     this.#runFor(3_000);
     this.#loads = hosts.map((host) => new Load(this.#world, host));
     this.#runFor(this.#random.between(4_000, 5_000));
-    const victim = this.#random.pick(hosts.filter(leads));
+    const victim = this.#random.pick(hosts.filter(leadsReturningGroup));
     this.#world.trace.event(`fault: ${situation} (${victim.name})`);
     this.#world.coverage.count(`fault: ${situation}`);
     this.#situations[situation](victim);

@@ -4,6 +4,7 @@
  * Invariants
  * - Hints may be lost or delayed, so correctness never depends on them.
  * - The node's time steps only if a majority of the wall clocks agrees.
+ * - The meta group's leader gives way only if its node is ineligible or its replica must go.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
  * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).

@@ -1,4 +1,4 @@
-import { type GroupId, NO_REPLICA, type NodeId, rulesAt } from "../../base/index.ts";
+import { type GroupId, META_GROUP, NO_REPLICA, type NodeId, rulesAt } from "../../base/index.ts";
 import type { PeerLinks } from "../../env/index.ts";
 import { type CurrentMap, clusterSettingsOf, nodeOf, preferredLeader } from "../cluster/index.ts";
 import { encodeReturnNotice, type ReturnNotice } from "../messages/index.ts";
@@ -117,8 +117,9 @@ export class LeaderReturn {
     this.#notify(next.leader);
   }
 
-  /** Whether the group's leadership may be due to this node, by the cluster map or by the traffic. */
+  /** Whether the group's leadership may be due to this node, by the map or by the traffic. The meta group's never is. */
   #awaits(replica: Replica): boolean {
+    if (replica.group === META_GROUP) return false;
     if (!replica.serves || replica.leads || this.#turnsOf(replica) >= TURNS_MAX) return false;
     const { map, traffic } = this.#deps;
     if (this.#isPreferred(replica)) return true;

@@ -60,6 +60,7 @@ interface Failover {
  * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
  *   coordinator's node if the shard has cross-shard requests, or else to the replica that the cluster map prefers.
  *   A restarted node gets only the one that it invites (see `LeaderReturn`).
+ *   None of this moves a healthy leader of the meta group.
  * - It transfers leaderships away before a shutdown, or when the disk or the links are unhealthy.
  */
 export class Leadership {
@@ -303,12 +304,18 @@ export class Leadership {
     if (fallback !== undefined) raft.transferLeader(leader.group, fallback);
   }
 
+  /** The meta group's leader is the Sentinel master, and clients close their connections whenever that changes. */
+  staysWhileHealthy(group: GroupId): boolean {
+    return group === META_GROUP;
+  }
+
   /** Starts a transfer if the member is ready for it. A leader that must go does not wait for an invitation. */
   #tryTransfer(leader: Replica, member: ReplicaInfo): boolean {
     const { self, raft, eligibility } = this.#deps;
     if (!this.#canTakeOver(member, leader)) return false;
     const returning = this.#returning.get(member.node);
     const mayStay = !eligibility.isIneligible && this.#stayingMemberOn(self, leader.group) !== undefined;
+    if (mayStay && this.staysWhileHealthy(leader.group)) return false;
     // A failed transfer blocks writes for a while, so an invitation is good for only one attempt.
     if (returning?.invited === leader.group) returning.invited = undefined;
     else if (returning !== undefined && mayStay) return false;
