@@ -52,6 +52,18 @@ function onClusterPort(install: Install): Install {
   return async (skip) => ({ ...(await install(skip)), port: "clusterPort" });
 }
 
+function glide(script: string): Install {
+  return async (skip) => ({
+    command: [process.execPath, join(await installedCopyOf(compatPath("libraries/glide"), skip), script)],
+  });
+}
+
+/** These look for the one master among their addresses, so they need `reportedRole: elected`. */
+export const ONE_MASTER_PROGRAMS: Readonly<Record<string, Install>> = {
+  "Redisson's replicated servers": java("libraries/redisson", "WithReplicatedRedisson.java"),
+  "valkey-glide's standalone client": glide("standalone-writer.mjs"),
+};
+
 export const GUIDE_PROGRAMS: Readonly<Record<string, Install>> = {
   "go-redis": go("sentinel"),
   "go-redis as a cluster client": onClusterPort(go("cluster")),
@@ -70,7 +82,5 @@ export const GUIDE_PROGRAMS: Readonly<Record<string, Install>> = {
     if ((await run("sidekiq", ["--version"])).code !== 0) skip("not run: it needs Debian's ruby-sidekiq");
     return { command: ["sidekiq", "-r", compatPath("sentinel/jobs.rb"), "-c", "2"], inEnvironment: true };
   },
-  "valkey-glide as a cluster client": async (skip) => ({
-    command: [process.execPath, join(await installedCopyOf(compatPath("libraries/glide"), skip), "writer.mjs")],
-  }),
+  "valkey-glide as a cluster client": glide("writer.mjs"),
 };

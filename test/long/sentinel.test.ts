@@ -1,15 +1,15 @@
 /**
  * Clients that are configured for Sentinel go on while their node is killed (needs PyPI, Go, Maven and `ruby-sidekiq`).
  *
- * Each unmodified client knows three nodes, writes numbered keys, and has no code to reconnect. Its node is killed
- * twice.
+ * Each unmodified client knows three nodes, writes numbered keys, and has no code to reconnect, except for
+ * valkey-glide's standalone client. Its node is killed twice.
  */
 import { execPath } from "node:process";
 import { createInterface } from "node:readline";
 import { RespConnection, type RespValue } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { compatPath, GUIDE_PROGRAMS, pythonWithRedis } from "../harness/guide-clients.ts";
+import { compatPath, GUIDE_PROGRAMS, ONE_MASTER_PROGRAMS, pythonWithRedis } from "../harness/guide-clients.ts";
 import { eventually } from "../harness/wait.ts";
 import { spawnWriter, type WritingProgram } from "../harness/writing-program.ts";
 
@@ -25,14 +25,19 @@ async function ask(cluster: TestCluster, command: readonly string[]): Promise<Re
 }
 
 async function primaryOf(cluster: TestCluster): Promise<string> {
-  const [, port] = (await ask(cluster, ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"])) as Uint8Array[];
+  const command = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"];
+  const [, port] = (await eventually(
+    "a master",
+    STEP_MS,
+    async () => (await ask(cluster, command)) ?? undefined,
+  )) as Uint8Array[];
   return cluster.names.find(
     (name) => `${cluster.node(name).respPort}` === Buffer.from(port ?? []).toString(),
   ) as string;
 }
 
-async function survivesKills(program: WritingProgram): Promise<void> {
-  const cluster = await TestCluster.start({ shards: 3 });
+async function startWriting(program: WritingProgram, args: readonly string[] = []) {
+  const cluster = await TestCluster.start({ shards: 3, args: () => args });
   const child = spawnWriter(program, cluster.file.nodes);
   const [written, otherLines]: [string[], string[]] = [[], []];
   for (const input of [child.stdout, child.stderr]) {
@@ -48,12 +53,17 @@ async function survivesKills(program: WritingProgram): Promise<void> {
           .join("\n"),
       );
   });
-  const writesMore = async (when: string): Promise<void> => {
-    const wanted = written.length + WRITES_PER_STEP;
+  const writesMore = async (when: string, count = WRITES_PER_STEP): Promise<void> => {
+    const wanted = written.length + count;
     await eventually(`writes ${when}`, STEP_MS, () => written.length >= wanted || child.exitCode !== null || undefined);
     expect(child.exitCode, `the exit code of the program ${when}`).toBe(null);
   };
   await writesMore("at the start");
+  return { cluster, written, otherLines, writesMore };
+}
+
+async function survivesKills(program: WritingProgram, args?: readonly string[]): Promise<void> {
+  const { cluster, written, writesMore } = await startWriting(program, args);
   for (const kill of [1, 2]) {
     const primary = await primaryOf(cluster);
     await cluster.kill(primary);
@@ -76,3 +86,26 @@ test("redis-py", TIMEOUT, async ({ skip }) => {
 test.for(Object.entries(GUIDE_PROGRAMS))("%s", TIMEOUT, async ([, install], { skip }) => {
   await survivesKills(await install(skip));
 });
+
+test("go-redis sees no second failover when the former master returns", TIMEOUT, async ({ skip }) => {
+  const { cluster, otherLines, writesMore } = await startWriting(await GUIDE_PROGRAMS["go-redis"]!(skip));
+  const first = await primaryOf(cluster);
+  await cluster.kill(first);
+  await writesMore("after the kill", 100);
+  const second = await primaryOf(cluster);
+  const linesBefore = otherLines.length;
+  await cluster.start(first);
+  // These writes take at least 15 s, in which a restarted node gets its leaderships back.
+  await writesMore("after the restart", 750);
+  expect(await primaryOf(cluster)).toBe(second);
+  // go-redis logs each change of the master, and the program logs each failed write.
+  expect(otherLines.slice(linesBefore)).toEqual([]);
+});
+
+test.for(Object.entries({ ...ONE_MASTER_PROGRAMS, "Redisson's Sentinel client": GUIDE_PROGRAMS.Redisson! }))(
+  "%s with reportedRole: elected",
+  TIMEOUT,
+  async ([, install], { skip }) => {
+    await survivesKills(await install(skip), ["--reported-role=elected", "--resp-port-mode=single"]);
+  },
+);

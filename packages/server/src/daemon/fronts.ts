@@ -99,6 +99,7 @@ export async function openFronts(
     transfers,
     controlFullCompaction,
     readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
+    reportedRole: config.reportedRole,
     respPortMode: config.respPortMode,
     closeWhenCutOff: config.closeWhenCutOff,
     tls: tls.clients !== undefined,

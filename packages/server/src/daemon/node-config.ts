@@ -8,7 +8,7 @@ import type {
   NodeAddresses,
   UserInfo,
 } from "../core/replication/cluster/index.ts";
-import type { DebugCommand, RespPortMode } from "../core/service/admin/index.ts";
+import type { DebugCommand, ReportedRole, RespPortMode } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -36,6 +36,7 @@ export interface GivenSettings {
   readonly debugCommand?: DebugCommand;
   /** The mode that the RESP port reports. The default is `cluster`. */
   readonly respPortMode?: RespPortMode | undefined;
+  readonly reportedRole?: ReportedRole | undefined;
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
   readonly closeWhenCutOff?: boolean | undefined;
   /** The size up to which the WAL may grow for an absent replica or archiver. */

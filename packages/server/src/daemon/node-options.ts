@@ -29,6 +29,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     tls: tlsSettings(values),
     users: { aclFile: values.aclFile, requirePass: values.requirePass },
     insecure: values.insecure === true,
+    reportedRole: values.reportedRole,
     respPortMode: values.respPortMode,
     walRetentionBytes: values.walRetentionMib === undefined ? undefined : values.walRetentionMib * MIB,
     closeWhenCutOff: values.closeWhenCutOff,

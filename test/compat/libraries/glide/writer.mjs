@@ -8,7 +8,7 @@ const addresses = process.argv
   .map((address) => address.split(":"))
   .map(([host, port]) => ({ host, port: Number(port) }));
 const options = { addresses, requestTimeout: 1_000, advancedConfiguration: { connectionTimeout: 1_000 } };
-// The standalone client is no alternative, because every node calls itself a primary.
+// The standalone client fails, because by default every node calls itself a primary.
 await rejects(glide.GlideClient.createClient(options), /primary/i);
 const client = await glide.GlideClusterClient.createClient({ ...options, periodicChecks: { duration_in_sec: 1 } });
 for (let number = 1; ; number += 1) {

@@ -32,6 +32,7 @@ export interface SettingValues {
   readonly httpPort?: number;
   readonly seeds?: readonly string[];
   readonly respPortMode?: "cluster" | "standalone" | "single";
+  readonly reportedRole?: "all" | "elected";
   readonly memoryMib?: number;
   readonly cacheMib?: number;
   readonly walRetentionMib?: number;
@@ -293,6 +294,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: NODES_AND_SUPERVISORS,
     choices: ["cluster", "standalone", "single"],
     default: "cluster",
+  },
+  reportedRole: {
+    type: "choice",
+    group: "Addresses",
+    help: "which nodes report the role of a master on the RESP port; all suits a load balancer, and elected suits clients that look for one master among several addresses",
+    commands: NODES_AND_SUPERVISORS,
+    choices: ["all", "elected"],
+    default: "all",
   },
   memoryMib: {
     type: "integer",

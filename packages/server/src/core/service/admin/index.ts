@@ -32,6 +32,8 @@ import { verifyHandlers } from "./verify.ts";
 
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { MODULE_LIST } from "./modules.ts";
+export { seesReplica } from "./roles.ts";
+export { type ReportedRole, SentinelPrimary } from "./sentinel-primary.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
 export type { ClientBuffers, ClientStatisticsSource, DebugCommand, RespPortMode, ServerInfo } from "./sources.ts";
 export { modeFor, seesSingleServer } from "./sources.ts";

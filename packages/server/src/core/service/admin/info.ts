@@ -4,6 +4,7 @@ import { type KeyCountsByShard, type StatusModel, statusNumbers } from "../../no
 import { LeaderKeyCounts } from "../keyspace/index.ts";
 import { constantFields } from "./info-constants.ts";
 import { moduleFields } from "./modules.ts";
+import { roleFields } from "./roles.ts";
 import { type AdminSources, type Caller, modeFor, type ServerMode, seesSingleServer } from "./sources.ts";
 
 /**
@@ -17,6 +18,7 @@ type Field = readonly [name: string, value: string | number];
 /** The inputs of one INFO reply. */
 interface InfoSources extends AdminSources {
   readonly status: StatusModel;
+  readonly caller: Caller;
   readonly mode: ServerMode;
   readonly hidesCluster: boolean;
   /**
@@ -191,15 +193,15 @@ function statsFields({ clients, sinceReset, access, pubsub, tracking }: AdminSou
   ];
 }
 
-function replicationFields({ node, status }: InfoSources): Field[] {
+function replicationFields(sources: InfoSources): Field[] {
+  const { node, status, caller } = sources;
+  const offsets = status.replicationOffsets();
   const led = node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === node.id);
   return [
-    // A node leads some shards and follows others. Clients read this field to learn whether they may write.
-    ["role", "master"],
-    ["connected_slaves", 0],
+    ...roleFields(caller, sources, offsets),
     ["master_failover_state", "no-failover"],
     ["master_replid", node.id],
-    ["master_repl_offset", status.replicationOffsets().applied],
+    ["master_repl_offset", offsets.applied],
     ["shards_led", led.length],
   ];
 }
@@ -344,7 +346,7 @@ export function infoHandlers(sources: AdminSources): NodeHandlers<Caller> {
       const render = (keysFromLeaders?: KeyCountsByShard): Reply =>
         verbatim(
           infoText(
-            { ...sources, status: sources.node.inspect(), mode, hidesCluster, keyScope, keysFromLeaders },
+            { ...sources, status: sources.node.inspect(), caller, mode, hidesCluster, keyScope, keysFromLeaders },
             requested,
           ),
         );

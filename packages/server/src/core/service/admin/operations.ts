@@ -12,7 +12,8 @@ import {
   word,
   wrongArity,
 } from "../../execution/commands/index.ts";
-import { type AdminSources, type Caller, seesSingleServer } from "./sources.ts";
+import { roleReply } from "./roles.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 /** The longest time for which DEBUG SLEEP may block the node. */
 const DEBUG_SLEEP_MS_MAX = 60_000;
@@ -48,22 +49,6 @@ function debug(args: readonly Uint8Array[], client: Caller, { serverInfo, node }
   return OK;
 }
 
-/**
- * Replies as a Redis master does, with its own replication offset and those of its replicas. An offset is the sum of
- * the log indexes of the shards that this node leads.
- */
-function role({ node, serverInfo }: AdminSources, client: Caller): Reply {
-  const { applied, followers } = node.inspect().replicationOffsets();
-  const shown: Reply[] = [];
-  // A single server has no replicas, and its clients could not follow the redirections of a cluster port.
-  for (const [id, matched] of seesSingleServer(client, serverInfo) ? [] : followers) {
-    const addresses = node.map.nodes.get(id)?.addresses;
-    if (addresses === undefined) continue;
-    shown.push(array([bulkText(addresses.host), bulkText(String(addresses.clusterPort)), bulkText(String(matched))]));
-  }
-  return array([bulkText("master"), integer(applied), array(shown)]);
-}
-
 /** Replies with the Unix time in seconds, and the microseconds within that second. */
 function time({ node, serverInfo }: AdminSources): Reply {
   const microseconds = Math.floor((node.timeMs ?? serverInfo.wallMs()) * 1000);
@@ -75,6 +60,6 @@ export const operationsHandlers = (sources: AdminSources): NodeHandlers<Caller> 
   // Every acknowledged write is already on disk.
   lastsave: () => integer(Math.floor(sources.serverInfo.wallMs() / 1000)),
   lolwut: () => verbatim(`sherd ${sources.serverInfo.version}: a few shards, every write on most of them.\n`),
-  role: (_, client) => role(sources, client),
+  role: (_, client) => roleReply(client, sources),
   time: () => time(sources),
 });

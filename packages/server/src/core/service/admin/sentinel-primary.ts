@@ -9,6 +9,14 @@ const SWITCH_CHANNEL = utf8Bytes("+switch-master");
 
 type Node = Pick<NodeApi, "id" | "map" | "nowMs" | "leaderOf" | "isUp" | "isCutOff" | "hasUnhealthyLinks" | "onTick">;
 
+/** Which nodes report the role of a master on their RESP ports: all, or only the one that Sentinel names. */
+export type ReportedRole = "all" | "elected";
+
+interface Options {
+  readonly closeWhenCutOff?: boolean | undefined;
+  readonly reportedRole?: ReportedRole | undefined;
+}
+
 const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addresses.respPort}`;
 
 /**
@@ -16,21 +24,21 @@ const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addr
  * subscribers.
  *
  * Any node could serve those clients, but some clients listen to all sentinels at once, so the nodes have to agree.
- * They all name the leader of the meta group, because that node is also known to reach a quorum. Like any
- * leadership, that one moves away from a node whose disk or links are unhealthy.
+ * They all name the leader of the meta group, because that node is also known to reach a quorum. That leadership
+ * moves away from a node whose disk or links are unhealthy, but does not return.
  */
 export class SentinelPrimary {
   readonly #node: Node;
   readonly #pubsub: Pick<PubSub, "announce">;
-  readonly #closeWhenCutOff: boolean;
+  readonly #options: Options;
   /** The primary that subscribers know of. */
   #announced: NodeInfo | undefined;
   /** This node has named itself during an election, so its clients must be told when there is a leader again. */
   #hasNamedItself = false;
   #leaderlessSinceMs: number | undefined;
 
-  constructor(node: Node, pubsub: Pick<PubSub, "announce">, closeWhenCutOff: boolean) {
-    this.#closeWhenCutOff = closeWhenCutOff;
+  constructor(node: Node, pubsub: Pick<PubSub, "announce">, options: Options) {
+    this.#options = options;
     this.#node = node;
     this.#pubsub = pubsub;
     node.onTick(() => void this.#followLeader());
@@ -40,7 +48,8 @@ export class SentinelPrimary {
    * Returns the node to name to a client. During an election that is this node, which queues commands until the
    * election is over. If the election takes too long, this node may be cut off from the quorum. The result is then
    * undefined, so that the client asks another sentinel. A node with unhealthy links does not wait for that, because
-   * it often loses sight of a leader that the others still have.
+   * it often loses sight of a leader that the others still have. Neither does a node that has known no leader since
+   * its start, or one that reports itself as a replica.
    */
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();
@@ -49,11 +58,17 @@ export class SentinelPrimary {
     // Without a result, SENTINEL MASTER shows this node as a primary that is down, and Lettuce connects to it anyway.
     this.#hasNamedItself = true;
     if (this.#sendsClientsAway || this.#node.hasUnhealthyLinks) return undefined;
+    if (this.#announced === undefined || this.isOnlyMaster) return undefined;
     return nowMs - (this.#leaderlessSinceMs as number) > LEADER_WAIT_MS ? undefined : map.nodes.get(id);
   }
 
-  get isElected(): boolean {
-    return this.#followLeader() !== undefined;
+  /** Whether all nodes but the elected one report themselves as its replicas. */
+  get isOnlyMaster(): boolean {
+    return this.#options.reportedRole === "elected";
+  }
+
+  get elected(): NodeInfo | undefined {
+    return this.#followLeader();
   }
 
   isReachable(id: NodeId): boolean {
@@ -62,7 +77,7 @@ export class SentinelPrimary {
 
   /** Any leader that such a node still knows is on its own side of the partition. */
   get #sendsClientsAway(): boolean {
-    return this.#closeWhenCutOff && this.#node.isCutOff;
+    return this.#options.closeWhenCutOff === true && this.#node.isCutOff;
   }
 
   #followLeader(): NodeInfo | undefined {

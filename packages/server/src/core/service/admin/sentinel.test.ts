@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { LEADER_WAIT_MS, type NodeId, term } from "../../base/index.ts";
 import type { Shown } from "../connection/testing/fake-client.ts";
-import { hexId } from "../connection/testing/fake-node.ts";
+import { FakeNode, hexId } from "../connection/testing/fake-node.ts";
 import { world } from "../connection/testing/world.ts";
+import { SentinelPrimary } from "./sentinel-primary.ts";
 
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 
@@ -96,4 +97,10 @@ test("a node with unhealthy links names itself only if it has been elected", () 
   expect(address()).toBe(null);
   elect(1);
   expect(address()).toEqual([HOSTS[0], "6379"]);
+});
+
+test("a node that has just started does not name itself, because the others may have a primary", () => {
+  const node = new FakeNode();
+  node.leaderOf = () => undefined;
+  expect(new SentinelPrimary(node, { announce: () => undefined }, {}).choose()).toBeUndefined();
 });

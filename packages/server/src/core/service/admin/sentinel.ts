@@ -12,7 +12,8 @@ import {
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { NodeInfo } from "../../replication/cluster/index.ts";
-import { PRIMARY_NAME, SentinelPrimary } from "./sentinel-primary.ts";
+import { UNKNOWN_MASTER } from "./roles.ts";
+import { PRIMARY_NAME, type SentinelPrimary } from "./sentinel-primary.ts";
 import type { AdminSources } from "./sources.ts";
 
 const NO_SUCH_PRIMARY = err(`No such master with that name. The name of a sherd cluster is ${PRIMARY_NAME}.`);
@@ -35,18 +36,34 @@ function describePrimary(node: NodeApi, primary: SentinelPrimary): Reply[] {
   if (shown === undefined) return [];
   const fields = {
     flags: chosen === undefined ? "s_down,master,disconnected" : "master",
-    "role-reported": "master",
+    "role-reported": chosen === undefined && primary.isOnlyMaster ? "slave" : "master",
     "config-epoch": node.leaderOf(META_GROUP)?.term ?? 0,
-    "num-slaves": 0,
+    "num-slaves": primary.isOnlyMaster ? nodes.size - 1 : 0,
     "num-other-sentinels": nodes.size - 1,
     quorum: Math.floor(metaReplicas.length / 2) + 1,
   };
   return [describe(shown, PRIMARY_NAME, fields)];
 }
 
+/** Describes all nodes but the one that `describePrimary` shows. */
+function describeReplicas(node: NodeApi, primary: SentinelPrimary): Reply[] {
+  const { elected } = primary;
+  const { host, respPort } = elected?.addresses ?? UNKNOWN_MASTER;
+  const replicas = [...node.map.nodes.values()].filter(({ id }) => id !== (elected ?? node).id);
+  return replicas.map((replica) => {
+    const isUp = primary.isReachable(replica.id);
+    return describe(replica, `${replica.addresses.host}:${replica.addresses.respPort}`, {
+      flags: isUp ? "slave" : "s_down,slave,disconnected",
+      "role-reported": "slave",
+      "master-link-status": isUp && elected !== undefined ? "ok" : "err",
+      "master-host": host,
+      "master-port": respPort,
+    });
+  });
+}
+
 /** Returns the handlers of SENTINEL. Every node acts as a sentinel, on both ports, and names RESP ports. */
-export function sentinelHandlers({ node, pubsub, serverInfo }: AdminSources): NodeHandlers<unknown> {
-  const primary = new SentinelPrimary(node, pubsub, serverInfo.closeWhenCutOff === true);
+export function sentinelHandlers({ node, primary }: AdminSources): NodeHandlers<unknown> {
   const named =
     (reply: () => Reply): NodeHandler<unknown> =>
     ([name]) =>
@@ -59,13 +76,13 @@ export function sentinelHandlers({ node, pubsub, serverInfo }: AdminSources): No
   };
   const one = named(() => describePrimary(node, primary)[0] ?? NO_SUCH_PRIMARY);
   const all = (): Reply => array(describePrimary(node, primary));
-  const replicas = named(() => array([]));
+  const replicas = named(() => array(primary.isOnlyMaster ? describeReplicas(node, primary) : []));
   const describeOther = (other: NodeInfo): Reply =>
     describe(other, other.id, { flags: primary.isReachable(other.id) ? "sentinel" : "s_down,sentinel,disconnected" });
   const quorum = (): Reply => {
     const usable = [...node.map.nodes.keys()].filter((id) => primary.isReachable(id)).length;
     const text = `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`;
-    return primary.isElected ? { type: "simple", text } : NO_QUORUM;
+    return primary.elected === undefined ? NO_QUORUM : { type: "simple", text };
   };
   return {
     "sentinel|ckquorum": named(quorum),

@@ -6,6 +6,7 @@ import { type EventReader } from "../event-log/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
 import type { TrackingCounts } from "../tracking/index.ts";
+import type { ReportedRole, SentinelPrimary } from "./sentinel-primary.ts";
 import type { Settings } from "./settings/index.ts";
 import type { Transfers } from "./transfers.ts";
 
@@ -60,6 +61,7 @@ export interface ServerInfo {
   readonly respPortMode?: RespPortMode | undefined;
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
   readonly closeWhenCutOff?: boolean | undefined;
+  readonly reportedRole?: ReportedRole | undefined;
   /** The highest `maxclients` that the limit on open files allows. */
   readonly clientsMax?: number;
   /** Undefined where the node has no real sockets, as in the simulator. */
@@ -111,6 +113,7 @@ export interface AdminSources {
   readonly slow: SlowCommands;
   readonly sinceReset: ResetBaseline;
   readonly pubsub: PubSub;
+  readonly primary: SentinelPrimary;
   readonly tracking: { readonly counts: TrackingCounts };
   readonly clients: ClientStatisticsSource;
 }

@@ -16,7 +16,7 @@ import {
   word,
 } from "../../../execution/commands/index.ts";
 import { originalIdOf } from "../../../replication/cluster/index.ts";
-import { MODULE_LIST, modeFor, REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
+import { MODULE_LIST, modeFor, REDIS_COMPATIBLE_VERSION, seesReplica } from "../../admin/index.ts";
 import { authenticate } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
@@ -77,7 +77,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     ["proto", integer(version)],
     ["id", integer(client.publicId)],
     ["mode", bulkText(modeFor(client, shared.serverInfo))],
-    ["role", bulkText("master")],
+    ["role", bulkText(seesReplica(client, shared) ? "replica" : "master")],
     ["modules", MODULE_LIST],
   ];
   // The fields that Redis does not have come last, for clients that read fields by position.

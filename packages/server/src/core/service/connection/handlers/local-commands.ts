@@ -36,8 +36,19 @@ export class LocalCommands {
   readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
 
   constructor(shared: SharedState, clients: ClientStatisticsSource) {
-    const { node, serverInfo, access, settings, slow, sinceReset, pubsub, tracking } = shared;
-    const admin = adminHandlers({ node, serverInfo, access, settings, slow, sinceReset, pubsub, tracking, clients });
+    const { node, serverInfo, access, settings, slow, sinceReset, pubsub, primary, tracking } = shared;
+    const admin = adminHandlers({
+      node,
+      serverInfo,
+      access,
+      settings,
+      slow,
+      sinceReset,
+      pubsub,
+      primary,
+      tracking,
+      clients,
+    });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
     const handlers = bySpec({

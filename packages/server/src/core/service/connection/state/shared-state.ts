@@ -4,7 +4,7 @@ import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import type { CommandSpec, Reply } from "../../../execution/commands/index.ts";
 import type { InputBudget } from "../../../execution/resp/index.ts";
 import type { NodeApi } from "../../../node/index.ts";
-import { type ServerInfo, Settings } from "../../admin/index.ts";
+import { SentinelPrimary, type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { CommandEvents } from "../../event-log/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
@@ -67,6 +67,7 @@ export class SharedState {
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
+  readonly primary: SentinelPrimary;
   readonly tracking: Tracking;
   readonly budget: MemoryBudget;
   readonly input: SharedInputBudget;
@@ -108,6 +109,7 @@ export class SharedState {
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
     this.pubsub = new PubSub(node, this.budget.outputBytes);
+    this.primary = new SentinelPrimary(node, this.pubsub, this.serverInfo);
     const { outputBytes } = this.budget;
     this.tracking = new Tracking({ node, unread: this.pubsub.unread, settings: this.settings, outputBytes });
     this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());

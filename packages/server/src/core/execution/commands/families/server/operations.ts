@@ -195,7 +195,8 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
     syntax: "ROLE",
     summary:
       "Returns `master`, this node's replication offset, and the offsets of its followers. An offset is a sum of " +
-      "Raft log indexes over the shards that this node leads.",
+      "Raft log indexes over the shards that this node leads. With `reportedRole: elected`, all nodes but the " +
+      "Sentinel master return `slave` and its address on their RESP ports.",
     since: "2.8.12",
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast"],

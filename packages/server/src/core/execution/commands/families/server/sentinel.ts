@@ -44,7 +44,11 @@ export const sentinelCommand: CommandSpec = defineCommand("connection", {
     subcommand("MYID", "6.2.0", "Returns the ID of this node."),
     subcommand("PRIMARIES", "8.0.0", "Works like SENTINEL MASTERS."),
     subcommand("PRIMARY name", "8.0.0", "Works like SENTINEL MASTER."),
-    subcommand("REPLICAS name", "5.0.0", "Returns an empty list, because no node has the role of a replica."),
+    subcommand(
+      "REPLICAS name",
+      "5.0.0",
+      "Lists all nodes but the master with `reportedRole: elected`, and otherwise none.",
+    ),
     subcommand("SENTINELS name", "2.8.4", "Lists the other nodes, which also answer SENTINEL."),
     subcommand("SLAVES name", "2.8.0", "Works like SENTINEL REPLICAS."),
   ],
