@@ -2,6 +2,7 @@
  * Converts between bytes and text. The escaped form is exact: every byte string can be escaped, and unescaping restores
  * it.
  */
+import { escapeHidden, escapeUnseen } from "./characters.ts";
 
 const encoder = new TextEncoder();
 const KEEP_BYTE_ORDER_MARK = { fatal: false, ignoreBOM: true };
@@ -10,8 +11,6 @@ const decoder = new TextDecoder("utf-8", KEEP_BYTE_ORDER_MARK);
 /** In bytes that were decoded as latin1: a valid UTF-8 sequence of several bytes, or any single byte. */
 const CHARACTER =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|[^ -[\]-~]/g;
-/** Characters that are invisible, look like a space, or reorder the text around them. */
-const INVISIBLE = /[\p{C}\p{Z}]/u;
 const SHORT: Readonly<Record<string, string>> = { "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 const OF_SHORT: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", "\\": "\\", '"': '"' };
 /** A call with many more arguments than this would overflow the stack. */
@@ -48,15 +47,20 @@ export const bytesEqual = (left: Uint8Array, right: Uint8Array): boolean =>
 const hex = (bytes: string): string =>
   Array.from(bytes, (one) => `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`).join("");
 
+const hexOfCharacter = (character: string): string => hex(latin1(utf8Bytes(character)));
+
 function escapeAllBut(kept: string, bytes: Uint8Array): string {
-  return latin1(bytes).replace(CHARACTER, (found) => {
+  const text = latin1(bytes).replace(CHARACTER, (found) => {
     if (found.length === 1) return kept.includes(found) ? found : (SHORT[found] ?? hex(found));
-    const character = utf8(latin1Bytes(found));
-    return INVISIBLE.test(character) ? hex(found) : character;
+    return utf8(latin1Bytes(found));
   });
+  return escapeHidden(text, hexOfCharacter);
 }
 
-/** Shows visible UTF-8 as it is, and everything else as `\\`, `\n`, `\r`, `\t` or `\xNN`. */
+/** Takes escaped text, and also escapes the special spaces and invisible characters of ordinary text. */
+export const spelledOut = (text: string): string => escapeUnseen(text, hexOfCharacter);
+
+/** Shows ordinary UTF-8 text as it is, and everything else as `\\`, `\n`, `\r`, `\t` or `\xNN`. */
 export const escaped = (bytes: Uint8Array): string => escapeAllBut("", bytes);
 
 /** The inverse of `escaped`. A backslash that begins no escape stands for itself. */

@@ -9,9 +9,11 @@ const TEXT_BYTES_MAX = 1024 * 1024;
 
 /** Splits a line as redis-cli does: double quotes allow escapes, and single quotes allow only `\'`. */
 export function splitLine(line: string): Uint8Array[] {
-  const word = /\s*(?:"((?:[^"\\]|\\.)*)"|'((?:\\'|[^'])*)'|([^\s"']\S*))(?=\s|$)/y;
+  // Only ASCII white space separates words. Other spaces are text.
+  const word = /(?:"((?:[^"\\]|\\.)*)"|'((?:\\'|[^'])*)'|([^ \t-\r"'][^ \t-\r]*))(?:[ \t-\r]+|$)/y;
   const args: Uint8Array[] = [];
-  while (word.lastIndex < line.trimEnd().length) {
+  word.lastIndex = line.search(/[^ \t-\r]|$/);
+  while (word.lastIndex < line.length) {
     const [found, double, single, bare = ""] = word.exec(line) ?? [];
     if (found === undefined) throw new Error("A quotation mark is not closed, or is not followed by a space.");
     args.push(double === undefined ? utf8Bytes(single?.replaceAll("\\'", "'") ?? bare) : unescaped(double));

@@ -3,6 +3,7 @@
  * turn `1.0` into `1` and reorder numeric names.
  */
 import { bytesEqual, leading, PREVIEW_BYTES, utf8, utf8Bytes } from "./bytes.ts";
+import { escapeHidden } from "./characters.ts";
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -41,9 +42,9 @@ export function forEachChild(text: Uint8Array, visit: (start: number, valueStart
   if (text.length > 2) visit(start, valueStart, text.length - 1);
 }
 
-/** Gives invisible characters, and those that reorder text, their JSON escapes. The value stays the same. */
+/** Gives the characters that are not ordinary text their JSON escapes. The value stays the same. */
 const visible = (json: string): string =>
-  json.replace(/(?![ \n])[\p{C}\p{Z}]/gu, (found) =>
+  escapeHidden(json, (found) =>
     found.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`),
   );
 

@@ -1,7 +1,17 @@
 import { RespError, type RespValue } from "@sherd/client/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { escaped, latin1, latin1Bytes, plainText, prefixPattern, unescaped, utf8, utf8Bytes } from "./bytes.ts";
+import {
+  escaped,
+  latin1,
+  latin1Bytes,
+  plainText,
+  prefixPattern,
+  spelledOut,
+  unescaped,
+  utf8,
+  utf8Bytes,
+} from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
 import { complete, redacted, replyText, splitLine, withLastWord } from "./command-line.ts";
 import {
@@ -26,7 +36,7 @@ test("any bytes return from their escaped form, their plain form and a printed r
   fc.assert(
     fc.property(anyBytes, (bytes) => {
       expect(unescaped(escaped(bytes))).toEqual(bytes);
-      expect(escaped(bytes).replaceAll(" ", "")).not.toMatch(/[\p{C}\p{Z}]/u);
+      expect(spelledOut(escaped(bytes)).replaceAll(" ", "")).not.toMatch(/[\p{C}\p{Z}]/u);
       expect(splitLine(replyText(bytes))).toEqual([bytes]);
       const plain = plainText(bytes);
       if (plain !== undefined) expect(utf8Bytes(plain)).toEqual(bytes);

@@ -3,6 +3,7 @@ import type { ClusterView, CollectedReports, Topic } from "../../model/api.ts";
 import { escaped, latin1Bytes } from "../../model/bytes.ts";
 import { clock, count, duration, latency, rate, sum } from "../../model/format.ts";
 import { type Loaded, linkToKey, useReports, useSeries } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Card, Empty, Table } from "../common/parts.tsx";
 import { HeatMap } from "./heat-map.tsx";
 
@@ -71,7 +72,13 @@ function HotKeys({ cluster }: { readonly cluster: ClusterView | undefined }) {
     .map(({ node, database, slot, key, isTruncated, commandsPerSecond }) => (
       <tr key={`${node} ${database} ${slot} ${key}`}>
         <td class="mono wide" title={shown(key)}>
-          {isTruncated ? `${shown(key)}…` : <a href={linkToKey(database, shown(key))}>{shown(key)}</a>}
+          {isTruncated ? (
+            <Marked text={`${shown(key)}…`} />
+          ) : (
+            <a href={linkToKey(database, shown(key))}>
+              <Marked text={shown(key)} />
+            </a>
+          )}
         </td>
         <td class="number">{database}</td>
         <td class="number">{slot}</td>
@@ -123,7 +130,9 @@ function Clients() {
       <tr key={`${client.node} ${client.id}`}>
         <td class="mono">{client.address}</td>
         <td>{client.node}</td>
-        <td>{shown(client.user ?? "")}</td>
+        <td>
+          <Marked text={shown(client.user ?? "")} />
+        </td>
         <td class="wide">
           {client.name} <span class="muted">{client.library}</span>
         </td>

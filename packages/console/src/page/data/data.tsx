@@ -6,6 +6,7 @@ import { type KeyRow, keyPages, newKeyForm, TYPES, typeLabel } from "../../model
 import { isPattern } from "../../model/patterns.ts";
 import { offersOf } from "../../model/permissions.ts";
 import { linkToKey, useLoad, useSignedIn } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Card, Empty, Failure, moveBetweenRows, Pager } from "../common/parts.tsx";
 import { type Database, type Pages, useDatabase, usePages } from "./database.ts";
 import { DeleteDialog } from "./delete-dialog.tsx";
@@ -182,7 +183,9 @@ function KeyList({ database, rows, selected, isLoading }: KeyListProps) {
       {links.map(({ name, type, href, text }, at) => (
         <li key={name}>
           <a href={href} aria-current={name === selected} tabIndex={at === stop ? 0 : -1}>
-            <span class="mono">{text}</span>
+            <span class="mono">
+              <Marked text={text} />
+            </span>
             <span class="muted">{typeLabel(type)}</span>
           </a>
         </li>

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { latin1Bytes, preview } from "../../model/bytes.ts";
+import { latin1Bytes, preview, spelledOut } from "../../model/bytes.ts";
 import {
   type DeletionCounts,
   type DeletionPreview,
@@ -60,7 +60,7 @@ function Preview({ found: { names }, onConfirm }: { readonly found: DeletionPrev
       <pre>
         {names
           .slice(0, NAMES_SHOWN)
-          .map((name) => preview(latin1Bytes(name)))
+          .map((name) => spelledOut(preview(latin1Bytes(name))))
           .join("\n")}
       </pre>
       <label>

@@ -3,6 +3,7 @@ import { PAGE_ROWS } from "../../model/commands.ts";
 import { count } from "../../model/format.ts";
 import { readGroups } from "../../model/groups.ts";
 import { useLoad } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Failure, Table } from "../common/parts.tsx";
 import type { Database } from "./database.ts";
 
@@ -16,7 +17,9 @@ export function Groups({ database, keyBytes, version }: { database: Database; ke
       <Table label="Consumer groups" columns={COLUMNS} minor={[4, 5]}>
         {groups.slice(0, PAGE_ROWS).map(({ name, lag, pending, consumers, lastDeliveredId }) => (
           <tr>
-            <td class="mono bytes">{preview(name)}</td>
+            <td class="mono bytes">
+              <Marked text={preview(name)} />
+            </td>
             <td class="number">{lag === undefined ? "unknown" : count(lag)}</td>
             <td class="number">{count(pending)}</td>
             <td class="number">{count(consumers)}</td>

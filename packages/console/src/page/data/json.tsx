@@ -15,6 +15,7 @@ import {
   removalOf,
 } from "../../model/json-tree.ts";
 import { useLoad } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
 import { useDatabase } from "./database.ts";
 import { Search } from "./search.tsx";
@@ -82,7 +83,9 @@ function Rows(props: NodeProps) {
               {isOpen ? "▾" : "▸"}
             </button>
           )}
-          <bdi>{node.label}</bdi>
+          <bdi>
+            <Marked text={node.label} />
+          </bdi>
           {": "}
           <span class={hasChildren ? "muted" : kind}>
             {page ? counted(page.total, kind === "array" ? "element" : "member") : text}

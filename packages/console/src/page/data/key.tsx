@@ -1,7 +1,7 @@
 import { keySlot } from "@sherd/client/protocol";
 import { useMemo, useState } from "preact/hooks";
 import { BLOOM_TYPE } from "../../model/bloom.ts";
-import { preview, unescaped } from "../../model/bytes.ts";
+import { preview, spelledOut, unescaped } from "../../model/bytes.ts";
 import { COLLECTIONS } from "../../model/collections.ts";
 import type { Change } from "../../model/commands.ts";
 import { duration } from "../../model/format.ts";
@@ -11,6 +11,7 @@ import { describeKey, describeLength, ttlForm, typeLabel } from "../../model/key
 import { offersOf } from "../../model/permissions.ts";
 import { Dialog } from "../common/dialog.tsx";
 import { linkToKey, useLoad, useSignedIn } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Empty, Failure } from "../common/parts.tsx";
 import { BloomValue } from "./bloom.tsx";
 import type { Database } from "./database.ts";
@@ -54,14 +55,14 @@ export function KeyView({ database, name, version, refresh }: Props) {
   const collection = COLLECTIONS.get(facts?.type ?? "");
   const exists = facts !== undefined && facts.type !== "none";
   const common = { database, keyBytes: key, version, editor };
-  const remove = (): void => editor.remove("Delete this key?", preview(key), { writes: [["UNLINK", key]] });
+  const remove = (): void => editor.remove("Delete this key?", spelledOut(preview(key)), { writes: [["UNLINK", key]] });
   return (
     <section class="card value" aria-label="Value">
       <a class="back" href={linkToKey(database.number)}>
         All keys
       </a>
       <header>
-        <h2 class="mono">{name === "" ? "(empty name)" : preview(key, 1_024)}</h2>
+        <h2 class="mono">{name === "" ? "(empty name)" : <Marked text={preview(key, 1_024)} />}</h2>
         <div class="tools">
           <button type="button" class="quiet" onClick={refresh}>
             Refresh

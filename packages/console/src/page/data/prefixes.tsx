@@ -5,6 +5,7 @@ import { searchForPrefix } from "../../model/patterns.ts";
 import { type Branch, branchesOf, type KeySample, sampleKeys } from "../../model/prefixes.ts";
 import { Dialog } from "../common/dialog.tsx";
 import { useLoad } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Failure, Table } from "../common/parts.tsx";
 import { useDatabase } from "./database.ts";
 
@@ -91,7 +92,7 @@ function Row({ level, branch }: { readonly level: Level; readonly branch: Branch
             <span class="muted">other keys</span>
           ) : (
             <button type="button" class="quiet mono" onClick={() => choose(prefix)}>
-              {name}
+              <Marked text={name} />
             </button>
           )}
         </td>

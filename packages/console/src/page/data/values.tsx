@@ -1,11 +1,12 @@
 import { useMemo, useState } from "preact/hooks";
-import { escaped, leading, PREVIEW_BYTES, plainText, preview, unescaped } from "../../model/bytes.ts";
+import { escaped, leading, PREVIEW_BYTES, plainText, preview, spelledOut, unescaped } from "../../model/bytes.ts";
 import type { Collection, Element } from "../../model/collections.ts";
 import type { Change, ReadPage } from "../../model/commands.ts";
 import { count } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { STRING_PAGE_BYTES, stringPages } from "../../model/keys.ts";
 import type { Offers } from "../../model/permissions.ts";
+import { Marked } from "../common/marked.tsx";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
 import { type Database, useDatabase, usePages } from "./database.ts";
 import { Search } from "./search.tsx";
@@ -177,13 +178,16 @@ function Row({ element: { cells, edit, remove }, collection, editor, isFirst, is
   return (
     <tr>
       {texts.map((text, at) => (
-        <td class={typeof cells[at] === "string" ? "muted narrow" : "mono bytes"}>{text}</td>
+        <td class={typeof cells[at] === "string" ? "muted narrow" : "mono bytes"}>
+          <Marked text={text} />
+        </td>
       ))}
       <td class="actions">
         {parts.some(([, { length }]) => length > PREVIEW_BYTES) &&
           button("Show", () => editor.show(`The whole ${one}`, parts))}
         {edit && editor.offers.edit && button("Edit", () => editor.edit(`Edit ${one} ${name}`, edit))}
-        {editor.offers.remove && button("Delete", () => editor.remove(`Delete this ${one}?`, texts.join("  "), remove))}
+        {editor.offers.remove &&
+          button("Delete", () => editor.remove(`Delete this ${one}?`, spelledOut(texts.join("  ")), remove))}
       </td>
     </tr>
   );

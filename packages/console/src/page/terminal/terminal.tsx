@@ -2,6 +2,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import { type CommandDoc, complete, docsOf, withLastWord } from "../../model/command-line.ts";
 import { Dialog } from "../common/dialog.tsx";
 import { useLoad, useSignedIn } from "../common/hooks.ts";
+import { Marked } from "../common/marked.tsx";
 import { Card } from "../common/parts.tsx";
 import { Transcript } from "./transcript.ts";
 
@@ -55,7 +56,7 @@ function TerminalView({ transcript, version }: { readonly transcript: Transcript
         )}
         {transcript.entries.map(({ id, kind, text }) => (
           <pre key={id} class={kind}>
-            {text}
+            <Marked text={text} />
           </pre>
         ))}
       </div>

@@ -42,9 +42,9 @@ test("equal events of one client are merged for a limited time", () => {
 
 test("texts are bounded and have no control characters", () => {
   const { log } = open();
-  log.record({ kind: "users", text: "é\x1b[2J\n", user: "a\u202e", error: "x".repeat(9_999) });
+  log.record({ kind: "users", text: "é\x1b[2J\n", user: "a\u200d\u202eمی\u200cخ👩\u200d💻", error: "x".repeat(9_999) });
   expect(log.latest(1)).toMatchObject([
-    { text: "é\\u{1b}[2J\\u{a}", user: "a\\u{202e}", error: `${"x".repeat(256)}…` },
+    { text: "é\\u{1b}[2J\\u{a}", user: "a\\u{200d}\\u{202e}می\u200cخ👩\u200d💻", error: `${"x".repeat(256)}…` },
   ]);
 });
 

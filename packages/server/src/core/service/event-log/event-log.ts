@@ -33,11 +33,19 @@ const listNameOf = ({ kind, outcome }: NewEvent): string =>
 
 const COMPARED_FIELDS = ["text", "group", "outcome", "error", "user", "address"] as const;
 
+/** A joiner within emoji or after a letter of a script such as Persian, or the tags of a flag. */
+const ORDINARY =
+  /(?<=[\p{L}\p{M}])(?<=[\u0600-\u0dff])(?:\u200c|\u200d)|(?<=\p{ExtPict}(?:\ufe0f|\p{EMod})?)\u200d(?=\p{ExtPict})|(?<=\u{1f3f4})[\u{e0061}-\u{e007a}]{5}\u{e007f}/u;
+const ORDINARY_OR_HIDDEN = new RegExp(`(${ORDINARY.source})|[\\p{C}\\p{Zl}\\p{Zp}]`, "gu");
+
 /** Truncates the text, and escapes the characters that could control a terminal or hide other text. */
 function printable(text: string, charactersMax: number): string {
   const escaped = text
     .slice(0, charactersMax + 1)
-    .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+    .replace(
+      ORDINARY_OR_HIDDEN,
+      (character, ordinary: string | undefined) => ordinary ?? `\\u{${character.codePointAt(0)?.toString(16)}}`,
+    );
   return escaped.length > charactersMax ? `${escaped.slice(0, charactersMax)}…` : escaped;
 }
 
