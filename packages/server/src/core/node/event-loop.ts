@@ -283,6 +283,7 @@ export class EventLoop {
     const delaysQuorumChecks = fullLinks.affectsAnyPeer() && this.#ticks.processed % QUORUM_CHECK_SLOWDOWN !== 0;
     let isQuiescent =
       routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
+    if (this.#deps.admission.replies.hasWaiters) isQuiescent = false;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       // On slow disks, the election timer of a group without a leader skips ticks.

@@ -20,6 +20,8 @@ export interface Work {
   readonly isInSession: boolean;
   /** Makes one attempt. `complete` may be called synchronously. */
   run(complete: (reply: Reply) => void): void;
+  /** The call has ended, so an attempt that is queued behind other requests should complete without running. */
+  stopWaiting?(): void;
 }
 
 /** Receives the outcome of a call. Exactly one outcome is reported, or none after `abandon`. */
@@ -163,6 +165,7 @@ export class DeadlineCall implements LimitedCall {
     this.#ended = true;
     clearTimeout(this.#deadline);
     clearTimeout(this.#retry);
-    if (!this.#isExecuting) this.#inflight.leave(this);
+    if (this.#isExecuting) this.#work.stopWaiting?.();
+    else this.#inflight.leave(this);
   }
 }

@@ -131,7 +131,12 @@ export class Calls {
     const { largeRequests } = this.#node;
     const isLarge = isLargeRequest(args, largeRequests);
     const timeoutMs = this.timeoutOf(call, isLarge ? largeRequests.extraMs : 0);
-    return new DeadlineCall(work, isLarge ? this.#largeInflight : this.#inflight, timeoutMs, {
+    const inflight = isLarge ? this.#largeInflight : this.#inflight;
+    // A blocking read that ran again could miss what had woken it. Waiting reads must leave room for other calls.
+    const isRepeatable = !work.isWrite && !spec.flags.includes("blocking");
+    const mayWait = (hasWaited: boolean): boolean => (hasWaited ? refusal() === undefined : !inflight.isHalfFull);
+    const queued = isRepeatable ? this.#largeReplies.waitingForRoom(work, mayWait) : work;
+    return new DeadlineCall(queued, inflight, timeoutMs, {
       reply: (reply) => {
         const why = this.#largeReplies.refusalOf(call, reply);
         if (why === undefined) receiver.reply(reply, true);

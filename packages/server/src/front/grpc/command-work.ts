@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { type GroupId, type Slot } from "../../core/base/index.ts";
 import type { User } from "../../core/execution/acl/index.ts";
 import {
+  type AsyncReply,
   arityFits,
   type CommandSpec,
   type ErrorReply,
@@ -130,14 +131,21 @@ export class CommandWork {
     if (handler === undefined) return err(`'${spec.name}' is available only on Redis connections, not through gRPC`);
     const isWrite = spec.flags.includes("write");
     if (isWrite && sessionHeaderFor !== undefined) return NOT_ONCE;
+    let pending: AsyncReply | undefined;
+    const stopWaiting = (): void => {
+      if (pending !== undefined) pending.mayBeUnwanted = true;
+    };
     const run: Work["run"] = (done) => {
       const complete = this.#hidingLoads(spec, done);
       const result = handler(args, GRPC_CLIENT);
       if ("type" in result) complete(result);
       else if (result.reply !== undefined) complete(result.reply);
-      else result.await(complete);
+      else {
+        pending = result;
+        result.await(complete);
+      }
     };
-    return { bytes: bytesOf(args), isWrite, isInSession: false, run };
+    return { bytes: bytesOf(args), isWrite, isInSession: false, run, stopWaiting };
   }
 }
 

@@ -14,4 +14,5 @@ export { AdmissionControl } from "./admission-control.ts";
 export type { ScheduledWork } from "./fair-queue.ts";
 export * from "./limits.ts";
 export * from "./reply-memory.ts";
+export { PERMIT_WAIT_MS_MAX, type PermitRequest, Semaphore } from "./semaphore.ts";
 export { WorkMeter } from "./work-meter.ts";

@@ -1,4 +1,5 @@
 import { type MemoryBudget, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, REPLY_OBJECTS_MAX } from "../../base/index.ts";
+import { Semaphore } from "./semaphore.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -49,6 +50,8 @@ const REPLY_MEMORY_WAIT_MS_MAX: number = REPLY_STALL_MS_MAX + 30_000;
 const WAKE_MS = 500;
 /** A client whose read has been postponed keeps its place in the queue for this long. */
 const QUEUE_POSITION_KEPT_MS = 5_000;
+/** Further KEYS commands wait, because each one scans all shards at once. */
+export const KEYS_IN_FLIGHT_MAX = 4;
 
 /**
  * Limits the memory of the large replies that a node holds. A reply is built in one step, so that it shows the state at
@@ -64,6 +67,11 @@ export class ReplyMemory {
   readonly limits: LargeReplyLimits;
   /** No read may produce a large reply now. */
   isFull = false;
+  readonly keysCommands: Semaphore = new Semaphore(KEYS_IN_FLIGHT_MAX, this);
+  /** One collector at a time may exceed the limit, so that the oldest of those that did not fit always finishes. */
+  readonly overflow: Semaphore = new Semaphore(1, this);
+  /** Whether a release has made room since the last tick. */
+  #hadRoom = false;
   readonly #bytes = { client: 0, peer: 0 };
   #collectedBytes = 0;
   #waiting: { readonly sinceMs: number; readonly wake: () => void }[] = [];
@@ -79,6 +87,11 @@ export class ReplyMemory {
   /** The size of all large replies that the node holds. */
   get bytes(): number {
     return this.#bytes.client + this.#bytes.peer + this.#collectedBytes;
+  }
+
+  /** Whether commands wait for a permit, and so need regular ticks. */
+  get hasWaiters(): boolean {
+    return this.keysCommands.hasWaiters || this.overflow.hasWaiters;
   }
 
   /** Whether the node may start to receive another large reply. */
@@ -107,18 +120,20 @@ export class ReplyMemory {
     this.#bytes[holder] -= bytes;
     this.isFull = this.#bytes.client + this.#bytes.peer >= this.limits.memoryBytesMax;
     this.#fullSinceMs = this.#nowMs;
-    if (!this.isFull) this.#wake();
+    if (this.isFull) return;
+    this.#hadRoom = true;
+    this.#wake();
   }
 
-  /**
-   * Lets a collector that holds `heldBytes` grow by `bytes`. Returns false if it must fail instead, because the other
-   * collectors hold too much. The collector must call `endCollecting` with everything that it was granted.
-   */
-  collect(heldBytes: number, bytes: number): boolean {
+  /** Whether the other collectors leave room for one that holds `heldBytes` to grow by `bytes`. */
+  mayCollect(heldBytes: number, bytes: number): boolean {
     const isLarge = heldBytes + bytes > this.limits.largeBytes;
-    if (isLarge && this.#collectedBytes - heldBytes >= this.limits.memoryBytesMax) return false;
+    return !isLarge || this.#collectedBytes - heldBytes < this.limits.memoryBytesMax;
+  }
+
+  /** The collector must call `endCollecting` with the sum of these bytes. */
+  collect(bytes: number): void {
     this.#collectedBytes += bytes;
-    return true;
   }
 
   endCollecting(heldBytes: number): void {
@@ -153,6 +168,10 @@ export class ReplyMemory {
     this.#nowMs = nowMs;
     for (const [client, { untilMs }] of this.#queuePositions) if (nowMs >= untilMs) this.#queuePositions.delete(client);
     if (nowMs - this.#wokenMs >= WAKE_MS) this.#wake();
+    const hadRoom = this.#hadRoom;
+    this.#hadRoom = false;
+    this.overflow.tick(nowMs, hadRoom);
+    this.keysCommands.tick(nowMs, hadRoom);
   }
 
   #wake(): void {

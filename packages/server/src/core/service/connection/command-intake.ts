@@ -172,6 +172,13 @@ export class CommandIntake {
     this.dropHeld();
   }
 
+  /** Ends the wait of a local command whose client may be gone. The command still gets a reply. */
+  stopWaiting(): void {
+    const asyncReply = this.#pendingLocal?.asyncReply;
+    if (asyncReply !== undefined) asyncReply.mayBeUnwanted = true;
+    this.#client.blockedBy?.unblock?.();
+  }
+
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #parseNext(): boolean {
     const parser = this.#parser;

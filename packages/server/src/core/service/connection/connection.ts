@@ -46,8 +46,6 @@ export class Connection extends Client implements ScheduledWork {
   #isClosing = false;
   /** New input is ignored, because the client has closed its side or the shutdown deadline has passed. */
   #isInputEnded = false;
-  /** The client has closed its side of the socket. It may be gone, so its blocking commands must not wait. */
-  #isHalfClosed = false;
   /** The node is shutting down. The socket closes as soon as the client is idle. */
   #isShuttingDown = false;
 
@@ -82,7 +80,7 @@ export class Connection extends Client implements ScheduledWork {
   /** The client has closed its side. The commands that it has sent still get replies, but none of them blocks. */
   onEnd(): void {
     this.#isInputEnded = true;
-    this.#isHalfClosed = true;
+    this.isHalfClosed = true;
     this.#processInput();
   }
 
@@ -298,8 +296,8 @@ export class Connection extends Client implements ScheduledWork {
     if (isDone) this.#isClosing = true;
     this.#applyBackpressure();
     if (isDone) this.socket.close();
-    // A client that has closed its side must not stay in a blocking command.
-    else if (this.#isHalfClosed) this.blockedBy?.unblock?.();
+    // A client that has closed its side must not stay in a blocking command or in a queue.
+    else if (this.isHalfClosed) this.#intake.stopWaiting();
   }
 
   /** Pauses or resumes the socket. */

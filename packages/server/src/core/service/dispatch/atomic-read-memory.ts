@@ -7,7 +7,9 @@ export class AtomicReadMemory {
   readonly #held: Map<object, number> = new Map();
   #bytes = 0;
 
+  /** A read that begins again without a release holds nothing, but keeps its position. */
   begin(read: object): void {
+    this.#bytes -= this.#held.get(read) ?? 0;
     this.#held.set(read, 0);
   }
 

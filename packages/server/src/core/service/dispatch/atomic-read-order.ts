@@ -14,10 +14,19 @@ export class AtomicReadOrder {
   /** The reads that have not taken effect, oldest first. */
   readonly #reads: OrderedRead[] = [];
   #isAdvancing = false;
+  readonly mayClientBeGone: () => boolean;
+
+  constructor(mayClientBeGone: () => boolean) {
+    this.mayClientBeGone = mayClientBeGone;
+  }
 
   /** Whether a new read may take effect at once. */
   get isEmpty(): boolean {
     return this.#reads.length === 0;
+  }
+
+  isFirst(read: OrderedRead): boolean {
+    return this.#reads[0] === read;
   }
 
   add(read: OrderedRead): void {

@@ -15,13 +15,22 @@ import {
   needsCoordinator,
   type Observation,
   observing,
+  REPLY_MEMORY_FULL,
   type Reply,
   slotOfKey,
 } from "../../execution/commands/index.ts";
 import type { NodeApi, Request } from "../../node/index.ts";
-import { type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
+import { type KeyspaceClient, MUST_WAIT, ReplyReservation } from "../keyspace/index.ts";
 import type { AtomicReadOrder, OrderedRead } from "./atomic-read-order.ts";
-import { groupByShard, inKeyOrder, type Parts, type Replies, sendParts, sumOf } from "./split-command.ts";
+import {
+  groupByShard,
+  inKeyOrder,
+  type Parts,
+  type PartsResult,
+  type Replies,
+  sendParts,
+  sumOf,
+} from "./split-command.ts";
 
 /** If the keys change during this many attempts, the coordinator runs the read instead, which locks them. */
 const ATTEMPTS_MAX = 2;
@@ -88,9 +97,24 @@ export class AtomicRead implements OrderedRead {
     // A local leader needs no quorum. A local follower is not asked, because it often lags, which would cost an attempt.
     const isLocal = (group: GroupId): boolean =>
       this.#attempts === 1 && node.leaderOf(group)?.node === node.id && node.rulesOf(group).logsReads;
-    this.#observe(this.#hasValues ? observing.values : observing.exists, isLocal, (first) =>
-      this.#order.whenFirst(this, () => this.#beginSecondRound(first)),
-    );
+    this.#observe(this.#hasValues ? observing.values : observing.exists, isLocal, (first) => {
+      if (!this.#order.isFirst(this)) this.#reservation?.releasePermit();
+      this.#order.whenFirst(this, () => this.#beginSecondRound(first));
+    });
+  }
+
+  /**
+   * Repeats the first round when there is memory for it. The read has not taken effect, so it keeps its place among the
+   * connection's reads. Only the first of them joins the node's queue, which is therefore fair to other connections.
+   */
+  #waitForMemory(reservation: ReplyReservation): void {
+    this.#attempts -= 1;
+    const isUnwanted = (): boolean => this.#read.unwanted === true || this.#order.mayClientBeGone();
+    const giveUp = (): void => {
+      this.#release();
+      this.#complete(this.#read.unwanted === true ? NIL : REPLY_MEMORY_FULL);
+    };
+    this.#order.whenFirst(this, () => reservation.wait({ isUnwanted, start: () => this.#beginFirstRound(), giveUp }));
   }
 
   #beginSecondRound(first: Observations): void {
@@ -116,13 +140,15 @@ export class AtomicRead implements OrderedRead {
   ): void {
     const node = this.#node;
     this.#reservation ??= new ReplyReservation(node.admission.replies);
+    const reservation = this.#reservation;
     const clientOf = (group: GroupId): KeyspaceClient => ({
       redirect: false,
       allowStale: allowStale(group),
       database: this.#database,
     });
-    const done = (result: Replies | Reply): void => {
+    const done = (result: PartsResult): void => {
       if (this.#hasDiscarded) return this.#postpone();
+      if (result === MUST_WAIT) return this.#waitForMemory(reservation);
       // The two rounds are compared by positions in a shard's log. If slots have moved, the rounds may have gone to
       // different shards, so the coordinator runs the read.
       if (!("type" in result) && node.ownerChanges === this.#ownerChanges) return then(decodeAll(result));
@@ -131,11 +157,12 @@ export class AtomicRead implements OrderedRead {
       else this.#retry(() => this.#coordinate());
     };
     const mayKeep = spec === observing.values ? (bytes: number): boolean => this.#mayKeep(bytes) : undefined;
-    sendParts(spec, this.#parts, clientOf, node, this.#reservation, done, mayKeep);
+    // The second round returns no values, and must not wait, because the read has taken effect.
+    sendParts(spec, this.#parts, clientOf, node, spec === observing.confirm ? undefined : reservation, done, mayKeep);
   }
 
   #mayKeep(bytes: number): boolean {
-    // The later reads must leave enough of the node's memory for the oldest one, which would fail otherwise.
+    // The later reads must leave enough of the node's memory for the oldest one, which would wait otherwise.
     const bytesMax = Math.min(CONNECTION_OUTPUT_BYTES_MAX, this.#node.admission.replies.limits.memoryBytesMax / 2);
     this.#bytes += bytes;
     this.#hasDiscarded ||= !this.#order.memory.grow(this, bytes, bytesMax);

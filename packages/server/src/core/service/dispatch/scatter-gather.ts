@@ -6,13 +6,22 @@ import {
   isWrite,
   type NodeHandlers,
   OK,
+  REPLY_MEMORY_FULL,
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { isAtomicFor, type KeyspaceClient, ReplyReservation } from "../keyspace/index.ts";
+import { isAtomicFor, type KeyspaceClient, MUST_WAIT, ReplyReservation } from "../keyspace/index.ts";
 import { AtomicRead } from "./atomic-read.ts";
 import { AtomicReadOrder } from "./atomic-read-order.ts";
-import { inKeyOrder, type Parts, type Replies, sendParts, splitByShard, sumOf } from "./split-command.ts";
+import {
+  inKeyOrder,
+  type Parts,
+  type PartsResult,
+  type Replies,
+  sendParts,
+  splitByShard,
+  sumOf,
+} from "./split-command.ts";
 
 /** Combines the replies of the parts, none of which is an error. */
 type Join = (parts: Parts, replies: Replies) => Reply;
@@ -45,22 +54,25 @@ function scatterGather(
   const asyncReply = new AsyncReply();
   if (isAtomicRead(spec, client, node)) {
     const complete = (reply: Reply): void => asyncReply.complete(reply);
-    new AtomicRead({ spec, args, complete }, client.database ?? 0, node, new AtomicReadOrder()).start();
+    const order = new AtomicReadOrder(() => asyncReply.mayBeUnwanted);
+    new AtomicRead({ spec, args, complete }, client.database ?? 0, node, order).start();
     return asyncReply;
   }
   if (isWrite(spec)) for (const group of parts.keys()) client.recordWrite?.(group);
   const reservation = new ReplyReservation(node.admission.replies);
-  sendParts(
-    spec,
-    parts,
-    () => client,
-    node,
-    reservation,
-    (result) => {
-      reservation.release();
-      asyncReply.complete("type" in result ? result : join(parts, result));
-    },
-  );
+  const start = (): void => sendParts(spec, parts, () => client, node, reservation, done);
+  const done = (result: PartsResult): void => {
+    if (result === MUST_WAIT) {
+      return reservation.wait({
+        isUnwanted: () => asyncReply.mayBeUnwanted,
+        start,
+        giveUp: () => done(REPLY_MEMORY_FULL),
+      });
+    }
+    reservation.release();
+    asyncReply.complete("type" in result ? result : join(parts, result));
+  };
+  start();
   return asyncReply;
 }
 

@@ -21,7 +21,13 @@ import {
   valuesTooLong,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { combinedError, type KeyspaceClient, type ReplyReservation, sendToShard } from "../keyspace/index.ts";
+import {
+  combinedError,
+  type KeyspaceClient,
+  type MUST_WAIT,
+  type ReplyReservation,
+  sendToShard,
+} from "../keyspace/index.ts";
 
 /** The part of a command that one shard executes. */
 interface Part {
@@ -34,6 +40,7 @@ interface Part {
 
 export type Parts = ReadonlyMap<GroupId, Part>;
 export type Replies = ReadonlyMap<GroupId, Reply>;
+export type PartsResult = Replies | Reply | typeof MUST_WAIT;
 
 /** Groups the keys by shard. Returns an error if a slot has no owner. */
 export function groupByShard(
@@ -70,28 +77,31 @@ export function splitByShard(spec: CommandSpec, args: readonly Uint8Array[], nod
 
 /**
  * Sends every shard its part, and calls `done` once. `done` gets all replies if none is an error, and otherwise one
- * error. The replies count against `reservation`, which the caller must release. If `mayKeep` returns false for the size
- * of a reply, NIL takes its place.
+ * error or MUST_WAIT. The replies count against `reservation`, if there is one, which the caller must release. If
+ * `mayKeep` returns false for the size of a reply, NIL takes its place.
  */
 export function sendParts(
   spec: CommandSpec,
   parts: Parts,
   clientOf: (group: GroupId) => KeyspaceClient,
   node: NodeApi,
-  reservation: ReplyReservation,
-  done: (result: Replies | Reply) => void,
+  reservation: ReplyReservation | undefined,
+  done: (result: PartsResult) => void,
   mayKeep?: (bytes: number) => boolean,
 ): void {
   const replies = new Map<GroupId, Reply>();
-  let tooLarge: Reply | undefined;
+  let tooLarge: Reply | typeof MUST_WAIT | undefined;
   for (const [group, part] of parts) {
     sendToShard(clientOf(group), node, spec, part.slot, part.args, (received) => {
       if (tooLarge !== undefined) return;
       const bytes = replyBytes(received);
       const isKept = received.type === "error" || mayKeep?.(bytes) !== false;
       // The replies of writes are small, and an error about their memory would deny that the write has run.
-      if (isKept && !isWrite(spec)) tooLarge = reservation.grow(bytes, valuesTooLong);
-      if (tooLarge !== undefined) return done(tooLarge);
+      if (isKept && !isWrite(spec)) tooLarge = reservation?.grow(bytes, valuesTooLong);
+      if (tooLarge !== undefined) {
+        replies.clear();
+        return done(tooLarge);
+      }
       replies.set(group, isKept ? received : NIL);
       if (replies.size < parts.size) return;
       done(

@@ -23,7 +23,7 @@ export { keyspaceHandlers } from "./handlers.ts";
 export { LeaderKeyCounts } from "./leader-key-counts.ts";
 export { replyAfterLoad } from "./loading.ts";
 export { checkReadOnly, isReadOnlyFor } from "./read-only.ts";
-export { ReplyReservation } from "./reply-reservation.ts";
+export { MUST_WAIT, ReplyReservation } from "./reply-reservation.ts";
 export { checkScriptFlush } from "./scripts.ts";
 export {
   type KeyScope,

@@ -1,76 +1,113 @@
 import { ALL_SLOTS, assert, type GroupId, SCAN_STEP_KEYS_MAX, SLOT_COUNT, type Slot } from "../../base/index.ts";
+import { type PermitRequest, type ReplyMemory } from "../../execution/admission/index.ts";
 import {
   AsyncReply,
   array,
   bulk,
   err,
   NOT_AN_INTEGER,
+  noEffectError,
   Packer,
   parseInt64,
+  REPLY_MEMORY_FULL,
   type Reply,
   replyBytes,
   replyLimitText,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { type Listing, planListing, slotOfPattern } from "./listing.ts";
-import { ReplyReservation } from "./reply-reservation.ts";
+import { MUST_WAIT, ReplyReservation } from "./reply-reservation.ts";
 import { checkPatternLength, type KeyPosition, scanShard } from "./shard-scan.ts";
 import type { KeyspaceClient, ShardSlots } from "./shards.ts";
 
 /** KEYS fails after this time, because reading a whole cluster can take very long. */
 const KEYS_MS_MAX = 120_000;
-/** The maximum number of concurrent KEYS commands. */
-export const KEYS_IN_FLIGHT_MAX = 4;
 
 const tooMany = (bytesMax: number): Reply =>
   err(`the keys take more than ${replyLimitText(bytesMax)} together; use SCAN, which returns a few at a time`);
 const TOO_LONG: Reply = err(
   `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns a few at a time`,
 );
-const BUSY: Reply = err(
-  `${KEYS_IN_FLIGHT_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
+const WAITED_TOO_LONG: Reply = noEffectError(
+  "TRYAGAIN",
+  "KEYS could not wait any longer for the other KEYS commands on this node; try again later, or use SCAN",
 );
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
-/** Collects the keys of one command until all reads have finished or one has failed. */
-class KeyCollector extends AsyncReply {
+/** Collects the keys of one attempt, until all reads have finished, one has failed, or the keys do not fit. */
+class KeyCollector {
   /** The number of keys collected. */
   count = 0;
+  ended = false;
   readonly #packer: Packer = new Packer();
   readonly #memory: ReplyReservation;
-  #ended = false;
-  readonly #onEnd: () => void;
+  readonly #done: (result: Reply | typeof MUST_WAIT) => void;
 
-  constructor(node: NodeApi, onEnd: () => void) {
-    super(() => this.#end());
-    this.#memory = new ReplyReservation(node.admission.replies);
+  constructor(memory: ReplyReservation, done: (result: Reply | typeof MUST_WAIT) => void) {
+    this.#memory = memory;
     this.#packer.begin({ replyBytesMax: Number.POSITIVE_INFINITY });
-    this.#onEnd = onEnd;
-  }
-
-  get ended(): boolean {
-    return this.#ended;
+    this.#done = done;
   }
 
   add(keys: readonly Uint8Array[]): void {
-    const error = this.#memory.grow(replyBytes(array(keys.map(bulk))), tooMany);
-    if (error !== undefined) return this.finish(error);
+    const failure = this.#memory.grow(replyBytes(array(keys.map(bulk))), tooMany);
+    if (failure !== undefined) return this.finish(failure);
     for (const key of keys) this.#packer.bulk(key);
     this.count += keys.length;
   }
 
   /** Only the first call has an effect. */
-  finish(error?: Reply): void {
-    if (this.#ended) return;
-    this.#end();
-    this.complete(error ?? this.#packer.items("array", this.count));
+  finish(failure?: Reply | typeof MUST_WAIT): void {
+    if (this.ended) return;
+    this.ended = true;
+    this.#done(failure ?? this.#packer.items("array", this.count));
+  }
+}
+
+/** A command that lists keys. It calls `scan` when it starts, and once more if it has had to wait for memory. */
+class KeysReply extends AsyncReply implements PermitRequest {
+  readonly #memory: ReplyMemory;
+  readonly #reservation: ReplyReservation;
+  readonly #scan: (collector: KeyCollector) => void;
+  #collector: KeyCollector | undefined;
+  #ended = false;
+
+  constructor(node: NodeApi, scan: (collector: KeyCollector) => void) {
+    super(() => this.#end());
+    this.#memory = node.admission.replies;
+    this.#reservation = new ReplyReservation(this.#memory);
+    this.#scan = scan;
   }
 
-  #end(): void {
+  isUnwanted(): boolean {
+    return this.mayBeUnwanted;
+  }
+
+  start(): void {
+    this.#collector = new KeyCollector(this.#reservation, (result) => {
+      this.#collector = undefined;
+      if (result !== MUST_WAIT) return this.#end(result);
+      this.#reservation.wait({
+        isUnwanted: () => this.mayBeUnwanted,
+        start: () => this.start(),
+        giveUp: () => this.#end(REPLY_MEMORY_FULL),
+      });
+    });
+    this.#scan(this.#collector);
+  }
+
+  giveUp(): void {
+    this.#end(this.#memory.isStuck ? REPLY_MEMORY_FULL : WAITED_TOO_LONG);
+  }
+
+  /** There is no reply if the client has disconnected. */
+  #end(reply?: Reply): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#memory.release();
-    this.#onEnd();
+    if (this.#collector !== undefined) this.#collector.ended = true;
+    if (reply !== undefined) this.complete(reply);
+    this.#reservation.release();
+    this.#memory.keysCommands.release(this);
   }
 }
 
@@ -78,8 +115,6 @@ class KeyCollector extends AsyncReply {
 export class KeysCommand {
   readonly #node: NodeApi;
   readonly #uptimeMs: () => number;
-  /** The number of KEYS commands in flight. */
-  #inFlight = 0;
 
   /** `uptimeMs` is a monotonic clock. */
   constructor(node: NodeApi, uptimeMs: () => number) {
@@ -87,18 +122,19 @@ export class KeysCommand {
     this.#uptimeMs = uptimeMs;
   }
 
-  /** Scans all shards concurrently, each with one request at a time. */
   run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
     assert(given !== undefined, "the table says that KEYS has a pattern");
     const error = checkPatternLength(given, this.#node.requestLimits);
     if (error !== undefined) return error;
-    if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
     const pattern = given.slice();
+    const reply = new KeysReply(this.#node, (collector) => this.#scan(pattern, client, collector));
+    this.#node.admission.replies.keysCommands.acquire(reply);
+    return reply;
+  }
+
+  /** Scans all shards concurrently, each with one request at a time. */
+  #scan(pattern: Uint8Array, client: KeyspaceClient, collector: KeyCollector): void {
     const until = this.#uptimeMs() + KEYS_MS_MAX;
-    this.#inFlight += 1;
-    const collector = new KeyCollector(this.#node, () => {
-      this.#inFlight -= 1;
-    });
     let pending = 0;
     const walk = (part: Listing, from: KeyPosition): void => {
       scanShard(part.reader, this.#node, part.ranges, { from, keysMax: SCAN_STEP_KEYS_MAX, pattern }, (result) => {
@@ -128,7 +164,6 @@ export class KeysCommand {
       for (const ranges of byShard) walk({ ...all, ranges }, { slot: (ranges[0] as ShardSlots).from, cursorId: 0 });
       if (pending === 0) collector.finish();
     });
-    return collector;
   }
 }
 
@@ -148,15 +183,17 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
   if (slot === undefined || count === undefined) return NOT_AN_INTEGER;
   if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;
   const at = Number(slot) as Slot;
+  const reply = new KeysReply(node, (collector) => scanSlot(at, Number(count), client, node, collector));
+  reply.start();
+  return reply;
+}
+
+function scanSlot(at: Slot, count: number, client: KeyspaceClient, node: NodeApi, collector: KeyCollector): void {
   const group = node.shardOf(at);
-  const collector = new KeyCollector(node, () => {});
-  if (group === undefined || count === 0n) {
-    collector.finish();
-    return collector;
-  }
+  if (group === undefined || count === 0) return collector.finish();
   const ranges = [{ group, from: at, to: at }];
   const walk = (from: KeyPosition): void => {
-    const left = Number(count) - collector.count;
+    const left = count - collector.count;
     scanShard(
       client,
       node,
@@ -172,5 +209,4 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
     );
   };
   walk({ slot: at, cursorId: 0 });
-  return collector;
 }

@@ -11,9 +11,8 @@ import {
   SLOT_STATS,
 } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../node/index.ts";
-import { FakeClient, type Shown } from "../connection/testing/fake-client.ts";
+import type { Shown } from "../connection/testing/fake-client.ts";
 import { world } from "../connection/testing/world.ts";
-import { KEYS_IN_FLIGHT_MAX } from "./keys.ts";
 import { SCAN_READS_MAX } from "./scan.ts";
 
 const NO_LEADER = errorReply("CLUSTERDOWN", "The shard has no leader");
@@ -145,18 +144,6 @@ test("invalid arguments get Redis' errors, and long patterns are rejected", () =
   expect(client.ask("SCAN", "0", "MATCH", long)).toBe(
     `-ERR the pattern is longer than ${REQUEST_LIMITS.patternBytesMax} bytes`,
   );
-});
-
-test("concurrent KEYS commands are limited, and a disconnect frees a place", () => {
-  const { node, connections } = world({ manual: true });
-  const clients = Array.from({ length: KEYS_IN_FLIGHT_MAX + 1 }, () => new FakeClient(connections));
-  for (const client of clients) client.send("KEYS", "*");
-  expect(clients.at(-1)?.take()).toEqual([expect.stringMatching(/^-ERR 4 other KEYS commands are running/)]);
-  clients[0]?.connection.onClose();
-  clients.at(-1)?.send("KEYS", "*");
-  node.answerAll();
-  node.iterate();
-  expect(clients.map((client) => client.take())).toEqual([[], [[]], [[]], [[]], [[]]]);
 });
 
 test("KEYS fails above its reply limit, and recommends SCAN", () => {

@@ -124,6 +124,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   isInExec = false;
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   closed = false;
+  /** The client has closed its side of the socket. It may be gone, so its commands must not wait for other clients. */
+  isHalfClosed = false;
 
   readonly backlog: InputBacklog;
   readonly parser: RequestParser;

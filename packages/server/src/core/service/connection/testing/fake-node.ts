@@ -464,6 +464,7 @@ export class FakeNode implements NodeApi {
   /** Runs an event-loop iteration in which a tick is due. */
   tick(nowMs: number): void {
     this.nowMs = nowMs;
+    this.admission.replies.tick(nowMs);
     for (const listener of this.#onTick) listener(nowMs);
     this.iterate();
   }

@@ -7,6 +7,8 @@ import type { Reply } from "../../types.ts";
  */
 export class AsyncReply {
   reply: Reply | undefined;
+  /** The client may be gone. The command finishes if it is running, but does not stay in a queue behind others. */
+  mayBeUnwanted = false;
   /**
    * Implements CLIENT UNBLOCK: ends the wait with the given reply, or as if it had timed out. A pop that is already in
    * flight completes first. Undefined if the command cannot be unblocked.
@@ -43,6 +45,7 @@ export class AsyncReply {
 
   /** The connection calls this when the client has disconnected. */
   abandon(): void {
+    this.mayBeUnwanted = true;
     this.#onReady = undefined;
     this.#abandon?.();
   }
