@@ -229,6 +229,7 @@ const CONFIGURATION_INTRODUCTION = [
   "password needs no quotes. Put a password with special YAML characters in single quotes.",
   "",
   "- A misspelled name or an invalid value is an error, which gives the file, line and column and suggests the closest name.",
+  "- Values are taken literally. One that seems to contain a variable, such as `$PASSWORD`, causes a warning.",
   "- An empty variable counts as unset.",
   "- An unknown variable that starts with `SHERD_` is ignored with a warning. `sherd node` writes the warning to its log, and",
   "  the other commands print it.",

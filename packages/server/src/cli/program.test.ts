@@ -74,6 +74,9 @@ test("each name and alias loads its command without the rest of the tree", async
 
 test.each([
   ["status --pasword=se'cret", "unknown option '--pasword'"],
+  ["start --requirepass=secret", "unknown option '--requirepass'; use --require-pass"],
+  ["node --port 1 --requirepass secret", "unknown option '--port'; use --resp-port"],
+  ["machine restart a --requirepass=secret", "unknown option '--requirepass'\n"],
   ["--url=redis://:secret@db1 status", "unknown option '--url'"],
   ["get k --port redis://me:se@cret@db1", "argument 'redis://...@db1' is invalid"],
 ])("the usage error for 'sherd %s' does not repeat the password", async (line, expected) => {

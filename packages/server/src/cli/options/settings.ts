@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
+  adviceForRedisName,
   CONFIG_VARIABLE,
   type CommandName,
   defaultText,
@@ -38,7 +39,21 @@ export function addSettingFlags(command: Command, names: readonly SettingName[],
       command.addOption(option.argParser((text) => parse(name, text)));
     }
   }
-  return command;
+  return explainRedisFlags(command, meant);
+}
+
+/** For a flag of redis-server, replaces Commander's guess by spelling with sherd's counterpart. */
+function explainRedisFlags(command: Command, meant: CommandName): Command {
+  const { outputError } = command.configureOutput();
+  return command.configureOutput({
+    outputError(message, write) {
+      const name = /^error: unknown option '--([\w-]+)['=]/.exec(message)?.[1];
+      // Subcommands inherit this function, but have no settings.
+      const isOwn = !command.commands.some((subcommand) => subcommand.args.length > 0);
+      const advice = name !== undefined && isOwn ? adviceForRedisName(name, meant, flagName) : undefined;
+      outputError?.(advice === undefined ? message : `error: unknown option '--${name}'; ${advice}\n`, write);
+    },
+  });
 }
 
 function withDefault(help: string, name: SettingName, meant: CommandName): string {

@@ -4,6 +4,7 @@ import { YamlText } from "../../planning/yaml-text.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { nearest } from "./nearest.ts";
+import { adviceForRedisName, redisConfProblems } from "./redis-names.ts";
 import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";
 import { type CommandName, SETTINGS, type SettingName, settingNames } from "./table.ts";
 
@@ -26,8 +27,10 @@ export function readConfigFile(path: string, command: CommandName): ConfigFile {
 }
 
 function parseConfigFile(text: string, path: string, command: CommandName): ConfigFile {
-  const yaml = new YamlText(text, path, "YAML");
   const values = new Map<SettingName, FileValue>();
+  const ofRedis = redisConfProblems(text, path, command);
+  if (ofRedis.length > 0) return { path, values, problems: ofRedis };
+  const yaml = new YamlText(text, path, "YAML");
   const problems = [...yaml.problems];
   const { contents } = yaml.document;
   if (problems.length > 0 || contents === null || (isScalar(contents) && contents.value === null)) {
@@ -80,6 +83,8 @@ function validateNode(name: SettingName, node: ParsedNode | null, document: Docu
 export function unknownSetting(text: string, command: CommandName): string {
   const oddity = hiddenDifferenceOf(text);
   if (oddity !== undefined) return `unknown setting ${JSON.stringify(text)}: ${oddity}`;
+  const advice = adviceForRedisName(text, command);
+  if (advice !== undefined) return `unknown setting ${JSON.stringify(text)}; ${advice}`;
   const meant = nearest(text, settingNames(command));
   return `unknown setting ${JSON.stringify(text)}${meant === undefined ? "" : `; did you mean ${meant}?`}`;
 }

@@ -12,6 +12,7 @@
  *
  * This module does not know what the settings do, and does not change them while a node runs.
  */
+export { adviceForRedisName } from "./redis-names.ts";
 export {
   CONFIG_VARIABLE,
   checkSettings,

@@ -1,9 +1,11 @@
 import { SherdError } from "../../core/base/index.ts";
 import { hiddenDifferenceOf } from "../../platform/invisible-characters.ts";
+import { placeholderWarningOf } from "../../platform/placeholders.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { ACCESS_VARIABLES, URL_VARIABLE } from "../client-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
 import { nearest } from "./nearest.ts";
+import { adviceForRedisName } from "./redis-names.ts";
 import { fromText, isValue, resolvePath, textOf, validate } from "./schema.ts";
 import {
   type CommandName,
@@ -94,7 +96,11 @@ export function resolveSettings(given: Given): Resolved {
   });
   if (problems.length > 0) throw invalid(problems);
   const set = all.filter(({ value }) => value !== undefined).map(({ name, value }) => [name, value]);
-  const warnings = [...all.flatMap(secretWarnings), ...warningsOf(environment)];
+  const warnings = [
+    ...all.flatMap(secretWarnings),
+    ...all.flatMap(placeholderWarnings),
+    ...warningsOf(environment, command),
+  ];
   const values = Object.fromEntries(set) as SettingValues;
   if (given.flags.joinToken !== undefined && values.join === undefined)
     warnings.push("--join-token has no effect without --join");
@@ -107,6 +113,14 @@ function secretWarnings({ name, value, source }: EffectiveSetting): string[] {
   return oddity === undefined ? [] : [`${sourceText(source)}: ${name} may contain an unintended character: ${oddity}`];
 }
 
+function placeholderWarnings({ name, value, source }: EffectiveSetting): string[] {
+  const warning = typeof value === "string" ? placeholderWarningOf(value) : undefined;
+  if (warning === undefined) return [];
+  const advice =
+    source.kind === "environment" ? "" : `; to pass it in the environment, set ${variableName(name)} instead`;
+  return [`${sourceText(source)}: ${name} ${warning}${advice}`];
+}
+
 const sentence = (problem: string): string => (problem.endsWith("?") ? problem : `${problem}.`);
 
 const invalid = (problems: readonly string[]): SherdError =>
@@ -116,14 +130,15 @@ const invalid = (problems: readonly string[]): SherdError =>
   );
 
 /** Warns about unknown SHERD_ variables. They are not errors, because other software may use the same prefix. */
-function warningsOf(environment: Environment): string[] {
+function warningsOf(environment: Environment, command: CommandName): string[] {
   const known = [...settingNames().map(variableName), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
   const warnings: string[] = [];
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith(PREFIX) || known.includes(variable) || isServiceLink(variable, text ?? "")) continue;
     const meant = nearest(variable.slice(PREFIX.length), settingNames());
     const hint = meant === undefined ? "it is ignored" : `did you mean ${variableName(meant)}?`;
-    warnings.push(`${variable} is not a setting; ${hint}`);
+    const advice = adviceForRedisName(variable.slice(PREFIX.length), command, variableName);
+    warnings.push(`${variable} is not a setting; ${advice ?? hint}`);
   }
   return warnings;
 }

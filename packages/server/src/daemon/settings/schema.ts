@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { hostSchema, listenSchema } from "../../planning/cluster-file.ts";
+import { placeholderWarningOf } from "../../platform/placeholders.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { SETTINGS, type Setting, type SettingName } from "./table.ts";
 
@@ -55,7 +56,12 @@ export function validate(name: SettingName, value: unknown): Validated {
   const result = (schemas.get(name) as z.ZodType).safeParse(value);
   if (result.success) return { value: result.data };
   const why = result.error.issues[0]?.message ?? "this value is invalid";
-  return { problem: SETTINGS[name].secret === true ? why : `${why}, not ${shown(value)}` };
+  if (SETTINGS[name].secret === true) return { problem: why };
+  const literal = [value]
+    .flat()
+    .map((item) => (typeof item === "string" ? placeholderWarningOf(item) : undefined))
+    .find(Boolean);
+  return { problem: `${why}, not ${shown(value)}${literal === undefined ? "" : `; it ${literal}`}` };
 }
 
 const SHOWN_CHARACTERS_MAX = 64;

@@ -290,3 +290,43 @@ test("--join-token without an address to join gets a warning", () => {
   expect(warningsWith({})).toEqual(["--join-token has no effect without --join"]);
   expect(warningsWith({ SHERD_JOIN: "127.0.0.1:7100" })).toEqual([]);
 });
+
+test("a redis.conf is recognized, and no value of it is quoted", () => {
+  expect(refusal("# Note: old\nbind 127.0.0.1 -::1\nport 6379\nhz 10\nrequirepass a: secret\n")).toEqual([
+    expect.stringContaining("sherd.yaml looks like a redis.conf"),
+    "sherd.yaml:2: bind: use listen",
+    "sherd.yaml:3: port: use respPort",
+    "sherd.yaml:5: requirepass: use requirePass",
+  ]);
+  expect(refusal("requirePass secret\n").join()).toContain("expected lines such as");
+  expect(refusal("requirePass: >-\n  port wine\n")).toEqual([]);
+});
+
+test("a name of Redis gets the counterpart that the command has", () => {
+  expect(refusal("bind: a\n", "start")).toEqual(['sherd.yaml:1:1: unknown setting "bind"; use host.']);
+  expect(refusal("port: 1\n", "machine").join()).toContain("use respPort of `sherd node`");
+  expect(refusal("maxMemory: 1gb\n").join()).toMatch(/memoryMib.*max-data-size/);
+  expect(resolved({ environment: { SHERD_PORT: "1" } }).warnings).toEqual([
+    "SHERD_PORT is not a setting; use SHERD_RESP_PORT",
+  ]);
+});
+
+test.each([`\${PW}`, `a\${PW:-b}`, "$PW", "$(PW)", "{{ PW }}", "%PW%"])(
+  "%s is taken literally, with a warning",
+  (text) => {
+    const file = fileWith(`requirePass: '${text}'\ndata: '${text}/a'\n`);
+    const { values, warnings } = resolved({ file });
+    expect(values.requirePass).toBe(text);
+    expect(warnings).toEqual([
+      expect.stringMatching(/data .* literally/),
+      expect.stringMatching(/literally.*SHERD_REQUIRE_PASS/),
+    ]);
+    expect(warnings.join().replaceAll(file, "")).not.toContain("PW");
+    expect(refusal(`respPort: '${text}'\n`).join()).toContain("taken literally");
+  },
+);
+
+test("a dollar sign within a password causes no warning", () => {
+  for (const requirePass of ["pa$$word", "$2b$10$abc", "a$B"])
+    expect(resolved({ flags: { requirePass } }).warnings).toEqual([]);
+});
