@@ -55,6 +55,13 @@ async function load(file: string, options: ConnectionOptions & ReportOptions): P
   } finally {
     connection.destroy();
   }
+  const { DEFAULT_USER, parseUser } = await import("../core/execution/acl/index.ts");
+  const isOpen = users.map(parseUser).some(({ name, enabled, nopass }) => name === DEFAULT_USER && enabled && nopass);
+  if (isOpen && address.credentials !== undefined) {
+    process.stderr.write(
+      "warning: the file lets clients in as `default` without a password. To require one, send `ACL SETUSER default >PASSWORD`.\n",
+    );
+  }
   const loaded = users.map(({ name }) => utf8(latin1Bytes(name)));
   printReport(options, { loaded }, [`Loaded ${countOf(users.length, "user")}.`]);
   return EXIT.ok;

@@ -2,12 +2,13 @@ import { SherdError, utf8Bytes } from "../core/base/index.ts";
 import { parseAclFile } from "../core/execution/acl/index.ts";
 import { type UserInfo, usersProblem } from "../core/replication/cluster/index.ts";
 import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
+import { placeholderWarningOf } from "../platform/placeholders.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readTextFile } from "../platform/text-file.ts";
 
 export interface AclFile {
   readonly users: readonly UserInfo[];
-  /** Warnings about suspicious characters in names, passwords and patterns. They never quote the text. */
+  /** Warnings about suspicious words, and about rules that allow less than in Redis. They never quote a password. */
   readonly warnings: readonly string[];
 }
 
@@ -15,18 +16,17 @@ export interface AclFile {
 export function readAclFile(path: string, namedBy?: string): AclFile {
   const text = readTextFile(path, { code: "SHERD_CONFIG_INVALID", namedBy });
   const odd = suspiciousWords(text);
-  const suspicion = "may contain an unintended character";
-  const parsed = parseAclFile(utf8Bytes(text), platformSecrets);
+  const warnings = odd.map(({ line, column, oddity }) => `${path}:${line}:${column}: this word ${oddity}`);
+  const parsed = parseAclFile(utf8Bytes(text), platformSecrets, (line, warning) =>
+    warnings.push(`${path}:${line}: ${warning}`),
+  );
   if ("problem" in parsed) {
     const cause = odd.find(({ line }) => line === parsed.line);
-    const hint = cause === undefined ? "" : `; the word at column ${cause.column} ${suspicion}: ${cause.oddity}`;
+    const hint = cause === undefined ? "" : `; the word at column ${cause.column} ${cause.oddity}`;
     throw new SherdError("SHERD_CONFIG_INVALID", `${path}:${parsed.line}: ${parsed.problem}${hint}.`);
   }
   const problem = usersProblem(parsed.users);
   if (problem !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${path}: ${problem}.`);
-  const warnings = odd.map(
-    ({ line, column, oddity }) => `${path}:${line}:${column}: this word ${suspicion}: ${oddity}`,
-  );
   if (parsed.users.length === 0) warnings.push(`${path}: the file defines no users`);
   return { users: parsed.users, warnings };
 }
@@ -43,7 +43,9 @@ function suspiciousWords(text: string): SuspiciousWord[] {
     if (/^[ \t]*#/.test(line)) continue;
     // The `>` or `<` before a password is not part of the password.
     for (const { 1: word = "", index, 0: whole } of line.matchAll(/[<>]?([^ \t]+)/g)) {
-      const oddity = hiddenDifferenceOf(word);
+      const hidden = hiddenDifferenceOf(word);
+      const oddity =
+        hidden === undefined ? placeholderWarningOf(word) : `may contain an unintended character: ${hidden}`;
       if (oddity !== undefined) odd.push({ line: at + 1, column: index + whole.length - word.length + 1, oddity });
     }
   }

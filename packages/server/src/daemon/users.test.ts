@@ -123,3 +123,17 @@ test("an unreadable users file fails the start, because ignoring it would disabl
     expect(() => open(text), text).toThrow(/SHERD_DATA_FORMAT/);
   }
 });
+
+test("an ACL file warns of variables and of rules that allow less than in Redis, without a password", () => {
+  const aclFile = fileWith(
+    "user a on >$SECRET\nuser b +@all -bgsave\nuser c +select|1 (~a +get)\nuser d alldbs +psync\n",
+  );
+  const warnings: string[] = [];
+  expect(usersOfSettings({ aclFile }, (warning) => warnings.push(warning.replace(aclFile, "")))).toHaveLength(4);
+  expect(warnings).toEqual(
+    [/^:1:12: .* taken literally/, /^:2: .* -sherd.snapshot$/, /^:3: .* allows nothing/, /^:3: selectors/].map((text) =>
+      expect.stringMatching(text),
+    ),
+  );
+  expect(warnings.join()).not.toContain("SECRET");
+});

@@ -1,5 +1,6 @@
 import { RespError } from "@sherd/client";
 import { latin1Bytes, SherdError, utf8 } from "../../core/base/index.ts";
+import { changeRules, impliedDenials, ruleWarnings } from "../../core/execution/acl/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { listOf, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
@@ -18,7 +19,11 @@ export async function readUsers(store: Store): Promise<string[]> {
  */
 export async function storeUsers(store: Store, lines: readonly string[]): Promise<void> {
   const own = store.address.credentials?.username ?? "default";
-  const users = lines.map((line) => line.split(" ").slice(1).map(latin1Bytes) as [Uint8Array, ...Uint8Array[]]);
+  const users = lines.map((line) => {
+    const [, name = "", ...rules] = line.split(" ");
+    if (store.topology.kind === "sherd") checkRules(store, utf8(latin1Bytes(name)), rules);
+    return [latin1Bytes(name), ...rulesFor(store, rules).map(latin1Bytes)] as const;
+  });
   users.sort(([one], [other]) => Number(utf8(one) === own) - Number(utf8(other) === own));
   const keys = store.topology.kind === "cluster" ? keyOfEachServer(store) : [Buffer.alloc(0)];
   for (const [name, ...rules] of users) {
@@ -30,6 +35,25 @@ export async function storeUsers(store: Store, lines: readonly string[]): Promis
     }
   }
   if (lines.length > 0 && store.address.credentials !== undefined) warnOfDefaultUser(store, lines);
+}
+
+/** Warns of rules that allow less in sherd, and throws for one that it would refuse, before any user is stored. */
+function checkRules({ name, notify }: Store, user: string, rules: readonly string[]): void {
+  const changed = changeRules(undefined, rules);
+  // ACL LIST has only hashes. A password in an edited file is left to the server, which hashes it.
+  if ("problem" in changed && !/^[<>]/.test(rules[changed.at] ?? "")) {
+    const problem = `${changed.problem} (word ${changed.at + 3} of its line in ACL LIST)`;
+    const detail = `storing the user ${user} at ${name}: ${problem}. All keys were imported, but no users.`;
+    throw new SherdError("SHERD_OPERATION_FAILED", detail);
+  }
+  for (const warning of ruleWarnings(rules)) notify(`warning: user ${user}: ${warning}\n`);
+}
+
+/** Leaves out the rules that another kind of server has added, and that this one would refuse and does not need. */
+function rulesFor({ topology }: Store, rules: readonly string[]): string[] {
+  const needless = new Set(topology.kind === "sherd" ? [] : rules.flatMap(impliedDenials));
+  // A user and a selector begin with all databases, and only Valkey 9.1 and later list that.
+  return rules.filter((rule) => rule !== "alldbs" && !needless.has(rule));
 }
 
 /** Call this if the target took a password. Its operator must learn what now happens to clients that have none. */

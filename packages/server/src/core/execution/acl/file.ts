@@ -1,7 +1,7 @@
 import { latin1, latin1Bytes, USERS_MAX } from "../../base/index.ts";
 import { hashPasswordModifier, userName } from "./rules.ts";
 import type { Secrets } from "./secrets.ts";
-import { changeRules, type StoredUser } from "./user.ts";
+import { changeRules, ruleWarnings, type StoredUser } from "./user.ts";
 
 /**
  * Parses a Redis ACL file: one line `user NAME RULE ...` per user. Empty lines and lines that start with `#` are
@@ -10,6 +10,7 @@ import { changeRules, type StoredUser } from "./user.ts";
 export function parseAclFile(
   bytes: Uint8Array,
   secrets: Secrets,
+  warn?: (line: number, warning: string) => void,
 ): { readonly users: readonly StoredUser[] } | { readonly line: number; readonly problem: string } {
   const users: StoredUser[] = [];
   for (const [at, text] of latin1(bytes).split("\n").entries()) {
@@ -26,6 +27,7 @@ export function parseAclFile(
     const changed = changeRules(undefined, modifiers);
     // Report the position, not the text: the text may be part of a password that contains a space.
     if ("problem" in changed) return wrong(`${changed.problem} (word ${changed.at + 3} of the line)`);
+    for (const warning of ruleWarnings(modifiers)) warn?.(at + 1, warning);
     users.push({ name, rules: changed.rules });
   }
   return { users };

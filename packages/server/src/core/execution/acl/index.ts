@@ -4,6 +4,7 @@
  * Invariants
  * - Only the text of a user's rules (`StoredUser.rules`) is stored. Permissions are derived from that text and the
  *   command table of the running version. A user whose rules this version cannot parse is disabled.
+ * - A rule of Redis or Valkey that sherd cannot enforce is accepted only if the user gets no more permissions by that.
  * - A `User` is immutable, and new rules produce a new object. Comparing identity therefore detects a change of rules.
  * - Passwords are stored only as SHA-256, compared in constant time, and never appear in errors, logs or replies.
  *
@@ -14,6 +15,7 @@ export type { AccessLogEntry } from "./access-log.ts";
 export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
+export { impliedDenials } from "./missing-commands.ts";
 export { hashPasswordModifier, userName } from "./rules.ts";
 export type { Secrets } from "./secrets.ts";
 export {
@@ -24,6 +26,7 @@ export {
   hasPasswords,
   parseUser,
   rulesWithoutPasswords,
+  ruleWarnings,
   type StoredUser,
   type User,
   userLine,

@@ -63,7 +63,7 @@ test("invalid rules get Redis' error messages", () => {
   expect(problemOf("+nosuch")).toBe("Unknown command or category name in ACL");
   expect(problemOf("-@nosuch")).toBe("Unknown command or category name in ACL");
   expect(problemOf("+config|nosuch")).toBe("Unknown command or category name in ACL");
-  for (const text of ["foo", "%Z~x", "%~x", "~a b", "+client|", "(~x +get)", ""])
+  for (const text of ["foo", "%Z~x", "%~x", "~a b", "+client|", "(on)", ""])
     expect(problemOf(text), text).toBe("Syntax error");
   expect(problemOf("#zz")).toMatch(/^The password hash must be exactly 64 characters/);
   expect(problemOf("<nopw")).toBe("The password you are trying to remove from the user does not exist");

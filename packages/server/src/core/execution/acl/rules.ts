@@ -1,6 +1,7 @@
 import { latin1, USER_NAME_BYTES_MAX } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
 import { commandsOf } from "./known-commands.ts";
+import { impliedDenials, isFirstArgumentRule, isRuleName } from "./missing-commands.ts";
 import type { Secrets } from "./secrets.ts";
 
 /** Passwords are limited in length because hashing one blocks the event loop. */
@@ -17,6 +18,14 @@ const AFTER_ALL_KEYS =
 const AFTER_ALL_CHANNELS =
   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
   "Try 'resetchannels' to start with an empty list of channels";
+const SOME_DATABASES =
+  "sherd cannot restrict a user to some databases. Restrict the user by key patterns instead, " +
+  "and remove this rule only if the user may access those keys in every database";
+
+/** Valkey's rules that restrict a user to some databases. */
+const DATABASE_RULE = /^(?:resetdbs|db=\d+(?:,\d+)*)$/i;
+/** The other rules that a selector may contain. */
+const SELECTOR_RULE = /^(?:[-+~%&]|(?:all(?:keys|channels|commands|dbs)|reset(?:keys|channels)|nocommands)$)/i;
 
 interface KeyRule {
   readonly text: string;
@@ -59,8 +68,28 @@ export class Rules {
    */
   apply(text: string): string | undefined {
     if (/^[<>]/.test(text)) return PASSWORD_TOO_LONG;
-    if (/^[+-]/.test(text)) return this.#command(text, false);
-    return this.#modify(text);
+    if (DATABASE_RULE.test(text)) return SOME_DATABASES;
+    // Every user has all databases. The word is not stored, because older releases could not parse it.
+    if (text.toLowerCase() === "alldbs") return undefined;
+    if (text.startsWith("(")) return this.#skipSelector(text);
+    if (!/^[+-]/.test(text)) return this.#modify(text);
+    const problem = this.#command(text, false);
+    if (problem !== undefined) return problem;
+    // The implied rules are stored, so that every release derives the same permissions from the text.
+    for (const denial of impliedDenials(text.toLowerCase())) this.#command(denial, true);
+    return undefined;
+  }
+
+  /** Checks a selector for mistakes. Leaving it out is safe, because a selector can only add permissions. */
+  #skipSelector(text: string): string | undefined {
+    if (!text.endsWith(")")) return "Unmatched parenthesis in acl selector";
+    const selector = new Rules();
+    for (const word of text.slice(1, -1).split(" ")) {
+      if (word === "" || DATABASE_RULE.test(word)) continue;
+      const problem = SELECTOR_RULE.test(word) ? selector.apply(word) : SYNTAX;
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
   }
 
   get grantsEverything(): boolean {
@@ -220,7 +249,7 @@ export class Rules {
     const sign = text.slice(0, 1);
     const name = text.slice(1).toLowerCase();
     if (name.endsWith("|") || FORBIDDEN_CHARACTERS.test(name)) return SYNTAX;
-    if (!keepUnknown && commandsOf(name) === undefined) return UNKNOWN;
+    if (!keepUnknown && !isRuleName(name) && !isFirstArgumentRule(sign + name)) return UNKNOWN;
     if (name === "@all") {
       this.#commands = [`${sign}@all`];
       return undefined;

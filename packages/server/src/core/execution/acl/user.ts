@@ -1,5 +1,6 @@
 import { Glob } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
+import { impliedDenials, isFirstArgumentRule } from "./missing-commands.ts";
 import { Rules } from "./rules.ts";
 
 /**
@@ -79,11 +80,52 @@ export function changeRules(
   const changed = rules === undefined ? new Rules() : Rules.read(rules);
   if (changed === undefined)
     return { problem: "The user's rules were written by another version: remove the user first", at: 0 };
-  for (const [at, modifier] of modifiers.entries()) {
+  for (const [at, modifier] of joinSelectors(modifiers)) {
     const problem = changed.apply(modifier);
     if (problem !== undefined) return { problem, at };
   }
   return { rules: changed.toString() };
+}
+
+/** Joins the words of each selector into one modifier, as Redis does. Each modifier comes with its first index. */
+function joinSelectors(modifiers: readonly string[]): [at: number, modifier: string][] {
+  const joined: [number, string][] = [];
+  for (let at = 0; at < modifiers.length; at += 1) {
+    const first = at;
+    if (modifiers[at]?.startsWith("(") === true) {
+      while (modifiers[at]?.endsWith(")") === false) at += 1;
+    }
+    joined.push([first, modifiers.slice(first, at + 1).join(" ")]);
+  }
+  return joined;
+}
+
+/** Says where modifiers that `changeRules` has accepted allow less than they seem to. No warning has a password. */
+export function ruleWarnings(modifiers: readonly string[]): string[] {
+  const rules = new Set(joinSelectors(modifiers).map(([, modifier]) => modifier.toLowerCase()));
+  const warnings = new Set<string>();
+  const denied = new Set<string>();
+  for (const rule of rules) {
+    if (rule.startsWith("(")) {
+      warnings.add(
+        "selectors are not supported, so the permissions in parentheses are left out; give them to a second user",
+      );
+    } else if (isFirstArgumentRule(rule)) {
+      const command = rule.slice(0, rule.indexOf("|"));
+      warnings.add(
+        `${command}|... allows nothing, because rules on a first argument are not supported; ${command} allows all arguments`,
+      );
+    }
+    for (const denial of impliedDenials(rule)) {
+      if (!rules.has(denial) && !rules.has(`+${denial.slice(1)}`)) denied.add(denial);
+    }
+  }
+  if (denied.size > 0) {
+    warnings.add(
+      `the rules deny commands that sherd lacks, so its equivalents are denied too: ${[...denied].join(" ")}`,
+    );
+  }
+  return [...warnings];
 }
 
 /** The user's rules without passwords, for permission checks that run elsewhere. `parseUser` parses them. */

@@ -10,6 +10,7 @@ import {
   denialText,
   describeUser,
   hashPasswordModifier,
+  ruleWarnings,
   userLine,
   userName,
 } from "../../execution/acl/index.ts";
@@ -95,7 +96,12 @@ function setUser(args: readonly Uint8Array[], { node, access }: AdminSources): R
       if ("rules" in changed) return [...users.filter((user) => user.name !== name), { name, rules: changed.rules }];
       return err(`Error in ACL SETUSER modifier '${shown[changed.at] ?? ""}': ${changed.problem}`);
     },
-    () => OK,
+    () => {
+      const warnings = ruleWarnings(hidden).join(". Also, ");
+      if (warnings !== "")
+        node.warnRateLimited("acl-rules", `ACL SETUSER: ${warnings}`, { user: utf8(latin1Bytes(name)) });
+      return OK;
+    },
   );
 }
 
