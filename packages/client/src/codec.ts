@@ -1,4 +1,5 @@
 import { textOf } from "./arguments.ts";
+import { parseJson } from "./parse-json.ts";
 
 /**
  * Converts between an application's values and the bytes that are stored.
@@ -53,6 +54,6 @@ export function jsonCodec<V>(): Codec<V> {
       if (text === undefined) throw new TypeError(`A value of type ${typeof value} cannot be encoded as JSON.`);
       return text;
     },
-    decode: (bytes) => JSON.parse(jsonDecoder.decode(bytes)) as V,
+    decode: (bytes) => parseJson(jsonDecoder.decode(bytes)) as V,
   };
 }

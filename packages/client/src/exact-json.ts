@@ -3,6 +3,7 @@
  * in a reviver, so such a number passes through the built-in functions as a string that begins with a random marker.
  */
 import { randomUUID } from "node:crypto";
+import { parseJson } from "./parse-json.ts";
 
 /** A value in a JSON document. An integer is a `bigint` only if a `number` would lose precision. */
 export type JsonValue = null | boolean | number | bigint | string | JsonValue[] | { [name: string]: JsonValue };
@@ -40,14 +41,14 @@ export function stringifyExactly(value: unknown): string {
 const TOKEN = /\\.|"|-?\d[\d.eE+-]{15,}/g;
 
 export function parseExactly(text: string): JsonValue {
-  if (!/(?<![\d.])\d{16}/.test(text)) return JSON.parse(text) as JsonValue;
+  if (!/(?<![\d.])\d{16}/.test(text)) return parseJson(text) as JsonValue;
   const marker = randomUUID();
   let isInString = false;
   const marked = text.replace(TOKEN, (token) => {
     if (token === '"') isInString = !isInString;
     return !isInString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${marker}${token}"` : token;
   });
-  return JSON.parse(marked, (_, value: unknown) =>
+  return parseJson(marked, (value) =>
     typeof value === "string" && value.startsWith(marker) ? BigInt(value.slice(marker.length)) : value,
   ) as JsonValue;
 }
