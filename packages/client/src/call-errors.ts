@@ -1,6 +1,7 @@
 /** The errors with which the calls of `Client` fail. There is one class for each case that a program may handle. */
+
 import { ClientError, type ClientErrorCode, type ErrorContext, type Outcome } from "./errors.ts";
-import { RespError } from "./protocol/index.ts";
+import { RespError, shareClasses } from "./protocol/index.ts";
 
 /** The shard had no leader, or no node was reachable, until the call timed out. The call had no effect. */
 export class Unavailable extends ClientError {
@@ -157,3 +158,18 @@ export function errorFromReply(reply: RespError, context?: ErrorContext): Refuse
 export function rejectedLoginOf({ cause }: ClientError): RespError | undefined {
   return cause instanceof RespError && DENIALS.has(cause.kind) ? cause : undefined;
 }
+
+shareClasses({
+  Unavailable,
+  Timeout,
+  Indeterminate,
+  Conflict,
+  Busy,
+  SessionLimit,
+  Aborted,
+  Unsupported,
+  Refused,
+  TooLarge,
+  Denied,
+  PartialFailure,
+});

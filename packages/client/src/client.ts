@@ -5,6 +5,7 @@ import type { CommandOptions, CommandTable } from "./commands.ts";
 import { JsonDocuments } from "./json-documents.ts";
 import { CALLS_MAX } from "./limits.ts";
 import type { RespValue } from "./protocol/index.ts";
+import { shareClasses } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
 import { runTransaction } from "./run-transaction.ts";
@@ -413,3 +414,5 @@ export class Client<V = string> implements AsyncDisposable {
     return this.#requests.run({ key, args, writes: true }, decode, options);
   }
 }
+
+shareClasses({ Client });

@@ -4,7 +4,7 @@ import { ClientError } from "./errors.ts";
 import type { ClusterIdentity } from "./identity.ts";
 import { COMMANDS_MAX, REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, RETRY_MS_MAX } from "./limits.ts";
 import { Nodes } from "./nodes.ts";
-import { CommandWriter, encodeCommand, keySlot, RespError, type RespValue } from "./protocol/index.ts";
+import { CommandWriter, encodeCommand, keySlot, RespError, type RespValue, shareClasses } from "./protocol/index.ts";
 import { type Address, addressName, parseAddress, SlotMap, type SlotRange } from "./slot-map.ts";
 
 /** Options of {@link ClusterConnections}. */
@@ -75,7 +75,7 @@ function groupResult(results: readonly CommandResult[]): CommandResult {
  * await cluster.close();
  * ```
  */
-export class ClusterConnections {
+export class ClusterConnections implements AsyncDisposable {
   readonly #options: ClusterOptions;
   readonly #nodes: Nodes;
   readonly #map: SlotMap = new SlotMap();
@@ -196,6 +196,11 @@ export class ClusterConnections {
     this.#closed = true;
     if (this.#commands > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
     this.destroy();
+  }
+
+  /** Calls `close` at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   /** Closes all connections immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
@@ -323,3 +328,5 @@ export class ClusterConnections {
     if (this.#commands === 0) for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 }
+
+shareClasses({ ClusterConnections });

@@ -24,7 +24,10 @@ export interface ConnectOptions<V = string> {
   readonly tls?: ConnectionOptions | undefined;
   /** Encodes and decodes values. The default is `textCodec`. `Client.as` derives a client with another codec. */
   readonly codec?: Codec<V>;
-  /** The default timeout of a call, including its retries, in milliseconds. The default is 15,000. */
+  /**
+   * The default timeout of a call, including its retries, in milliseconds. The default is 15,000. `connect` waits as
+   * long for a slow node, but gives each address at least one second.
+   */
   readonly timeoutMs?: number;
   /** Callbacks for tracing and metrics. */
   readonly hooks?: Hooks;
@@ -64,6 +67,7 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
   const options = typeof where === "string" ? (parseUrl(where) as ConnectOptions<V>) : where;
   const seeds = options.addresses.map(addressOf);
   if (seeds.length === 0) throw new RangeError("`addresses` must contain at least one address.");
+  const timeoutMs = options.timeoutMs ?? CALL_TIMEOUT_MS;
   const router = new Router(seeds, {
     tls: options.tls,
     username: options.username,
@@ -71,6 +75,7 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
     database: options.database,
     connectTimeoutMs: CLIENT_CONNECT_TIMEOUT_MS,
     replyTimeoutMs: CLIENT_REPLY_TIMEOUT_MS,
+    graceMs: timeoutMs,
     inflightMax: CLIENT_INFLIGHT_MAX,
   });
   try {
@@ -79,7 +84,7 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
     router.destroy();
     throw error;
   }
-  const requests = new Requests(router, options.timeoutMs ?? CALL_TIMEOUT_MS, options.hooks ?? {});
+  const requests = new Requests(router, timeoutMs, options.hooks ?? {});
   const shared = { requests, commands: new CommandTable(requests), stale: new StaleReads(requests) };
   return new Client(shared, options.codec ?? (textCodec as Codec<unknown> as Codec<V>));
 }

@@ -1,5 +1,6 @@
-import { connect, type Socket } from "node:net";
-import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import type { Socket } from "node:net";
+import type { ConnectionOptions } from "node:tls";
+import { dial, READ_BUFFER_BYTES } from "./dial.ts";
 import { ClientError, type Outcome, UnconfirmedServer } from "./errors.ts";
 import {
   CONNECT_TIMEOUT_MS,
@@ -17,8 +18,8 @@ import {
   RespPush,
   RespReplyParser,
   type RespValue,
+  shareClasses,
 } from "./protocol/index.ts";
-import { withServerName } from "./server-name.ts";
 import { Timer } from "./timer.ts";
 
 /** Sends a command and resolves with its reply. */
@@ -58,6 +59,10 @@ export interface RespConnectionOptions {
    * 15,000. Commands of 1 MiB or more get one extra second per MiB, up to a minute.
    */
   readonly replyTimeoutMs?: number;
+  /** The first command may take this many milliseconds from the start, despite the two timeouts above. The default is 0. */
+  readonly graceMs?: number;
+  /** A separate timeout for the TCP handshake alone, in milliseconds. By default there is none. */
+  readonly dialTimeoutMs?: number;
   /** Maximum number of commands in flight. Further commands fail with SHERD_CLIENT_BUSY. The default is 4,096. */
   readonly inflightMax?: number;
   /** Maximum bytes in the send buffer. Further commands fail with SHERD_CLIENT_BUSY. The default is 64 MiB. */
@@ -74,8 +79,6 @@ export type CommandResult = RespValue | ClientError;
 export type ResultHandler = (result: CommandResult) => void;
 
 type State = "connecting" | "open" | "closed";
-
-const READ_BUFFER_BYTES = 16 * 1024;
 
 /** Replaces a handler in the queue after the handler was called. */
 const ALREADY_CALLED: ResultHandler = () => {};
@@ -96,7 +99,7 @@ const ALREADY_CALLED: ResultHandler = () => {};
  * connection.close();
  * ```
  */
-export class RespConnection {
+export class RespConnection implements AsyncDisposable {
   readonly host: string;
   readonly port: number;
   readonly #options: RespConnectionOptions;
@@ -119,10 +122,12 @@ export class RespConnection {
   #lastReplyMs = 0;
   /** The reply timeout starts no earlier than this, because a large command takes time to send and to replicate. */
   #largeWriteUntilMs = 0;
+  #graceUntilMs: number;
   #replyTimer: Timer | undefined;
   #connectTimer: Timer;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
   #closeWhenIdle = false;
+  readonly #closeWaiters: (() => void)[] = [];
 
   /** Starts to connect, and returns at once. To wait for the connection, use {@link RespConnection.open} instead. */
   constructor(options: RespConnectionOptions) {
@@ -132,8 +137,9 @@ export class RespConnection {
     this.#inflightMax = options.inflightMax ?? INFLIGHT_MAX;
     this.#unsentBytesMax = options.unsentBytesMax ?? UNSENT_BYTES_MAX;
     this.#replyTimeoutMs = options.replyTimeoutMs ?? REPLY_TIMEOUT_MS;
+    this.#graceUntilMs = performance.now() + (options.graceMs ?? 0);
     this.#connectTimer = this.#mustOpenWithin(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
-    this.#socket = this.#dial();
+    this.#socket = dial(options, (chunk) => this.#read(chunk));
     this.#socket.on(options.tls === undefined ? "connect" : "secureConnect", () => this.#connected());
     this.#socket.on("error", (cause: Error & { readonly reason?: unknown }) => {
       // For a TLS error, `reason` is a short description, whereas `message` is a raw OpenSSL error string.
@@ -227,6 +233,12 @@ export class RespConnection {
     if (this.inflight === 0) this.destroy();
   }
 
+  /** Calls `close` at the end of an `await using` block, and waits until the connection has closed. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+    if (!this.closed) await new Promise<void>((resolve) => this.#closeWaiters.push(resolve));
+  }
+
   /** Closes the connection immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#closeWith(
@@ -272,25 +284,8 @@ export class RespConnection {
     return this.#error("SHERD_CLIENT_LOST", `${this.#name}: ${detail}.`, "unknown", cause);
   }
 
-  #dial(): Socket {
-    const { host, port, tls } = this.#options;
-    const where = {
-      host,
-      port,
-      noDelay: true,
-      // All reads reuse one buffer. This is safe because the parser copies the bytes that it keeps.
-      onread: {
-        buffer: new Uint8Array(READ_BUFFER_BYTES),
-        callback: (count: number, buffer: Uint8Array) => {
-          this.#read(buffer.subarray(0, count));
-          return true;
-        },
-      },
-    };
-    return tls === undefined ? connect(where) : connectTls({ ...withServerName(tls, host), ...where }).setNoDelay(true);
-  }
-
-  #mustOpenWithin(timeoutMs: number): Timer {
+  #mustOpenWithin(usualMs: number): Timer {
+    const timeoutMs = Math.max(usualMs, Math.ceil(this.#graceUntilMs - performance.now()));
     return new Timer(() => {
       this.#closeWith(this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${timeoutMs} ms.`));
     }, timeoutMs);
@@ -408,6 +403,7 @@ export class RespConnection {
       this.#pending = this.#pending.slice(this.#firstPending);
       this.#firstPending = 0;
     }
+    if (this.#state === "open" && this.#handshakeCommands === 0) this.#graceUntilMs = 0;
     done(reply);
     return this.#state !== "closed";
   }
@@ -422,9 +418,11 @@ export class RespConnection {
   #checkReplyTimeout(): void {
     this.#replyTimer = undefined;
     if (this.inflight === 0 || this.#state === "closed") return;
-    const leftMs = Math.max(this.#lastReplyMs, this.#largeWriteUntilMs) + this.#replyTimeoutMs - performance.now();
+    const dueMs = Math.max(this.#lastReplyMs, this.#largeWriteUntilMs) + this.#replyTimeoutMs;
+    const leftMs = Math.max(dueMs, this.#graceUntilMs) - performance.now();
     if (leftMs > 0) {
-      this.#replyTimer = new Timer(() => this.#checkReplyTimeout(), leftMs);
+      // A reply can end the grace period early, so the next check is at most one timeout away.
+      this.#replyTimer = new Timer(() => this.#checkReplyTimeout(), Math.min(leftMs, this.#replyTimeoutMs));
       return;
     }
     const detail = `${this.#name} sent no reply for ${this.#replyTimeoutMs} ms, with ${this.inflight} commands in flight.`;
@@ -449,6 +447,7 @@ export class RespConnection {
     pending.forEach((done, at) => {
       done(reason.withOutcome(at < sent ? "unknown" : "not-done"));
     });
+    for (const resolve of this.#closeWaiters.splice(0)) resolve();
     this.#options.onClosed?.(reason);
   }
 }
@@ -460,3 +459,5 @@ function handshakeOf({ resp, username = "default", password, database = 0 }: Res
   if (database !== 0) handshake.push(["SELECT", String(database)]);
   return handshake;
 }
+
+shareClasses({ RespConnection });

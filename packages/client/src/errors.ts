@@ -1,3 +1,5 @@
+import { shareClasses } from "./protocol/index.ts";
+
 /**
  * The stable code of every error that the client raises, with the advice that ends the error's message. The low-level
  * classes return the server's error replies as `RespError` values instead.
@@ -102,3 +104,5 @@ export function detailOf({ code, message }: ClientError): string {
 
 /** The `cause` of SHERD_CLIENT_CONNECT if a server replies, but has not shown that it is the expected one. */
 export class UnconfirmedServer extends Error {}
+
+shareClasses({ ClientError, UnconfirmedServer });

@@ -117,7 +117,13 @@ export class ClusterIdentity {
   async #askNamed(command: readonly string[]): Promise<RespValue> {
     let failure: unknown;
     for (const { host, port } of this.#named) {
-      const connection = new RespConnection({ ...this.#options, host, port, replyTimeoutMs: REFRESH_TIMEOUT_MS });
+      const connection = new RespConnection({
+        ...this.#options,
+        host,
+        port,
+        graceMs: 0,
+        replyTimeoutMs: REFRESH_TIMEOUT_MS,
+      });
       try {
         return await connection.call(command);
       } catch (error) {

@@ -33,7 +33,7 @@ export const RETRY_DELAY_MS_MIN = 25;
 export const RETRY_DELAY_MS_MAX = 400;
 /** Maximum pending commands of one `ClusterConnections`, including those that wait for a retry. */
 export const COMMANDS_MAX = 16_384;
-/** If a node does not return the slot map within this time, the client asks the next node. */
+/** If a node does not return the slot map within this time, the client also asks the next node. */
 export const REFRESH_TIMEOUT_MS = 1_000;
 /** Minimum interval between fetches of the slot map, so that a burst of MOVED replies causes only one fetch. */
 export const REFRESH_INTERVAL_MS_MIN = 50;
@@ -49,6 +49,8 @@ export const CALL_TIMEOUT_MS = 15_000;
 export const CLIENT_REPLY_TIMEOUT_MS = 5_000;
 /** Connect timeout of a `Client`. It is short because a `Client` can go through another node. */
 export const CLIENT_CONNECT_TIMEOUT_MS = 2_000;
+/** A node that takes this long to open a connection counts as slow, because the next one might miss the timeout. */
+export const SLOW_OPEN_MS: number = CLIENT_CONNECT_TIMEOUT_MS / 2;
 /** Maximum pending calls, whether queued or in flight. This many calls take a few MB of memory. */
 export const CALLS_MAX = 65_536;
 /** Maximum calls in flight to one shard. Further calls are queued in the client. */

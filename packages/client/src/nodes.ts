@@ -1,9 +1,10 @@
 import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError, detailOf } from "./errors.ts";
 import { ClusterIdentity } from "./identity.ts";
-import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
+import { CLIENT_CONNECT_TIMEOUT_MS, REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS, SLOW_OPEN_MS } from "./limits.ts";
 import { RespError } from "./protocol/index.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
+import { waitAtMost } from "./timer.ts";
 
 /** The options that all connections share. See `RespConnectionOptions`. */
 export type SharedConnectionOptions = Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
@@ -15,6 +16,13 @@ export interface NodesEvents {
   readonly onDisconnected: (address: Address, reason: ClientError) => void;
 }
 
+interface MapRequest {
+  readonly connection: RespConnection;
+  readonly startedMs: number;
+  /** The slot map, or the reason why the node has provided none. */
+  result?: SlotRange[] | ClientError | string;
+}
+
 const CLUSTER_SLOTS = ["CLUSTER", "SLOTS"];
 
 /** Tracks the nodes of a cluster: the slot map, and one lazily opened connection per node. */
@@ -24,7 +32,8 @@ export class Nodes {
   readonly #options: SharedConnectionOptions;
   readonly #events: NodesEvents;
   readonly #connections = new Map<string, RespConnection>();
-  readonly #timers = new Set<NodeJS.Timeout>();
+  /** The nodes whose latest connection has failed or was slow to open, by name. */
+  readonly #impaired = new Map<string, "failed" | "slow">();
   #all: readonly Address[];
   #ranges: readonly SlotRange[] = [];
   #refreshing: Promise<void> | undefined;
@@ -59,11 +68,7 @@ export class Nodes {
     const name = addressName(address);
     const existing = this.#connections.get(name);
     if (existing?.usable) return existing;
-    const connection = new RespConnection({
-      ...this.#options,
-      host: address.host,
-      port: address.port,
-      checkIdentity: this.identity.memberCheck(address),
+    const connection = this.open(address, {
       onClosed: (reason) => {
         if (this.#connections.get(name) === connection) this.#connections.delete(name);
         if (!this.#closed) this.#events.onDisconnected(address, reason);
@@ -72,6 +77,40 @@ export class Nodes {
     if (this.#closed) connection.destroy();
     else this.#connections.set(name, connection);
     return connection;
+  }
+
+  /** Opens a connection that the caller must close. */
+  open(address: Address, options: Partial<RespConnectionOptions>): RespConnection {
+    const name = addressName(address);
+    const startedMs = performance.now();
+    const connection = new RespConnection({
+      ...this.#options,
+      ...this.#timeoutsFor(name),
+      ...options,
+      host: address.host,
+      port: address.port,
+      checkIdentity: this.identity.memberCheck(address),
+      onClosed: (reason) => {
+        if (reason.code !== "SHERD_CLIENT_CLOSED") this.#impaired.set(name, "failed");
+        options.onClosed?.(reason);
+      },
+    });
+    const onOpen = (): void => {
+      if (performance.now() - startedMs < SLOW_OPEN_MS) this.#impaired.delete(name);
+      else this.#impaired.set(name, "slow");
+    };
+    // A failure reaches `onClosed`.
+    connection.whenOpen().then(onOpen, () => {});
+    return connection;
+  }
+
+  /** Withholds the grace period if giving up early can help, because another node may be faster. */
+  #timeoutsFor(name: string): Pick<RespConnectionOptions, "graceMs" | "dialTimeoutMs"> {
+    if (this.#options.graceMs === undefined || this.#ranges.length === 0) return {};
+    const hasAlternative = this.#all.map(addressName).some((other) => other !== name && !this.#impaired.has(other));
+    if (hasAlternative && this.#impaired.get(name) !== "slow") return { graceMs: 0 };
+    // TCP repeats a lost SYN ever more rarely, so a new attempt notices a repaired network sooner.
+    return { dialTimeoutMs: this.#options.dialTimeoutMs ?? CLIENT_CONNECT_TIMEOUT_MS };
   }
 
   /**
@@ -96,32 +135,50 @@ export class Nodes {
   /** Closes all connections immediately. Connections that are requested afterwards are returned closed. */
   destroy(): void {
     this.#closed = true;
-    for (const timer of this.#timers) clearTimeout(timer);
-    this.#timers.clear();
     for (const connection of this.#connections.values()) connection.destroy();
     this.#connections.clear();
   }
 
+  /**
+   * Sends hedged requests: a node that is late stays in the race while the next one is asked. Only the first fetch waits
+   * for the grace period, because a later one would hold up its successors during a failover. A map that arrives after
+   * its fetch has given up is still adopted, unless another has arrived meanwhile.
+   */
   async #fetchMap(): Promise<void> {
-    const reasons: string[] = [];
-    let rejection: RespError | undefined;
+    const previous = this.#ranges;
+    const graceMs = previous.length === 0 ? (this.#options.graceMs ?? 0) : 0;
+    const graceUntilMs = performance.now() + graceMs;
+    const requests: MapRequest[] = [];
+    const replies: Promise<void>[] = [];
+    let onAdopted: () => void;
+    const adopted = new Promise<void>((resolve) => {
+      onAdopted = resolve;
+    });
+    const ask = async (request: MapRequest): Promise<void> => {
+      const reply = await this.#fetchSlotsFrom(request.connection);
+      if (this.#ranges !== previous) return onAdopted();
+      if (!(reply instanceof ClientError)) this.identity.learn(reply);
+      request.result = reply instanceof ClientError ? reply : parseClusterSlots(reply, request.connection.host);
+      if (!Array.isArray(request.result)) return;
+      this.#adopt(request.result);
+      onAdopted();
+    };
     for (const address of this.#candidates()) {
-      if (this.#closed) break;
-      const result = await this.#fetchSlotsFrom(address);
-      if (result instanceof ClientError) {
-        // The errors of a connection name its address.
-        reasons.push(detailOf(result));
-        if (result.cause instanceof RespError) rejection ??= result.cause;
-      } else if (typeof result === "string") {
-        reasons.push(`${addressName(address)}: ${result}`);
-        if (result.startsWith("NOAUTH")) rejection ??= new RespError(result);
-      } else {
-        this.#adopt(result);
-        return;
-      }
+      if (this.#closed || this.#ranges !== previous) break;
+      const request = { connection: this.connection(address), startedMs: performance.now() };
+      requests.push(request);
+      replies.push(ask(request));
+      await waitAtMost(REFRESH_TIMEOUT_MS, Promise.race([adopted, replies.at(-1)]));
     }
-    const advice = rejection && adviceForHandshake(rejection);
-    throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", reasons.join("; "), { advice });
+    // A slow node would reject the same credentials.
+    if (graceMs > 0 && adviceFor(requests) === undefined)
+      await waitAtMost(graceUntilMs - performance.now(), Promise.race([adopted, Promise.all(replies)]));
+    if (this.#ranges === previous) {
+      const advice = adviceFor(requests);
+      throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", requests.map(reasonOf).join("; "), { advice });
+    }
+    // Calls must not wait out the grace period of a silent node, now that another one has replied.
+    if (graceMs > 0) for (const { connection, result } of requests) if (result === undefined) connection.destroy();
   }
 
   #adopt(ranges: readonly SlotRange[]): void {
@@ -133,6 +190,7 @@ export class Nodes {
       for (const address of [range.leader, ...range.replicas]) byName.set(addressName(address), address);
     }
     this.#all = [...byName.values()];
+    for (const name of this.#impaired.keys()) if (!byName.has(name)) this.#impaired.delete(name);
     this.#events.onMap(ranges);
     for (const [name, connection] of this.#connections) if (!byName.has(name)) connection.close();
   }
@@ -144,20 +202,8 @@ export class Nodes {
     return [...open, ...this.#all.filter((address) => !names.has(addressName(address)))];
   }
 
-  #fetchSlotsFrom(address: Address): Promise<SlotRange[] | ClientError | string> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => {
-        this.#timers.delete(timer);
-        resolve(`no reply within ${REFRESH_TIMEOUT_MS} ms`);
-      }, REFRESH_TIMEOUT_MS);
-      this.#timers.add(timer);
-      const done = (result: CommandResult): void => {
-        clearTimeout(timer);
-        this.#timers.delete(timer);
-        if (!(result instanceof ClientError)) this.identity.learn(result);
-        resolve(result instanceof ClientError ? result : parseClusterSlots(result, address.host));
-      };
-      const connection = this.connection(address);
+  #fetchSlotsFrom(connection: RespConnection): Promise<CommandResult> {
+    return new Promise((done) => {
       connection.send(CLUSTER_SLOTS, (result) => {
         if (!(result instanceof RespError && result.message.includes("cluster support disabled"))) return done(result);
         // With `respPortMode: single`, a RESP port lists its slots only after this HELLO. Redis refuses both commands.
@@ -166,6 +212,22 @@ export class Nodes {
       });
     });
   }
+}
+
+function reasonOf({ connection, startedMs, result }: MapRequest): string {
+  // The errors of a connection name its address.
+  if (result instanceof ClientError) return detailOf(result);
+  const reason =
+    typeof result === "string" ? result : `no reply within ${Math.round(performance.now() - startedMs)} ms`;
+  return `${addressName(connection)}: ${reason}`;
+}
+
+function adviceFor(requests: readonly MapRequest[]): string | undefined {
+  for (const { result } of requests) {
+    if (result instanceof ClientError && result.cause instanceof RespError) return adviceForHandshake(result.cause);
+    if (typeof result === "string" && result.startsWith("NOAUTH")) return adviceForHandshake(new RespError(result));
+  }
+  return undefined;
 }
 
 /** Returns the advice for a node's error reply to the handshake, if the reply shows which option is wrong. */

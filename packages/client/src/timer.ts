@@ -20,3 +20,12 @@ export class Timer {
     return delayMs > DELAY_MS_MAX ? setTimeout(goOn, DELAY_MS_MAX) : setTimeout(onTime, delayMs);
   }
 }
+
+/** Waits until `event` settles or the time has passed. */
+export function waitAtMost(delayMs: number, event: Promise<unknown>): Promise<unknown> {
+  let timer: Timer;
+  const passed = new Promise<void>((resolve) => {
+    timer = new Timer(resolve, Math.max(0, delayMs));
+  });
+  return Promise.race([event, passed]).finally(() => timer.cancel());
+}

@@ -9,5 +9,6 @@
  */
 export { encodeCommand } from "./encode.ts";
 export { RespError, RespMap, RespProtocolError, RespPush, RespReplyParser, type RespValue } from "./reply.ts";
+export { shareClasses } from "./shared-classes.ts";
 export { keySlot, textSlot } from "./slot.ts";
 export { CommandWriter } from "./writer.ts";

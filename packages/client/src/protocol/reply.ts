@@ -1,3 +1,5 @@
+import { shareClasses } from "./shared-classes.ts";
+
 /** An error reply. It is a value rather than an exception, because the commands of a pipeline fail independently. */
 export class RespError {
   /** The full error text, such as `MOVED 866 10.0.0.1:7379`. */
@@ -362,3 +364,5 @@ function scalar(type: number, line: string): RespValue {
     `a reply is malformed: type byte ${type}, followed by ${JSON.stringify(line.slice(0, 32))}`,
   );
 }
+
+shareClasses({ RespError, RespMap, RespPush, RespProtocolError });

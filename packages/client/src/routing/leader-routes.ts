@@ -1,6 +1,6 @@
-import { RespConnection, type RespConnectionOptions } from "../connection.ts";
+import type { RespConnection, RespConnectionOptions } from "../connection.ts";
 import type { ClientError } from "../errors.ts";
-import type { Nodes, SharedConnectionOptions } from "../nodes.ts";
+import type { Nodes } from "../nodes.ts";
 import { type Address, addressName } from "../slot-map.ts";
 
 /**
@@ -16,7 +16,6 @@ export const FORWARD: readonly string[] = ["SHERD.FORWARD"];
  */
 export class LeaderRoutes {
   readonly #nodes: Nodes;
-  readonly #options: SharedConnectionOptions;
   /** Names of the nodes whose last connection failed. */
   readonly #failed = new Set<string>();
   #forwarding: RespConnection | undefined;
@@ -28,9 +27,8 @@ export class LeaderRoutes {
   #forwarderIndex = 0;
   #closed = false;
 
-  constructor(nodes: Nodes, options: SharedConnectionOptions) {
+  constructor(nodes: Nodes) {
     this.#nodes = nodes;
-    this.#options = options;
   }
 
   routeTo(leader: Address): RespConnection {
@@ -98,13 +96,11 @@ export class LeaderRoutes {
 
   /** Opens a dedicated connection. It stays open until the caller closes it or `destroy` is called. */
   open(node: Address, forwards: boolean, options: Partial<RespConnectionOptions>): RespConnection {
-    const { host, port } = node;
     const onClosed = (reason: ClientError): void => {
       this.#opened.delete(connection);
       options.onClosed?.(reason);
     };
-    const checkIdentity = this.#nodes.identity.memberCheck(node);
-    const connection = new RespConnection({ ...this.#options, ...options, host, port, checkIdentity, onClosed });
+    const connection = this.#nodes.open(node, { ...options, onClosed });
     this.#opened.add(connection);
     // The reply is ignored. A port that always forwards, or a server that cannot forward, may reject SHERD.FORWARD;
     // later commands then get that port's usual replies, possibly MOVED.

@@ -46,7 +46,7 @@ export class Router implements ShardRouter {
         this.refresh();
       },
     });
-    this.routes = new LeaderRoutes(this.nodes, connection);
+    this.routes = new LeaderRoutes(this.nodes);
     this.pool = new ConnectionPool(this.routes);
   }
 
