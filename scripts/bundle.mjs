@@ -6,6 +6,7 @@ import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bundleConsole, isConsoleCurrent } from "./bundle-console.mjs";
+import { bundleLibraries, writeEntryPoints } from "./bundle-libraries.mjs";
 
 const PACKAGE = fileURLToPath(new URL("../packages/server", import.meta.url));
 const COMPILED = join(PACKAGE, "dist");
@@ -35,10 +36,11 @@ const places = {
     id.startsWith(COMPILED)
       ? code.replaceAll("import.meta.url", `PLACE_OF("${slashes(relative(COMPILED, id))}")`)
       : undefined,
-  renderChunk: (code, { fileName }) =>
+  renderChunk: (code, { fileName }, { format }) =>
     code.replaceAll(/PLACE_OF\("(.+?)"\)/g, (_, module) => {
       const place = slashes(relative(dirname(fileName), module));
-      return `new URL("${place}", import.meta.url)`;
+      const base = format === "cjs" ? 'require("node:url").pathToFileURL(__filename)' : "import.meta.url";
+      return `new URL("${place}", ${base})`;
     }),
 };
 
@@ -58,19 +60,15 @@ function licences(modules) {
 const noticeOf = (modules) => licences(modules).join(`\n${"-".repeat(80)}\n`);
 
 async function bundle() {
-  const { rolldown } = await import("rolldown");
   // While the record is missing, sherd starts from `dist`.
   rmSync(RECORD, { force: true });
   const made = sources();
   rmSync(PROGRAM, { recursive: true, force: true });
+  writeEntryPoints();
+  const { rolldown } = await import("rolldown");
   const input = Object.fromEntries(ENTRIES.map((name) => [name, join(COMPILED, `${name}.js`)]));
-  const build = await rolldown({
-    input,
-    platform: "node",
-    plugins: [places],
-    external: OPTIONAL,
-    checks: { eval: false },
-  });
+  const options = { platform: "node", plugins: [places], external: OPTIONAL, checks: { eval: false } };
+  const build = await rolldown({ ...options, input });
   const { output } = await build.write({
     dir: PROGRAM,
     entryFileNames: "[name].js",
@@ -79,6 +77,7 @@ async function bundle() {
   await build.close();
   const modules = output.flatMap((chunk) => (chunk.type === "chunk" ? Object.keys(chunk.modules) : []));
   writeFileSync(join(PROGRAM, "NOTICE"), noticeOf(modules));
+  await bundleLibraries(options);
   writeFileSync(RECORD, made);
 }
 
@@ -87,5 +86,8 @@ try {
   if (!isConsoleCurrent()) await bundleConsole(noticeOf);
 } catch (error) {
   // The bundler supports fewer platforms and versions of Node than sherd does.
-  console.error("Bundling failed. sherd still works, but has no console, and may start more slowly.", error);
+  console.error(
+    "Bundling failed. sherd still works, but has no console or CommonJS build, and may start more slowly.",
+    error,
+  );
 }

@@ -9,7 +9,7 @@ export type ThreadOptions = Omit<WorkerOptions, "argv" | "env" | "eval" | "execA
 
 const COMPILED = new URL("../../dist/", import.meta.url).href;
 
-/** Maps a module in `dist` to its bundled version, which starts faster. A program that embeds a node loads `dist`. */
+/** Maps a module in `dist` to its bundled version, which starts faster. */
 function bundledVersionOf(file: URL): URL {
   if (!file.href.startsWith(COMPILED)) return file;
   const { folder } = createRequire(import.meta.url)("../../bin/build.cjs") as { folder(): "dist" | "program" };

@@ -63,6 +63,8 @@ export interface EmbeddedNode {
    * are released. Rejects if the node failed.
    */
   close(): Promise<void>;
+  /** Calls `close` at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
@@ -244,6 +246,10 @@ class ThreadNode implements EmbeddedNode {
       this.#send({ kind: "stop", transferFirst: true });
     }
     return this.#ended.promise;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   #send(message: ToWorker): void {

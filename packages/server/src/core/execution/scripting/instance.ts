@@ -70,7 +70,8 @@ export class LuaInstance {
   readonly #stackTop: number;
   readonly #initialImage: Image;
 
-  constructor(module: WebAssembly.Module, host: LuaHost, memoryBytesMax: number) {
+  /** `module` is a compiled module. Its own type would make the published declarations need the DOM library. */
+  constructor(module: object, host: LuaHost, memoryBytesMax: number) {
     const viewOf = (at: number, length: number): Uint8Array => new Uint8Array(buffer, at, length);
     const imports = {
       call: (at: number, length: number, resp: 2 | 3): number => {
