@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync,
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
+import { freePorts, printedPlan, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { CONNECTIONS_MAX } from "../../packages/server/src/core/service/admin/settings/settings.ts";
@@ -63,14 +63,15 @@ test("three machines form a cluster, one with the systemd unit and two with the 
   const top = mkdtempSync(join(tmpdir(), "sherd-deploy-"));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   const names = ["a", "b", "c"];
-  const planned = await sherd(
-    "plan",
+  const planned = await printedPlan(
+    "--preset",
+    "redis",
     "--shards",
     "5",
     "--nodes",
     names.map((name, at) => `${name}=127.0.0.${at + 1}`).join(","),
   );
-  const plan = parseClusterFile(planned.output, "sherd plan");
+  const plan = parseClusterFile(planned, "sherd plan");
   const nodes = await Promise.all(
     plan.nodes.map(async (node) => {
       const [respPort, clusterPort, grpcPort, peerPort, httpPort] = await freePorts(5);

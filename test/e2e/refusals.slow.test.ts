@@ -233,7 +233,7 @@ test("an oversized key or value gets a clear error and nothing else; the largest
 test.runIf(existsSync("/dev/full"))("a full disk under standard output is an error with exit code 2", () => {
   const full = openSync("/dev/full", "w");
   onTestFinished(() => closeSync(full));
-  const { status, stderr } = spawnSync(process.execPath, [CLI, "plan", "--nodes", "a=127.0.0.1", "--shards", "1"], {
+  const { status, stderr } = spawnSync(process.execPath, [CLI, "plan", "--nodes", "a=127.0.0.1", "--preset", "redis"], {
     stdio: ["ignore", full, "pipe"],
     encoding: "utf8",
   });

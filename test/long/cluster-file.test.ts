@@ -3,7 +3,7 @@
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sherd } from "@sherd/testkit";
+import { printedPlan, sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -11,15 +11,13 @@ import { eventually } from "../harness/wait.ts";
 
 test("three machines started by hand, each with its own copy of a file that `sherd plan` printed", async () => {
   const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
-  const planned = await sherd(
-    "plan",
+  const planned = await printedPlan(
     "--shards",
     "5",
     "--nodes",
     hosts.map((host, at) => `node-${at + 1}=${host}`).join(","),
   );
-  expect(planned.code).toBe(0);
-  const file = parseClusterFile(planned.output, "sherd plan");
+  const file = parseClusterFile(planned, "sherd plan");
   expect(file).toMatchObject({ shards: 5, replicas: 3 });
 
   const cluster = await TestCluster.create({ hosts });

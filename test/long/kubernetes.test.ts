@@ -40,6 +40,21 @@ test.for([
   expect(StatefulSet?.spec.template.spec.containers[0].readinessProbe).toMatchObject({ httpGet: { path } });
 });
 
+test.for([
+  [[], 5, undefined],
+  [["bootstrap.preset=redis"], 1, "redis"],
+  [["bootstrap.preset=redis", "bootstrap.nodes=4", "replicaCount=4"], 2, "redis"],
+  [["bootstrap.preset=redis", "bootstrap.shards=5"], 5, "redis"],
+] as const)(
+  "with %j, the chart's cluster has %i shards and the preset %s",
+  async ([values, shards, preset], { skip }) => {
+    if (!hasHelm) skip(NO_HELM);
+    const { ConfigMap } = await render(...SECURE, ...values);
+    const file = JSON.parse(`${ConfigMap?.data?.["cluster.json"]}`) as { shards: number; preset?: string };
+    expect([file.shards, file.preset]).toEqual([shards, preset]);
+  },
+);
+
 test("the chart passes Helm's linter, and rejects values that cannot work", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
   for (const values of [

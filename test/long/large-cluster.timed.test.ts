@@ -5,7 +5,7 @@
  * Loopback addresses stand in for six hosts.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { cpuSecondsOf, memoryMib, sherd } from "@sherd/testkit";
+import { cpuSecondsOf, memoryMib, printedPlan, sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { PORT_NAMES } from "../../packages/server/src/planning/cluster-file.ts";
 import { type ClusterFile, parseClusterFile } from "../../packages/server/src/planning/index.ts";
@@ -50,7 +50,7 @@ const settle = (cluster: TestCluster): Promise<string> => ask(cluster, "wait", "
 function plannerOf(cluster: TestCluster): (...flags: string[]) => Promise<void> {
   const free = [...cluster.file.nodes];
   return async (...flags) => {
-    const file: ClusterFile = parseClusterFile(await succeed("plan", ...flags), "sherd plan");
+    const file: ClusterFile = parseClusterFile(await printedPlan(...flags), "sherd plan");
     const nodes = file.nodes.map((node) => {
       const ports = cluster.isRunning(node.name) ? node : free.pop();
       return { ...node, ...Object.fromEntries(PORT_NAMES.map((which) => [which, ports?.[which]])) };

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
-import { freePortRange, SherdProcess, sherd } from "@sherd/testkit";
+import { freePortRange, printedPlan, SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { PORT_NAMES } from "../../packages/server/src/planning/cluster-file.ts";
 import {
@@ -26,7 +26,7 @@ const PER_HOST = 3;
 const SHARDS = [1, 2, 3, 4, 5, 6];
 
 const plan = async (...flags: string[]): Promise<ClusterFile> =>
-  parseClusterFile((await sherd("plan", ...flags)).output, "sherd plan");
+  parseClusterFile(await printedPlan(...flags), "sherd plan");
 
 /** Plans a new cluster, and moves its ports to free ones, with room for further nodes. */
 async function planOnFreePorts(...flags: string[]): Promise<ClusterFile> {

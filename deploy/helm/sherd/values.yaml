@@ -16,9 +16,11 @@ replicaCount: 3
 bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
   id: ""
+  # Recommended: `redis` makes a new cluster behave like one Redis (docs/run/install.md#the-preset). An existing cluster ignores it.
+  preset: ""
   nodes: 3
-  # For a new cluster of three nodes, 1 is recommended (docs/guide/sizing.md#how-many-shards).
-  shards: 5
+  # The default is 5, or with a preset the recommended number (docs/guide/sizing.md#how-many-shards).
+  shards: null
   replicas: 3
   # Set this once the cluster runs. Pods that have all lost their volumes then wait, instead of forming an empty cluster.
   done: false
@@ -54,8 +56,6 @@ persistence:
   storageClass: ""
 
 # Further settings for every node, by their names in docs/run/configuration.md. Here, stopWaitSeconds defaults to 600.
-# Give a new cluster `respPortMode: single`. It is no default, because an upgrade must not change the mode.
-# With `closeWhenCutOff: true`, clients leave a pod that has lost its peers.
 settings: {}
 
 # `required` gives every pod a host of its own. `preferred` is for test clusters with fewer hosts than pods.

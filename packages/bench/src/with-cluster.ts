@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { type ClusterSpec, ProcessCluster, sherd } from "@sherd/testkit";
+import { type ClusterSpec, ProcessCluster, printedPlan } from "@sherd/testkit";
 import { MEMORY_BUDGET_BYTES_MIN } from "sherd/core/base";
 
 interface ClusterOptions {
@@ -50,8 +50,7 @@ export async function withCluster<Result>(
 async function assignmentOf({ nodes, shards, replicas }: ClusterSpec): Promise<unknown> {
   if (nodes.length === replicas) return undefined;
   const hosts = nodes.map(({ name }, at) => `${name}=127.0.0.${at + 1}`).join(",");
-  const { code, output } = await sherd("plan", "--nodes", hosts, "--shards", `${shards}`, "--replicas", `${replicas}`);
-  if (code !== 0) throw new Error(`sherd plan has failed: ${output}`);
+  const output = await printedPlan("--nodes", hosts, "--shards", `${shards}`, "--replicas", `${replicas}`);
   return (JSON.parse(output) as { assignment?: unknown }).assignment;
 }
 

@@ -400,6 +400,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "good",
     leveldb: 0,
   },
+  preset: {
+    what: "a cluster is created with a preset, and a node joins it, restarts and is cut off",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   "poor-links": {
     what: "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",
     faults: [],

@@ -33,6 +33,7 @@ import { MISMATCH, playMismatch } from "./mismatch/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
+import { PRESET, playPreset } from "./preset.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { FINAL, Recovery } from "./recovery.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
@@ -142,6 +143,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === SCRIPT_CHURN) return runScripted(options, playScriptChurn);
     if (options.profile === LAGGING_REPLICA) return runScripted(options, playLaggingReplica);
     if (options.profile === RESENDS) return runScripted(options, playResends);
+    if (options.profile === PRESET) return runScripted(options, playPreset);
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === IDLE_WORKERS) return runScripted(options, playIdleWorkers);
     if (options.profile === FENCE) return runScripted(options, playFence);

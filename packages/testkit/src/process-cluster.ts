@@ -19,6 +19,7 @@ export interface NodeSpec {
 /** The contents of the file that `sherd node --cluster` reads. The node validates the file. */
 export interface ClusterSpec {
   readonly cluster: string;
+  readonly preset?: "redis" | undefined;
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly NodeSpec[];
@@ -28,6 +29,8 @@ export interface ClusterSpec {
 
 export interface ProcessClusterOptions {
   readonly nodes?: number;
+  readonly preset?: "redis" | undefined;
+  /** The default is 5, or with a preset the fewest that give every node a replica. */
   readonly shards?: number;
   readonly replicas?: number;
   /** The host of each node. The default is 127.0.0.1 for all. */
@@ -73,10 +76,12 @@ export class ProcessCluster {
         host: options.hosts?.[at] ?? "127.0.0.1",
       })),
     );
+    const { preset, replicas = Math.min(3, count) } = options;
     return {
       cluster: randomBytes(20).toString("hex"),
-      shards: options.shards ?? 5,
-      replicas: options.replicas ?? Math.min(3, count),
+      ...(preset !== undefined && { preset }),
+      shards: options.shards ?? (preset === undefined ? 5 : Math.ceil(count / replicas)),
+      replicas,
       nodes,
     };
   }

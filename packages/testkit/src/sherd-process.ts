@@ -16,6 +16,7 @@ export class SherdProcess {
   readonly #child: ChildProcess;
   /** The combined standard output and standard error. */
   output = "";
+  stdout = "";
   readonly exited: Promise<ExitStatus>;
   /** Resolves when the node reports that it is ready. Rejects with the output if the process exits before that. */
   readonly ready: Promise<void>;
@@ -30,6 +31,7 @@ export class SherdProcess {
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
         this.output += text;
+        if (stream === this.#child.stdout) this.stdout += text;
       });
     }
     this.exited = new Promise((resolve) => this.#child.on("close", (code, signal) => resolve({ code, signal })));
@@ -65,4 +67,12 @@ export async function sherd(...args: readonly string[]): Promise<{ code: number 
   const child = new SherdProcess(args);
   const { code } = await child.exited;
   return { code, output: child.output };
+}
+
+/** Returns the cluster file that `sherd plan` prints, without its notes on standard error. */
+export async function printedPlan(...flags: readonly string[]): Promise<string> {
+  const child = new SherdProcess(["plan", ...flags]);
+  const { code } = await child.exited;
+  if (code !== 0) throw new Error(`sherd plan has failed: ${child.output}`);
+  return child.stdout;
 }

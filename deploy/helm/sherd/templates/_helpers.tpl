@@ -153,6 +153,12 @@ httpGet: { path: {{ last . }}, port: http, scheme: {{ if include "sherd.clientTl
 {{- if gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes) -}}
 {{- fail "bootstrap.replicas must be at most bootstrap.nodes." -}}
 {{- end -}}
+{{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis")) -}}
+{{- fail "bootstrap.preset must be redis or empty." -}}
+{{- end -}}
+{{- if and .Values.bootstrap.preset (regexMatch "^v?0[.][1-6]([.-]|$)" (toString .Values.image.tag)) -}}
+{{- fail "bootstrap.preset needs an image of 0.7.0 or newer." -}}
+{{- end -}}
 {{- if not (has .Values.antiAffinity (list "required" "preferred")) -}}
 {{- fail "antiAffinity must be required or preferred." -}}
 {{- end -}}

@@ -2,13 +2,18 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 
+{{- /* The nodes know this rule, so they accept the file if a preset is added or removed later. */ -}}
+{{- $recommended := divf .Values.bootstrap.nodes .Values.bootstrap.replicas | ceil -}}
+{{- $shards := .Values.bootstrap.shards | default (ternary 5 $recommended (empty .Values.bootstrap.preset)) -}}
+
 {{- /* The chart cannot generate the id, because every rendering must give the same one, also without access to Kubernetes. */ -}}
-{{- $cluster := dict "cluster" .Values.bootstrap.id "shards" (int .Values.bootstrap.shards) "replicas" (int .Values.bootstrap.replicas) -}}
+{{- $cluster := dict "cluster" .Values.bootstrap.id "shards" (int $shards) "replicas" (int .Values.bootstrap.replicas) -}}
 {{- $nodes := list -}}
 {{- range until (int .Values.bootstrap.nodes) -}}
 {{- $nodes = append $nodes (dict "name" (printf "%s-%d" $name .) "host" (printf "%s-%d.%s" $name . $domain)) -}}
 {{- end -}}
 {{- $_ := set $cluster "nodes" $nodes -}}
+{{- with .Values.bootstrap.preset }}{{ $_ := set $cluster "preset" . }}{{ end -}}
 {{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
 
 {{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "::" "insecure" .Values.insecure -}}

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type ClusterFile, checkClusterFile, parseClusterFile } from "../planning/index.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
+import { PRESET_RECOMMENDATION } from "../planning/preset.ts";
 import { register } from "./plan.ts";
 import { runCli } from "./testing/run-cli.ts";
 
@@ -31,7 +32,7 @@ const NINE = [1, 2, 3].flatMap((host) => [1, 2, 3].map((at) => ({ name: `h${host
 
 async function plan(...flags: string[]): Promise<ClusterFile> {
   const { code, out, err } = await runCli(register, ["plan", ...flags]);
-  expect({ code, err }).toEqual({ code: 0, err: expect.stringMatching(/^(The cluster has the default .*\n)?$/) });
+  expect({ code, err }).toEqual({ code: 0, err: expect.stringMatching(/^(For programs that .*\n)?$/) });
   return parseClusterFile(out, "printed");
 }
 
@@ -68,18 +69,21 @@ test.for([
   [1, "--shards", "recommended"],
   [3, "--shards", "recommended", "--replicas", "1"],
   [4, "--nodes-per-host", "4"],
+  [1, "--preset", "redis"],
+  [7, "--preset", "redis", "--shards", "7"],
 ] as const)("three hosts get %i shards with the flags %s %s", async ([shards, ...flags]) => {
   expect((await plan("--nodes", ABC, ...flags)).shards).toBe(shards);
 });
 
-test("plan recommends a number of shards only if the default has given another one", async () => {
+test("plan recommends the preset, and a number of shards only if the default has given another one", async () => {
   const noteOf = async (...flags: string[]) => (await runCli(register, ["plan", "--nodes", ...flags])).err;
   expect(await noteOf(ABC)).toBe(
-    "The cluster has the default of 5 shards, but sherd recommends 1 for 3 nodes. To get that number, add `--shards recommended`.\n",
+    `${PRESET_RECOMMENDATION} The cluster has the default of 5 shards, but sherd recommends 1 for 3 nodes. To get that number, add \`--shards recommended\`.\n`,
   );
-  expect(await noteOf(ABC, "--shards", "5")).toBe("");
-  expect(await noteOf(ABC, "--nodes-per-host", "2")).toBe("");
-  expect(await noteOf(`${ABC},d=10.0.0.4,e=10.0.0.5`, "--replicas", "1")).toBe("");
+  expect(await noteOf(ABC, "--shards", "5")).toBe(`${PRESET_RECOMMENDATION}\n`);
+  expect(await noteOf(ABC, "--preset", "redis")).toBe("");
+  expect(await noteOf(ABC, "--nodes-per-host", "2")).toBe(`${PRESET_RECOMMENDATION}\n`);
+  expect(await noteOf(`${ABC},d=10.0.0.4,e=10.0.0.5`, "--replicas", "1")).toBe(`${PRESET_RECOMMENDATION}\n`);
 });
 
 test("shards on separate hosts start in copysets", async () => {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { REPLICAS_PER_GROUP_MAX, SherdError } from "../core/base/index.ts";
+import { type Preset } from "../core/replication/cluster/index.ts";
 import { REPLICAS_DEFAULT } from "../daemon/local-cluster.ts";
 import { type ClusterFile, checkClusterFile, formatClusterFile, readClusterFile } from "../planning/cluster-file.ts";
 import { type HostLayout, layOutNodes, type NamedHost, withAssignment } from "../planning/host-layout.ts";
@@ -10,7 +11,8 @@ import { runSubcommand } from "./exit.ts";
 import {
   addLayoutOptions,
   initialShards,
-  noteRecommendedShards,
+  noteRecommendations,
+  presetOption,
   type ShardCount,
   shardsOption,
 } from "./options/layout-options.ts";
@@ -19,6 +21,7 @@ import { integerIn } from "./options/options.ts";
 interface PlanOptions extends HostLayout {
   readonly nodes?: readonly NamedHost[];
   readonly extend?: string;
+  readonly preset?: Preset;
   readonly shards?: ShardCount;
   readonly replicas?: number;
 }
@@ -33,6 +36,7 @@ export function register(program: Command): void {
       parseNodes,
     );
   addLayoutOptions(command, "their first mention")
+    .addOption(presetOption())
     .addOption(shardsOption())
     .option(
       "--replicas <number>",
@@ -41,6 +45,7 @@ export function register(program: Command): void {
     )
     .addOption(
       new Option("--extend <path>", "start from the file of a running cluster, and add nodes that join it").conflicts([
+        "preset",
         "shards",
         "replicas",
       ]),
@@ -50,7 +55,7 @@ export function register(program: Command): void {
         const { extend } = options;
         const file = extend === undefined ? newFile(options) : extended(readClusterFile(userPath(extend)), options);
         process.stdout.write(formatClusterFile(file));
-        if (extend === undefined) noteRecommendedShards(options.shards, file, "add `--shards recommended`");
+        if (extend === undefined) noteRecommendations(options.shards, file, "add `--shards recommended`");
         return EXIT.ok;
       }),
     );
@@ -67,7 +72,10 @@ function newFile(options: PlanOptions): ClusterFile {
   const replicas = options.replicas ?? Math.min(REPLICAS_DEFAULT, nodes.length);
   const shards = initialShards(options, options.nodes.length, replicas);
   return withAssignment(
-    checkClusterFile({ cluster: randomBytes(20).toString("hex"), shards, replicas, nodes }, "The cluster"),
+    checkClusterFile(
+      { cluster: randomBytes(20).toString("hex"), preset: options.preset, shards, replicas, nodes },
+      "The cluster",
+    ),
   );
 }
 

@@ -8,6 +8,7 @@ import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import type { ClusterFile } from "../planning/index.ts";
+import { PRESET_IGNORED, PRESET_RECOMMENDATION } from "../planning/preset.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf, print } from "../terminal/output.ts";
 import { runSubcommand } from "./exit.ts";
@@ -28,11 +29,9 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   const { openLocalCluster, checkPortsFree, checkSharedSettings, Launcher, onStopSignals } = await import(
     "../daemon/index.ts"
   );
-  const { nodes, shards, replicas, host, listen } = resolved.values;
+  const { nodes, shards, replicas, host, listen, preset, respPortMode } = resolved.values;
   const data = resolved.values.data as string;
   const { clients } = tlsSettings(resolved.values);
-  const isModeGiven = resolved.all.some(({ name, source }) => name === "respPortMode" && source.kind !== "default");
-  const respPortMode = isModeGiven ? resolved.values.respPortMode : undefined;
   const cluster = await openLocalCluster({
     data,
     nodes,
@@ -40,6 +39,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     replicas,
     host,
     listen,
+    preset,
     respPortMode,
     ports: resolved.values,
   });
@@ -49,6 +49,8 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     await checkPortsFree(cluster.file);
     await cluster.save();
     print(describeBeginning(cluster, data));
+    if (cluster.created && preset === undefined) process.stderr.write(`${PRESET_RECOMMENDATION}\n`);
+    if (preset !== undefined && preset !== cluster.file.preset) process.stderr.write(`${PRESET_IGNORED}\n`);
     const launcher = new Launcher({
       file: cluster.file,
       clusterFile: cluster.path,

@@ -46,6 +46,8 @@ export interface DataDirectory {
   readonly isNew: boolean;
   /** Durably records that an existing cluster has admitted the node, and returns the new identity. */
   recordAdmission(cluster: ClusterId): Identity;
+  /** Durably replaces the bootstrap plan of a new directory. */
+  recordPlan(plan: Identity["plan"]): void;
   /** Durably increments the boot counter for another start within this process, and returns the new identity. */
   incrementBootCounter(): Identity;
   /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
@@ -92,6 +94,10 @@ export async function openDataDirectory(
         recordAdmission: (cluster) => {
           discardBootstrapAttempt(path);
           return write(asMember(identity, cluster));
+        },
+        recordPlan: (plan) => {
+          discardBootstrapAttempt(path);
+          write({ ...identity, plan });
         },
         incrementBootCounter: () => write({ ...identity, bootCounter: bootCounter(identity.bootCounter + 1) }),
         writeRunFile: (changes) => {

@@ -106,7 +106,8 @@ export async function openFronts(
     budget,
     budgetUse,
   });
-  const { access } = connections;
+  const { access, serverInfo } = connections;
+  node.components.collector.respPortMode = () => serverInfo.respPortMode;
   const grpc = new GrpcStatistics();
   const metrics = new MetricsEndpoint({
     version: VERSION,

@@ -26,6 +26,7 @@ import {
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "../planning/cluster-file.ts";
 import { bootstrapPlan } from "../planning/plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "../planning/plan-json.ts";
+import { presetVariantsOf } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 
@@ -227,7 +228,8 @@ function checkOwner(identity: Identity, path: string, file: ClusterFile | undefi
   }
   const { clusterId: began } = identity.plan;
   // A node that joined later has no bootstrap plan to compare.
-  if (file === undefined || identity.plan.nodes.size === 0 || began === clusterIdOf(file)) return;
+  if (file === undefined || identity.plan.nodes.size === 0) return;
+  if (presetVariantsOf(file).some((variant) => clusterIdOf(variant) === began)) return;
   // Shards, replicas and nodes in the file describe the bootstrap. Following an edited file would create other groups.
   const { shards, nodes } = identity.plan;
   const was = `${shards.length} shards with ${shards[0]?.replicas.length} replicas on ${[...nodes.values()].map((node) => node.name).join(", ")}`;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError, TICK_MS } from "../core/base/index.ts";
 import type { Env, Network } from "../core/env/index.ts";
-import { type JoinReply, mayBootstrap } from "../core/replication/cluster/index.ts";
+import { type ClusterMap, type JoinReply, mayBootstrap } from "../core/replication/cluster/index.ts";
 import { JoinClient } from "../core/transport/index.ts";
 import { memberIdOf } from "./identity.ts";
 import type { JoinState, NodeConfig } from "./node-config.ts";
@@ -32,7 +32,7 @@ export async function joinOrBootstrap(
   const alone = config.seeds.length === 0;
   if (joinState === undefined || (alone && joinState.begun === undefined)) return config;
   for (let attempts = 1, refusals = 0; ; attempts += 1) {
-    const verdicts = await ask(config, joinState, env, network);
+    const { verdicts, otherPlan } = await askWithAnyPlan(joinState, (state) => ask(config, state, env, network));
     const admitted = verdicts.find(({ kind }) => kind === "in");
     if (admitted !== undefined) return { ...config, ...joinState.recordAdmission(admitted.cluster) };
     const refusal = verdicts.find(({ kind }) => kind === "no");
@@ -46,8 +46,11 @@ export async function joinOrBootstrap(
     } else if (other !== undefined) {
       const detail = `${other.detail}, a node of cluster ${other.cluster}, uses an address listed in the cluster file of ${config.name}.`;
       throw new SherdError("SHERD_PEER_OTHER_CLUSTER", detail);
-    } else if (joinState.plan !== undefined && mayBootstrap(verdicts, joinState.begun !== undefined)) return config;
-    else if (alone || attempts >= ATTEMPTS_MAX) {
+    } else if (joinState.plan !== undefined && mayBootstrap(verdicts, joinState.begun !== undefined)) {
+      if (otherPlan === undefined) return config;
+      joinState.recordPlan(otherPlan);
+      return { ...config, plan: otherPlan, clusterId: otherPlan.clusterId };
+    } else if (alone || attempts >= ATTEMPTS_MAX) {
       const asked = alone
         ? `${config.name} has no address of another node (--seeds)`
         : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
@@ -57,6 +60,22 @@ export async function joinOrBootstrap(
     }
     await sleep(JOIN_RETRY_MS);
   }
+}
+
+/** If a running cluster does not recognize the node's own plan, tries the other plans. */
+async function askWithAnyPlan(
+  state: JoinState,
+  askAs: (state: JoinState) => Promise<readonly JoinReply[]>,
+): Promise<{ readonly verdicts: readonly JoinReply[]; readonly otherPlan?: ClusterMap }> {
+  const isForeign = ({ kind }: JoinReply): boolean => kind === "other";
+  const first = await askAs(state);
+  if (state.plan === undefined || !first.some(isForeign)) return { verdicts: first };
+  for (const otherPlan of state.otherPlans()) {
+    const verdicts = await askAs({ ...state, plan: { ...state.plan, cluster: otherPlan.clusterId } });
+    // A node that has not bootstrapped replies `begin` to any plan.
+    if (!verdicts.some(isForeign) && verdicts.some(({ kind }) => kind !== "begin")) return { verdicts, otherPlan };
+  }
+  return { verdicts: first };
 }
 
 async function ask(

@@ -122,3 +122,13 @@ test("the mode single is remembered until another mode is given, and other modes
     modes.push((await begin({ respPortMode })).respPortMode);
   expect(modes).toEqual(["single", "single", "single", "standalone", undefined]);
 });
+
+test("a preset is kept for later starts, and so is a mode that overrides it", async () => {
+  await begin({ preset: "redis", respPortMode: "cluster" });
+  expect(await begin()).toMatchObject({ file: { preset: "redis" }, shards: 1, respPortMode: "cluster" });
+});
+
+test("a preset does not change an existing cluster", async () => {
+  const { file } = await begin();
+  expect((await begin({ preset: "redis" })).file).toEqual(file);
+});

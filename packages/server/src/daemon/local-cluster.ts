@@ -2,8 +2,14 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
-import { decodeMap, membershipOf, SAVED_MAP_FILE } from "../core/replication/cluster/index.ts";
-import type { RespPortMode } from "../core/service/admin/index.ts";
+import {
+  decodeMap,
+  membershipOf,
+  type Preset,
+  RESP_PORT_MODES,
+  type RespPortMode,
+  SAVED_MAP_FILE,
+} from "../core/replication/cluster/index.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
@@ -16,6 +22,7 @@ import {
   portsFrom,
   readClusterFile,
 } from "../planning/cluster-file.ts";
+import { defaultShards } from "../planning/preset.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { usingDirectory } from "./data-directory.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
@@ -24,11 +31,10 @@ import { isMembershipMarker } from "./membership-marker.ts";
 import { withFreePorts } from "./ports.ts";
 
 export const LOCAL_NODES_DEFAULT = 3;
-export const SHARDS_DEFAULT = 5;
 export const REPLICAS_DEFAULT = 3;
 const CLUSTER_FILE = "cluster.json";
-/** This empty file records `respPortMode: single`. The cluster file must stay readable for older releases. */
-const SINGLE_MODE_FILE = "resp-port-mode-single";
+/** An empty file with this prefix records `respPortMode`. The cluster file must stay readable for older releases. */
+const MODE_FILE_PREFIX = "resp-port-mode-";
 const LOOPBACK = "127.0.0.1";
 
 /** The options of `sherd start`. An undefined option keeps its previous value, or gets its default in a new cluster. */
@@ -40,7 +46,9 @@ export interface LocalClusterOptions {
   readonly host?: string | undefined;
   /** The address that the nodes listen on, if it differs from `host`. */
   readonly listen?: string | undefined;
-  /** Only `single` is kept for later starts. */
+  /** It is ignored if the cluster exists. */
+  readonly preset?: Preset | undefined;
+  /** It is kept for later starts if it is `single`, or if the cluster has a preset. */
   readonly respPortMode?: RespPortMode | undefined;
   /** The ports of the first node. Each further node adds 1. With 0, each node gets a free port. */
   readonly ports: Partial<Record<PortName, number>>;
@@ -80,11 +88,12 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
       const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
       const nodes = await withFreePorts(asked.nodes, options.listen);
       const file = checkClusterFile({ ...asked, nodes }, found === undefined ? "The cluster" : path);
-      const wasSingle = existsSync(join(options.data, SINGLE_MODE_FILE));
-      const respPortMode = options.respPortMode ?? (wasSingle ? "single" : undefined);
+      const respPortMode =
+        options.respPortMode ?? RESP_PORT_MODES.find((mode) => existsSync(modePath(options.data, mode)));
+      const keepsMode = respPortMode === "single" || file.preset !== undefined;
       const save = (): Promise<void> =>
         usingDirectory(options.data, () => {
-          saveMode(options.data, respPortMode);
+          saveMode(options.data, keepsMode ? respPortMode : undefined);
           writeFileDurably(path, formatClusterFile(file));
         });
       const running = { ...file, nodes: remainingNodesOf(file, options.data) };
@@ -104,11 +113,13 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
   });
 }
 
+const modePath = (data: string, mode: RespPortMode): string => join(data, MODE_FILE_PREFIX + mode);
+
 function saveMode(data: string, mode: RespPortMode | undefined): void {
-  const path = join(data, SINGLE_MODE_FILE);
-  if (mode === "single") writeFileDurably(path, "");
-  else if (existsSync(path)) {
-    rmSync(path);
+  if (mode !== undefined) writeFileDurably(modePath(data, mode), "");
+  for (const other of RESP_PORT_MODES) {
+    if (other === mode || !existsSync(modePath(data, other))) continue;
+    rmSync(modePath(data, other));
     syncDirectory(data);
   }
 }
@@ -118,7 +129,7 @@ function checkForeign(data: string): void {
   const ours = (name: string): boolean =>
     name === LOCK_DIRECTORY ||
     name === CLUSTER_FILE + TEMP_SUFFIX ||
-    name.startsWith(SINGLE_MODE_FILE) ||
+    name.startsWith(MODE_FILE_PREFIX) ||
     isMembershipMarker(name);
   const foreign = readdirSync(data).filter((name) => !ours(name) && !belongsToVolume(name));
   if (foreign.length === 0) return;
@@ -127,11 +138,14 @@ function checkForeign(data: string): void {
 
 function newCluster(options: LocalClusterOptions): ClusterFile {
   const count = options.nodes ?? LOCAL_NODES_DEFAULT;
+  const { preset } = options;
+  // The default is capped at the number of nodes. An explicit value above that number is an error.
+  const replicas = options.replicas ?? Math.min(REPLICAS_DEFAULT, count);
   return {
     cluster: randomBytes(20).toString("hex"),
-    shards: options.shards ?? SHARDS_DEFAULT,
-    // The default is capped at the number of nodes. An explicit value above that number is an error.
-    replicas: options.replicas ?? Math.min(REPLICAS_DEFAULT, count),
+    ...(preset !== undefined && { preset }),
+    shards: options.shards ?? defaultShards(preset, count, replicas),
+    replicas,
     nodes: Array.from({ length: count }, (_, at) => ({
       name: `node-${at + 1}`,
       host: options.host ?? LOOPBACK,

@@ -1,14 +1,15 @@
 import type { Logger } from "pino";
 import type { BootCounter, ClusterId, DirectoryId, MemoryBudget, NodeId } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
-import type {
-  ClusterMap,
-  DirectoryLevels,
-  JoinRequest,
-  NodeAddresses,
-  UserInfo,
+import {
+  type ClusterMap,
+  type DirectoryLevels,
+  type JoinRequest,
+  type NodeAddresses,
+  type RespPortMode,
+  type UserInfo,
 } from "../core/replication/cluster/index.ts";
-import type { DebugCommand, ReportedRole, RespPortMode } from "../core/service/admin/index.ts";
+import type { DebugCommand, ReportedRole } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -34,7 +35,7 @@ export interface GivenSettings {
   readonly insecure?: boolean;
   /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
-  /** The mode that the RESP port reports. The default is `cluster`. */
+  /** The mode that the RESP port reports. The default is the cluster's setting. */
   readonly respPortMode?: RespPortMode | undefined;
   readonly reportedRole?: ReportedRole | undefined;
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
@@ -52,6 +53,10 @@ export interface JoinState {
   /** The ids from the node's cluster file, if it has one. */
   readonly plan: JoinRequest["plan"];
   readonly token: string | undefined;
+  /** The plans that the cluster may have instead, if the file's preset has been edited since the bootstrap. */
+  readonly otherPlans: () => readonly ClusterMap[];
+  /** Durably replaces the directory's plan with one of `otherPlans`. */
+  readonly recordPlan: (plan: ClusterMap) => void;
   /** The evidence that the cluster is already bootstrapped, so this node must join it. Undefined if there is none. */
   readonly begun: string | undefined;
   /** Called when the node needs an operator's action to join. Returns true to keep waiting, or false to fail. */

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type MemoryBudget, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
@@ -9,19 +8,19 @@ import {
   type ClusterFileNode,
   checkHost,
   checkLabels,
-  clusterIdOf,
   DEFAULT_PORTS,
   joinTokenOf,
   nodeOfFile,
   PORT_NAMES,
   readClusterFile,
 } from "../planning/cluster-file.ts";
+import { PRESET_IGNORED } from "../planning/preset.ts";
 import { threadPoolWarning } from "../platform/thread-pool.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
+import { bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
-import { membershipMarkerPath } from "./membership-marker.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
 import { isLateAddress, socketText, usableListenHost, withFreePorts } from "./ports.ts";
@@ -152,6 +151,8 @@ async function run(
   directory.writeRunFile({ addresses, startedAtMs });
   const { identity } = directory;
   log.process.info({ boot: identity.bootCounter, addresses, pid: process.pid }, "starting");
+  if (file?.preset !== undefined && identity.plan.nodes.size > 0 && identity.plan.settings === undefined)
+    warnings.push(PRESET_IGNORED);
   for (const warning of warnings) log.process.warn(warning);
   const config: NodeConfig = {
     ...given,
@@ -216,7 +217,7 @@ async function serve(
 }
 
 function joinState(
-  { identity, recordAdmission }: DataDirectory,
+  { identity, recordAdmission, recordPlan }: DataDirectory,
   file: ClusterFile | undefined,
   options: NodeOptions,
   lifecycle: NodeLifecycle,
@@ -224,6 +225,8 @@ function joinState(
   const { join, patient = false } = options;
   return {
     plan: identity.plan.nodes.size === 0 ? undefined : { cluster: identity.plan.clusterId, node: identity.node },
+    otherPlans: () => (file === undefined ? [] : otherPlansOf(file, identity.plan)),
+    recordPlan,
     begun: file === undefined ? undefined : bootstrapEvidence(file, options),
     token: join?.token ?? (file === undefined ? undefined : joinTokenOf(file.cluster)),
     onOperatorNeeded: (why) => {
@@ -235,14 +238,6 @@ function joinState(
       return { nodeId: node, clusterId: plan.clusterId, plan };
     },
   };
-}
-
-function bootstrapEvidence(file: ClusterFile, { clusterFile, data }: NodeOptions): string | undefined {
-  if (file.begun === true) return `${clusterFile} says that the cluster is already bootstrapped`;
-  const later = file.nodes.find(({ joined }) => joined === true);
-  if (later !== undefined) return `${clusterFile} says that ${later.name} joined the cluster after its bootstrap`;
-  const mark = membershipMarkerPath(data, clusterIdOf(file));
-  return existsSync(mark) ? `${mark} says that the cluster's membership has changed since its bootstrap` : undefined;
 }
 
 /** Returns the default addresses of a node that is in no cluster file. Throws SHERD_CONFIG_INVALID. */

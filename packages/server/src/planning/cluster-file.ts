@@ -13,7 +13,7 @@ import {
   SherdError,
   SLOT_COUNT,
 } from "../core/base/index.ts";
-import type { NodeAddresses } from "../core/replication/cluster/index.ts";
+import { type NodeAddresses, PRESETS, type Preset } from "../core/replication/cluster/index.ts";
 import { hiddenDifferenceOf } from "../platform/invisible-characters.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { checkMachine, machineSchema } from "./machine-name.ts";
@@ -61,6 +61,8 @@ export const ASSIGNED_SHARDS_MAX = 1_024;
 export interface ClusterFile {
   /** 40 lower-case hex digits, chosen at random when the file is created. */
   readonly cluster: string;
+  /** Chooses the settings of the first cluster map. It has no effect on a cluster that exists. */
+  readonly preset?: Preset | undefined;
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly ClusterFileNode[];
@@ -109,6 +111,7 @@ type AddProblem = (path: (string | number)[], message: string) => void;
 export const clusterFileSchema: z.ZodType<ClusterFile> = z
   .strictObject({
     cluster: z.string().refine(isHexId, "40 lower-case hex digits"),
+    preset: z.enum(PRESETS).optional(),
     shards: z.int().min(1).max(SLOT_COUNT),
     replicas: z.int().min(1).max(REPLICAS_PER_GROUP_MAX),
     nodes: z.array(nodeSchema).min(1).max(NODES_MAX),
@@ -265,7 +268,8 @@ export function readClusterFile(path: string): ClusterFile {
 export function formatClusterFile(file: ClusterFile): string {
   const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
   const begun = file.begun === true ? '  "begun": true,\n' : "";
-  return `{\n  "cluster": "${file.cluster}",\n${begun}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
+  const preset = file.preset === undefined ? "" : `  "preset": "${file.preset}",\n`;
+  return `{\n  "cluster": "${file.cluster}",\n${begun}${preset}  "shards": ${file.shards},\n  "replicas": ${file.replicas},\n  "nodes": [\n${nodes}\n  ]${formatAssignment(file)}\n}\n`;
 }
 
 function formatAssignment({ assignment }: ClusterFile): string {
@@ -309,7 +313,10 @@ export function clusterIdOf(file: ClusterFile): ClusterId {
     .map((node) => node.name)
     .sort();
   const assigned = file.assignment === undefined ? [] : [file.assignment.meta, file.assignment.shards];
-  return clusterId(hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names, ...assigned])));
+  const preset = file.preset === undefined ? [] : [file.preset];
+  return clusterId(
+    hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names, ...assigned, ...preset])),
+  );
 }
 
 /** The port number that lets the operating system pick a free port. */

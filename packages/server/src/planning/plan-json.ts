@@ -64,6 +64,8 @@ export const clusterMapSchema: z.ZodType<ClusterMap> = z
     metaReplicas: replicas,
     shards,
     slotlessShards: shards.optional(),
+    // The status of a later release may have settings that this one does not know.
+    settings: z.looseObject({}).optional(),
     coordinator: count.transform(groupId).optional(),
     reshard: z
       .object({

@@ -12,6 +12,7 @@ import {
   type ClusterMap,
   metaReplicaCount,
   type NodeInfo,
+  PRESET_SETTINGS,
   type ReplicaInfo,
   type ShardInfo,
   type SlotRange,
@@ -51,7 +52,8 @@ export function bootstrapPlan(file: ClusterFile): ClusterMap {
   }));
   // The meta group is placed last, so that its leader is on the node that leads the fewest shards.
   const metaReplicas = members(assignment?.meta, metaReplicaCount(nodes.size));
-  return { clusterId: clusterIdOf(file), version: 0, nodes, metaReplicas, shards };
+  const plan = { clusterId: clusterIdOf(file), version: 0, nodes, metaReplicas, shards };
+  return file.preset === undefined ? plan : { ...plan, settings: PRESET_SETTINGS[file.preset] };
 }
 
 /** Returns the nodes that bootstrap the cluster, sorted by name. */

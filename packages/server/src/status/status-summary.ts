@@ -18,6 +18,7 @@ import {
   type MismatchStatus,
   machineOf,
   type NodeAddresses,
+  pipelineOrderOf,
   type ReplicaInfo,
   type SlotRange,
   stayingNodesOf,
@@ -54,6 +55,8 @@ export interface ClusterStatus {
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
   readonly restorableToMs?: number | undefined;
+  /** Set if the setting `ordered-pipelines` is `yes`. */
+  readonly orderedPipelines?: true | undefined;
   /** Set if the setting `read-only` is on. */
   readonly readOnly?: true | undefined;
   /** Undefined unless the cluster is a standby. */
@@ -237,6 +240,7 @@ export function summarize(
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),
     ...readOnlyStateOf(map, [...replies.values()]),
+    ...(pipelineOrderOf(map) === true && { orderedPipelines: true }),
     network: summarizeNetwork(map, replies),
     survival: summarizeSurvival(map, replies),
     ...summarizeSizing(map, replies),
@@ -304,7 +308,9 @@ function summarizeNodes(
       levels: reply?.levels,
       certificates: reply?.certificates,
       problems:
-        reply === undefined ? [unreachable(why)] : [...problemsOf(reply, replies), ...askedIndirectly(reply, why)],
+        reply === undefined
+          ? [unreachable(why)]
+          : [...problemsOf(reply, replies), ...askedIndirectly(reply, why), ...differingMode(reply, replies)],
     };
   });
 }
@@ -373,6 +379,12 @@ const unreachable = (why: string | undefined): NodeProblem => ({
   unready: true,
   text: `does not answer${why === undefined ? "" : `: ${why}`}`,
 });
+
+function differingMode({ respPortMode: own }: NodeReport, replies: ReadonlyMap<NodeId, NodeReport>): NodeProblem[] {
+  if (own === undefined || [...replies.values()].every(({ respPortMode = own }) => respPortMode === own)) return [];
+  const text = `respPortMode is ${own} here but not on all nodes, so a program's behavior depends on the node that it reaches. Give all nodes the mode that the data was written with`;
+  return [{ kind: "resp-port-modes-differ", unready: false, text }];
+}
 
 function askedIndirectly({ askedThrough }: NodeReport, why = "no reply"): NodeProblem[] {
   if (askedThrough === undefined) return [];

@@ -44,6 +44,7 @@ import { moveBugs } from "./move-bugs.ts";
 import { networkHealthBugs } from "./network-health-bugs.ts";
 import { overlapBugs } from "./overlap-bugs.ts";
 import { pipelineBugs } from "./pipeline-bugs.ts";
+import { presetBugs } from "./preset-bugs.ts";
 import {
   entriesReused,
   followerReads,
@@ -485,6 +486,7 @@ export const bugs: readonly Bug[] = [
   ...throwingRequestBugs,
   ...failedCommandBugs,
   ...cutOffBugs,
+  ...presetBugs,
   ...fenceBugs,
   ...idleWorkerBugs,
   ...memberBugs,

@@ -22,6 +22,7 @@ export const INVARIANTS = [
   "a missing answer is not taken for equal",
   "a new leader applies nothing while its predecessor may have a lease",
   "a node that reaches a quorum within one relay serves requests",
+  "a node serves clients only with the cluster's settings",
   "a node with a faulty disk does not lead",
   "a node with poor links does not lead",
   "only a node with worse links than the others gives way",

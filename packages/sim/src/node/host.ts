@@ -91,6 +91,7 @@ const FACTS: ServerInfo = {
   directory: "",
   debugCommand: "no",
   stall: () => {},
+  respPortMode: "cluster",
   secrets: {
     sha256Hex: (bytes) => createHash("sha256").update(bytes).digest("hex"),
     randomBytes: (count) => new Uint8Array(count),

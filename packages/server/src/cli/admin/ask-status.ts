@@ -12,7 +12,7 @@ import { type ClusterStatus, type NodeReport, summarize } from "../../status/sta
 /** The body of a node's `GET /status`: its status and its copy of the cluster map. */
 type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
-interface MapDetails extends Pick<ClusterMap, "settings"> {
+interface MapDetails {
   readonly membership?: Pick<Membership, "copies" | "areCopiesChosen" | "leaving" | "targets">;
 }
 
@@ -23,7 +23,6 @@ const integer = z.int().min(0);
  */
 const mapDetailsSchema = z.object({
   map: z.object({
-    settings: z.looseObject({}).optional(),
     membership: z
       .object({
         copies: integer,
@@ -184,9 +183,9 @@ export async function askNode(
     const parsed = replySchema.parse(json);
     const reply = parsed as unknown as StatusReply;
     if (parsed.map === undefined && known !== undefined) return { ...reply, map: known };
-    const { membership: shown, ...details } = mapDetailsSchema.parse(json).map as unknown as MapDetails;
-    const map = { ...reply.map, ...details };
-    if (shown === undefined) return { ...reply, map };
+    const { membership: shown } = mapDetailsSchema.parse(json).map as unknown as MapDetails;
+    const { map } = reply;
+    if (shown === undefined) return reply;
     return { ...reply, map: { ...map, membership: { ...membershipOf(map), ...shown } } };
   } catch (error) {
     // The codes of Node's HTTP parser start with HPE_.

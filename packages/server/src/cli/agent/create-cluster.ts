@@ -18,6 +18,7 @@ export interface CreationRequest extends HostLayout {
   readonly machines: readonly AgentAddress[];
   /** The name of the cluster's directory on each host. */
   readonly location: string;
+  readonly preset?: ClusterFile["preset"];
   readonly shards: number;
   readonly replicas: number;
   /** The ports of the first node on each host. */
@@ -50,9 +51,9 @@ export class ClusterCreation {
       return { host, taken: takenPorts(report), labels: hasLabels ? labels : undefined };
     });
     const placed = placeNodes(candidates, desired.replicas, desired.ports, desired.nodesPerHost);
-    const { shards, replicas } = desired;
+    const { preset, shards, replicas } = desired;
     const nodes = placed.map(({ node }) => node);
-    const file = { cluster: randomBytes(20).toString("hex"), shards, replicas, nodes };
+    const file = { cluster: randomBytes(20).toString("hex"), preset, shards, replicas, nodes };
     const checked = checkClusterFile(file, "The cluster");
     const fresh = hasLabels ? withAssignment(checked) : checked;
     for (const [at, machine] of machines.entries()) {
@@ -140,13 +141,13 @@ const isBootstrapped = (nodes: readonly FoundNode[]): boolean => nodes.some(({ r
 
 /** Compares two cluster files, ignoring the cluster id and the ports, which the first attempt chose. */
 function isSameShape(there: ClusterFile, desired: ClusterFile): boolean {
-  const shapeOf = ({ shards, replicas, nodes }: ClusterFile): string =>
-    JSON.stringify([shards, replicas, nodes.map(({ name, host }) => [name, host])]);
+  const shapeOf = ({ preset, shards, replicas, nodes }: ClusterFile): string =>
+    JSON.stringify([preset, shards, replicas, nodes.map(({ name, host }) => [name, host])]);
   return shapeOf(there) === shapeOf(desired);
 }
 
 function describeOther({ location, file }: HostedCluster): string {
   if (file === undefined) return `nodes that were added to an existing cluster ${location}`;
-  const { shards, replicas, nodes } = file;
-  return `a cluster ${location} that was created differently: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}`;
+  const { preset, shards, replicas, nodes } = file;
+  return `a cluster ${location} that was created differently: ${shards} shards with ${replicas} replicas on ${nodes.map(({ host }) => host).join(", ")}, ${preset === undefined ? "without a preset" : `with the preset ${preset}`}`;
 }

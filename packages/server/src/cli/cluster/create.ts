@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { REPLICAS_PER_GROUP_MAX } from "../../core/base/index.ts";
+import { type Preset } from "../../core/replication/cluster/index.ts";
 import { type AgentAddress, shardsStoppedBy } from "../../daemon/agent/index.ts";
 import { REPLICAS_DEFAULT } from "../../daemon/local-cluster.ts";
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../../planning/cluster-file.ts";
@@ -14,7 +15,8 @@ import { stoppable } from "../interrupt.ts";
 import {
   addLayoutOptions,
   initialShards,
-  noteRecommendedShards,
+  noteRecommendations,
+  presetOption,
   type ShardCount,
   shardsOption,
 } from "../options/layout-options.ts";
@@ -24,6 +26,7 @@ import { addTlsOptions, type TlsOptions } from "../options/tls-options.ts";
 interface CreateOptions extends ReportOptions, TlsOptions, HostLayout, Partial<Record<PortName, number>> {
   readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
+  readonly preset?: Preset;
   readonly shards?: ShardCount;
   readonly replicas: number;
 }
@@ -38,6 +41,7 @@ export function registerCreate(cluster: Command): void {
       "name of the cluster, and of its directory in each host's storage directory",
       parseName,
     )
+    .addOption(presetOption())
     .addOption(shardsOption())
     .option(
       "--replicas <number>",
@@ -71,6 +75,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
   const creation = await ClusterCreation.plan(request, {
     machines,
     location,
+    preset: options.preset,
     shards,
     replicas,
     ports,
@@ -91,7 +96,7 @@ async function create(options: CreateOptions, request: AgentClient): Promise<Out
     }
   });
   writeText(describeNodes(creation.file));
-  noteRecommendedShards(options.shards, creation.file, "run `sherd cluster reshard --shards recommended`");
+  noteRecommendations(options.shards, creation.file, "run `sherd cluster reshard --shards recommended`");
   const hostsAtRisk = [...shardsStoppedBy(creation.file)].map(([host, shardsStopped]) => ({ host, shardsStopped }));
   return { ok: true, location, shards, replicas, nodes: creation.file.nodes, hostsAtRisk };
 }

@@ -275,6 +275,9 @@ const FIRST_LEVELS = {
   sendsWriteLimits: 7,
   /** The setting `replica-copy-rate` exists. */
   limitsCopyRate: 7,
+  // Level 7: presets
+  /** The cluster has the settings `resp-port-mode` and `close-when-cut-off`. */
+  storesNodeDefaults: 7,
   // Level 7: membership
   /** An operator can choose the number of replicas, and the membership records that choice. */
   choosesReplicaCount: 7,

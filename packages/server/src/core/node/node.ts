@@ -48,6 +48,7 @@ import {
   CANNOT_LIMIT_COPIES,
   CANNOT_ORDER_BY_SLOT,
   CANNOT_PAGE_SCANS,
+  CANNOT_STORE_NODE_DEFAULTS,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
@@ -268,6 +269,8 @@ export class Node implements NodeApi {
     if ("replicaCopyRate" in given && !clusterRules(this.components).limitsCopyRate)
       return complete(CANNOT_LIMIT_COPIES);
     if ("pagedScans" in given && !clusterRules(this.components).pagesScans) return complete(CANNOT_PAGE_SCANS);
+    if (("respPortMode" in given || "closeWhenCutOff" in given) && !clusterRules(this.components).storesNodeDefaults)
+      return complete(CANNOT_STORE_NODE_DEFAULTS);
     const { readOnly, ...withoutReadOnly } = given;
     const { hasReadOnly } = clusterRules(this.components);
     if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);

@@ -34,6 +34,8 @@ const FREE_PORTS_ATTEMPTS_MAX = 4;
 export interface EmbeddedOptions extends SettingValues {
   /** The number of shards of the single-node cluster that is created if `cluster` is not set. */
   readonly shards?: number;
+  /** Makes that cluster behave like one Redis. It has no effect on existing data. */
+  readonly preset?: "redis";
   /**
    * Called if the node stops unexpectedly, because its disk failed, another node rejected it, or it hit a bug.
    * Acknowledged writes are on disk, and the next start recovers them. `ended` rejects too. Without this callback, that
@@ -103,6 +105,10 @@ async function startInCluster(
     throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: it must name a node of the cluster file.");
   }
   const file = readClusterFile(path);
+  if (settings.preset !== undefined && settings.preset !== file.preset) {
+    const detail = `preset is set, but ${path} has none: remove the option, or create the file with \`sherd plan --preset ${settings.preset}\`.`;
+    throw new SherdError("SHERD_CONFIG_INVALID", detail);
+  }
   const inFile = nodeOfFile(file, name, path);
   const requested = { host: settings.host ?? inFile.host, ...portsOf((which) => settings[which] ?? inFile[which]) };
   const [addresses] = await withFreePorts([requested], settings.listen);
@@ -119,16 +125,22 @@ async function startAlone(
   const alone = await openAlone(settings, data);
   const node = alone.file.nodes[0] as ClusterFileNode;
   const named = { ...settings, ...portsOf((which) => node[which]), cluster: alone.path, name: node.name };
-  return ThreadNode.start(named, alone.file, onFatal, alone);
+  const { respPortMode } = alone;
+  return ThreadNode.start(
+    { ...named, ...(respPortMode !== undefined && { respPortMode }) },
+    alone.file,
+    onFatal,
+    alone,
+  );
 }
 
 const portsOf = (port: (which: PortName) => number): Record<PortName, number> =>
   Object.fromEntries(PORT_NAMES.map((which) => [which, port(which)])) as Record<PortName, number>;
 
 async function openAlone(settings: SettingValues, data: string): Promise<LocalCluster> {
-  const { host, listen, shards } = settings;
+  const { host, listen, shards, preset, respPortMode } = settings;
   const ports = settings.respPort === ANY_PORT ? portsOf((which) => settings[which] ?? ANY_PORT) : settings;
-  const cluster = await openLocalCluster({ data, nodes: 1, shards, host, listen, ports });
+  const cluster = await openLocalCluster({ data, nodes: 1, shards, preset, respPortMode, host, listen, ports });
   try {
     await cluster.save();
   } catch (error) {

@@ -5,9 +5,11 @@ import {
   SEEDS_MAX,
   SLOT_COUNT,
 } from "../../core/base/index.ts";
+import { PRESETS, RESP_PORT_MODES } from "../../core/replication/cluster/index.ts";
 import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.ts";
 import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
-import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../local-cluster.ts";
+import { PRESET_HELP, SHARDS_DEFAULT } from "../../planning/preset.ts";
+import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT } from "../local-cluster.ts";
 
 /** The type of each setting's value. `SETTINGS` has a row for each property. */
 export interface SettingValues {
@@ -20,6 +22,7 @@ export interface SettingValues {
   readonly stopWaitSeconds?: number;
   readonly closeWhenCutOff?: boolean;
   readonly data?: string;
+  readonly preset?: "redis";
   readonly nodes?: number;
   readonly shards?: number;
   readonly replicas?: number;
@@ -215,7 +218,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     group: "Cluster",
     help: "while the node reaches no shard's leader, close the connections that need one, so that their clients reconnect to another node",
     commands: NODES_AND_SUPERVISORS,
-    default: false,
+    defaultText: "the cluster's setting, which is false without a preset",
   },
   data: {
     type: "path",
@@ -225,6 +228,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: BOTH,
     eachNode: true,
     default: "./data",
+  },
+  preset: {
+    type: "choice",
+    group: "Cluster",
+    help: PRESET_HELP,
+    commands: ["start"],
+    choices: PRESETS,
+    defaultText: "none",
   },
   // These three have no `default`, because a restart keeps the values of the first start.
   nodes: {
@@ -243,7 +254,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: ["start"],
     min: 1,
     max: SLOT_COUNT,
-    startDefaultText: `the previous value, initially ${SHARDS_DEFAULT}`,
+    startDefaultText: `the previous value, initially ${SHARDS_DEFAULT} or that of the preset`,
   },
   replicas: {
     type: "integer",
@@ -290,10 +301,10 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   respPortMode: {
     type: "choice",
     group: "Addresses",
-    help: "what the RESP port looks like to clients; single acts as one Redis server and is best for a new cluster, whereas standalone changes only what INFO, HELLO and CONFIG GET report",
+    help: "what the RESP port looks like to clients; single acts as one Redis server, whereas standalone changes only what INFO, HELLO and CONFIG GET report",
     commands: NODES_AND_SUPERVISORS,
-    choices: ["cluster", "standalone", "single"],
-    default: "cluster",
+    choices: RESP_PORT_MODES,
+    defaultText: "the cluster's setting, which is cluster without a preset",
   },
   reportedRole: {
     type: "choice",

@@ -20,7 +20,7 @@ export async function warnOfOtherMode(source: Store, target: Store): Promise<voi
     : ["a cluster", "a single server", "cluster"];
   target.notify(
     `warning: ${source.name} looks like ${was} to its clients, but the target's RESP port looks like ${is}. ` +
-      `${CONSEQUENCE} For such a program, set respPortMode: ${mode} on every node ${MANUAL}.\n`,
+      `${CONSEQUENCE} For such a program, run \`CONFIG SET resp-port-mode ${mode}\`, or set respPortMode: ${mode} on every node ${MANUAL}.\n`,
   );
 }
 
@@ -29,6 +29,6 @@ export async function warnOfModeForFile(name: string, target: Store): Promise<vo
   if (target.topology.kind !== "sherd" || (await looksSingle(target))) return;
   target.notify(
     `warning: The target's RESP port looks like a cluster. ${CONSEQUENCE} ` +
-      `If ${name} is from a single Redis, set respPortMode: single on every node ${MANUAL}.\n`,
+      `If ${name} is from a single Redis, run \`CONFIG SET resp-port-mode single\`, or set respPortMode: single on every node ${MANUAL}.\n`,
   );
 }

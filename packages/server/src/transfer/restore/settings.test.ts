@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { clusterSettingsOf } from "../../core/replication/cluster/index.ts";
+import { clusterSettingsOf, PRESET_SETTINGS } from "../../core/replication/cluster/index.ts";
+import { formatClusterSettings } from "../../core/service/admin/settings/index.ts";
 import type { Store } from "../data/index.ts";
 import { beginSettings, differing, settingsIn } from "./settings.ts";
 
@@ -20,4 +21,13 @@ test.each([0, 500, 1_000, 2_000])("no ceiling applies to the keys of a backup wh
 test("the backup of a read-only cluster does not make its target read-only", () => {
   const settings = clusterSettingsOf({ settings: { readOnly: true, maxDataSize: 500 } });
   expect(differing(settings, settingsIn([]))).toEqual([["max-data-size", "500"]]);
+});
+
+test("a backup brings the mode of its preset, but one without a stored mode keeps the target's", () => {
+  const [plain, preset] = [clusterSettingsOf({}), clusterSettingsOf({ settings: PRESET_SETTINGS.redis })];
+  expect(differing(preset, formatClusterSettings(plain))).toContainEqual(["resp-port-mode", "single"]);
+  expect(Object.fromEntries(differing(plain, formatClusterSettings(preset)))).toEqual({
+    "ordered-pipelines": "no",
+    "paged-scans": "no",
+  });
 });

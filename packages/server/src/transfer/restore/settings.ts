@@ -17,10 +17,19 @@ const isLimit = ([name]: Setting): boolean => name === CEILING || name === "maxm
 const describe = (settings: readonly Setting[]): string =>
   settings.map(([name, value]) => `${name} ${value || '""'}`).join(", ");
 
+/**
+ * With these defaults, the source's nodes may have had startup settings, which no backup records. Copying the defaults
+ * would undo the target's preset.
+ */
+const isLeftToNodes = ([name, value]: Setting): boolean =>
+  (name === "resp-port-mode" && value === "cluster") || (name === "close-when-cut-off" && value === "no");
+
 /** Leaves out `read-only`, which is the role of one cluster. The backup of a standby or a former source has it on. */
 export function differing(settings: ClusterSettings, from: readonly Setting[]): Setting[] {
   const values = new Map(from);
-  return formatClusterSettings(settings).filter(([name, value]) => name !== "read-only" && values.get(name) !== value);
+  return formatClusterSettings(settings)
+    .filter(([name, value]) => name !== "read-only" && values.get(name) !== value)
+    .filter((one) => !isLeftToNodes(one));
 }
 
 /** Reads a reply of CONFIG GET. A release that lacks a setting behaves as with its default. */

@@ -92,6 +92,9 @@ const NOT_UPGRADED: ErrorReply = err(
 const CANNOT_RECORD: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
 );
+export const CANNOT_STORE_NODE_DEFAULTS: ErrorReply = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "`resp-port-mode` and `close-when-cut-off` need format level 7.").message,
+);
 export const CANNOT_LIMIT_COPIES: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`replica-copy-rate` needs format level 7.").message,
 );

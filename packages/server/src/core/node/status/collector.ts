@@ -115,6 +115,8 @@ export class StatusCollector {
   stopProblems: readonly Problem[] = [];
   /** Set by the daemon, which holds the certificates. */
   tlsStatus: () => Pick<StatusModel, "certificates" | "problems"> = () => ({ problems: [] });
+  /** Set by the daemon, which opens the RESP port. */
+  respPortMode: () => StatusModel["respPortMode"] = () => undefined;
   readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly serving: ServingMonitor;
@@ -170,7 +172,8 @@ export class StatusCollector {
       ...this.stopProblems,
     ];
     const notServing = this.serving.reasonsAmong(problems);
-    return { ...observed, ...tls, problems, notServing, ready: !problems.some(({ unready }) => unready) };
+    const respPortMode = observed.mapIsCurrent ? this.respPortMode() : undefined;
+    return { ...observed, ...tls, respPortMode, problems, notServing, ready: !problems.some(({ unready }) => unready) };
   }
 
   #observe(): NodeObservations {

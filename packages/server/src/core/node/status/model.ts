@@ -11,7 +11,7 @@ import {
 } from "../../base/index.ts";
 import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
-import type { ClusterMap, NodeLevels } from "../../replication/cluster/index.ts";
+import { type ClusterMap, type NodeLevels, type RespPortMode } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
 import type { ClockState } from "../../replication/leadership/index.ts";
 import { type CopyStatus, type FailedCommand } from "../../replication/replica/index.ts";
@@ -44,6 +44,7 @@ export interface StatusModel extends NodeObservations {
   readonly notServing: readonly NotServingReason[];
   readonly problems: readonly Problem[];
   readonly certificates?: readonly CertificateStatus[];
+  readonly respPortMode?: RespPortMode | undefined;
 }
 
 export type NotServingReason = Problem["kind"] | "cut-off";

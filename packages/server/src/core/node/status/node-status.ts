@@ -3,6 +3,7 @@ import {
   comparisonOf,
   type MismatchStatus,
   type NodeLevels,
+  type RespPortMode,
   toMismatchStatus,
 } from "../../replication/cluster/index.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
@@ -41,6 +42,8 @@ export interface NodeStatus {
   readonly mismatches?: readonly MismatchStatus[];
   /** Only a node with TLS has this. */
   readonly certificates?: readonly CertificateStatus[];
+  /** The mode in effect. It is missing until the node has the current cluster map, and before 0.7.0. */
+  readonly respPortMode?: RespPortMode;
 }
 
 /** `NodeLevels` under the public names of its fields. */
@@ -71,6 +74,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.restorableToMs !== undefined && { restorableToMs: model.restorableToMs }),
     ...(model.standby !== undefined && { standby: model.standby }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
+    ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),
     ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };

@@ -112,7 +112,12 @@ export {
   type MaxmemoryPolicy,
   NEW_CLUSTER_SETTINGS,
   type PipelineOrder,
+  PRESET_SETTINGS,
+  PRESETS,
+  type Preset,
   pipelineOrderOf,
+  RESP_PORT_MODES,
+  type RespPortMode,
 } from "./settings.ts";
 export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";

@@ -90,6 +90,8 @@ test("an edit of settings keeps the other settings", () => {
     replicaCheckRate: 4 * 1024 * 1024,
     replicaCopyRate: 0,
     pagedScans: false,
+    respPortMode: "cluster",
+    closeWhenCutOff: false,
     maxDataSize: 0,
     maxmemoryPolicy: "noeviction",
   };

@@ -18,6 +18,10 @@ export type MaxmemoryPolicy = (typeof MAXMEMORY_POLICIES)[number];
  */
 export type PipelineOrder = boolean | "slot";
 
+export const RESP_PORT_MODES = ["cluster", "standalone", "single"] as const;
+/** `standalone` changes only what a node calls itself. With `single`, the RESP ports of all nodes act as one Redis. */
+export type RespPortMode = (typeof RESP_PORT_MODES)[number];
+
 /** The settings that the cluster map replicates, so that all nodes use the same values. */
 export interface ClusterSettings {
   /** MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic over all shards, instead of within each shard. */
@@ -44,6 +48,9 @@ export interface ClusterSettings {
   readonly readOnly: boolean;
   /** SCAN in a script or transaction returns pages in a database of any size. It needs format level 7. */
   readonly pagedScans: boolean;
+  /** These two apply to each node that has no startup setting of the same name. They need format level 7. */
+  readonly respPortMode: RespPortMode;
+  readonly closeWhenCutOff: boolean;
   /** The uncompressed bytes per second of the snapshots that a node sends, or 0 for no limit. It needs format level 7. */
   readonly replicaCopyRate: number;
 }
@@ -68,6 +75,8 @@ const DEFAULTS: ClusterSettings = {
   maxmemoryPolicy: "noeviction",
   readOnly: false,
   pagedScans: false,
+  respPortMode: "cluster",
+  closeWhenCutOff: false,
   replicaCopyRate: 0,
 };
 
@@ -75,6 +84,17 @@ const DEFAULTS: ClusterSettings = {
 export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = {
   atomicMultiKeyCommands: true,
   leadersFollowTraffic: true,
+};
+
+export const PRESETS = ["redis"] as const;
+export type Preset = (typeof PRESETS)[number];
+
+/**
+ * The settings that a preset puts into a cluster's first map. Each initial node computes that map by itself, so a
+ * released preset must never change. Releases before format level 7 refuse a cluster file with a preset.
+ */
+export const PRESET_SETTINGS: Readonly<Record<Preset, Partial<ClusterSettings>>> = {
+  redis: { respPortMode: "single", closeWhenCutOff: true, orderedPipelines: true, pagedScans: true },
 };
 
 const completed = new WeakMap<Partial<ClusterSettings>, ClusterSettings>();
@@ -102,6 +122,7 @@ export const pipelineOrderOf = (map: { readonly settings?: Partial<ClusterSettin
 export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
   if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;
   if ("maxmemoryPolicy" in plain && !MAXMEMORY_POLICIES.some((name) => name === plain.maxmemoryPolicy)) return false;
+  if ("respPortMode" in plain && !RESP_PORT_MODES.some((name) => name === plain.respPortMode)) return false;
   return Object.entries(plain).every(
     ([name, value]) =>
       (name === "orderedPipelines" && value === "slot") ||

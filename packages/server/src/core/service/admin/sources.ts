@@ -2,6 +2,7 @@ import type { BudgetUse, MemoryBudget } from "../../base/index.ts";
 import type { FullCompactionControl } from "../../env/index.ts";
 import type { Access, Secrets, User } from "../../execution/acl/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { type RespPortMode } from "../../replication/cluster/index.ts";
 import { type EventReader } from "../event-log/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
@@ -17,9 +18,6 @@ export type DebugCommand = "no" | "local" | "yes";
 
 /** What a server calls itself in INFO and HELLO. */
 export type ServerMode = "cluster" | "standalone";
-
-/** `standalone` changes only the `ServerMode`. With `single`, the RESP ports of all nodes act as one single Redis. */
-export type RespPortMode = ServerMode | "single";
 
 /** The mode that a client is told. The default is `cluster`, because some cluster clients reject any other seed. */
 export const modeFor = (

@@ -1,5 +1,10 @@
 import { normalizeEventSetting } from "../../../execution/commands/index.ts";
-import { CHECK_RATE_MIN, type ClusterSettings, MAXMEMORY_POLICIES } from "../../../replication/cluster/index.ts";
+import {
+  CHECK_RATE_MIN,
+  type ClusterSettings,
+  MAXMEMORY_POLICIES,
+  RESP_PORT_MODES,
+} from "../../../replication/cluster/index.ts";
 import { memory } from "./inert-settings.ts";
 import type { Problem } from "./setting.ts";
 
@@ -18,6 +23,15 @@ const yesOrNo = (name: string): Syntax<boolean> => ({
   parse(text) {
     const word = text.toLowerCase();
     return word === "yes" || word === "no" ? { value: word === "yes" } : "argument must be 'yes' or 'no'";
+  },
+});
+
+const oneOf = <Value extends string>(name: string, choices: readonly Value[]): Syntax<Value> => ({
+  name,
+  format: (value) => value,
+  parse(text) {
+    const value = choices.find((choice) => choice === text.toLowerCase());
+    return value === undefined ? `argument(s) must be one of the following: ${choices.join(", ")}` : { value };
   },
 });
 
@@ -77,16 +91,9 @@ const SYNTAX: { readonly [Field in keyof ClusterSettings]: Syntax<ClusterSetting
   replicaCheckRate: integerFrom("replica-check-rate", CHECK_RATE_MIN),
   replicaCopyRate: byteLimit("replica-copy-rate", COPY_RATE_MIN),
   maxDataSize: byteLimit("max-data-size"),
-  maxmemoryPolicy: {
-    name: "maxmemory-policy",
-    format: (value) => value,
-    parse(text) {
-      const value = MAXMEMORY_POLICIES.find((name) => name === text.toLowerCase());
-      return value === undefined
-        ? `argument(s) must be one of the following: ${MAXMEMORY_POLICIES.join(", ")}`
-        : { value };
-    },
-  },
+  maxmemoryPolicy: oneOf("maxmemory-policy", MAXMEMORY_POLICIES),
+  respPortMode: oneOf("resp-port-mode", RESP_PORT_MODES),
+  closeWhenCutOff: yesOrNo("close-when-cut-off"),
 };
 
 const FIELDS = Object.keys(SYNTAX) as (keyof ClusterSettings)[];

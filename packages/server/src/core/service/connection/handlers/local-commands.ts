@@ -6,6 +6,7 @@ import {
   isDivisible,
   type NodeHandler,
   type NodeHandlers,
+  noEffectError,
   type Reply,
 } from "../../../execution/commands/index.ts";
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
@@ -26,6 +27,13 @@ import { syncHandlers } from "./sync.ts";
 
 /** The local commands that only report, so that an exception in them leaves nothing half changed. */
 const REPORTS = /^(info|role|command|pubsub)\b|\|(get|getuser|list|info|dryrun|slots|shards|nodes|stats)$/;
+
+/** The commands whose own handlers reply according to `respPortMode`. Clients remember such replies. */
+const SHOWS_MODE: ReadonlySet<string> = new Set(["hello", "info", "role", "config|get", "client|id"]);
+const MODE_UNKNOWN = noEffectError(
+  "LOADING",
+  "the node has just joined and does not have the cluster's settings yet. Try again",
+);
 
 /**
  * Executes and times the commands that run in a handler on this node. Those are the commands without an opcode, and
@@ -65,9 +73,15 @@ export class LocalCommands {
     });
     // A node answers its peers whatever its own mode is.
     const allNodes = new AllNodes(shared);
-    if (serverInfo.respPortMode === "single")
-      for (const [spec, handler] of handlers)
-        handlers.set(spec, allNodes.extend(spec.name, hidingCluster(spec, handler)));
+    for (const [spec, handler] of handlers) {
+      const asSingle = allNodes.extend(spec.name, hidingCluster(spec, handler));
+      if (asSingle === handler && !SHOWS_MODE.has(spec.name)) continue;
+      handlers.set(spec, (args, client) => {
+        const mode = serverInfo.respPortMode;
+        if (mode === undefined && !client.isOnClusterPort) return MODE_UNKNOWN;
+        return (mode === "single" ? asSingle : handler)(args, client);
+      });
+    }
     this.#handlers = handlers;
   }
 

@@ -71,7 +71,7 @@ export interface ClientUsage {
 export abstract class Client implements RequestOwner, PubSubClient, TrackingClient {
   readonly id: number;
   /** The id that clients see. `id` stays a small integer, which requests can carry without an allocation. */
-  readonly publicId: number;
+  #publicId: number | undefined;
   /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
   /** The client connected to the cluster port, where `redirect` is the default. */
@@ -132,7 +132,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   readonly order: ShardOrder = new ShardOrder();
   readonly requests: RequestCounts;
   readonly replies: ReplyQueue;
-  readonly #seesSingleServer: boolean;
+  readonly #server: { readonly publicIdOffset: number; readonly serverInfo: ServerInfo };
   #user: User | undefined;
 
   constructor(
@@ -159,8 +159,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.socket = socket;
     this.redirect = redirect;
     this.isOnClusterPort = redirect;
-    this.publicId = shared.publicIdOffset + id;
-    this.#seesSingleServer = seesSingleServer(this, shared.serverInfo);
+    this.#server = shared;
     this.openedMs = openedMs;
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
@@ -179,8 +178,14 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     return this.isReadOnly && this.tracker?.tracksCommand !== true && this.transaction?.hasWatchOnLeader !== true;
   }
 
+  /** It is chosen at its first use, because a client may connect before the node knows its `respPortMode`. */
+  get publicId(): number {
+    this.#publicId ??= this.#server.publicIdOffset + this.id;
+    return this.#publicId;
+  }
+
   get countsAllNodes(): boolean {
-    return this.#seesSingleServer && !this.isInExec;
+    return seesSingleServer(this, this.#server.serverInfo) && !this.isInExec;
   }
 
   get resp(): RespVersion {

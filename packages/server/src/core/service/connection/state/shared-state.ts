@@ -12,6 +12,7 @@ import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "..
 import { Tracking } from "../../tracking/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
+import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
 import { Monitors } from "./monitors.ts";
@@ -63,7 +64,7 @@ export class SharedState {
    * With `respPortMode: single`, a client's id must not name another client on another node. Each process therefore
    * counts from a random 48-bit number.
    */
-  readonly publicIdOffset: number;
+  #singleIdOffset: number | undefined;
   readonly access: Access;
   readonly settings: Settings;
   readonly pubsub: PubSub;
@@ -97,11 +98,7 @@ export class SharedState {
   constructor(node: NodeApi, serverInfo: ServerInfo) {
     this.node = node;
     this.commandEvents = new CommandEvents(node);
-    this.serverInfo = serverInfo;
-    this.publicIdOffset =
-      serverInfo.respPortMode === "single"
-        ? serverInfo.secrets.randomBytes(6).reduce((sum, byte) => sum * 256 + byte, 0)
-        : 0;
+    this.serverInfo = withClusterDefaults(serverInfo, node);
     this.budget = serverInfo.budget ?? LARGE_MEMORY_BUDGET;
     this.input = new SharedInputBudget(this.budget.inputBytes);
     this.backlogs = new Backlogs(this.budget.inputBytes);
@@ -123,6 +120,12 @@ export class SharedState {
     );
   }
 
+  get publicIdOffset(): number {
+    if (this.serverInfo.respPortMode !== "single") return 0;
+    this.#singleIdOffset ??= this.serverInfo.secrets.randomBytes(6).reduce((sum, byte) => sum * 256 + byte, 0);
+    return this.#singleIdOffset;
+  }
+
   get replyMemory(): ReplyMemory {
     return this.node.admission.replies;
   }
@@ -141,7 +144,10 @@ export class SharedState {
   }
 
   clientById(publicId: number): Client | undefined {
-    return this.clients.get(publicId - this.publicIdOffset);
+    // A client keeps its id when the mode changes.
+    return [this.#singleIdOffset ?? 0, 0]
+      .map((offset) => this.clients.get(publicId - offset))
+      .find((client) => client?.publicId === publicId);
   }
 
   remove(client: Client): void {
