@@ -60,7 +60,7 @@ import { readBatchBugs } from "./read-batch-bugs.ts";
 import { readBugs } from "./read-bugs.ts";
 import { resendBugs } from "./resend-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
-import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
+import { keysInMemory, scanRepeatsSlot, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
 import { slotOrderBugs } from "./slot-order-bugs.ts";
 import { standbyBugs } from "./standby-bugs.ts";
@@ -333,6 +333,15 @@ export const bugs: readonly Bug[] = [
     make: () => keysInMemory,
     profile: "crashes",
     breaks: "replicas apply entries identically",
+  },
+  {
+    name: "scan-repeats-slot",
+    what: "a page of SCAN in a script repeats the last slot of the previous page",
+    make: scanRepeatsSlot,
+    profile: "fault-free",
+    startsNew: true,
+    hasOrderModes: true,
+    breaks: "the bank's total never changes",
   },
   ...valueBugs,
   ...level3Bugs,

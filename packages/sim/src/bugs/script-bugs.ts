@@ -1,8 +1,10 @@
-import { databaseOf, latin1, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
+import { databaseOf, hashSlotOf, latin1, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
 import type { CommandContext, CommandSpec } from "sherd/core/execution/commands";
+import { ListedSlots } from "sherd/core/execution/state-machine";
 import type { ScannedKey } from "sherd/core/storage/store";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 import { scriptName } from "../workload/scripts.ts";
+import { patched } from "./cross-shard-bugs.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
@@ -48,3 +50,13 @@ export const scriptsNotReplicated: Sabotage = {
     });
   },
 };
+
+/** After a page with several keys, the cursor of a script's SCAN names the page's last slot instead of the next one. */
+export const scanRepeatsSlot = (): Sabotage =>
+  patched(ListedSlots, ({ page }) => ({
+    page(from, count, keyCount) {
+      const found = page.call(this, from, count, keyCount);
+      const hasSeveralSlots = found !== null && "keys" in found && found.end > hashSlotOf(from) + 1;
+      return hasSeveralSlots ? { ...found, end: found.end - (found.keys.length > 1 ? 1 : 0) } : found;
+    },
+  }));

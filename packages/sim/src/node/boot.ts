@@ -13,7 +13,7 @@ import {
 } from "sherd/core/base";
 import { type ApplyMarker, type Disk, type DiskOperation, type Network } from "sherd/core/env";
 import { commandByOpcode } from "sherd/core/execution/commands";
-import type { ShardLimits } from "sherd/core/execution/state-machine";
+import { COMMAND_LIMITS, type ShardLimits } from "sherd/core/execution/state-machine";
 import { type Node, openNode, TickClock } from "sherd/core/node";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
 import {
@@ -256,7 +256,8 @@ export class Boot {
       sessions: sizes.sessions,
       clientSessions: sizes.clientSessions,
       escalatedPipelinesMax: sizes.escalatedPipelinesMax,
-      command: sizes.command,
+      // Runs with small pages of values have small pages of SCAN too.
+      command: sizes.paging === undefined ? sizes.command : { ...(sizes.command ?? COMMAND_LIMITS), pageKeysMin: 1 },
       paging: sizes.paging,
       loadedScriptsMax: sizes.loadedScriptsMax,
       evictionSampleKeys: sizes.evictionSampleKeys,

@@ -238,6 +238,8 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     versionOffsetOf: (slot) => context.versionOffsetOf?.(slot) ?? 0,
     latin1: (bytes) => context.latin1(bytes),
     keysOf: (slot) => context.keysOf(slot),
+    keyPage: (from, count) => context.keyPage(from, count),
+    storedKeyCount: (slot) => context.storedKeyCount?.(slot) ?? context.keyCount(slot),
     keyCount: (slot) => context.keyCount(slot),
     lengthOf: (slot, key) => context.lengthOf(slot, key),
     charge: (bytes) => context.charge(bytes),

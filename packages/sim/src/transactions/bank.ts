@@ -31,6 +31,13 @@ end`;
 const READ_LISTED = `local balances = {}
 for at, key in ipairs(redis.call('keys', 'account:*')) do balances[at] = redis.call('get', key) end
 return balances`;
+const READ_SCANNED = `local balances, cursor = {}, '0'
+repeat
+  local page = redis.call('scan', cursor, 'match', 'account:*', 'count', 1)
+  for _, key in ipairs(page[2]) do balances[#balances + 1] = redis.call('get', key) end
+  cursor = page[1]
+until cursor == '0'
+return balances`;
 const READ_UNDECLARED = "return redis.call('mget', unpack(ARGV))";
 /** RENAMENX, but without an error if the account does not exist. */
 const RENAME = "if redis.call('exists', KEYS[1]) == 1 then redis.call('renamenx', KEYS[1], KEYS[2]) end";
@@ -102,8 +109,8 @@ export class Bank {
     const choice = random.fraction();
     if (choice < 0.6) return [["mget", ...ACCOUNTS]];
     if (choice < 0.8) return multi(ACCOUNTS.map((key) => ["get", key]));
-    if (choice < 0.95) return [["eval_ro", READ_UNDECLARED, "0", ...ACCOUNTS]];
-    return [[random.pick(["eval", "eval_ro"]), READ_LISTED, "0"]];
+    if (choice < 0.93) return [["eval_ro", READ_UNDECLARED, "0", ...ACCOUNTS]];
+    return [[random.pick(["eval", "eval_ro"]), choice < 0.97 ? READ_SCANNED : READ_LISTED, "0"]];
   }
 
   #drawWrite(random: Random): Request {

@@ -6,8 +6,8 @@ const STEP_MS = [50, 600] as const;
 const SATURATION_PROBABILITY = 0.04;
 
 /**
- * Keeps changing the cluster's `ordered-pipelines`, also before an upgrade has finished. Now and then it tells a node
- * that the coordinator is saturated, which the few clients of a run could not cause.
+ * Keeps changing the cluster's `ordered-pipelines` and `paged-scans`, also before an upgrade has finished. Now and then
+ * it tells a node that the coordinator is saturated, which the few clients of a run could not cause.
  */
 export function changeOrderModes(world: World, hosts: readonly SimHost[], hasEnded: () => boolean): void {
   const random = world.random.stream("order operator");
@@ -20,6 +20,7 @@ export function changeOrderModes(world: World, hosts: readonly SimHost[], hasEnd
       const orderedPipelines = isBySlot ? random.chance(0.2) : "slot";
       // The next step looks at the map, so the reply does not matter.
       process?.run(() => node.changeSettings({ orderedPipelines }, () => {}));
+      process?.run(() => node.changeSettings({ pagedScans: random.chance(0.7) }, () => {}));
       if (random.chance(SATURATION_PROBABILITY)) process?.run(() => node.components.saturation.onReport());
     }
     world.after(random.between(...STEP_MS), step);

@@ -9,14 +9,23 @@ import {
   EntryEncoder,
   FINISH,
   FINISH_CODEC,
+  type KeyList,
+  type KeysToList,
   type ReplySink,
   type ShardLimits,
   ShardStateMachine,
 } from "../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
 import { type ClusterMap, firstLayoutOf } from "../replication/cluster/index.ts";
-import { readAllKeys } from "../replication/replica/index.ts";
-import type { FetchBudget, Keyspace, PinnedRows, Pins, RowToFetch, ScannedKey, Store } from "../storage/store/index.ts";
+import { listKeys } from "../replication/replica/index.ts";
+import {
+  type FetchBudget,
+  type Keyspace,
+  type PinnedRows,
+  type Pins,
+  type RowToFetch,
+  type Store,
+} from "../storage/store/index.ts";
 import { hasCommands } from "./operation-reader.ts";
 import { type StoreTask, waitFor } from "./store-task.ts";
 
@@ -120,8 +129,8 @@ export class ReplayedGroup {
       if (result.kind === "applied" || gate?.(applied.lsn) === "stop") return;
       if (result.kind !== "cacheMiss") continue;
       this.#hasMissed = true;
-      const { rows, databaseToList } = result;
-      if (databaseToList !== undefined) yield* this.#readKeys(databaseToList);
+      const { rows, keysToList } = result;
+      if (keysToList !== undefined) yield* this.#readKeys(keysToList);
       if (rows.length > 0) pinned.push(yield* this.#read<Pins>((done) => this.keyspace.fetch(rows, done)));
     }
   }
@@ -175,12 +184,10 @@ export class ReplayedGroup {
     return this.#read((done) => this.#deps.store.pinRows(this.keyspace, done));
   }
 
-  *#readKeys(database: number): StoreTask {
-    const wanted = { database, withExpiries: this.machine.keyspace.expiringKeys > 0, isOver: () => false };
-    const keys = yield* this.#read<readonly ScannedKey[]>((done) =>
-      readAllKeys(this.#deps.store, this.keyspace, wanted, done),
-    );
-    this.machine.provideKeyList(database, keys);
+  *#readKeys(wanted: KeysToList): StoreTask {
+    const options = { wanted, withExpiries: this.machine.keyspace.expiringKeys > 0, isOver: () => false };
+    const keys = yield* this.#read<KeyList>((done) => listKeys(this.#deps.store, this.keyspace, options, done));
+    this.machine.provideKeyList(keys);
   }
 
   *#read<Result>(start: (done: (result: Result) => void) => void): StoreTask<Result> {

@@ -267,6 +267,8 @@ const FIRST_LEVELS = {
   evictsLoadedScripts: 7,
   /** SCAN in a script or transaction can return pages, and the setting `paged-scans` exists. */
   pagesScans: 7,
+  /** An entry of a script's KEYS may be longer than a key. The limit applies when the script uses it as one. */
+  allowsDataInScriptKeys: 7,
   // Level 7: snapshots
   /** The chunks of a snapshot are compressed with LZ4 instead of deflate. */
   hasLz4Snapshots: 7,

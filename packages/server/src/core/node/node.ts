@@ -18,6 +18,7 @@ import {
   OK,
   type Reply,
   SLOT_NOT_SERVED,
+  unwrapRestrictedScript,
 } from "../execution/commands/index.ts";
 import { NOSCRIPT_ERROR } from "../execution/scripting/index.ts";
 import { CLIENT_SESSION_OPEN, isSlotRead } from "../execution/state-machine/index.ts";
@@ -201,7 +202,8 @@ export class Node implements NodeApi {
     // There is no coordinator yet, so the request fails. An EVALSHA may have been escalated only because its shard does
     // not have the script. It gets NOSCRIPT, so that the client sends the script's text. The shard may then be able to
     // run the script without the coordinator.
-    request.complete(request.spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
+    const { spec } = unwrapRestrictedScript(request.spec, request.args) ?? request;
+    request.complete(spec.name.startsWith("evalsha") ? NOSCRIPT_ERROR : NO_COORDINATOR);
   }
 
   costOf(request: Request): number {

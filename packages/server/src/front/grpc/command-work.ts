@@ -102,7 +102,7 @@ export class CommandWork {
       sessionHeader = found;
     }
     const run: Work["run"] = (complete) => {
-      const sent = withAclRules(user(), spec, args, isReadOnly) ?? { spec, args };
+      const sent = withAclRules(user(), spec, args, isReadOnly, this.#node) ?? { spec, args };
       const request: RoutedRequest = {
         ...sent,
         slot,

@@ -3,6 +3,7 @@ import {
   arityFits,
   type CommandSpec,
   channelsOf,
+  declaredKeysOf,
   type ErrorReply,
   err,
   isWellFormedUpTo,
@@ -62,7 +63,7 @@ function deniedKey(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,
   args: readonly Uint8Array[],
-  { keyBytesMax: nameBytesMax, level }: RequestLimits,
+  { keyBytesMax: nameBytesMax, level, rules }: RequestLimits,
 ): string | undefined {
   if (spec.keysIn !== undefined) {
     // The key positions are known only for arguments that `check` accepts.
@@ -70,7 +71,7 @@ function deniedKey(
   } else if (spec.keys.first === 0) {
     return undefined;
   }
-  const keys = keysOf(spec, args);
+  const keys = rules.allowsDataInScriptKeys ? keysOf(spec, args) : declaredKeysOf(spec, args);
   for (let at = 0; at < keys.length; at += 1) {
     const key = keys[at] as Uint8Array;
     // Deny oversized keys at once: matching megabytes against patterns would stall the node, and logging them would

@@ -107,6 +107,10 @@ class Rows implements CommandContext {
   isUnexpired(): boolean {
     return true;
   }
+  keyPage(): undefined {
+    return undefined;
+  }
+
   keysOf(): undefined {
     return undefined;
   }

@@ -72,6 +72,7 @@ export {
   channelsOf,
   checkArguments,
   crossKeyError,
+  declaredKeysOf,
   type KeyLocation,
   keysOf,
   lastKeyIndex,
@@ -164,6 +165,15 @@ export {
 export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./machinery/replies/reply-errors.ts";
 export { runHandler } from "./machinery/runtime/abort.ts";
 export * from "./machinery/runtime/exceptions.ts";
+export {
+  EMPTY_LAST_PAGE,
+  type KeyPage,
+  type KeyWrite,
+  LISTED_KEY_WORK_BYTES,
+  LISTED_KEYS_MAX,
+  pageAfterWrites,
+  SlotIndex,
+} from "./machinery/runtime/key-page.ts";
 export { Overlay } from "./machinery/runtime/overlay.ts";
 export type { Fencing, WriteFence } from "./machinery/runtime/row-access.ts";
 export { defineInternalCommand, type FixedLevel } from "./machinery/spec/define.ts";

@@ -375,6 +375,8 @@ export interface ScriptCall {
   readonly args: readonly Uint8Array[];
   /** The ACL rules of a restricted user, without passwords. Undefined if the user may do everything. */
   readonly rules: string | undefined;
+  /** The setting `paged-scans` of the node that has received the command. */
+  readonly pagedScans?: boolean | undefined;
 }
 
 /** The script engine and script cache of a shard. `scripting/` implements this interface. */

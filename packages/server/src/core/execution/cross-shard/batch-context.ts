@@ -4,6 +4,7 @@ import {
   databaseOf,
   databaseSetOf,
   type GroupId,
+  hashSlotOf,
   type Level,
   rulesAt,
   type Slot,
@@ -15,7 +16,10 @@ import {
   type DatabaseChanges,
   type ExpirySuspension,
   type Fencing,
+  type KeyWrite,
+  pageAfterWrites,
   type Scripts,
+  SlotIndex,
   type WriteFence,
 } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
@@ -26,6 +30,7 @@ import {
   type PageBudget,
   RowContext,
   ShardPages,
+  type StoredPage,
   UNREPORTED_VERSION,
 } from "../state-machine/index.ts";
 import { type BatchRows, TEMPORARY_ROW } from "./batch-rows.ts";
@@ -106,6 +111,8 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
   readonly swaps: (readonly [number, number])[] = [];
   readonly #deps: Dependencies;
   readonly #databaseNumbers: Databases;
+  /** The writes of the batch's earlier requests. Those of the running one stay in its overlay until it ends. */
+  #earlierWrites: SlotIndex<KeyWrite> | undefined;
 
   constructor(deps: Dependencies, scripts: Scripts) {
     const databaseNumbers = new Databases();
@@ -187,6 +194,26 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
     return keys === null
       ? this.failOnLongKeys()
       : keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs, slot));
+  }
+
+  protected override resetLookups(): void {
+    super.resetLookups();
+    this.#earlierWrites = undefined;
+  }
+
+  protected override storedPage(from: Slot, count: number): StoredPage | null | undefined {
+    const page = this.#deps.wholeKeyspace.storedPage(from, count);
+    if (!page) return page;
+    this.#earlierWrites ??= this.#indexWrites();
+    return { ...page, ...pageAfterWrites(page, this.#earlierWrites.between(from, page.end)) };
+  }
+
+  #indexWrites(): SlotIndex<KeyWrite> {
+    this.#chargeForWrittenKeys();
+    const writes = new SlotIndex<KeyWrite>();
+    for (const [{ slot, name }, row] of this.#deps.rows.written)
+      writes.add(slot, { slot: hashSlotOf(slot), key: name, expiresAtMs: row?.expiresAtMs });
+    return writes;
   }
 
   clear(database: number | undefined): void {

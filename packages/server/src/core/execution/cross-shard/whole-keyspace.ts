@@ -1,6 +1,13 @@
-import { DATABASES, databaseOf, type GroupId, hashSlotOf, mapKeyOf } from "../../base/index.ts";
+import { DATABASES, databaseOf, type GroupId, hashSlotOf, mapKeyOf, type Slot } from "../../base/index.ts";
 import { NEVER_MS, type ScannedKey } from "../../storage/store/index.ts";
-import type { LockReply } from "../state-machine/index.ts";
+import {
+  ListedSlots,
+  type LockReply,
+  NO_SLOT_KEYS,
+  type SlotListing,
+  type SlotsToList,
+  type StoredPage,
+} from "../state-machine/index.ts";
 import type { BatchRows } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 
@@ -14,6 +21,9 @@ export class WholeKeyspace {
   scriptBytesLeft: number = Number.POSITIVE_INFINITY;
   /** The version of the function libraries in each locked shard. */
   readonly libraryVersions: Map<GroupId, number> = new Map();
+  /** The slots that the next locks must list, because a page of SCAN needs them. */
+  slotsToList: SlotsToList | undefined;
+  readonly #listedSlots: ListedSlots = new ListedSlots();
   readonly #rows: BatchRows;
   readonly #shards: Shards;
   readonly #running: RunningRequest;
@@ -40,7 +50,8 @@ export class WholeKeyspace {
    * The list is empty if only the locks are needed.
    */
   get databasesToList(): readonly number[] | undefined {
-    return (this.#isLockNeeded && !this.isLocked) || this.#wantedLists.size > 0 ? [...this.#wantedLists] : undefined;
+    const wantsKeys = this.#wantedLists.size > 0 || this.slotsToList !== undefined;
+    return (this.#isLockNeeded && !this.isLocked) || wantsKeys ? [...this.#wantedLists] : undefined;
   }
 
   /** Processes the replies to the locks that `databasesToList` has asked for. They are in the order of `groups`. */
@@ -55,6 +66,22 @@ export class WholeKeyspace {
       this.#keyLists.set(database, parts.includes(null) ? null : parts.flatMap((keys) => keys ?? []));
     }
     this.#wantedLists.clear();
+    if (this.slotsToList !== undefined) this.#listedSlots.add(this.slotsToList, mergeListings(replies));
+    this.slotsToList = undefined;
+  }
+
+  /** Returns a page without the batch's writes, undefined on a cache miss, or null if a slot is too large. */
+  storedPage(from: Slot, count: number): StoredPage | null | undefined {
+    if (!this.requireLock()) return undefined;
+    const page = this.#listedSlots.page(from, count, this.#storedCount(databaseOf(from)));
+    if (page === null || "keys" in page) return page;
+    this.slotsToList ??= page;
+    this.#running.hasMissed = true;
+    return undefined;
+  }
+
+  #storedCount(database: number): number {
+    return this.#rows.clearedDatabases.includes(database) ? 0 : (this.#keyCounts?.[database] as number);
   }
 
   /** Returns whether all shards are locked. If not, it asks for the locks, and the running request must run again. */
@@ -70,8 +97,7 @@ export class WholeKeyspace {
   /** The count includes expired keys that have not been deleted yet. Returns undefined on a cache miss. */
   keyCount(database: number): number | undefined {
     if (!this.requireLock()) return undefined;
-    const stored = this.#rows.clearedDatabases.includes(database) ? 0 : (this.#keyCounts?.[database] as number);
-    return stored + (this.#rows.keyCountDeltas.get(database) ?? 0);
+    return this.#storedCount(database) + (this.#rows.keyCountDeltas.get(database) ?? 0);
   }
 
   /**
@@ -97,4 +123,13 @@ export class WholeKeyspace {
     }
     return keys;
   }
+}
+
+/** Returns the slots that all shards have listed. Only a slot's owner reports keys for it. */
+function mergeListings(replies: readonly LockReply[]): SlotListing {
+  const listings = replies.map(({ listing }) => listing ?? []);
+  return Array.from({ length: Math.min(...listings.map(({ length }) => length)) }, (_, at) => {
+    const ofOwner = listings.find((listing) => listing[at]?.lengths.length !== 0);
+    return ofOwner === undefined ? NO_SLOT_KEYS : (ofOwner[at] ?? null);
+  });
 }

@@ -20,8 +20,13 @@ const NOT_IN_READS = err(
  * If the command concerns all keys, such as KEYS or FLUSHALL, returns the variant of it that runs in a script. Below
  * format level 3, a script cannot clear or swap databases, and it sees only the keys of its own shard.
  */
-export function keyspaceCommandOf(spec: CommandSpec, { level }: CommandContext): CommandSpec | undefined {
+export function keyspaceCommandOf(
+  spec: CommandSpec,
+  { level }: CommandContext,
+  pagedScans: boolean,
+): CommandSpec | undefined {
   const command = wholeKeyspaceCommandOf(spec);
+  if (pagedScans && command === wholeKeyspace.scan) return wholeKeyspace.pagedScan;
   return command !== undefined && isWrite(command) && !rulesAt(level).scriptsMayFlush ? undefined : command;
 }
 

@@ -95,6 +95,7 @@ export interface ScriptRun {
   /** True if the script may not write, because of EVAL_RO or the flag `no-writes`. */
   readonly readOnly: boolean;
   readonly writeError?: Reply | undefined;
+  readonly pagedScans: boolean;
   /** The data exceeds `max-data-size`, and the script has no flags that would have decided whether it may run. */
   readonly refusesGrowth: boolean;
   /** True if the script runs on one replica, outside the log. A read-only script in a transaction can be in the log. */
@@ -324,7 +325,7 @@ export class RedisCalls implements CallHandler {
   #executeLocalCommand(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
     const { context } = this.#run;
     const { name } = spec;
-    const keyspaceCommand = keyspaceCommandOf(spec, context);
+    const keyspaceCommand = keyspaceCommandOf(spec, context, this.#run.pagedScans);
     if (keyspaceCommand !== undefined) return this.#executeOnKeyspace(keyspaceCommand, args);
     const [first, second] = args;
     switch (name) {

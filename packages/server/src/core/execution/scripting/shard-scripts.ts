@@ -266,6 +266,7 @@ export class ShardScripts implements Scripts {
         shardOf: this.#requireDependencies().shardOf,
         readOnly,
         writeError: call.writeError,
+        pagedScans: call.pagedScans === true,
         refusesGrowth: overlay.isOverCeiling && "shebang" in program && !program.shebang.declared,
         isRead: this.#isRead,
         missesMax: this.#missesMax,

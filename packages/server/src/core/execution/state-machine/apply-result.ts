@@ -1,4 +1,5 @@
 import type { RowToFetch } from "../../storage/store/index.ts";
+import { type KeysToList } from "./listed-slots.ts";
 
 /** The next command needs data that is not in memory. The caller must provide all of it, and then call again. */
 export interface CacheMiss {
@@ -6,10 +7,10 @@ export interface CacheMiss {
   /** The rows to fetch, if any. They must stay pinned until the command is done. */
   readonly rows: readonly RowToFetch[];
   /**
-   * Set if the command needs all keys of this physical database, as KEYS in a transaction does. The caller must read
+   * Set if the command needs a list of keys, as KEYS and SCAN in a transaction do. The caller must read
    * the keys, and pass them to `StateMachine.provideKeyList`.
    */
-  readonly databaseToList: number | undefined;
+  readonly keysToList: KeysToList | undefined;
 }
 
 /** The whole entry has been applied. */

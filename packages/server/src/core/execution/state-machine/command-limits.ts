@@ -26,6 +26,8 @@ export interface CommandLimits {
   readonly valuesBytesMax: number;
   /** The bytes that the command scans or writes, including repeats. */
   readonly workBytesMax: number;
+  /** Replaces PAGE_KEYS_MIN, so that the few keys of a simulation fill several pages of SCAN. */
+  readonly pageKeysMin?: number;
   /** The limits at levels 1 and 2, if they differ. */
   readonly belowLevel3?: CommandLimits;
 }

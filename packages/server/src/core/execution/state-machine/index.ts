@@ -173,6 +173,19 @@ export { KeylessStateMachine } from "./keyless-state-machine.ts";
 export { KeyspaceStatistics } from "./keyspace-statistics.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "./listed-keys.ts";
+export {
+  type KeyList,
+  type KeysToList,
+  LISTING_BYTES_TARGET,
+  ListedSlots,
+  NO_SLOT_KEYS,
+  packSlotKeys,
+  type SlotKeys,
+  type SlotListing,
+  type SlotsToList,
+  type StoredPage,
+  slotKeysBytes,
+} from "./listed-slots.ts";
 export * from "./moves/export-format.ts";
 export {
   type OwnedRange,

@@ -16,6 +16,8 @@ import {
   ABORTED,
   conflictAt,
   err,
+  type KeyPage,
+  LISTED_KEY_WORK_BYTES,
   NEEDS_COORDINATOR,
   type Presence,
   type Reply,
@@ -26,6 +28,17 @@ import { CommandBudget } from "./command-budget.ts";
 import type { AccessTable } from "./eviction/access-table.ts";
 import type { KeyCounts } from "./key-counts.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf, TOO_MANY_LONG_KEYS } from "./listed-keys.ts";
+import {
+  type KeyList,
+  type KeysToList,
+  ListedSlots,
+  NO_SLOT_KEYS,
+  PAGE_KEYS_MIN,
+  SLOT_TOO_LARGE,
+  type SlotListing,
+  type SlotsToList,
+  type StoredPage,
+} from "./listed-slots.ts";
 import { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
 import { isSelfContained } from "./self-contained.ts";
 import type { CommandKeyspace, PageBudget, ShardPages } from "./shard-pages.ts";
@@ -98,9 +111,10 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
    * For each physical database, the list of all its keys, if that has been fetched for the command. KEYS needs such a
    * list when it runs in a transaction or script.
    */
-  readonly keyLists: Map<number, readonly ScannedKey[]> = new Map();
-  /** The physical database whose keys must be listed, because the command needs them and `keyLists` lacks them. */
-  databaseToList: number | undefined;
+  readonly #keyLists: Map<number, readonly ScannedKey[]> = new Map();
+  #listedSlots: ListedSlots | undefined = undefined;
+  /** The keys that the command needs, and that have not been listed for it yet. */
+  keysToList: KeysToList | undefined;
   #hasWritten = false;
 
   /** The command's share of `keyspace_hits` and `keyspace_misses` in INFO. These are not cache statistics. */
@@ -141,7 +155,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     this.hasSeenExpiry = false;
     this.awaitsLogTime = false;
     if (this.missingRows.length > 0) this.missingRows = [];
-    this.databaseToList = undefined;
+    this.keysToList = undefined;
     this.#hasWritten = false;
     this.keyHits = 0;
     this.keyMisses = 0;
@@ -256,13 +270,56 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   keysOf(slot: Slot): readonly ScannedKey[] | undefined {
     if (this.locks?.blocksKeyspace() === true && this.escalateForLock()) return undefined;
     const database = databaseOf(slot);
-    const keys = this.counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
-    if (keys === undefined) this.databaseToList = database;
+    const keys = this.counts.keysIn(database) === 0 ? [] : this.#keyLists.get(database);
+    if (keys === undefined) this.keysToList = database;
     else if (longKeyBytesOf(keys) > LISTED_LONG_KEYS_BYTES_MAX) return this.failOnLongKeys();
     // Leave out expired keys, and the keys of slots that this shard does not own.
     return keys?.filter(
       (key) => this.pages.ownership?.excludes(key.slot) !== true && this.isUnexpired(key.expiresAtMs, slot),
     );
+  }
+
+  keyPage(from: Slot, count: number): KeyPage | undefined {
+    const page = this.storedPage(from, Math.max(count, this.limits.pageKeysMin ?? PAGE_KEYS_MIN));
+    if (page === null) this.abortWith(SLOT_TOO_LARGE);
+    if (!page) return undefined;
+    this.chargeBuffered(page.bytes);
+    return this.charge(page.keys.length * LISTED_KEY_WORK_BYTES + page.bytes) ? page : undefined;
+  }
+
+  /** Returns null if a slot is too large. */
+  protected storedPage(from: Slot, count: number): StoredPage | null | undefined {
+    const keyCount = this.keyCount(from);
+    if (keyCount === undefined) return undefined;
+    const page = (this.#listedSlots ?? new ListedSlots()).page(from, count, keyCount);
+    if (page === null || "keys" in page) return page;
+    this.keysToList ??= page;
+    return undefined;
+  }
+
+  /** Lists slots for the coordinator. Returns undefined on a cache miss. */
+  listSlots(wanted: SlotsToList): SlotListing | undefined {
+    if (this.counts.keysIn(wanted.database) === 0) return new Array(wanted.end - wanted.from).fill(NO_SLOT_KEYS);
+    const listing = this.#listedSlots?.listing(wanted) ?? wanted;
+    if ("length" in listing) return listing;
+    this.keysToList = listing;
+    return undefined;
+  }
+
+  addKeyList(list: KeyList): void {
+    if ("keys" in list) return void this.#keyLists.set(list.database, list.keys);
+    const { slots, listing } = list;
+    const owned = listing.map((keys, at) =>
+      this.pages.ownership?.excludes((slots.from + at) as Slot) === true ? NO_SLOT_KEYS : keys,
+    );
+    this.#listedSlots ??= new ListedSlots();
+    this.#listedSlots.add(slots, owned);
+  }
+
+  /** Call this when a logged command is done. */
+  dropKeyLists(): void {
+    if (this.#keyLists.size > 0) this.#keyLists.clear();
+    this.#listedSlots = undefined;
   }
 
   keyCount(slot: Slot): number | undefined {
@@ -356,7 +413,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   }
 
   get missCount(): number {
-    return this.missingRows.length + (this.databaseToList === undefined ? 0 : 1);
+    return this.missingRows.length + (this.keysToList === undefined ? 0 : 1);
   }
 
   /** Every method that changes a row or page calls this first. It aborts a command that has had a cache miss. */

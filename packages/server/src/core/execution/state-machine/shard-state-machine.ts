@@ -1,7 +1,7 @@
 import { type Index, type Level, rulesAt, SherdError } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { Keyspace, MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
+import { type Keyspace, type MeasuredSize, type RowToFetch } from "../../storage/store/index.ts";
 import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState } from "./applied.ts";
@@ -19,6 +19,7 @@ import type { Decisions } from "./features/decisions.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { ShardKeyspaceView } from "./keyspace-view.ts";
 import { APPLY_CLOCK_CHECK_BYTES, COMMAND_BASE_WORK_BYTES } from "./limits.ts";
+import { type KeyList } from "./listed-slots.ts";
 import { loadState } from "./load-state.ts";
 import type { SlotSource } from "./moves/source.ts";
 import { Opcode } from "./opcodes.ts";
@@ -186,8 +187,8 @@ export class ShardStateMachine implements StateMachine {
     return { opcode, name, slot: command.slot, args };
   }
 
-  provideKeyList(database: number, keys: readonly ScannedKey[]): void {
-    this.#state.context.keyLists.set(database, keys);
+  provideKeyList(list: KeyList): void {
+    this.#state.context.addKeyList(list);
   }
 
   apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean, gate?: CommandGate): ApplyResult {
@@ -206,7 +207,7 @@ export class ShardStateMachine implements StateMachine {
       // Format level 1 cannot pause inside an entry, so all rows must be in memory before the first command runs.
       this.#runner.level1.scanEntry(entry.data, this.#locationOf(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missingRows.length > 0)
-        return { kind: "cacheMiss", rows: context.missingRows, databaseToList: undefined };
+        return { kind: "cacheMiss", rows: context.missingRows, keysToList: undefined };
     }
     for (const feature of this.#entryFeatures) feature.beginEntry?.(nowMs);
     const result = this.#applyCommands(entry, nowMs, replies, shouldYield, gate);
@@ -262,10 +263,10 @@ export class ShardStateMachine implements StateMachine {
         if (runner.transactions.isSuspended) return SUSPENDED;
         // The rows that the entry's next commands will miss are added to the list, so that they are fetched together.
         const rows = prefetcher.addFollowing(decoder, context.missingRows);
-        return { kind: "cacheMiss", rows, databaseToList: context.databaseToList };
+        return { kind: "cacheMiss", rows, keysToList: context.keysToList };
       }
 
-      if (context.keyLists.size > 0) context.keyLists.clear();
+      context.dropKeyLists();
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
       applied.commandDone(nowMs);
       // Redis calls a key *ready* if it has just been written and a client is blocked on it, for example in BLPOP.

@@ -20,6 +20,7 @@ import {
 } from "../commands/index.ts";
 import type { ScriptProgress, ShardScripts } from "../scripting/index.ts";
 import type { BorrowedRows } from "./borrowed-rows.ts";
+import { type KeysToList } from "./listed-slots.ts";
 
 /** The fields of `RowContext` that carry over from one time slice to the next. */
 export interface RunState {
@@ -27,7 +28,7 @@ export interface RunState {
   keyHits: number;
   keyMisses: number;
   missingRows: RowToFetch[];
-  databaseToList: number | undefined;
+  keysToList: KeysToList | undefined;
   lookupsLeft: number;
   valuesLeft: number;
   workLeft: number;
@@ -81,7 +82,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
       keyHits: context.keyHits,
       keyMisses: context.keyMisses,
       missingRows: context.missingRows,
-      databaseToList: context.databaseToList,
+      keysToList: context.keysToList,
       lookupsLeft: context.lookupsLeft,
       valuesLeft: context.valuesLeft,
       workLeft: context.workLeft,

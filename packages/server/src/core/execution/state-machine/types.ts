@@ -1,6 +1,6 @@
 import { type DatabaseSet, type Level, type Paging, type Slot } from "../../base/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import type { MeasuredSize, RowToFetch, ScannedKey } from "../../storage/store/index.ts";
+import { type MeasuredSize, type RowToFetch } from "../../storage/store/index.ts";
 import type { LargeReplyLimits } from "../admission/index.ts";
 import type { ABORTED, CommandSpec, Reply, WriteFence } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
@@ -13,6 +13,7 @@ import type { CommandLimits } from "./command-limits.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import type { ComparisonFeature } from "./features/comparison.ts";
 import { type Decisions } from "./features/decisions.ts";
+import { type KeyList } from "./listed-slots.ts";
 import { type SlotSource } from "./moves/source.ts";
 import type { SessionLimits } from "./node-sessions.ts";
 import type { ReadyKeyTracker } from "./ready-keys.ts";
@@ -184,7 +185,7 @@ export interface StateMachine {
    * The keys must be those of the current state. They are dropped when the command is done. The caller may stop reading
    * once `longKeyBytesOf(keys)` exceeds LISTED_LONG_KEYS_BYTES_MAX, because the command then fails.
    */
-  provideKeyList(database: number, keys: readonly ScannedKey[]): void;
+  provideKeyList(list: KeyList): void;
   /**
    * A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply`
    * does.

@@ -274,11 +274,13 @@ export class BatchAttempt {
   *#fetchRound(): Task<boolean> {
     if (this.rounds === 1 && !(yield* this.#shards.awaitFinishes())) return false;
     const { wholeKeyspace } = this.batch;
-    const listed = wholeKeyspace.databasesToList;
+    const { databasesToList: listed, slotsToList } = wholeKeyspace;
     if (listed !== undefined) {
       coverageProbe("coordinator: locks all shards");
       const { all } = this.#shards;
-      const replies = yield* this.#lock(all.map((group) => [group, { isWholeShard: true, listed, keys: [] }]));
+      const replies = yield* this.#lock(
+        all.map((group) => [group, { isWholeShard: true, listed, slotsToList, keys: [] }]),
+      );
       if (replies === undefined) return false;
       wholeKeyspace.acceptLockReplies(all, replies);
     }

@@ -230,9 +230,9 @@ export class Applier {
     return (lsn) => (lockWaits.hasUnlockedReads ? "stop" : (gate?.(lsn) ?? "run"));
   }
 
-  #fetchMissing({ rows, databaseToList }: CacheMiss): void {
-    this.#isInLongCommand = databaseToList !== undefined || rows.length >= LONG_FETCH_ROWS;
-    if (databaseToList !== undefined) this.#queue.waitForKeys(databaseToList);
+  #fetchMissing({ rows, keysToList }: CacheMiss): void {
+    this.#isInLongCommand = keysToList !== undefined || rows.length >= LONG_FETCH_ROWS;
+    if (keysToList !== undefined) this.#queue.waitForKeys(keysToList);
     if (rows.length > 0) this.#queue.wait(rows);
   }
 

@@ -44,7 +44,7 @@ class World {
     };
     const machine = {
       keyspace: { expiringKeys: 0 },
-      provideKeyList: (_: number, keys: readonly ScannedKey[]) =>
+      provideKeyList: ({ keys }: { keys: readonly ScannedKey[] }) =>
         void (this.keys = keys.map((one) => one.key).join(" ")),
       rowsToPrefetch: () => {
         this.looked += 1;

@@ -1,8 +1,8 @@
 import { coverageProbe, type Index, PREFETCH_ENTRIES, SherdError } from "../../base/index.ts";
-import type { StateMachine } from "../../execution/state-machine/index.ts";
+import { type KeysToList, type StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
 import type { FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
-import { readAllKeys } from "./all-keys.ts";
+import { listKeys } from "./all-keys.ts";
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
 interface PinnedRows {
@@ -100,19 +100,19 @@ export class ApplyQueue {
     this.#fetch(this.#commandRows, rows, "now");
   }
 
-  /** Reads all keys of a physical database for the current command. Nothing is applied meanwhile. */
-  waitForKeys(database: number): void {
+  /** Lists keys for the current command. Nothing is applied meanwhile. */
+  waitForKeys(wanted: KeysToList): void {
     coverageProbe("replica: command waits for all keys");
     const pinned = this.#commandRows;
     pinned.waiting += 1;
-    const wanted = {
-      database,
+    const options = {
+      wanted,
       withExpiries: this.#stateMachine.keyspace.expiringKeys > 0,
       isOver: () => pinned.isReleased,
     };
-    readAllKeys(this.#store, this.#keyspace, wanted, (keys) => {
+    listKeys(this.#store, this.#keyspace, options, (list) => {
       pinned.waiting -= 1;
-      this.#stateMachine.provideKeyList(database, keys);
+      this.#stateMachine.provideKeyList(list);
       this.#onRowsReady();
     });
   }

@@ -113,6 +113,7 @@ class Counting implements CommandContext {
   slotIn: CommandContext["slotIn"] = (database, at) => this.#under.slotIn(database, at);
   lastSwapOf: CommandContext["lastSwapOf"] = (at) => this.#under.lastSwapOf(at);
   latin1: CommandContext["latin1"] = (bytes) => this.#under.latin1(bytes);
+  keyPage: CommandContext["keyPage"] = (from, count) => this.#under.keyPage(from, count);
   keysOf: CommandContext["keysOf"] = (at) => this.#under.keysOf(at);
   keyCount: CommandContext["keyCount"] = (at) => this.#under.keyCount(at);
   lengthOf: CommandContext["lengthOf"] = (at, key) => this.#under.lengthOf(at, key);

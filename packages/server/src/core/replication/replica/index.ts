@@ -31,7 +31,7 @@
  * WAL: the node does that for all of its replicas.
  */
 
-export { readAllKeys } from "./all-keys.ts";
+export { listKeys } from "./all-keys.ts";
 export {
   type ApplyFailure,
   applyFailuresFileOf,

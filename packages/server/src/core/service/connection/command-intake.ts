@@ -307,7 +307,7 @@ export class CommandIntake {
     const { timer } = this.#shared;
     const arrivedUs = timer.arrivalUs();
     // If ACL rules restrict the user, a script is sent with those rules, so that every replica can check its calls.
-    const wrappedScript = withAclRules(client.user, spec, args, isReadOnlyFor(client, this.#node));
+    const wrappedScript = withAclRules(client.user, spec, args, isReadOnlyFor(client, this.#node), this.#node);
     const request =
       wrappedScript === undefined
         ? new InFlightRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs)

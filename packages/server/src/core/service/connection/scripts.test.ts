@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { LEVEL_6, requestLimitsAt } from "../../base/index.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";
@@ -123,4 +124,28 @@ test("a read-only script may not list keys, because entries are applied while it
   expect(client.ask("EVAL_RO", "return redis.call('keys', '*')", "0")).toMatch(
     /^-ERR KEYS, SCAN and RANDOMKEY are not allowed/,
   );
+});
+
+const DATA = "x".repeat(16_385);
+const TOO_LONG = "ERR key is 16385 bytes long; at most 16384 are allowed";
+
+test.each([[[]], [["+@all", "~k"]]])("KEYS may hold data that is too long for a key, with the rules %j", (rules) => {
+  const client = connect(...rules);
+  for (const name of ["EVAL", "EVAL_RO"]) expect(client.ask(name, "return #KEYS[2]", "2", "k", DATA)).toBe(16_385);
+  expect(client.ask("EVAL", "return redis.call('set', KEYS[1], 1)", "1", DATA)).toContain(
+    rules.length === 0 ? TOO_LONG : "can't access",
+  );
+  expect(client.ask("COMMAND", "GETKEYS", "EVAL", "", "1", DATA)).toEqual([DATA]);
+  client.ask("MULTI");
+  client.ask("EVAL", "return #KEYS[1]", "1", DATA);
+  expect(client.ask("EXEC")).toEqual([16_385]);
+});
+
+test("level 6 refuses long entries of KEYS", () => {
+  const node = new FakeNode({ shards: 1 });
+  node.requestLimits = requestLimitsAt(LEVEL_6);
+  const client = new FakeClient(new Connections(node, testServerInfo));
+  expect(client.ask("EVAL", "return 1", "1", DATA)).toBe(`-${TOO_LONG}`);
+  client.ask("MULTI");
+  expect(client.ask("EVAL", "return 1", "1", DATA)).toBe(`-${TOO_LONG}`);
 });

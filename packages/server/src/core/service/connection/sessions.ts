@@ -91,7 +91,10 @@ export class SessionCommands {
   /** Returns the request to send, or an error reply. */
   requestFor(spec: CommandSpec, args: readonly Uint8Array[]): InFlightRequest | Reply {
     const { node, timer } = this.#shared;
-    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, node.requestLimits);
+    // The key only selects the shard. A client takes it from its first write, which may be a script with data in KEYS.
+    const { requestLimits: limits } = node;
+    const keyBytesMax = limits.rules.allowsDataInScriptKeys ? limits.argumentBytesMax : limits.keyBytesMax;
+    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, { ...limits, keyBytesMax });
     if (typeof slot !== "number") return slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;

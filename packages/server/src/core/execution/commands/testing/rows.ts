@@ -1,10 +1,12 @@
 import {
+  hashSlotOf,
   LEVEL_2_COMMAND_WORK_BYTES_MAX,
   LEVEL_2_REPLY_BYTES_MAX,
   LEVEL_NEWEST,
   type Level,
   latin1,
   latin1Bytes,
+  SLOT_COUNT,
   type Slot,
   slot,
   withDatabaseNumber,
@@ -28,6 +30,7 @@ import {
   valueKeysOf,
 } from "../index.ts";
 import { runHandler } from "../machinery/runtime/abort.ts";
+import { type KeyPage } from "../machinery/runtime/key-page.ts";
 import { type Handler } from "../types.ts";
 import { MapPages } from "./map-pages.ts";
 import { keysInMap, nameOf } from "./names.ts";
@@ -127,6 +130,10 @@ export class Rows implements CommandContext {
 
   keysOf(at: Slot): readonly ScannedKey[] {
     return keysInMap(this.rows, at).filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
+  }
+
+  keyPage(from: Slot): KeyPage {
+    return { keys: this.keysOf(from).filter((key) => key.slot >= hashSlotOf(from)), end: SLOT_COUNT };
   }
 
   keyCount(at: Slot): number {

@@ -104,9 +104,13 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const lists: (readonly ScannedKey[] | null)[] = [];
     for (const database of lock.listed) {
       const keys = context.keysOf(databases.slotIn(database, toSlot(0)));
-      if (context.databaseToList !== undefined) abortCommand();
+      if (context.keysToList !== undefined) abortCommand();
       lists.push(keys ?? null);
     }
+    const { slotsToList: slots } = lock;
+    const listing =
+      slots &&
+      (context.listSlots({ ...slots, database: databases.physicalNumberOf(slots.database) }) ?? abortCommand());
     const lockingBatch = this.#join(lock.batch);
     if (lockingBatch.prepared === undefined) lockingBatch.lock(lock, bytes);
     const keyCounts = Array.from({ length: DATABASES }, (_, database) =>
@@ -119,7 +123,14 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
       libraries: lock.wantsLibraries && libraryUpdateTo(current),
     };
     return bulk(
-      LOCK_REPLY_CODEC.encode({ logTimeMs: context.nowMs, keyCounts, scriptBytesLeft, lists, ...libraryFields }),
+      LOCK_REPLY_CODEC.encode({
+        logTimeMs: context.nowMs,
+        keyCounts,
+        scriptBytesLeft,
+        lists,
+        listing,
+        ...libraryFields,
+      }),
     );
   }
 

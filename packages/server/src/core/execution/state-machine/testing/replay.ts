@@ -2,15 +2,16 @@ import { createHash } from "node:crypto";
 import { ByteWriter, groupId, hashSlotOf, index, replicaId, SLOT_COUNT, type Slot } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, EntryKind } from "../../../raft/index.ts";
-import { readAllKeys } from "../../../replication/replica/all-keys.ts";
+import { listKeys } from "../../../replication/replica/all-keys.ts";
 import { prefixStart } from "../../../storage/store/engine-format.ts";
-import type { Keyspace, Pins, ScannedKey } from "../../../storage/store/index.ts";
+import { type Keyspace, type Pins } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import { type CommandSpec, commandByOpcode, type Reply } from "../../commands/index.ts";
 import { testLua } from "../../scripting/testing/lua.ts";
 import { initialSystemRows } from "../applied.ts";
 import type { CommandBudget } from "../command-budget.ts";
 import { EntryDecoder } from "../entry.ts";
+import { type KeyList } from "../listed-slots.ts";
 import { isClientCommand } from "../opcodes.ts";
 import { encodeReply } from "../reply.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
@@ -73,14 +74,11 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits, opti
     const sink = { reply: (_: number, reply: Reply) => encodeReply(out, reply) };
     const pins: Pins[] = [];
     for (let result = machine.apply(entry, sink); result.kind === "cacheMiss"; result = machine.apply(entry, sink)) {
-      const { rows, databaseToList: database } = result;
-      if (database === undefined) pins.push(world.get<Pins>((arrived) => keyspace.fetch(rows, arrived)));
+      const { rows, keysToList: wanted } = result;
+      if (wanted === undefined) pins.push(world.get<Pins>((arrived) => keyspace.fetch(rows, arrived)));
       else {
-        const listing = { database, withExpiries: true, isOver: () => false };
-        machine.provideKeyList(
-          database,
-          world.get<readonly ScannedKey[]>((done) => readAllKeys(store, keyspace, listing, done)),
-        );
+        const listing = { wanted, withExpiries: true, isOver: () => false };
+        machine.provideKeyList(world.get<KeyList>((done) => listKeys(store, keyspace, listing, done)));
       }
     }
     keyspace.setAppliedIndex(entry.index);

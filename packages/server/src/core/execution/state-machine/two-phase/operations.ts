@@ -17,6 +17,7 @@ import {
 import type { ScannedKey } from "../../../storage/store/index.ts";
 import { encodeFence, type Reply, readFence, type WriteFence } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
+import { type SlotListing, type SlotsToList } from "../listed-slots.ts";
 import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
 import { decodeReply, encodeReply } from "../reply.ts";
 import {
@@ -28,6 +29,7 @@ import {
   writeSessionReply,
 } from "./changes.ts";
 import { tryDecode } from "./decode-argument.ts";
+import { readSlotListing, readSlotsToList, writeSlotListing, writeSlotsToList } from "./slot-listing-format.ts";
 import {
   type BatchId,
   type Codec,
@@ -58,16 +60,19 @@ export interface Lock {
   readonly range?: SlotRange | undefined;
   /** The reply must contain the function libraries. */
   readonly wantsLibraries?: true | undefined;
+  /** The slots whose keys the reply lists. This requires `isWholeShard` and the rule `pagesScans`. */
+  readonly slotsToList?: SlotsToList | undefined;
 }
 
 export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
-  (out, { batch, keys, isWholeShard, listed, range, wantsLibraries }) => {
+  (out, { batch, keys, isWholeShard, listed, range, wantsLibraries, slotsToList }) => {
     writeBatchId(out, batch);
     writeList(out, keys, writeSlotKey);
     writeFlag(out, isWholeShard);
     writeList(out, listed, (_, database) => out.u8(database));
     writeOptional(out, range, writeRange);
     writeFlag(out, wantsLibraries === true);
+    if (slotsToList !== undefined) writeSlotsToList(out, slotsToList);
   },
   (input) => ({
     batch: readBatchId(input),
@@ -76,6 +81,7 @@ export const LOCK_CODEC: Codec<Lock> = codec<Lock>(
     listed: readList(input, readDatabase),
     range: readOptional(input, readRange),
     wantsLibraries: readFlag(input) || undefined,
+    slotsToList: input.remaining > 0 ? readSlotsToList(input) : undefined,
   }),
 );
 
@@ -90,6 +96,8 @@ export interface LockReply {
   readonly libraryVersion: number;
   /** All function libraries, if the lock wants them. */
   readonly libraries?: LibraryUpdate | undefined;
+  /** The answer to `Lock.slotsToList`. The slots of other shards are empty. */
+  readonly listing?: SlotListing | undefined;
 }
 
 function writeFoundKey(out: ByteWriter, { slot, key, expiresAtMs }: ScannedKey): void {
@@ -104,7 +112,7 @@ const readFoundKey = (input: ByteReader): ScannedKey => ({
 });
 
 export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
-  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists, libraryVersion, libraries }) => {
+  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists, libraryVersion, libraries, listing }) => {
     out.u64(logTimeMs);
     for (const count of keyCounts) out.u64(count);
     out.u64(scriptBytesLeft);
@@ -114,6 +122,7 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
     });
     out.u64(libraryVersion);
     writeOptional(out, libraries, writeLibraryUpdate);
+    if (listing !== undefined) writeSlotListing(out, listing);
   },
   (input) => ({
     logTimeMs: input.u64(),
@@ -122,6 +131,7 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
     lists: readList(input, () => (readFlag(input) ? readList(input, readFoundKey) : null)),
     libraryVersion: input.u64(),
     libraries: readOptional(input, readLibraryUpdate),
+    listing: input.remaining > 0 ? readSlotListing(input) : undefined,
   }),
 );
 

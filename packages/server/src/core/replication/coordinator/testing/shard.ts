@@ -16,6 +16,8 @@ import {
   EntryEncoder,
   encodeLevel,
   initialSystemRows,
+  type KeyList,
+  type KeysToList,
   Opcode,
   type SessionHeader,
   ShardStateMachine,
@@ -23,9 +25,9 @@ import {
 } from "../../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../../raft/index.ts";
 import { keyClass, prefixStart, RowClass } from "../../../storage/store/engine-format.ts";
-import type { Keyspace, Pins, ScannedKey } from "../../../storage/store/index.ts";
+import { type Keyspace, type Pins } from "../../../storage/store/index.ts";
 import { World } from "../../../storage/store/testing/world.ts";
-import { readAllKeys } from "../../replica/all-keys.ts";
+import { listKeys } from "../../replica/all-keys.ts";
 import { MOVE_LIMITS, type MoveLimits, SlotLoad } from "../../replica/index.ts";
 import { SlotExports } from "../../replica/slot-export.ts";
 import { readSlotStats } from "../../replica/slot-stats.ts";
@@ -152,18 +154,18 @@ export class TestShard {
       const result = machine.apply(entry, { reply: (_, given) => (reply = given), writerAt: () => writer });
       this.#keyspace.setAppliedIndex(machine.applied.index);
       if (result.kind !== "cacheMiss") break;
-      if (result.databaseToList !== undefined) this.#listKeys(result.databaseToList);
+      if (result.keysToList !== undefined) this.#listKeys(result.keysToList);
       else pins.push(this.world.get<Pins>((done) => this.#keyspace.fetch(result.rows, done)));
     }
     for (const each of pins) each.release();
     return reply as Reply;
   }
 
-  #listKeys(number: number): void {
+  #listKeys(wanted: KeysToList): void {
     const { store } = this.world;
-    const options = { database: number, withExpiries: true, isOver: () => false };
-    const keys = this.world.get<readonly ScannedKey[]>((done) => readAllKeys(store!, this.#keyspace, options, done));
-    this.machine.provideKeyList(number, keys);
+    const options = { wanted, withExpiries: true, isOver: () => false };
+    const keys = this.world.get<KeyList>((done) => listKeys(store!, this.#keyspace, options, done));
+    this.machine.provideKeyList(keys);
   }
 
   /** Ends the export if it has been idle for too long. */

@@ -33,9 +33,9 @@ export class RewrittenRequest extends InFlightRequest {
     return unwrapRestrictedScript(this.spec, this.args)?.args ?? this.args;
   }
 
-  /** A wrapped script contains the rules. */
+  /** A wrapped script contains the rules, unless it is wrapped only for `paged-scans`. */
   override get isBoundToRules(): boolean {
-    return this.#clientSpec.hasUndeclaredKeys === true;
+    return this.#clientSpec.hasUndeclaredKeys === true && this.args[0]?.length !== 0;
   }
 
   override recordStatistics(statistics: CommandStatistics, durationUs: number): void {

@@ -3,11 +3,11 @@ import {
   arityFits,
   type CommandSpec,
   checkArguments,
+  declaredKeysOf,
   err,
   errorReply,
   findSubcommand,
   isWrite,
-  keysOf,
   OK,
   type Reply,
   type ShardOf,
@@ -261,8 +261,8 @@ export class Transactions implements TransactionState {
     if (moved !== undefined) return moved;
     if (route instanceof CoordinatorRoute) multi.needsCoordinator = true;
     multi.addScript(scriptIdOf(spec, args));
-    const script = withAclRules(user, spec, args, isReadOnlyFor(this.#client, node));
-    const keys = keysOf(spec, args);
+    const script = withAclRules(user, spec, args, isReadOnlyFor(this.#client, node), node);
+    const keys = declaredKeysOf(spec, args);
     return multi.add(script?.spec ?? spec, script?.args ?? args, { key: keys[0], slot }, keys.length);
   }
 

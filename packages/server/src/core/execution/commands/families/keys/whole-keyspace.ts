@@ -5,6 +5,7 @@ import {
   latin1Bytes,
   PATTERN_BYTES_MAX,
   rulesAt,
+  SLOT_COUNT,
   type Slot,
   withDatabaseNumber,
 } from "../../../../base/index.ts";
@@ -15,6 +16,7 @@ import { selectedDatabase } from "../../machinery/arguments/slots.ts";
 import { type ErrorReply, err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, bulk, bulkText, integer } from "../../machinery/replies/replies.ts";
 import { orAbort, runHandler } from "../../machinery/runtime/abort.ts";
+import { LISTED_KEY_WORK_BYTES, LISTED_KEYS_MAX } from "../../machinery/runtime/key-page.ts";
 import { defineInternalCommand, type InternalCommand } from "../../machinery/spec/define.ts";
 import {
   ABORTED,
@@ -30,18 +32,16 @@ import {
 import { databaseNamed } from "./databases.ts";
 import { genericCommands } from "./generic.ts";
 
-/**
- * KEYS, SCAN and RANDOMKEY work in a transaction or script only if the database has at most this many keys. They read
- * all keys, and no writes are applied in the meantime.
- */
-const LISTED_KEYS_MAX = 100_000;
-/** The cost that these commands are charged per key, in addition to pattern matching. */
-const LISTED_KEY_WORK_BYTES = 256;
+/** The cost that a page is charged for each of its slots, which may be empty. */
+const SLOT_WORK_BYTES = 16;
 
 const TYPE = genericCommands.find(({ name }) => name === "type") as CommandSpec;
 
 const PATTERN_TOO_LONG = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
 const INVALID_CURSOR = err("invalid cursor");
+const NEEDS_SCAN = err(
+  `KEYS and RANDOMKEY work in a transaction or script only if the database has at most ${LISTED_KEYS_MAX} keys; use SCAN instead`,
+);
 const TOO_MANY = err(
   `KEYS, SCAN and RANDOMKEY work in a transaction or script only if the database has at most ${LISTED_KEYS_MAX} keys; find the keys with SCAN beforehand`,
 );
@@ -61,7 +61,7 @@ const define = (fields: Omit<InternalCommand, "level" | "keys">): CommandSpec =>
  * has the name of the client's command. The slot selects the database.
  */
 export const wholeKeyspace: Readonly<
-  Record<"dbsize" | "keys" | "scan" | "randomkey" | "flushall" | "flushdb" | "swapdb", CommandSpec>
+  Record<"dbsize" | "keys" | "scan" | "pagedScan" | "randomkey" | "flushall" | "flushdb" | "swapdb", CommandSpec>
 > = {
   dbsize: define({
     name: "dbsize",
@@ -84,7 +84,17 @@ export const wholeKeyspace: Readonly<
     opcode: 216,
     arity: -2,
     flags: ["readonly"],
-    run: (context, slot, args) => withKeys(context, slot, (keys) => scan(context, slot, keys, args)),
+    run: (context, slot, args) => scan(context, slot, args),
+  }),
+  // SCAN under the setting `paged-scans`.
+  pagedScan: defineInternalCommand({
+    name: "scan",
+    opcode: 694,
+    level: 7,
+    arity: -2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    run: (context, slot, args) => withScanOptions(args, (options) => scanPage(context, slot, options)),
   }),
   randomkey: define({
     name: "randomkey",
@@ -155,8 +165,13 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
   return OK;
 }
 
-function withKeys(context: CommandContext, slot: Slot, run: (keys: Keys) => Reply): Reply {
-  const count = orAbort(context.keyCount(slot));
+function withKeys(
+  context: CommandContext,
+  slot: Slot,
+  run: (keys: Keys) => Reply,
+  count = orAbort(context.keyCount(slot)),
+): Reply {
+  if (count > LISTED_KEYS_MAX && rulesAt(context.level).pagesScans) return NEEDS_SCAN;
   if (count > LISTED_KEYS_MAX) return rulesAt(context.level).hasCoordinator ? TOO_MANY : TOO_MANY_BELOW_LEVEL_3;
   if (!context.charge(count * LISTED_KEY_WORK_BYTES)) abortCommand();
   return run(orAbort(context.keysOf(slot)));
@@ -187,11 +202,44 @@ function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | und
   return "type" in matches ? matches : names(matches);
 }
 
-/** Returns all matching keys at once, with the cursor 0. That is allowed, because COUNT is only a hint. */
-function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Reply {
+interface ScanOptions {
+  /** The cursor's hash slot. The handle in the cursor of a plain SCAN is ignored, which restarts the slot. */
+  readonly from: Slot;
+  readonly count: number;
+  readonly pattern: Uint8Array | undefined;
+  readonly kind: string | undefined;
+}
+
+/** Returns all matching keys at once if the database is small enough. That is allowed, because COUNT is only a hint. */
+function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+  const allAtOnce = (keys: Keys): Reply => withScanOptions(args, (options) => scanReply(context, slot, options, keys));
+  if (!rulesAt(context.level).pagesScans) return withKeys(context, slot, allAtOnce);
+  return withScanOptions(args, (options) => {
+    // An exact count visits all buffered writes, which a loop over many pages cannot afford each time.
+    const isLarge = orAbort(context.storedKeyCount?.(slot) ?? context.keyCount(slot)) > LISTED_KEYS_MAX;
+    if (isLarge && options.from > 0) return scanPage(context, slot, options);
+    const count = orAbort(context.keyCount(slot));
+    if (count <= LISTED_KEYS_MAX) return withKeys(context, slot, allAtOnce, count);
+    return scanPage(context, slot, isLarge ? options : { ...options, count });
+  });
+}
+
+function scanPage(context: CommandContext, slot: Slot, options: ScanOptions): Reply {
+  const from = withDatabaseNumber(databaseOf(slot), options.from);
+  const { keys, end } = orAbort(context.keyPage(from, Math.min(options.count, LISTED_KEYS_MAX)));
+  if (!context.charge((end - options.from) * SLOT_WORK_BYTES)) abortCommand();
+  const matches = orAbort(keysMatching(context, keys, options.pattern));
+  if ("type" in matches) return matches;
+  // The coordinator runs a request again when a key that it has checked expires, so only the matches are checked.
+  const unexpired = matches.filter(({ expiresAtMs }) => context.isUnexpired(expiresAtMs, slot));
+  return scanReply(context, slot, { ...options, pattern: undefined }, unexpired, end % SLOT_COUNT);
+}
+
+function withScanOptions([cursor, ...options]: Args, run: (options: ScanOptions) => Reply): Reply {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
   let kind: string | undefined;
+  let wanted = 1;
   for (let at = 0; at < options.length; at += 2) {
     const [name, value] = [word(options[at] as Uint8Array), options[at + 1]];
     if (value === undefined) return SYNTAX_ERROR;
@@ -202,12 +250,18 @@ function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...optio
       const count = parseInt64(value);
       if (count === undefined) return NOT_AN_INTEGER;
       if (count < 1n) return SYNTAX_ERROR;
+      wanted = Number(count);
     }
   }
+  const from = Number(BigInt(latin1(cursor as Uint8Array)) % BigInt(SLOT_COUNT)) as Slot;
+  return run({ from, count: wanted, pattern, kind });
+}
+
+function scanReply(context: CommandContext, slot: Slot, { pattern, kind }: ScanOptions, keys: Keys, cursor = 0): Reply {
   const matches = orAbort(keysMatching(context, keys, pattern));
   if ("type" in matches) return matches;
   const selected = kind === undefined ? matches : ofKind(context, databaseOf(slot), matches, kind);
-  return selected === undefined ? abortCommand() : array([bulkText("0"), names(selected)]);
+  return selected === undefined ? abortCommand() : array([bulkText(String(cursor)), names(selected)]);
 }
 
 function ofKind(context: CommandContext, database: number, keys: Keys, kind: string): Keys[number][] | undefined {

@@ -34,7 +34,7 @@ function check({ source }: Kind, args: readonly Uint8Array[]): Reply | undefined
 /** Returns the index after the last key. The arguments must have passed `check`. */
 const keysEnd = (args: readonly Uint8Array[]): number => 2 + Number(parseInt64(args[1] as Uint8Array));
 
-type Kind = Pick<ScriptCall, "source" | "readOnly" | "writeError">;
+type Kind = Pick<ScriptCall, "source" | "readOnly" | "writeError" | "pagedScans">;
 
 const EVAL: Kind = { source: "text", readOnly: false };
 const EVALSHA: Kind = { source: "sha", readOnly: false };
@@ -44,7 +44,7 @@ const FCALL: Kind = { source: "function", readOnly: false };
 const FCALL_RO: Kind = { source: "function", readOnly: true };
 
 function run(
-  { source, readOnly, writeError }: Kind,
+  { source, readOnly, writeError, pagedScans }: Kind,
   context: CommandContext,
   slot: Slot,
   args: readonly Uint8Array[],
@@ -57,6 +57,7 @@ function run(
     source,
     readOnly,
     writeError,
+    pagedScans,
     keys: args.slice(2, end),
     args: args.slice(end),
     rules,
@@ -188,6 +189,12 @@ const KIND_BY_OPCODE: ReadonlyMap<string, Kind> = new Map([
   ["561", FCALL_RO],
 ]);
 
+/** This suffix of the opcode carries the setting `paged-scans`. */
+const PAGED = "p";
+const PAGED_KINDS: ReadonlyMap<string, Kind> = new Map(
+  [...KIND_BY_OPCODE].map(([opcode, kind]) => [opcode + PAGED, { ...kind, pagedScans: true }]),
+);
+
 const shard = (
   name: string,
   opcode: number,
@@ -240,10 +247,12 @@ export const scripts: {
 /**
  * Declares a restricted script. Its arguments are the user's ACL rules, the opcode of the user's command in decimal,
  * and then the arguments of that command. A read-only cluster sends EVAL, EVALSHA and FCALL in the wrapper for reads.
+ * With `paged-scans`, every script is wrapped, and the rules of an unrestricted user are empty.
  */
 function restricted(opcode: number, write: boolean, isFunction: boolean): CommandSpec {
   const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined => {
-    const kind = KIND_BY_OPCODE.get(latin1(number as Uint8Array));
+    const text = latin1(number as Uint8Array);
+    const kind = PAGED_KINDS.get(text) ?? KIND_BY_OPCODE.get(text);
     if (kind === undefined || (kind.source === "function") !== isFunction) return undefined;
     if (kind.readOnly === !write) return kind;
     return write ? undefined : { ...kind, readOnly: true, writeError: READ_ONLY };
@@ -260,13 +269,17 @@ function restricted(opcode: number, write: boolean, isFunction: boolean): Comman
     hasUndeclaredKeys: true,
     check(args, rules) {
       const kind = kindOf(args);
-      const exists = kind !== undefined && (kind.writeError === undefined || rules.hasReadOnly);
+      const exists =
+        kind !== undefined &&
+        (kind.writeError === undefined || rules.hasReadOnly) &&
+        (kind.pagedScans !== true || rules.pagesScans);
       return exists ? check(kind, args.slice(2)) : err("no such kind of script");
     },
     run: (context, slot, args) => {
       const kind = kindOf(args);
       assert(kind !== undefined, "the kind of script was checked before replication");
-      return run(kind, context, slot, args.slice(2), latin1(args[0] as Uint8Array));
+      const rules = latin1(args[0] as Uint8Array);
+      return run(kind, context, slot, args.slice(2), kind.pagedScans === true && rules === "" ? undefined : rules);
     },
   });
 }
@@ -279,10 +292,11 @@ export function restrictedScript(
   args: readonly Uint8Array[],
   rules: string,
   isReadOnly = false,
+  pagedScans = false,
 ): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } {
   const isFunction = KIND_BY_OPCODE.get(String(spec.opcode))?.source === "function";
   const { write, read } = isFunction ? restrictedFunctions : restrictedScripts;
-  const kind = [latin1Bytes(rules), latin1Bytes(String(spec.opcode))];
+  const kind = [latin1Bytes(rules), latin1Bytes(`${spec.opcode}${pagedScans ? PAGED : ""}`)];
   return { spec: spec.flags.includes("write") && !isReadOnly ? write : read, args: [...kind, ...args] };
 }
 
@@ -293,7 +307,7 @@ export function unwrapRestrictedScript(
 ): { readonly spec: CommandSpec; readonly args: readonly Uint8Array[] } | undefined {
   const isWrapper = ({ write, read }: typeof restrictedScripts): boolean => spec === write || spec === read;
   if (!isWrapper(restrictedScripts) && !isWrapper(restrictedFunctions)) return undefined;
-  const sentOpcode = Number(latin1(args[1] as Uint8Array));
+  const sentOpcode = Number.parseInt(latin1(args[1] as Uint8Array), 10);
   return { spec: evalCommands.find(({ opcode }) => opcode === sentOpcode) as CommandSpec, args: args.slice(2) };
 }
 

@@ -41,11 +41,41 @@ export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Ui
   return keys;
 }
 
-/** Returns the keys of a command. The caller must have checked the arity. */
-export const keysOf = (
+/** Returns the arguments that a command declares as keys, which decide its slot. The arity must have been checked. */
+export const declaredKeysOf = (
   spec: Pick<CommandSpec, "keys" | "keysIn">,
   args: readonly Uint8Array[],
 ): readonly Uint8Array[] => (spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args));
+
+export const exceedsKeyLimit = ({ length }: Uint8Array): boolean => length > KEY_BYTES_MAX;
+
+/**
+ * Returns the keys of a command, without the entries of a script's KEYS that are too long to name a row. The caller must
+ * have checked the arity.
+ */
+export function keysOf(
+  spec: Pick<CommandSpec, "keys" | "keysIn" | "hasUndeclaredKeys" | "commandsIn">,
+  args: readonly Uint8Array[],
+): readonly Uint8Array[] {
+  const keys = declaredKeysOf(spec, args);
+  return hasDataInKeys(spec, args, keys) ? keys.filter((key) => !exceedsKeyLimit(key)) : keys;
+}
+
+/** True if some of the declared `keys` are too long, and all of those belong to scripts. */
+function hasDataInKeys(
+  { hasUndeclaredKeys, commandsIn }: Pick<CommandSpec, "hasUndeclaredKeys" | "commandsIn">,
+  args: readonly Uint8Array[],
+  keys: readonly Uint8Array[],
+): boolean {
+  if (commandsIn === undefined) return hasUndeclaredKeys === true && keys.some(exceedsKeyLimit);
+  if (!keys.some(exceedsKeyLimit)) return false;
+  let others = keys.filter(exceedsKeyLimit).length;
+  for (const part of commandsIn(args)) {
+    if (part.spec.hasUndeclaredKeys === true)
+      others -= declaredKeysOf(part.spec, part.args).filter(exceedsKeyLimit).length;
+  }
+  return others === 0;
+}
 
 /** Returns the channels or patterns that a command names. The caller must have checked the arity. */
 export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -148,7 +178,9 @@ export function validateCommand(
   if (error !== undefined) return error;
   const keyBytesMax = limits?.keyBytesMax ?? KEY_BYTES_MAX;
   if (spec.keysIn === undefined) return slotOfKeys(args, spec.keys, shardOf, keyBytesMax);
-  const slot = slotOfKeys(spec.keysIn(args), ALL_ARGUMENTS, shardOf, keyBytesMax);
+  const keys = spec.keysIn(args);
+  const hasData = limits?.rules.allowsDataInScriptKeys !== false && hasDataInKeys(spec, args, keys);
+  const slot = slotOfKeys(keys, ALL_ARGUMENTS, shardOf, hasData ? Number.POSITIVE_INFINITY : keyBytesMax);
   if (spec.derivedKeysIn === undefined || typeof slot !== "number") return slot;
   return slotWithDerivedKeys(slot, spec.derivedKeysIn(args), shardOf);
 }

@@ -1,6 +1,8 @@
 import { databaseOf, mapKeyOf, type Slot } from "../../../../base/index.ts";
 import type { Row } from "../../../../storage/store/index.ts";
 import type { RowChange } from "../../types.ts";
+import { slotFor } from "../arguments/slots.ts";
+import { SlotIndex } from "./key-page.ts";
 
 /**
  * Up to this many changes, a lookup compares the key with each of them. Most transactions and scripts stay below it,
@@ -33,6 +35,8 @@ export class OverlayChanges {
   #list: (Change | undefined)[] = [];
   /** Indexed by `#mapKeyOf`. It exists only while the list is too long to be scanned. */
   #index: Map<string, Change> | undefined = undefined;
+  /** It exists only once a SCAN has needed it. */
+  #bySlot: SlotIndex<Change> | undefined = undefined;
   /** The last lookup is remembered, because a write usually follows a lookup of the same key. */
   #lastKey: Uint8Array | undefined = undefined;
   #lastDatabase = 0;
@@ -71,6 +75,7 @@ export class OverlayChanges {
     const change = new Change(slot, key);
     this.#append(change);
     this.size += 1;
+    this.#bySlot?.add(slotFor(slot, key), change);
     this.#lastKey = key;
     this.#lastDatabase = databaseOf(slot);
     this.#lastFound = change;
@@ -98,12 +103,23 @@ export class OverlayChanges {
       else this.#index?.delete(this.#mapKeyOf(databaseOf(change.slot), change.key));
     }
     this.size = this.#list.length;
+    this.#bySlot = undefined;
     if (this.size === 0) this.#index = undefined;
     this.#lastKey = undefined;
   }
 
   toArray(): Change[] {
     return this.#list.filter((change) => change !== undefined);
+  }
+
+  /** See `SlotIndex.between`. */
+  between(from: Slot, end: number): Change[] {
+    if (this.size === 0) return [];
+    if (this.#bySlot === undefined) {
+      this.#bySlot = new SlotIndex();
+      for (const change of this.toArray()) this.#bySlot.add(slotFor(change.slot, change.key), change);
+    }
+    return this.#bySlot.between(from, end);
   }
 
   #buildIndex(): void {

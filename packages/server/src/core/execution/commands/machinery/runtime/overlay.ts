@@ -14,6 +14,7 @@ import { newRow, type Row, type RowMetadata, type ScannedKey } from "../../../..
 import type { CommandContext, RowChange, Scripts, TransactionRows } from "../../types.ts";
 import { slotFor } from "../arguments/slots.ts";
 import type { EventRecorder, Presence } from "../events/types.ts";
+import { EMPTY_LAST_PAGE, type KeyPage, LISTED_KEY_WORK_BYTES, pageAfterWrites } from "./key-page.ts";
 import { OverlayChanges } from "./overlay-changes.ts";
 import { OverlayDatabases } from "./overlay-databases.ts";
 import { OverlayPages } from "./overlay-pages.ts";
@@ -256,6 +257,21 @@ export class Overlay implements TransactionRows {
       keys.push({ slot: hashSlotOf(slotFor(changeSlot, key)), key: this.latin1(key), expiresAtMs: row.expiresAtMs });
     }
     return keys;
+  }
+
+  keyPage(from: Slot, count: number): KeyPage | undefined {
+    const page = this.#isCleared(from) ? EMPTY_LAST_PAGE : this.#base.keyPage(from, count);
+    if (page === undefined) return undefined;
+    const writes = this.#changes.between(from, page.end).map(({ slot, key, row }) => {
+      this.charge(LISTED_KEY_WORK_BYTES + key.length);
+      return { slot: hashSlotOf(slotFor(slot, key)), key: this.latin1(key), expiresAtMs: row?.expiresAtMs };
+    });
+    return pageAfterWrites(page, writes);
+  }
+
+  storedKeyCount(slot: Slot): number | undefined {
+    if (this.#isCleared(slot)) return 0;
+    return this.#base.storedKeyCount?.(slot) ?? this.#base.keyCount(slot);
   }
 
   keyCount(slot: Slot): number | undefined {

@@ -2,6 +2,7 @@ import { type DatabaseSet, type GroupId, type Paging, type Slot } from "../../..
 import type { PageEdit, PageStore, UnlinkedPage } from "../../../../storage/btree/index.ts";
 import type { Row, RowMetadata, ScannedKey } from "../../../../storage/store/index.ts";
 import type { Presence } from "../events/types.ts";
+import { type KeyPage } from "./key-page.ts";
 
 /**
  * How a handler reads and writes keys. Each key is stored as one row, which has the key's type, version and expiry
@@ -69,6 +70,13 @@ export interface RowAccess {
   keysOf(slot: Slot): readonly ScannedKey[] | undefined;
   /** Returns the number of those keys, including expired keys that have not been deleted yet. */
   keyCount(slot: Slot): number | undefined;
+  /** Like `keyCount`, but ignores the buffered writes, and so need not visit them. Only an overlay has this. */
+  storedKeyCount?(slot: Slot): number | undefined;
+  /**
+   * Returns the keys of whole hash slots from `from` on, until it has about `count` stored keys, and charges for them.
+   * The page is the same on every replica. Only writes may call this.
+   */
+  keyPage(from: Slot, count: number): KeyPage | undefined;
 
   // --- Methods for special purposes
 

@@ -1,5 +1,5 @@
 import type { CommandSpec, KeyPositions, Reply } from "../../types.ts";
-import { keysOf } from "../arguments/validate.ts";
+import { declaredKeysOf } from "../arguments/validate.ts";
 import { array, bulkText, integer } from "../replies/replies.ts";
 import { FAMILIES } from "./families.ts";
 import type { KeySpec } from "./key-specs.ts";
@@ -128,7 +128,7 @@ function keySpecificationsOf(spec: CommandSpec): Reply[] {
 export function keysAndFlags(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
   const uses = spec.keyUses;
   return array(
-    keysOf(spec, args).map((bytes, at) => {
+    declaredKeysOf(spec, args).map((bytes, at) => {
       const use = uses[Math.min(at, uses.length - 1)] as string;
       return array([{ type: "bulk", bytes }, set(use.split(" ").map(simple))]);
     }),

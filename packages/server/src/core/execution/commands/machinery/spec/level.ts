@@ -13,7 +13,7 @@ import {
 } from "../../../../base/index.ts";
 import type { CommandSpec } from "../../types.ts";
 import { watchedCountOf } from "../arguments/transaction-format.ts";
-import { keysOf } from "../arguments/validate.ts";
+import { declaredKeysOf, exceedsKeyLimit, keysOf } from "../arguments/validate.ts";
 
 const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || keysIn !== undefined;
 
@@ -21,6 +21,8 @@ const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || ke
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
   let level = spec.commandsIn === undefined ? levelOfOneCommand(spec, args) : spec.level;
   if (exceedsLevel2(spec, args)) level = Math.max(level, firstLevelOf("hasLargeRequests"));
+  if (args.some(exceedsKeyLimit) && declaredKeysOf(spec, args).some(exceedsKeyLimit))
+    level = Math.max(level, firstLevelOf("allowsDataInScriptKeys"));
   if (databaseOf(slot) > 0) level = Math.max(level, firstLevelOf("hasDatabases"));
   if (hasMultiSlotFlag(slot) && hasKeys(spec)) level = Math.max(level, firstLevelOf("allowsKeysInSeveralSlots"));
   if (spec.commandsIn === undefined) return level;
