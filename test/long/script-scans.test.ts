@@ -30,19 +30,12 @@ test.for([1, 3])("scripts scan a million keys in %i shards", { timeout: 600_000 
     const pairs = Array.from({ length: KEYS_PER_WRITE }, (_, at) => [`wp:group-${at % 10}:${first + at}`, "value"]);
     expect(await ask(client, "MSET", ...pairs.flat())).toBe('"OK"');
   }
-  console.time("pages");
   for (let page = 0; page < 20; page += 1) {
     const found = Number(await ask(client, "EVAL", EXPIRE_PAGE, "1", "wp:*"));
     expect(found).toBeGreaterThan(990);
     expect(found).toBeLessThan(1_200);
   }
-  console.timeEnd("pages");
-  console.time("flush");
   expect(await ask(client, "EVAL", FLUSH_GROUP, "0", "wp:group-3:*")).toBe(String(KEYS / 10));
-  console.timeEnd("flush");
-  console.time("empty");
   expect(await ask(client, "EVAL", FLUSH_GROUP, "0", "wp:group-3:*")).toBe("0");
-  console.timeEnd("empty");
-  console.log((await ask(client, "INFO")).match(/used_(cpu|memory_rss).*/g));
   expect(await ask(client, "DBSIZE")).toBe(String(KEYS - KEYS / 10 + 1));
 });
