@@ -13,6 +13,8 @@ import { TRANSFER_TYPES } from "./types/table.ts";
 import { ChunkedValue, disposeValue, mayHaveHoles, type Value } from "./value.ts";
 
 export interface ExportHandlers {
+  /** Sees the users while a file is validated, and throws to refuse it. */
+  readonly checkUsers?: ((lines: readonly string[]) => void) | undefined;
   /** Called with the number of keys when a regular file has been validated, before any record is delivered. */
   onChecked(keys: number): void;
   /** The handler disposes of the values. */
@@ -59,7 +61,8 @@ export async function clusterOfExport(path: string): Promise<string | undefined>
 
 /** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
 export async function readInput(input: Input, handlers: ExportHandlers): Promise<ExportSummary> {
-  if (input.isRepeatable) handlers.onChecked((await readLines(input.open(), input.name, undefined)).keys);
+  if (input.isRepeatable)
+    handlers.onChecked((await readLines(input.open(), input.name, undefined, handlers.checkUsers)).keys);
   return readLines(input.open(), input.name, handlers);
 }
 
@@ -70,6 +73,7 @@ async function readLines(
   input: AsyncIterable<Buffer>,
   name: string,
   handlers: ExportHandlers | undefined,
+  checkUsers?: ExportHandlers["checkUsers"],
 ): Promise<ExportSummary> {
   const parser = new SectionParser(handlers !== undefined);
   const decode = handlers === undefined ? checkBytes : decodeBytes;
@@ -95,7 +99,9 @@ async function readLines(
     }
     if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
     const extras = parser.takeExtras();
-    if (extras !== undefined) await handlers?.takeExtras(extras);
+    if (extras === undefined) continue;
+    checkUsers?.(extras.users);
+    await handlers?.takeExtras(extras);
   }
   if (last > 0 && !parser.isInSection && !parser.expectsSection)
     return { keys: parser.keys, leftOut: parser.leftOut, warnings: warnings.describe(name) };

@@ -1,6 +1,6 @@
 import { RespError } from "@sherd/client";
 import { latin1Bytes, SherdError, utf8 } from "../../core/base/index.ts";
-import { changeRules, impliedDenials, ruleWarnings } from "../../core/execution/acl/index.ts";
+import { changeRules, impliedDenials, ruleWarnings, withoutUnsupportedGrants } from "../../core/execution/acl/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { listOf, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
@@ -18,10 +18,13 @@ export async function readUsers(store: Store): Promise<string[]> {
  * it may change the password or the rights of the store's own user, which therefore comes last.
  */
 export async function storeUsers(store: Store, lines: readonly string[]): Promise<void> {
+  checkUsers(store, lines, "All keys were imported, but no users.");
   const own = store.address.credentials?.username ?? "default";
   const users = lines.map((line) => {
     const [, name = "", ...rules] = line.split(" ");
-    if (store.topology.kind === "sherd") checkRules(store, utf8(latin1Bytes(name)), rules);
+    if (store.topology.kind === "sherd") {
+      for (const warning of ruleWarnings(rules)) store.notify(`warning: user ${utf8(latin1Bytes(name))}: ${warning}\n`);
+    }
     return [latin1Bytes(name), ...rulesFor(store, rules).map(latin1Bytes)] as const;
   });
   users.sort(([one], [other]) => Number(utf8(one) === own) - Number(utf8(other) === own));
@@ -37,20 +40,26 @@ export async function storeUsers(store: Store, lines: readonly string[]): Promis
   if (lines.length > 0 && store.address.credentials !== undefined) warnOfDefaultUser(store, lines);
 }
 
-/** Warns of rules that allow less in sherd, and throws for one that it would refuse, before any user is stored. */
-function checkRules({ name, notify }: Store, user: string, rules: readonly string[]): void {
-  const changed = changeRules(undefined, rules);
-  // ACL LIST has only hashes. A password in an edited file is left to the server, which hashes it.
-  if ("problem" in changed && !/^[<>]/.test(rules[changed.at] ?? "")) {
+/** Throws for a rule that sherd would refuse. `outcome` is a sentence that says what has been imported. */
+export function checkUsers({ name, topology }: Store, lines: readonly string[], outcome: string): void {
+  if (topology.kind !== "sherd") return;
+  for (const line of lines) {
+    const [, user = "", ...rules] = line.split(" ");
+    // ACL LIST has only hashes. A password in an edited file is left to the server, which hashes it.
+    const changed = changeRules(
+      undefined,
+      rules.map((rule) => (/^[<>]/.test(rule) ? "on" : rule)),
+    );
+    if ("rules" in changed) continue;
     const problem = `${changed.problem} (word ${changed.at + 3} of its line in ACL LIST)`;
-    const detail = `storing the user ${user} at ${name}: ${problem}. All keys were imported, but no users.`;
+    const detail = `storing the user ${utf8(latin1Bytes(user))} at ${name}: ${problem}. ${outcome}`;
     throw new SherdError("SHERD_OPERATION_FAILED", detail);
   }
-  for (const warning of ruleWarnings(rules)) notify(`warning: user ${user}: ${warning}\n`);
 }
 
-/** Leaves out the rules that another kind of server has added, and that this one would refuse and does not need. */
-function rulesFor({ topology }: Store, rules: readonly string[]): string[] {
+/** Leaves out the rules of another kind of server that this one would refuse, where that allows nothing more. */
+export function rulesFor({ topology }: Store, given: readonly string[]): string[] {
+  const rules = topology.kind === "sherd" ? withoutUnsupportedGrants(given) : given;
   const needless = new Set(topology.kind === "sherd" ? [] : rules.flatMap(impliedDenials));
   // A user and a selector begin with all databases, and only Valkey 9.1 and later list that.
   return rules.filter((rule) => rule !== "alldbs" && !needless.has(rule));

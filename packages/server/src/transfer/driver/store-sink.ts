@@ -12,10 +12,11 @@ export const storeSink =
   (store: data.Store, { existing, afterKeys }: StoreSinkOptions): TransferSink =>
   async (fill, extras) => {
     const writer = await data.Writer.open(store, existing);
-    await fill({
+    const sink: data.Sink = {
       take: (records) => writer.take(records.filter((record) => !isSuspendedCheckpoint(record))),
       leaveOut: (key) => writer.leaveOut(key),
-    });
+    };
+    await fill(sink, (users) => data.checkUsers(store, users, "No keys or users were imported."));
     await writer.end();
     const scripts = await data.storeScripts(store, { texts: extras.scripts });
     const functions = await data.storeFunctions(store, { texts: extras.functions }, existing === "replace");

@@ -39,9 +39,12 @@ export interface SourceSummary {
 
 /**
  * Opens the target, calls `fill` once, and finishes the target. `fill` returns the keys that the source lacks. The lists
- * in `extras` grow until it returns.
+ * in `extras` grow until it returns. `checkUsers` sees the selected users of a regular file before its keys are read.
  */
-export type TransferSink = (fill: (sink: Sink) => Promise<LeftOut>, extras: Extras) => Promise<SinkSummary>;
+export type TransferSink = (
+  fill: (sink: Sink, checkUsers?: ExportHandlers["checkUsers"]) => Promise<LeftOut>,
+  extras: Extras,
+) => Promise<SinkSummary>;
 
 export interface SinkSummary {
   readonly written: Written;

@@ -3,7 +3,7 @@ import { RespError } from "@sherd/client";
 import { latin1, latin1Bytes } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
-import { bulksOf, type Command, type Store } from "../data/index.ts";
+import { bulksOf, type Command, rulesFor, type Store } from "../data/index.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
 import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
 
@@ -54,7 +54,10 @@ async function usersBesides(target: Store, lines: readonly string[]): Promise<st
 
 /** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
 export async function checkedExtras(target: Store, map: ClusterMap, wanted: Wanted): Promise<PromotedExtras> {
-  const lines = wanted.users ? (map.users?.list ?? []).map(userLine) : [];
+  const stored = wanted.users ? (map.users?.list ?? []) : [];
+  const lines = stored.map(({ name, rules }) =>
+    userLine({ name, rules: rulesFor(target, rules.split(" ")).join(" ") }),
+  );
   const users = target.topology.kind === "sherd" ? lines : lines.map((line) => line.replaceAll(SHERD_RULES, ""));
   for (const line of users) {
     const [, name = "", ...rules] = line.split(" ");

@@ -29,5 +29,7 @@ export {
   ruleWarnings,
   type StoredUser,
   type User,
+  unsupportedGrant,
   userLine,
+  withoutUnsupportedGrants,
 } from "./user.ts";

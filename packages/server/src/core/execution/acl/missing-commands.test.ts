@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { REDIS_8, RedisOracle, redis8Version, redisVersion, valkeyVersion } from "../commands/testing/redis.ts";
-import { commandsOf, impliedDenials, parseAclFile, parseUser } from "./index.ts";
+import { commandsOf, impliedDenials, parseAclFile, parseUser, ruleWarnings } from "./index.ts";
 import { rulesOf, testSecrets } from "./testing/rules.ts";
 
 const allowedBy = (rules: string): string[] => [...parseUser({ name: "u", rules }).commands].map(({ name }) => name);
@@ -83,7 +83,7 @@ for (const [program, version] of [
 
 test("the stored text has only words that release 0.6.0 parses, and spells out the equivalents", () => {
   expect(rulesOf("on ALLDBS +@all -PSYNC -@array (db=1 +get) +select|1")).toBe(
-    "on resetchannels +@all -psync -sherd.snapshot -sherd.archive -@array +select|1",
+    "on resetchannels +@all -psync -sherd.snapshot -sherd.archive -@array",
   );
   expect(allowedBy("+@all -psync")).toEqual(allowedBy("+@all"));
 });
@@ -119,4 +119,13 @@ test.each([
   ["+@all (+get -flushall (+set)", "Syntax error"],
 ])("%s is refused", (rules, problem) => {
   expect(() => rulesOf(rules)).toThrow(problem);
+});
+
+test("a denial warns if it leaves sherd's variants of the command allowed", () => {
+  expect(ruleWarnings(["+@all", "-DUMP", "-sync"])).toEqual([
+    expect.stringMatching(/add -sherd.dump -sherd.mdump$/),
+    expect.stringMatching(/add -sherd.snapshot -sherd.archive$/),
+  ]);
+  for (const rules of ["+get -dump", "+@all -restore -sherd.mrestore", "+@all -dump +dump"])
+    expect(ruleWarnings(rules.split(" "))).toEqual([]);
 });

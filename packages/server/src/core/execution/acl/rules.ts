@@ -250,6 +250,8 @@ export class Rules {
     const name = text.slice(1).toLowerCase();
     if (name.endsWith("|") || FORBIDDEN_CHARACTERS.test(name)) return SYNTAX;
     if (!keepUnknown && !isRuleName(name) && !isFirstArgumentRule(sign + name)) return UNKNOWN;
+    // This grant has no effect. It is not stored, because ACL SETUSER must accept what ACL LIST shows.
+    if (!keepUnknown && isFirstArgumentRule(sign + name)) return undefined;
     if (name === "@all") {
       this.#commands = [`${sign}@all`];
       return undefined;

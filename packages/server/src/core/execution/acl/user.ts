@@ -1,5 +1,6 @@
 import { Glob } from "../../base/index.ts";
 import type { CommandSpec } from "../commands/index.ts";
+import { commandsOf } from "./known-commands.ts";
 import { impliedDenials, isFirstArgumentRule } from "./missing-commands.ts";
 import { Rules } from "./rules.ts";
 
@@ -100,7 +101,49 @@ function joinSelectors(modifiers: readonly string[]): [at: number, modifier: str
   return joined;
 }
 
-/** Says where modifiers that `changeRules` has accepted allow less than they seem to. No warning has a password. */
+function whyUnsupported(modifier: string): string | undefined {
+  if (modifier.startsWith("(")) return "Selectors are not supported. Give these permissions to a second user";
+  if (!isFirstArgumentRule(modifier.toLowerCase())) return undefined;
+  return "Rules on a first argument are not supported. A command is allowed with all arguments or not at all";
+}
+
+/** Finds a grant that `changeRules` would leave out. A caller that cannot show a warning must refuse it. */
+export function unsupportedGrant(
+  modifiers: readonly string[],
+): { readonly problem: string; readonly at: number } | undefined {
+  for (const [at, modifier] of modifiers.entries()) {
+    const problem = whyUnsupported(modifier);
+    if (problem !== undefined) return { problem, at };
+  }
+  return undefined;
+}
+
+export const withoutUnsupportedGrants = (modifiers: readonly string[]): string[] =>
+  joinSelectors(modifiers).flatMap(([, modifier]) => (whyUnsupported(modifier) === undefined ? modifier : []));
+
+/** A denial of one of these commands does not cover sherd's variants, because existing users may rely on those. */
+const VARIANTS: Readonly<Record<string, readonly string[]>> = {
+  dump: ["sherd.dump", "sherd.mdump"],
+  restore: ["sherd.mrestore"],
+  sync: ["sherd.snapshot", "sherd.archive"],
+};
+
+function variantWarnings(modifiers: readonly string[]): string[] {
+  const given = new Set(modifiers.map((modifier) => modifier.toLowerCase()));
+  const denials = Object.entries(VARIANTS).filter(([name]) => given.has(`-${name}`));
+  if (denials.length === 0) return [];
+  const changed = changeRules(undefined, modifiers);
+  if ("problem" in changed) return [];
+  const { commands } = parseUser({ name: "", rules: changed.rules });
+  const isAllowed = (name: string): boolean => commandsOf(name)?.some((spec) => commands.has(spec)) === true;
+  return denials.flatMap(([name, variants]) => {
+    const open = variants.filter((variant) => isAllowed(variant) && !given.has(`+${variant}`));
+    if (isAllowed(name) || open.length === 0) return [];
+    return `-${name} does not cover sherd's variants of that command; to deny them, add -${open.join(" -")}`;
+  });
+}
+
+/** Says where modifiers that `changeRules` has accepted do not do what they seem to. No warning has a password. */
 export function ruleWarnings(modifiers: readonly string[]): string[] {
   const rules = new Set(joinSelectors(modifiers).map(([, modifier]) => modifier.toLowerCase()));
   const warnings = new Set<string>();
@@ -125,7 +168,7 @@ export function ruleWarnings(modifiers: readonly string[]): string[] {
       `the rules deny commands that sherd lacks, so its equivalents are denied too: ${[...denied].join(" ")}`,
     );
   }
-  return [...warnings];
+  return [...warnings, ...variantWarnings(modifiers)];
 }
 
 /** The user's rules without passwords, for permission checks that run elsewhere. `parseUser` parses them. */

@@ -11,6 +11,7 @@ import {
   describeUser,
   hashPasswordModifier,
   ruleWarnings,
+  unsupportedGrant,
   userLine,
   userName,
 } from "../../execution/acl/index.ts";
@@ -92,7 +93,9 @@ function setUser(args: readonly Uint8Array[], { node, access }: AdminSources): R
     node,
     (users) => {
       const before = users.find((user) => user.name === name)?.rules;
-      const changed = changeRules(before ?? (name === DEFAULT_USER ? DEFAULT_USER_RULES : undefined), hidden);
+      const changed =
+        unsupportedGrant(hidden) ??
+        changeRules(before ?? (name === DEFAULT_USER ? DEFAULT_USER_RULES : undefined), hidden);
       if ("rules" in changed) return [...users.filter((user) => user.name !== name), { name, rules: changed.rules }];
       return err(`Error in ACL SETUSER modifier '${shown[changed.at] ?? ""}': ${changed.problem}`);
     },

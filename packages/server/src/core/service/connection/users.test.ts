@@ -487,3 +487,9 @@ test.each([
   node.iterate();
   expect([client.take(), client.closed]).toEqual([isClosed ? [] : [["message", "c", "secret"]], isClosed]);
 });
+
+test.each(["(~b* +get)", "+SELECT|1"])("ACL SETUSER refuses %s, which would allow nothing", (rule) => {
+  const { admin } = start();
+  expect(admin.ask("ACL", "SETUSER", "u", "on", ...rule.split(" "))).toMatch(/^-ERR .* modifier '[(+].* not supported/);
+  expect(admin.ask("ACL", "USERS")).toEqual(["default"]);
+});

@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { rulesOf } from "../../core/execution/acl/testing/rules.ts";
+import type { ClusterMap } from "../../core/replication/cluster/index.ts";
+import type { Store } from "../data/index.ts";
+import { checkedExtras } from "./promote-extras.ts";
+
+test("a promoted Redis is not given the denials that sherd has added, which it would refuse", async () => {
+  const redis = { topology: { kind: "cluster" }, call: async () => [] } as unknown as Store;
+  const map = { users: { list: [{ name: "u", rules: rulesOf("on +@all -shutdown") }] } } as unknown as ClusterMap;
+  const { users } = await checkedExtras(redis, map, { users: true, settings: false });
+  expect(users).toEqual(["user u on resetchannels +@all -shutdown"]);
+});
