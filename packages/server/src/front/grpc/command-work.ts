@@ -133,7 +133,7 @@ export class CommandWork {
     if (isWrite && sessionHeaderFor !== undefined) return NOT_ONCE;
     let pending: AsyncReply | undefined;
     const stopWaiting = (): void => {
-      if (pending !== undefined) pending.mayBeUnwanted = true;
+      if (pending !== undefined) pending.isClientGone = true;
     };
     const run: Work["run"] = (done) => {
       const complete = this.#hidingLoads(spec, done);

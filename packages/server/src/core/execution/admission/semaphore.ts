@@ -1,10 +1,17 @@
 /** A request gives up after it has waited this long for a permit, even if the queue is moving. */
 export const PERMIT_WAIT_MS_MAX = 600_000;
+/**
+ * The limit for a client that has closed its side. It may still read, as `nc` does. But a client that has timed out
+ * looks the same, and its retries must not fill the queue and use up the node's connections.
+ */
+const HALF_CLOSED_WAIT_MS_MAX = 10_000;
 
 /** A request that needs a permit. At most one of `start` and `giveUp` is called for each `acquire`. */
 export interface PermitRequest {
   /** Whether the request should leave the queue, for example because the client has disconnected. */
   isUnwanted(): boolean;
+  /** Whether the client has closed its side of the connection. */
+  mayBeUnwanted?(): boolean;
   /** The request has a permit now, and must release it. */
   start(): void;
   /** The request has left the queue, because it is unwanted or has waited too long. */
@@ -71,7 +78,8 @@ export class Semaphore {
   tick(nowMs: number, hadRoom: boolean): void {
     if (!this.hasWaiters) return;
     for (const [request, sinceMs] of this.#waiting) {
-      if (request.isUnwanted() || this.#memory.isStuck || nowMs - (sinceMs ?? nowMs) >= PERMIT_WAIT_MS_MAX) {
+      const waitMsMax = request.mayBeUnwanted?.() === true ? HALF_CLOSED_WAIT_MS_MAX : PERMIT_WAIT_MS_MAX;
+      if (request.isUnwanted() || this.#memory.isStuck || nowMs - (sinceMs ?? nowMs) >= waitMsMax) {
         this.#waiting.delete(request);
         request.giveUp();
       } else if (sinceMs === undefined) this.#waiting.set(request, nowMs);

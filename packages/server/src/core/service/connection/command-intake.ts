@@ -172,10 +172,10 @@ export class CommandIntake {
     this.dropHeld();
   }
 
-  /** Ends the wait of a local command whose client may be gone. The command still gets a reply. */
+  /** Ends or shortens the wait of a local command whose client may be gone. The command still gets a reply. */
   stopWaiting(): void {
     const asyncReply = this.#pendingLocal?.asyncReply;
-    if (asyncReply !== undefined) asyncReply.mayBeUnwanted = true;
+    if (asyncReply !== undefined) asyncReply.isHalfClosed = true;
     this.#client.blockedBy?.unblock?.();
   }
 

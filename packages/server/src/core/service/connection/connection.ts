@@ -296,7 +296,7 @@ export class Connection extends Client implements ScheduledWork {
     if (isDone) this.#isClosing = true;
     this.#applyBackpressure();
     if (isDone) this.socket.close();
-    // A client that has closed its side must not stay in a blocking command or in a queue.
+    // A client that has closed its side must not stay in a blocking command, or for long in a queue.
     else if (this.isHalfClosed) this.#intake.stopWaiting();
   }
 

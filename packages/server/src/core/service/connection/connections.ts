@@ -88,13 +88,16 @@ export class Connections extends SharedState {
 
   /**
    * Ends a blocking command that the client may no longer run. It could otherwise wait forever, keep the connection of
-   * a deleted user open, and then pop an element.
+   * a deleted user open, and then pop an element. A queued read is checked when its turn comes.
    */
   #unblockIfDenied(client: Client): void {
     const { blockedBy, replies } = client;
-    if (blockedBy === undefined || !(replies.first instanceof PendingLocalCommand)) return;
+    if (!(replies.first instanceof PendingLocalCommand)) return;
     const { spec, args } = replies.first.command;
-    const denied = checkPermission(client, this, spec, args);
+    const { asyncReply } = replies.first;
+    asyncReply.recheck = () => checkPermission(client, this, spec, args);
+    if (blockedBy === undefined) return;
+    const denied = asyncReply.recheck();
     if (denied !== undefined) blockedBy.unblock?.(denied);
   }
 

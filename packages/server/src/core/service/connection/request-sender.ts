@@ -87,7 +87,7 @@ export class RequestSender {
       if (request.isWrite) recordCoordinatedWrite(client, this.#node, this.#dispatcher.shardsUsedBy(request));
       this.#node.coordinate(request, this.#reasonToCoordinate(request, state));
     } else if (request.group === SEVERAL_SHARDS) {
-      this.#atomicReads ??= atomicReadOrderOf(client);
+      this.#atomicReads ??= this.#newAtomicReadOrder();
       new AtomicRead(request, databaseOf(request.slot), this.#node, this.#atomicReads).start();
     } else this.#node.execute(request);
     return true;
@@ -235,9 +235,9 @@ export class RequestSender {
   close(): void {
     this.#escalated.close();
   }
-}
 
-/** A closure inside the method that sends requests would cost an allocation for each of them. */
-function atomicReadOrderOf(client: { readonly isHalfClosed: boolean }): AtomicReadOrder {
-  return new AtomicReadOrder(() => client.isHalfClosed);
+  /** A closure inside the method that sends requests would cost an allocation for each of them. */
+  #newAtomicReadOrder(): AtomicReadOrder {
+    return new AtomicReadOrder(this.#client, (read) => this.#recheck(read as InFlightRequest));
+  }
 }

@@ -1,3 +1,4 @@
+import type { Reply } from "../../execution/commands/index.ts";
 import { AtomicReadMemory } from "./atomic-read-memory.ts";
 
 /** A read in an `AtomicReadOrder`. Only that class uses the field. */
@@ -14,10 +15,13 @@ export class AtomicReadOrder {
   /** The reads that have not taken effect, oldest first. */
   readonly #reads: OrderedRead[] = [];
   #isAdvancing = false;
-  readonly mayClientBeGone: () => boolean;
+  readonly client: { readonly isHalfClosed: boolean; readonly isClientGone?: boolean };
+  /** Returns an error if the client may no longer run a request that has waited. */
+  readonly recheck: (request: object) => Reply | undefined;
 
-  constructor(mayClientBeGone: () => boolean) {
-    this.mayClientBeGone = mayClientBeGone;
+  constructor(client: AtomicReadOrder["client"], recheck: AtomicReadOrder["recheck"]) {
+    this.client = client;
+    this.recheck = recheck;
   }
 
   /** Whether a new read may take effect at once. */

@@ -109,12 +109,23 @@ export class AtomicRead implements OrderedRead {
    */
   #waitForMemory(reservation: ReplyReservation): void {
     this.#attempts -= 1;
-    const isUnwanted = (): boolean => this.#read.unwanted === true || this.#order.mayClientBeGone();
-    const giveUp = (): void => {
+    const { client, recheck } = this.#order;
+    const fail = (error: Reply): void => {
       this.#release();
-      this.#complete(this.#read.unwanted === true ? NIL : REPLY_MEMORY_FULL);
+      this.#complete(this.#read.unwanted === true ? NIL : error);
     };
-    this.#order.whenFirst(this, () => reservation.wait({ isUnwanted, start: () => this.#beginFirstRound(), giveUp }));
+    this.#order.whenFirst(this, () =>
+      reservation.wait({
+        isUnwanted: () => this.#read.unwanted === true || client.isClientGone === true,
+        mayBeUnwanted: () => client.isHalfClosed,
+        start: () => {
+          const denied = recheck(this.#read);
+          if (denied === undefined) this.#beginFirstRound();
+          else fail(denied);
+        },
+        giveUp: () => fail(REPLY_MEMORY_FULL),
+      }),
+    );
   }
 
   #beginSecondRound(first: Observations): void {

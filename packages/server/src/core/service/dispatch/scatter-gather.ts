@@ -54,17 +54,22 @@ function scatterGather(
   const asyncReply = new AsyncReply();
   if (isAtomicRead(spec, client, node)) {
     const complete = (reply: Reply): void => asyncReply.complete(reply);
-    const order = new AtomicReadOrder(() => asyncReply.mayBeUnwanted);
+    const order = new AtomicReadOrder(asyncReply, () => asyncReply.recheck?.());
     new AtomicRead({ spec, args, complete }, client.database ?? 0, node, order).start();
     return asyncReply;
   }
   if (isWrite(spec)) for (const group of parts.keys()) client.recordWrite?.(group);
   const reservation = new ReplyReservation(node.admission.replies);
-  const start = (): void => sendParts(spec, parts, () => client, node, reservation, done);
+  const start = (): void => {
+    const denied = asyncReply.recheck?.();
+    if (denied === undefined) sendParts(spec, parts, () => client, node, reservation, done);
+    else done(denied);
+  };
   const done = (result: PartsResult): void => {
     if (result === MUST_WAIT) {
       return reservation.wait({
-        isUnwanted: () => asyncReply.mayBeUnwanted,
+        isUnwanted: () => asyncReply.isClientGone,
+        mayBeUnwanted: () => asyncReply.isHalfClosed,
         start,
         giveUp: () => done(REPLY_MEMORY_FULL),
       });

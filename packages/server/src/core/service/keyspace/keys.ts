@@ -80,15 +80,22 @@ class KeysReply extends AsyncReply implements PermitRequest {
   }
 
   isUnwanted(): boolean {
-    return this.mayBeUnwanted;
+    return this.isClientGone;
+  }
+
+  mayBeUnwanted(): boolean {
+    return this.isHalfClosed;
   }
 
   start(): void {
+    const denied = this.recheck?.();
+    if (denied !== undefined) return this.#end(denied);
     this.#collector = new KeyCollector(this.#reservation, (result) => {
       this.#collector = undefined;
       if (result !== MUST_WAIT) return this.#end(result);
       this.#reservation.wait({
-        isUnwanted: () => this.mayBeUnwanted,
+        isUnwanted: () => this.isClientGone,
+        mayBeUnwanted: () => this.isHalfClosed,
         start: () => this.start(),
         giveUp: () => this.#end(REPLY_MEMORY_FULL),
       });

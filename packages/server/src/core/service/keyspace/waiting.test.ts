@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { KEYS_IN_FLIGHT_MAX, PERMIT_WAIT_MS_MAX, REPLY_STALL_MS_MAX } from "../../execution/admission/index.ts";
 import { array, bulk, integer } from "../../execution/commands/index.ts";
 import { world } from "../connection/testing/world.ts";
@@ -46,6 +46,7 @@ test("a disconnect frees a permit or a place in the queue, and a wait is bounded
   reset?.connection.onClose();
   closed?.connection.onEnd();
   after(50);
+  after(10_000);
   expect([closed?.take(), closed?.closed]).toEqual([[expect.stringMatching(/^-TRYAGAIN/)], true]);
   clients[0]?.connection.onClose();
   after(PERMIT_WAIT_MS_MAX);
@@ -83,4 +84,41 @@ test("the queue pauses while a client does not read its reply, and goes on once 
   after(REPLY_STALL_MS_MAX / 2);
   settle();
   expect([stalled.destroyed, clients.at(-1)?.take()]).toEqual([true, [ALL]]);
+});
+
+describe.each([
+  ["KEYS *", "no", ALL],
+  ["MGET a b", "no", [LONG, LONG]],
+  ["MGET a b", "yes", [LONG, LONG]],
+])("a queued %s (atomic: %s)", (line, atomic, reply) => {
+  function queued() {
+    const it = cluster(8);
+    const last = it.clients[7]!;
+    expect(it.client.ask("ACL", "SETUSER", "u", "on", ">pw", "~*", "+@all")).toBe("OK");
+    expect(last.ask("AUTH", "u", "pw")).toBe("OK");
+    for (const client of it.clients) {
+      client.ask("SHERD.OPTION", "atomic-multi-key-commands", atomic);
+      client.pipeline(line.split(" "));
+    }
+    return { ...it, last };
+  }
+
+  test("is answered after its client has closed its side", () => {
+    const { last, settle } = queued();
+    last.connection.onEnd();
+    settle();
+    expect([last.take(), last.closed]).toEqual([[reply], true]);
+  });
+
+  test.each([
+    ["-@read", expect.stringMatching(/^-NOPERM/)],
+    ["off", expect.stringMatching(/^-NOAUTH/)],
+    ["-set", reply],
+  ])("obeys the new rule %s", (rule, expected) => {
+    const { node, client, last, settle } = queued();
+    expect(client.ask("ACL", "SETUSER", "u", rule)).toBe("OK");
+    settle();
+    expect(last.take()).toEqual([expected]);
+    expect([node.admission.replies.bytes, node.admission.replies.overflow.isBusy]).toEqual([0, false]);
+  });
 });

@@ -124,7 +124,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   isInExec = false;
   /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   closed = false;
-  /** The client has closed its side of the socket. It may be gone, so its commands must not wait for other clients. */
+  /** The client has closed its side of the socket. It may be gone, so its commands must not wait for long. */
   isHalfClosed = false;
 
   readonly backlog: InputBacklog;

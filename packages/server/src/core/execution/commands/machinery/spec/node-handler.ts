@@ -7,8 +7,12 @@ import type { Reply } from "../../types.ts";
  */
 export class AsyncReply {
   reply: Reply | undefined;
-  /** The client may be gone. The command finishes if it is running, but does not stay in a queue behind others. */
-  mayBeUnwanted = false;
+  /** The client is gone, so the command does not stay in a queue behind others. */
+  isClientGone = false;
+  /** The client has closed its side, so the command stays in a queue only briefly. */
+  isHalfClosed = false;
+  /** Set if the client's user has changed. A command that leaves a queue must fail with the error that it returns. */
+  recheck: (() => Reply | undefined) | undefined;
   /**
    * Implements CLIENT UNBLOCK: ends the wait with the given reply, or as if it had timed out. A pop that is already in
    * flight completes first. Undefined if the command cannot be unblocked.
@@ -45,7 +49,7 @@ export class AsyncReply {
 
   /** The connection calls this when the client has disconnected. */
   abandon(): void {
-    this.mayBeUnwanted = true;
+    this.isClientGone = true;
     this.#onReady = undefined;
     this.#abandon?.();
   }
