@@ -172,13 +172,6 @@ export class CommandIntake {
     this.dropHeld();
   }
 
-  /** Ends or shortens the wait of a local command whose client may be gone. The command still gets a reply. */
-  stopWaiting(): void {
-    const asyncReply = this.#pendingLocal?.asyncReply;
-    if (asyncReply !== undefined) asyncReply.isHalfClosed = true;
-    this.#client.blockedBy?.unblock?.();
-  }
-
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #parseNext(): boolean {
     const parser = this.#parser;

@@ -297,7 +297,10 @@ export class Connection extends Client implements ScheduledWork {
     this.#applyBackpressure();
     if (isDone) this.socket.close();
     // A client that has closed its side must not stay in a blocking command, or for long in a queue.
-    else if (this.isHalfClosed) this.#intake.stopWaiting();
+    else if (this.isHalfClosed && this.asyncReply !== undefined) {
+      this.asyncReply.isHalfClosed = true;
+      this.asyncReply.unblock?.();
+    }
   }
 
   /** Pauses or resumes the socket. */
