@@ -92,7 +92,7 @@ test("valkey-glide: the standalone and the cluster client", TIMEOUT, async ({ sk
 });
 
 test("aedes-persistence-redis loses no large message with the preset", TIMEOUT, async ({ skip }) => {
-  const program = join(await installedCopyOf(here("aedes"), skip), "broker.mjs");
+  const program = join(await installedCopyOf(here("aedes"), skip), "queue.mjs");
   const { file, firstNode } = await TestCluster.start({ shards: SHARDS, preset: "redis" });
   expectAllOk(await run(execPath, [program, firstNode.host, ...file.nodes.map(({ respPort }) => `${respPort}`)]), 1);
 });
