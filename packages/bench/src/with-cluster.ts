@@ -8,6 +8,7 @@ interface ClusterOptions {
   readonly nodes?: number;
   readonly shards?: number;
   readonly replicas?: number;
+  readonly preset?: "redis";
   /** A directory that is kept. If it holds the cluster of an earlier run, that cluster is started again. */
   readonly directory?: string | undefined;
   /** The path of another build's `bin/sherd.cjs`. */
@@ -22,7 +23,7 @@ export async function withCluster<Result>(
   use: (cluster: ProcessCluster) => Promise<Result>,
 ): Promise<Result> {
   const { nodes = 3, shards = 5, replicas = Math.min(3, nodes), directory, cli, args = [] } = options;
-  const planned = await ProcessCluster.plan({ nodes, shards, replicas });
+  const planned = await ProcessCluster.plan({ nodes, shards, replicas, preset: options.preset });
   const file = {
     ...planned,
     assignment: await assignmentOf(planned),

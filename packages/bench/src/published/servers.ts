@@ -55,7 +55,7 @@ export const peer =
 
 /** These systems keep all keys in one place. */
 export const UNSHARDED: readonly Starter[] = [
-  sherd("oneShard", { shards: 1 }),
+  sherd("oneShard", { shards: 1, preset: "redis" }),
   peer("valkey", "single"),
   peer("kvrocks", "single"),
 ];
