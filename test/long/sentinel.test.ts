@@ -102,7 +102,7 @@ test("go-redis sees no second failover when the former master returns", TIMEOUT,
   expect(otherLines.slice(linesBefore)).toEqual([]);
 });
 
-test.for(Object.entries({ ...ONE_MASTER_PROGRAMS, "Redisson's Sentinel client": GUIDE_PROGRAMS.Redisson! }))(
+test.for(Object.entries({ ...ONE_MASTER_PROGRAMS, "Redisson's Sentinel client": GUIDE_PROGRAMS["Redisson"]! }))(
   "%s with reportedRole: elected",
   TIMEOUT,
   async ([, install], { skip }) => {

@@ -26,7 +26,7 @@ import { largeReplyBugs } from "./large-reply-bugs.ts";
 import { leaderReturnBugs } from "./leader-return-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
 import { levelBugs } from "./level-bugs.ts";
-import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
+import { limitBugs } from "./limit-bugs.ts";
 import { linkBugs } from "./link-bugs.ts";
 import {
   diskAcknowledgesEarly,
@@ -443,20 +443,7 @@ export const bugs: readonly Bug[] = [
     profile: "fault-free",
     breaks: "replicas apply entries identically",
   },
-  {
-    name: "row-between-pages",
-    what: "a snapshot omits a row at each page boundary",
-    make: () => rowBetweenPages,
-    profile: "tight",
-    breaks: ["replicas catch up", "the size equals a recount", "the comparison finds equal replicas"],
-  },
-  {
-    name: "sessions-kept",
-    what: "a restarted replica never expires the sessions that it loaded",
-    make: () => sessionsKept,
-    profile: "crashes",
-    breaks: ["each command of a session takes effect once", "the comparison finds equal replicas"],
-  },
+  ...limitBugs,
   {
     name: "entry-position-lost",
     what: "a restarted replica repeats the commands of a partly applied entry",

@@ -1,8 +1,9 @@
 import { PackedRowCursor } from "sherd/core/storage/store";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
 
 /** A snapshot omits one row at each page boundary. */
-export const rowBetweenPages: Sabotage = {
+const rowBetweenPages: Sabotage = {
   engine: (engine) =>
     replaceMethods(engine, {
       snapshot() {
@@ -32,7 +33,7 @@ const USED_AT = 25;
 const NEVER_IDLE = 2n ** 50n;
 
 /** A restarted replica never expires the sessions that it loaded, while the other replicas do. */
-export const sessionsKept: Sabotage = {
+const sessionsKept: Sabotage = {
   store(store) {
     for (const keyspace of store.keyspaces) {
       const system = keyspace.system.bind(keyspace);
@@ -47,3 +48,20 @@ export const sessionsKept: Sabotage = {
     return store;
   },
 };
+
+export const limitBugs: readonly Bug[] = [
+  {
+    name: "row-between-pages",
+    what: "a snapshot omits a row at each page boundary",
+    make: () => rowBetweenPages,
+    profile: "tight",
+    breaks: ["replicas catch up", "the size equals a recount", "the comparison finds equal replicas"],
+  },
+  {
+    name: "sessions-kept",
+    what: "a restarted replica never expires the sessions that it loaded",
+    make: () => sessionsKept,
+    profile: "crashes",
+    breaks: ["each command of a session takes effect once", "the comparison finds equal replicas"],
+  },
+];

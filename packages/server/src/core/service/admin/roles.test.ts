@@ -16,7 +16,7 @@ function start(leader: number, serverInfo: Partial<ServerInfo> = {}, hosts = ["a
   node.isUp = (id) => !down.has(id);
   node.leaderOf = () => ({ node: hexId(leader), term: term(4), keys: 0 });
   const info = (of = client) => infoOf(of.ask("INFO", "replication"));
-  const roles = (of = client) => [info(of).role, (of.ask("ROLE") as Shown[])[0], field(of.ask("HELLO"), "role")];
+  const roles = (of = client) => [info(of)["role"], (of.ask("ROLE") as Shown[])[0], field(of.ask("HELLO"), "role")];
   const sentinel = (subcommand: string) => client.ask("SENTINEL", subcommand, "mymaster") as Shown[];
   return { node, client, another, down, info, roles, sentinel };
 }
@@ -42,7 +42,7 @@ test("the elected node is a master, and lists the RESP ports of its replicas", (
 });
 
 test("the master counts no more replicas than WAIT can confirm", () => {
-  expect(start(1, {}, [..."abcde"]).info().connected_slaves).toBe("2");
+  expect(start(1, {}, ["a", "b", "c", "d", "e"]).info()["connected_slaves"]).toBe("2");
 });
 
 test("another node is a replica that accepts writes, except on its cluster port", () => {

@@ -202,6 +202,7 @@ export class FakeNode implements NodeApi {
       slotIn: withDatabaseNumber,
       lastSwapOf: () => 0,
       keysOf: (slot) => keysInMap(rows, slot),
+      keyPage: () => undefined,
       keyCount: (slot) => keysInMap(rows, slot).length,
       lengthOf: (slot, key) => rows.get(nameOf(slot, key))?.payload.length ?? 0,
       accessCountOf: () => 0,
