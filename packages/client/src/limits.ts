@@ -51,6 +51,8 @@ export const CLIENT_REPLY_TIMEOUT_MS = 5_000;
 export const CLIENT_CONNECT_TIMEOUT_MS = 2_000;
 /** A node that takes this long to open a connection counts as slow, because the next one might miss the timeout. */
 export const SLOW_OPEN_MS: number = CLIENT_CONNECT_TIMEOUT_MS / 2;
+/** A failed node is presumed to be back after this time, because the client may never reconnect to a follower. */
+export const FAILURE_MEMORY_MS = 60_000;
 /** Maximum pending calls, whether queued or in flight. This many calls take a few MB of memory. */
 export const CALLS_MAX = 65_536;
 /** Maximum calls in flight to one shard. Further calls are queued in the client. */

@@ -1,7 +1,13 @@
 import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError, detailOf } from "./errors.ts";
 import { ClusterIdentity } from "./identity.ts";
-import { CLIENT_CONNECT_TIMEOUT_MS, REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS, SLOW_OPEN_MS } from "./limits.ts";
+import {
+  CLIENT_CONNECT_TIMEOUT_MS,
+  FAILURE_MEMORY_MS,
+  REFRESH_INTERVAL_MS_MIN,
+  REFRESH_TIMEOUT_MS,
+  SLOW_OPEN_MS,
+} from "./limits.ts";
 import { RespError } from "./protocol/index.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
 import { waitAtMost } from "./timer.ts";
@@ -33,7 +39,7 @@ export class Nodes {
   readonly #events: NodesEvents;
   readonly #connections = new Map<string, RespConnection>();
   /** The nodes whose latest connection has failed or was slow to open, by name. */
-  readonly #impaired = new Map<string, "failed" | "slow">();
+  readonly #impaired = new Map<string, { readonly failedAtMs: number } | "slow">();
   #all: readonly Address[];
   #ranges: readonly SlotRange[] = [];
   #refreshing: Promise<void> | undefined;
@@ -91,7 +97,7 @@ export class Nodes {
       port: address.port,
       checkIdentity: this.identity.memberCheck(address),
       onClosed: (reason) => {
-        if (reason.code !== "SHERD_CLIENT_CLOSED") this.#impaired.set(name, "failed");
+        if (reason.code !== "SHERD_CLIENT_CLOSED") this.#impaired.set(name, { failedAtMs: performance.now() });
         options.onClosed?.(reason);
       },
     });
@@ -104,10 +110,15 @@ export class Nodes {
     return connection;
   }
 
+  #mayBeFast(name: string): boolean {
+    const state = this.#impaired.get(name);
+    return state === undefined || (state !== "slow" && performance.now() - state.failedAtMs > FAILURE_MEMORY_MS);
+  }
+
   /** Withholds the grace period if giving up early can help, because another node may be faster. */
   #timeoutsFor(name: string): Pick<RespConnectionOptions, "graceMs" | "dialTimeoutMs"> {
     if (this.#options.graceMs === undefined || this.#ranges.length === 0) return {};
-    const hasAlternative = this.#all.map(addressName).some((other) => other !== name && !this.#impaired.has(other));
+    const hasAlternative = this.#all.map(addressName).some((other) => other !== name && this.#mayBeFast(other));
     if (hasAlternative && this.#impaired.get(name) !== "slow") return { graceMs: 0 };
     // TCP repeats a lost SYN ever more rarely, so a new attempt notices a repaired network sooner.
     return { dialTimeoutMs: this.#options.dialTimeoutMs ?? CLIENT_CONNECT_TIMEOUT_MS };
