@@ -108,6 +108,7 @@ export async function openFronts(
   });
   const { access, serverInfo } = connections;
   node.components.collector.respPortMode = () => serverInfo.respPortMode;
+  node.components.collector.reportedRole = config.reportedRole ?? "all";
   const grpc = new GrpcStatistics();
   const metrics = new MetricsEndpoint({
     version: VERSION,

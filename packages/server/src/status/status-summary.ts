@@ -310,7 +310,7 @@ function summarizeNodes(
       problems:
         reply === undefined
           ? [unreachable(why)]
-          : [...problemsOf(reply, replies), ...askedIndirectly(reply, why), ...differingMode(reply, replies)],
+          : [...problemsOf(reply, replies), ...askedIndirectly(reply, why), ...differingSettings(reply, replies)],
     };
   });
 }
@@ -380,10 +380,28 @@ const unreachable = (why: string | undefined): NodeProblem => ({
   text: `does not answer${why === undefined ? "" : `: ${why}`}`,
 });
 
-function differingMode({ respPortMode: own }: NodeReport, replies: ReadonlyMap<NodeId, NodeReport>): NodeProblem[] {
-  if (own === undefined || [...replies.values()].every(({ respPortMode = own }) => respPortMode === own)) return [];
-  const text = `respPortMode is ${own} here but not on all nodes, so a program's behavior depends on the node that it reaches. Give all nodes the mode that the data was written with`;
-  return [{ kind: "resp-port-modes-differ", unready: false, text }];
+/** The settings in which all nodes should agree. */
+const UNIFORM_SETTINGS = [
+  {
+    name: "respPortMode",
+    kind: "resp-port-modes-differ",
+    effect: "a program's behavior depends on the node that it reaches",
+    advice: "Give all nodes the mode that the data was written with",
+  },
+  {
+    name: "reportedRole",
+    kind: "reported-roles-differ",
+    effect: "clients may find several masters, or a replica behind a load balancer",
+    advice: "Give all nodes the same value",
+  },
+] as const;
+
+function differingSettings(report: NodeReport, replies: ReadonlyMap<NodeId, NodeReport>): NodeProblem[] {
+  return UNIFORM_SETTINGS.flatMap(({ name, kind, effect, advice }) => {
+    const own = report[name];
+    if (own === undefined || [...replies.values()].every((other) => (other[name] ?? own) === own)) return [];
+    return [{ kind, unready: false, text: `${name} is ${own} here but not on all nodes, so ${effect}. ${advice}` }];
+  });
 }
 
 function askedIndirectly({ askedThrough }: NodeReport, why = "no reply"): NodeProblem[] {

@@ -115,8 +115,9 @@ export class StatusCollector {
   stopProblems: readonly Problem[] = [];
   /** Set by the daemon, which holds the certificates. */
   tlsStatus: () => Pick<StatusModel, "certificates" | "problems"> = () => ({ problems: [] });
-  /** Set by the daemon, which opens the RESP port. */
+  /** These two are set by the daemon, which opens the RESP port. */
   respPortMode: () => StatusModel["respPortMode"] = () => undefined;
+  reportedRole: StatusModel["reportedRole"];
   readonly pathCounts: PathCounts = newPathCounts();
   readonly atomicReads: AtomicReadCounts = { reads: 0, conflicts: 0 };
   readonly serving: ServingMonitor;
@@ -173,7 +174,8 @@ export class StatusCollector {
     ];
     const notServing = this.serving.reasonsAmong(problems);
     const respPortMode = observed.mapIsCurrent ? this.respPortMode() : undefined;
-    return { ...observed, ...tls, respPortMode, problems, notServing, ready: !problems.some(({ unready }) => unready) };
+    const ready = !problems.some(({ unready }) => unready);
+    return { ...observed, ...tls, respPortMode, reportedRole: this.reportedRole, problems, notServing, ready };
   }
 
   #observe(): NodeObservations {

@@ -45,6 +45,7 @@ export interface StatusModel extends NodeObservations {
   readonly problems: readonly Problem[];
   readonly certificates?: readonly CertificateStatus[];
   readonly respPortMode?: RespPortMode | undefined;
+  readonly reportedRole?: "all" | "elected" | undefined;
 }
 
 export type NotServingReason = Problem["kind"] | "cut-off";

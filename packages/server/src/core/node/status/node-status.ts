@@ -44,6 +44,8 @@ export interface NodeStatus {
   readonly certificates?: readonly CertificateStatus[];
   /** The mode in effect. It is missing until the node has the current cluster map, and before 0.7.0. */
   readonly respPortMode?: RespPortMode;
+  /** The node's setting of this name. It is missing before 0.7.0. */
+  readonly reportedRole?: StatusModel["reportedRole"];
 }
 
 /** `NodeLevels` under the public names of its fields. */
@@ -75,6 +77,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.standby !== undefined && { standby: model.standby }),
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),
+    ...(model.reportedRole !== undefined && { reportedRole: model.reportedRole }),
     ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };
