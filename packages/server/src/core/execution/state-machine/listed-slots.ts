@@ -30,6 +30,7 @@ export interface SlotKeys {
   readonly expiries: readonly number[];
 }
 
+/** Every empty slot is this object. */
 export const NO_SLOT_KEYS: SlotKeys = { names: "", lengths: [], expiries: [] };
 
 export const packSlotKeys = (keys: readonly ScannedKey[]): SlotKeys =>
@@ -68,21 +69,33 @@ export interface StoredPage extends KeyPage {
   readonly bytes: number;
 }
 
+/** Both arrays are indexed by hash slot. */
+interface ListedDatabase {
+  readonly slots: (SlotKeys | null | undefined)[];
+  /** For each slot that a page has used, the number of consecutive used slots that end with it. */
+  readonly runLengths: Uint16Array;
+}
+
 /** The slots that have been listed for one command or cross-shard batch. Pages do not depend on how they arrived. */
 export class ListedSlots {
-  readonly #slots: Map<number, SlotKeys | null> = new Map();
-  /** For each slot that a page has used, the number of consecutive used slots that end with it. */
-  readonly #runLengths: Map<number, number> = new Map();
+  readonly #databases: ListedDatabase[] = [];
+
+  #database(number: number): ListedDatabase {
+    this.#databases[number] ??= { slots: new Array(SLOT_COUNT), runLengths: new Uint16Array(SLOT_COUNT) };
+    return this.#databases[number];
+  }
 
   add({ database, from }: SlotsToList, listing: SlotListing): void {
-    for (const [at, keys] of listing.entries()) this.#slots.set(database * SLOT_COUNT + from + at, keys);
+    const { slots } = this.#database(database);
+    for (let at = 0; at < listing.length; at += 1) slots[from + at] = listing[at];
   }
 
   /** Returns the slots up to the target size, or the slots that must be listed first. */
   listing(wanted: SlotsToList): SlotListing | SlotsToList {
+    const { slots } = this.#database(wanted.database);
     const listing: (SlotKeys | null)[] = [];
     for (let at = wanted.from, bytes = 0; at < wanted.end && bytes < LISTING_BYTES_TARGET; at += 1) {
-      const keys = this.#slots.get(wanted.database * SLOT_COUNT + at);
+      const keys = slots[at];
       if (keys === undefined) return { ...wanted, from: at };
       listing.push(keys);
       bytes += slotKeysBytes(keys);
@@ -97,17 +110,17 @@ export class ListedSlots {
   page(from: Slot, count: number, keyCount: number): StoredPage | SlotsToList | null {
     if (keyCount === 0) return { keys: [], end: SLOT_COUNT, bytes: 0 };
     const database = databaseOf(from);
+    const { slots, runLengths } = this.#database(database);
     const keys: ScannedKey[] = [];
     let bytes = 0;
     let end: number = hashSlotOf(from);
     for (; end < SLOT_COUNT && keys.length < count && bytes < LISTING_BYTES_TARGET; end += 1) {
-      const at = database * SLOT_COUNT + end;
-      const slotKeys = this.#slots.get(at);
+      const slotKeys = slots[end];
       if (slotKeys === null) return null;
-      const passed = end === 0 ? 0 : (this.#runLengths.get(at - 1) ?? 0);
+      const passed = end === 0 ? 0 : (runLengths[end - 1] ?? 0);
       if (slotKeys === undefined)
         return { database, from: end, end: Math.min(end + slotsToRead(count, keyCount, passed), SLOT_COUNT) };
-      this.#runLengths.set(at, passed + 1);
+      runLengths[end] = passed + 1;
       unpack(slotKeys, end as Slot, keys);
       bytes += slotKeysBytes(slotKeys);
     }

@@ -310,7 +310,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     if ("keys" in list) return void this.#keyLists.set(list.database, list.keys);
     const { slots, listing } = list;
     const owned = listing.map((keys, at) =>
-      this.pages.ownership?.excludes((slots.from + at) as Slot) === true ? NO_SLOT_KEYS : keys,
+      keys === NO_SLOT_KEYS || this.pages.ownership?.excludes((slots.from + at) as Slot) === true ? NO_SLOT_KEYS : keys,
     );
     this.#listedSlots ??= new ListedSlots();
     this.#listedSlots.add(slots, owned);

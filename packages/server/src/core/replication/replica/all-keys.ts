@@ -6,6 +6,7 @@ import {
   LISTED_LONG_KEYS_BYTES_MAX,
   LISTING_BYTES_TARGET,
   longKeyBytesOf,
+  NO_SLOT_KEYS,
   packSlotKeys,
   type SlotKeys,
   type SlotListing,
@@ -80,12 +81,13 @@ function listSlots(step: ScanStep, { from, end }: SlotsToList, done: (listing: S
   let open: ScannedKey[] = [];
   const isTooLarge = (): boolean => open.length > LISTED_KEYS_MAX || longKeyBytesOf(open) > LISTED_LONG_KEYS_BYTES_MAX;
   const closeSlotsBefore = (slot: number): void => {
-    while (from + listing.length < slot) {
+    if (from + listing.length < slot) {
       const keys = isTooLarge() ? null : packSlotKeys(open);
       listing.push(keys);
       bytes += slotKeysBytes(keys);
       open = [];
     }
+    while (from + listing.length < slot) listing.push(NO_SLOT_KEYS);
   };
   const next = (scanned: ScannedKeys): void => {
     for (const key of scanned.keys) {

@@ -1,7 +1,7 @@
 /** The fields with which a `lock` lists the keys of some slots (docs/formats/cross-shard.md). */
 
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, SLOT_COUNT } from "../../../base/index.ts";
-import type { SlotKeys, SlotListing, SlotsToList } from "../listed-slots.ts";
+import { NO_SLOT_KEYS, type SlotKeys, type SlotListing, type SlotsToList } from "../listed-slots.ts";
 import { readDatabase, readList, readOptional, writeList, writeOptional } from "./wire.ts";
 
 export function writeSlotsToList(out: ByteWriter, { database, from, end }: SlotsToList): void {
@@ -28,8 +28,22 @@ const readSlotKeys = (input: ByteReader): SlotKeys => ({
   expiries: readList(input, () => input.u64()),
 });
 
-export const writeSlotListing = (out: ByteWriter, listing: SlotListing): void =>
-  writeList(out, listing, (_, keys) => writeOptional(out, keys ?? undefined, writeSlotKeys));
+/** Empty slots are left out. A page of a small database has all slots, and most belong to other shards. */
+export function writeSlotListing(out: ByteWriter, listing: SlotListing): void {
+  const occupied: number[] = [];
+  for (let at = 0; at < listing.length; at += 1) if (listing[at] !== NO_SLOT_KEYS) occupied.push(at);
+  out.u16(listing.length);
+  writeList(out, occupied, (_, at) => {
+    out.u16(at);
+    writeOptional(out, listing[at] ?? undefined, writeSlotKeys);
+  });
+}
 
-export const readSlotListing = (input: ByteReader): SlotListing =>
-  readList(input, () => readOptional(input, readSlotKeys) ?? null);
+export function readSlotListing(input: ByteReader): SlotListing {
+  const listing = new Array<SlotKeys | null>(input.u16()).fill(NO_SLOT_KEYS);
+  for (const [at, keys] of readList(input, () => [input.u16(), readOptional(input, readSlotKeys)] as const)) {
+    if (at >= listing.length) throw new ShortInput(`A listing of ${listing.length} slots has no position ${at}.`);
+    listing[at] = keys ?? null;
+  }
+  return listing;
+}
