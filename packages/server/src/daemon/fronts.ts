@@ -69,6 +69,13 @@ function connectionLimits({ logger }: NodeConfig) {
   };
 }
 
+const configuredServerInfo = (config: NodeConfig) => ({
+  ...processServerInfo(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" }),
+  reportedRole: config.reportedRole,
+  respPortMode: config.respPortMode,
+  closeWhenCutOff: config.closeWhenCutOff,
+});
+
 /** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
 export async function openFronts(
   config: NodeConfig,
@@ -82,10 +89,6 @@ export async function openFronts(
   const { clientsMax, socketLimit, httpLimit, onError } = connectionLimits(config);
   const common = { host: config.listenHost, onError, tls: tls.clients, socketLimit };
   const at = (port: number): ListenOptions => ({ ...common, port });
-  const facts = processServerInfo(VERSION, {
-    directory: config.dataDirectory,
-    debugCommand: config.debugCommand ?? "no",
-  });
   const transfers = nodeTransfers({
     connections: () => connections,
     tls: tls.clients,
@@ -94,14 +97,11 @@ export async function openFronts(
   });
   const events = new EventCollector(node, node.components.queries, eventLog);
   const connections: Connections = new Connections(node, {
-    ...facts,
+    ...configuredServerInfo(config),
     clientsMax,
     transfers,
     controlFullCompaction,
     readEvents: (query, onEvents) => void events.collect(query).then(onEvents),
-    reportedRole: config.reportedRole,
-    respPortMode: config.respPortMode,
-    closeWhenCutOff: config.closeWhenCutOff,
     tls: tls.clients !== undefined,
     budget,
     budgetUse,

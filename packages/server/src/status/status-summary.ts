@@ -171,12 +171,11 @@ export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly usage?: readonly ShardUsage[] | undefined;
 };
 
-/** Combines the nodes' reports. `noReplyReasons` has the reason for each node that did not reply directly. */
-export function summarize(
+/** Summarizes every group, and counts the groups that each node leads. */
+function summarizeGroups(
   map: ClusterMap,
   replies: ReadonlyMap<NodeId, NodeReport>,
-  noReplyReasons: ReadonlyMap<NodeId, string> = new Map(),
-): ClusterStatus {
+): { readonly groups: GroupSummary[]; readonly leads: Map<NodeId, number> } {
   const nameOf = (node: NodeId): string => map.nodes.get(node)?.name ?? node;
   const replicaAt = (node: NodeId, group: GroupId): ReplicaReport | undefined =>
     replies.get(node)?.groups.find((status) => status.group === group);
@@ -221,6 +220,16 @@ export function summarize(
     summary(META_GROUP, [], map.metaReplicas),
     ...allShardsOf(map).map((shard) => summary(shard.group, shard.slots, shard.replicas)),
   ];
+  return { groups, leads };
+}
+
+/** Combines the nodes' reports. `noReplyReasons` has the reason for each node that did not reply directly. */
+export function summarize(
+  map: ClusterMap,
+  replies: ReadonlyMap<NodeId, NodeReport>,
+  noReplyReasons: ReadonlyMap<NodeId, string> = new Map(),
+): ClusterStatus {
+  const { groups, leads } = summarizeGroups(map, replies);
   const nodes = summarizeNodes(map, groups, leads, replies, noReplyReasons);
   const ok = groups.every((group) => group.leader !== undefined);
   const replication = summarizeReplication(map, votersByGroup(map, replies));
