@@ -40,6 +40,8 @@ const COUNTERPARTS: Readonly<Record<string, Counterpart>> = {
   "replicaof slaveof masterauth masteruser primaryauth primaryuser": {
     text: "remove it, because a cluster replicates by itself; `sherd copy --follow` follows a Redis",
   },
+  databases: { text: "remove it, because there are always 16 databases" },
+  "unixsocket unixsocketperm": { text: "remove it, and let clients connect over TCP" },
   "daemonize pidfile": { text: "remove it, because sherd runs in the foreground" },
   logfile: { text: "remove it, because each node writes its log into its data directory" },
   "protected-mode": { text: "remove it, and see docs/guide/security.md for accepting clients of other hosts" },
