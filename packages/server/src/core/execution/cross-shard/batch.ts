@@ -58,7 +58,10 @@ const WRONG_GUESSES_MAX = 4;
  * for each of them. The other runs still use the cache, because without it a chain of keys needs a round for each key.
  */
 const STALE_RUNS_MAX = 4;
-/** A script's run ends after this many cache misses, even if its budget for speculative work would allow more. */
+/**
+ * A script's run ends after this many cache misses, even if its budget for speculative work would allow more. If the
+ * last pass has used more keys, their number is the limit. With a fixed one, a long loop would do quadratic work.
+ */
 const SCRIPT_MISSES_MAX = 65_536;
 
 const WRITES_TOO_LARGE = err(
@@ -144,6 +147,7 @@ export class CrossShardBatch {
   /** The requests that have used a stale row in the last pass. */
   readonly #usedStaleRow: Set<number> = new Set();
   #replyBytes = 0;
+  #scriptMissesMax = SCRIPT_MISSES_MAX;
 
   constructor(deps: BatchDependencies, requests: readonly BatchRequest[], timeMs: number, attempt: number) {
     this.#running = new RunningRequest(deps.absentKeysMax);
@@ -228,6 +232,7 @@ export class CrossShardBatch {
       else if (isFull || this.context.endsBatch) this.requests.length = index + 1;
     }
     this.invalidateFrom(this.requests.length);
+    this.#scriptMissesMax = Math.max(SCRIPT_MISSES_MAX, this.rows.used.length);
   }
 
   #dropRequestsFrom(index: number): void {
@@ -354,7 +359,7 @@ export class CrossShardBatch {
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
     context.isOverCeiling = this.#deps.dataSize?.isFull === true;
-    this.#scriptRunner.begin(false, SCRIPT_MISSES_MAX);
+    this.#scriptRunner.begin(false, this.#scriptMissesMax);
     context.events = recorderFor(this.#deps.scripts.events);
     this.#running.writer = writer;
     this.#running.absentKeys.beginRequest(args);

@@ -85,6 +85,16 @@ test("the budget grows, so that a long loop needs few rounds", () => {
   expect(cluster.coordinator.counts.rounds).toBeLessThanOrEqual(3);
 });
 
+test("the limit on misses grows too, so that the runs of a long loop do not add up to quadratic work", () => {
+  const chain = upTo(4).map((at) => `set ${at} ${at + 1}`);
+  const cluster = filled(2, chain);
+  // The chain uses up the request's wrong guesses, so each further key is a miss.
+  const text = `local key = 1 for _ = 1, 4 do key = redis.call('get', key) end
+    for i = 1, key and #ARGV or 0 do redis.call('exists', ARGV[i]) end return key`;
+  expect(cluster.run(["eval", text, "0", ...upTo(170_000).map(String)])).toBe('"5"');
+  expect(cluster.coordinator.counts.rounds).toBeLessThanOrEqual(8);
+});
+
 test("an endless loop over absent keys fills the memory only once, although its batch has other requests", () => {
   const cluster = new TestCluster(5, undefined, 8 * MIB);
   // Long names fill the memory with few calls.
