@@ -307,6 +307,18 @@ test("an old request that a former leader returns waits for one election", () =>
   expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
 });
 
+test("an old read that another node returns waits for one election", () => {
+  replica!.leads = false;
+  now = 2 * LEADER_WAIT_MS;
+  const old = client("old", GET);
+  router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
+  now += LEADER_CHANGE_MS - 1;
+  router.tick();
+  remote = OTHER;
+  router.drain(GROUP);
+  expect({ done, forwarded }).toEqual({ done: ["old retried"], forwarded: ["old"] });
+});
+
 test("a request that times out for lack of capacity reports that, and not a missing leader", () => {
   const texts: string[] = [];
   const complete = (reply: Reply): void => void texts.push(reply.type === "error" ? reply.text : reply.type);

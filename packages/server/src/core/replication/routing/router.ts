@@ -105,6 +105,8 @@ export class Router {
   readonly #timeGuard: TimeGuard;
   readonly #finishes: FinishDeferral;
   readonly #queues: Map<GroupId, PendingRequest[]> = new Map();
+  /** When a leader last gave back requests of each group that has a queue. */
+  readonly #requeuedMs: Map<GroupId, number> = new Map();
   #waiting = 0;
   #waitingBytes = 0;
 
@@ -159,6 +161,7 @@ export class Router {
       }
     }
     if (requeued.length === 0) return;
+    this.#requeuedMs.set(group, this.#arrivals.nowMs());
     const queue = this.#queues.get(group) ?? [];
     this.#queues.delete(group);
     for (const item of queue) this.#countWaiting(item, -1);
@@ -187,15 +190,13 @@ export class Router {
    * timeouts. It makes up for the time for which long commands have blocked this node or a peer.
    */
   tick(timeoutExtensionMs = 0): void {
-    const { hints, map, replicas, fullLinks } = this.#dependencies;
+    const { hints, map, fullLinks } = this.#dependencies;
+    for (const group of this.#requeuedMs.keys()) if (!this.#queues.has(group)) this.#requeuedMs.delete(group);
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
-      // A leader that steps down puts its requests back into this queue, and they may already be older than their
-      // timeout. Timeouts are therefore suspended for LEADER_CHANGE_MS, so that the requests can reach the next leader.
-      const replica = replicas.get(group);
-      if (replica !== undefined && this.#arrivals.nowMs() - replica.steppedDownMs < LEADER_CHANGE_MS) continue;
-      const queue = this.#queues.get(group) ?? [];
       const hasLeader = hints.reachableLeader(group) !== undefined;
+      if (this.#awaitsElection(group, hasLeader)) continue;
+      const queue = this.#queues.get(group) ?? [];
       const waitMsMax = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
       const arrivedBeforeMs =
         this.#arrivals.nowMs() - timeoutExtensionMs - fullLinks.timeoutExtensionMs(group) - waitMsMax;
@@ -211,6 +212,18 @@ export class Router {
         refuse(item.request, this.#waitsForHigherLevel(group, item) ? levelTooLowError(LEVEL_WAIT_TIMED_OUT) : error);
       }
     }
+  }
+
+  /**
+   * A leader that steps down, here or on another node, gives back requests that may already be older than their timeout.
+   * Timeouts are therefore suspended for LEADER_CHANGE_MS, so that the requests can reach the next leader. Requests can
+   * come back again and again while the group has a leader, so only the local replica counts then.
+   */
+  #awaitsElection(group: GroupId, hasLeader: boolean): boolean {
+    const isRecent = (ms: number | undefined): boolean =>
+      ms !== undefined && this.#arrivals.nowMs() - ms < LEADER_CHANGE_MS;
+    if (isRecent(this.#dependencies.replicas.get(group)?.steppedDownMs)) return true;
+    return !hasLeader && isRecent(this.#requeuedMs.get(group));
   }
 
   #waitsForHigherLevel(group: GroupId, { request, args }: PendingRequest): boolean {
