@@ -6,12 +6,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ClusterConnections } from "@sherd/client";
+import { ClusterConnections, RespConnection } from "@sherd/client";
 import { freePortRange, freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { HostReport, NodeReport } from "../../packages/server/src/daemon/agent/index.ts";
 import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/planning/index.ts";
 import { lockHolder } from "../../packages/server/src/platform/disk/index.ts";
+import { ask } from "../harness/contents.ts";
 import { Forwarders } from "../harness/forwarders.ts";
 import { replaceMachine, waitUntilSpread } from "../harness/hosts.ts";
 import { Load } from "../harness/load.ts";
@@ -114,17 +115,18 @@ class Machines {
   }
 }
 
+/** Each kind of port has room for three nodes per host. */
+async function portFlags(): Promise<string[]> {
+  const first = await freePortRange(15);
+  return ["resp", "cluster", "grpc", "peer", "http"].flatMap((which, at) => [`--${which}-port`, `${first + 3 * at}`]);
+}
+
 /** Creates a cluster on the first three hosts, and writes to it until the test ends. */
 async function loaded(
   machines: Machines,
   ...layout: string[]
 ): Promise<{ load: Load; file: ClusterFile; create(): Promise<void>; end(): Promise<void> }> {
-  // Each kind of port has room for three nodes per host.
-  const first = await freePortRange(15);
-  const flags = ["resp", "cluster", "grpc", "peer", "http"].flatMap((which, at) => [
-    `--${which}-port`,
-    `${first + 3 * at}`,
-  ]);
+  const flags = await portFlags();
   const shape = ["--shards", `${SHARDS.length}`, "--replicas", "3", "--storage-loc", "demo", ...layout];
   const create = async (): Promise<void> => {
     const made = await sherd("cluster", "create", "--machines", machines.addresses(3), ...shape, ...flags);
@@ -252,4 +254,19 @@ test("hosts go from two nodes to three, one host is restarted, and one is lost a
   const replaced = nodes.filter(({ zone }) => zone === "zone-2").map(({ name }) => name);
   expect(replaced.sort()).toEqual(["node-2", "node-5", "node-8"]);
   await end();
+}, 600_000);
+
+test("the preset of a new cluster reaches every node, also one that joins later", async () => {
+  const machines = await Machines.start(4);
+  const place = (count: number): string[] => ["--machines", machines.addresses(count), "--storage-loc", "demo"];
+  const made = await sherd("cluster", "create", ...place(3), "--preset", "redis", ...(await portFlags()));
+  expect(made).toMatchObject({ code: 0, output: expect.not.stringContaining("--preset") });
+  expect(await sherd("cluster", "grow", ...place(4))).toMatchObject({ code: 0 });
+  const port = (await machines.reports())[0]?.clusters[0]?.file?.nodes[0]?.respPort as number;
+  for (const host of HOSTS) {
+    const connection = await RespConnection.open({ host, port });
+    onTestFinished(() => connection.destroy());
+    const settings = await ask(connection, "CONFIG GET cluster-enabled ordered-pipelines");
+    expect(`${host} ${settings}`).toBe(`${host} cluster-enabled,no,ordered-pipelines,yes`);
+  }
 }, 600_000);

@@ -217,7 +217,7 @@ function headlines(results: Results): string {
     failover === undefined
       ? ""
       : `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(gapsOf(failover)))} (the median of ${failover.kills.length} kills).`,
-    `These figures are those of sherd ${distinct(parts.map(({ versions }) => versions["sherd"]))}, on one machine with ${distinct(parts.map(({ machine }) => machine.processors))} cores that all nodes share with the load generator.`,
+    `These figures are those of sherd ${distinct(parts.map(({ versions }) => versions["sherd"]))}. In each run, all nodes shared one machine's ${distinct(parts.map(({ machine }) => machine.processors))} cores with the load generator.`,
   );
 }
 
