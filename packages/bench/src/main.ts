@@ -24,13 +24,13 @@ const program = PROGRAMS[name ?? ""];
 if (program === undefined) {
   const lines = Object.entries(PROGRAMS).map(([known, [, summary]]) => `  ${known.padEnd(11)}${summary}\n`);
   process.stderr.write(`usage: npm run bench -- PROGRAM [OPTIONS]\n\n${lines.join("")}\n`);
-  process.stderr.write("docs/run/bench.md has the options.\n");
+  process.stderr.write("docs/inside/benchmarks.md has the options.\n");
   process.exit(2);
 }
 try {
   await import(program[0]);
 } catch (error) {
   if (!(error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS"))) throw error;
-  process.stderr.write(`${error.message}\ndocs/run/bench.md has the options.\n`);
+  process.stderr.write(`${error.message}\ndocs/inside/benchmarks.md has the options.\n`);
   process.exit(2);
 }

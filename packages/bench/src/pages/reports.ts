@@ -41,8 +41,6 @@ export const REPORT_NAMES: Readonly<
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];
-/** The name of a comparison with another build is this prefix and the name of the part. */
-export const BESIDE = "beside-";
 
 function conditionsOf({ command, versions, machine, isTranscribed }: Report): string {
   const of = command === undefined ? "" : ` of \`${command}\``;
@@ -72,10 +70,8 @@ function compressionBlock(reports: Reports): string {
 /** The generated blocks of the page, by the names in their markers. */
 export function reportBlocksOf(reports: Reports): Record<string, string> {
   const names = ["json", ...Object.values(REPORT_NAMES).flat(), ...TRANSCRIBED];
-  const comparisons = Object.keys(reports).filter((name) => name.startsWith(BESIDE));
   return {
     ...Object.fromEntries(names.map((name) => [name, blockOf(reports[name])])),
     compression: compressionBlock(reports),
-    beside: paragraphs(...comparisons.sort().map((name) => blockOf(reports[name]))),
   };
 }

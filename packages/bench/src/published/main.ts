@@ -1,10 +1,11 @@
 /**
  * Measures sherd beside Valkey, Kvrocks and etcd, stores the results, and generates from them the tables and the chart
- * of docs/run/performance.md and the tables of the README. docs/run/bench.md describes the parts and the options.
+ * of docs/run/performance.md and the tables of the README.
+ * docs/inside/benchmarks.md describes the parts and the options.
  *
  *   npm run bench -- published [--only PART,...] [--seconds 2] [--rounds 3] [--kills 5]
  *   npm run bench -- published --out DIRECTORY [--keys 100000] [--elements 120000] ...
- *   npm run bench -- published --beside OTHER_BUILD [--publish] ...
+ *   npm run bench -- published --beside OTHER_BUILD ...
  *   npm run bench -- published --render
  */
 import { loadavg } from "node:os";
@@ -14,7 +15,6 @@ import { wholeNumber } from "../options.ts";
 import { ROOT, store } from "../pages/files.ts";
 import { reportOfRun } from "../pages/output.ts";
 import { render } from "../pages/render.ts";
-import { BESIDE } from "../pages/reports.ts";
 import { measureApplications } from "./applications.ts";
 import { measureCrossShard } from "./cross-shard.ts";
 import { measureCurve } from "./curve.ts";
@@ -70,7 +70,6 @@ const { values } = parseArgs({
     bystander: { type: "boolean", default: false },
     loads: { type: "string" },
     beside: { type: "string" },
-    publish: { type: "boolean", default: false },
     out: { type: "string" },
     render: { type: "boolean", default: false },
   },
@@ -89,7 +88,6 @@ const plan: Plan = {
   hasBystander: values.bystander,
 };
 if (!(plan.seconds > 0)) throw new RangeError("--seconds must be a positive number");
-if (values.publish && plan.beside === undefined) throw new RangeError("--publish needs --beside");
 const out = values.out ?? ROOT;
 
 function chosenParts(): [string, PartPlan][] {
@@ -141,10 +139,8 @@ async function measure(): Promise<string[]> {
       if (text === "") throw new RangeError("--loads matches none of this part's loads");
       process.stdout.write(`\n${name} took ${Math.round((performance.now() - startedMs) / 1_000)} s\n\n${text}\n\n`);
       if (hasFailed(measurements)) failed.push(name);
-      if (beside === undefined ? file === undefined : !values.publish) continue;
-      if (beside !== undefined) {
-        store(out, "reports", { [BESIDE + name]: reportOfRun("published", [beside.title], text) });
-      } else if (file === "reports") {
+      if (beside !== undefined || file === undefined) continue;
+      if (file === "reports") {
         const versions = peers.map((peer) => peer.join(" "));
         store(out, file, { [name]: reportOfRun("published", versions, text) });
       } else {

@@ -11,7 +11,7 @@ export function versionOf(program: string): string {
   try {
     return /\d+\.\d+\.\d+/.exec(execFileSync(program, ["--version"], { encoding: "utf8" }))?.[0] ?? "unknown";
   } catch (error) {
-    throw new Error(`${program} must be on the PATH (docs/run/bench.md)`, { cause: error });
+    throw new Error(`${program} must be on the PATH (docs/inside/benchmarks.md)`, { cause: error });
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Estimates the capacity of clusters of several shapes, stores the results, and generates from them the tables and the
- * chart of docs/run/performance.md. docs/run/capacity.md describes the method, and docs/run/bench.md the options.
+ * chart of docs/run/performance.md. docs/run/capacity.md describes the method, and docs/inside/benchmarks.md
+ * the options.
  *
  *   npm run bench -- scale [--only 3x1,12x4,valkey-12,check-1] [--seconds 1] [--rounds 3]
  *   npm run bench -- scale --out DIRECTORY [--loads sessions,mixed] ...
