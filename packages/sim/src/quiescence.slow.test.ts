@@ -54,6 +54,20 @@ test("an idle group sends nothing, serves at once, and becomes quiescent again",
   expect(scenario.leader()).toBe(leader);
 });
 
+test("a leader sends an uncommitted entry again, however long its appends were lost", () => {
+  const scenario = new IdleScenario(1n);
+  const [leader, { lostInGroup }] = [scenario.leader(), scenario.cluster.network];
+  const replica = leader.node!.replicaOf(scenario.group)!;
+  const committed = replica.committed;
+  lostInGroup.set(scenario.group, "appends");
+  scenario.send(leader, "set", "k");
+  scenario.runFor(QUIESCE_MS);
+  expect(replica).toMatchObject({ leads: true, committed });
+  lostInGroup.clear();
+  scenario.runFor(1_000);
+  expect(replica.committed).toBeGreaterThan(committed);
+});
+
 const losses: Readonly<Record<string, (scenario: Scenario, leader: SimHost) => void>> = {
   "is killed": (_scenario, leader) => leader.process?.crash("process"),
   "loses its power": (_scenario, leader) => leader.process?.crash("power"),

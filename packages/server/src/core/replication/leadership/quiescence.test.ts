@@ -21,7 +21,7 @@ const leader: QuiescenceState = {
   leads: true,
   leaderHeardMs: Number.NEGATIVE_INFINITY,
   minMatchIndex: index(5),
-  applied: index(5),
+  lastIndex: index(5),
   transfers: { running: false },
 };
 
@@ -42,7 +42,7 @@ test("a leader becomes quiescent once all nodes have sent hints for a while and 
   expect(rests(quiescence, leader, 1_000)).toBe(false);
   run(quiescence, 1_000, 10_000);
   expect(rests(quiescence, leader, 10_000)).toBe(true);
-  expect(rests(quiescence, { ...leader, applied: index(6) }, 10_000)).toBe(false);
+  expect(rests(quiescence, { ...leader, lastIndex: index(6) }, 10_000)).toBe(false);
   expect(rests(quiescence, { ...leader, transfers: { running: true } }, 10_000)).toBe(false);
   run(quiescence, 10_000, 12_000, [other]);
   expect(rests(quiescence, leader, 12_000)).toBe(false);

@@ -14,7 +14,7 @@ const LEADER_IDLE_TICKS: number = 2 * FOLLOWER_IDLE_TICKS;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The state of a replica that decides whether it may become quiescent. */
-export type QuiescenceState = Pick<Replica, "group" | "leads" | "leaderHeardMs" | "minMatchIndex" | "applied"> & {
+export type QuiescenceState = Pick<Replica, "group" | "leads" | "leaderHeardMs" | "minMatchIndex" | "lastIndex"> & {
   readonly transfers: Pick<Replica["transfers"], "running">;
 };
 
@@ -76,7 +76,8 @@ export class Quiescence {
       return hasLateHeartbeats ? 0 : FOLLOWER_IDLE_TICKS;
     }
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
-    if (replica.minMatchIndex < replica.applied) return NEVER;
+    // That includes uncommitted entries, whose messages may all have been lost.
+    if (replica.minMatchIndex < replica.lastIndex) return NEVER;
     const isSteady = (node: NodeId): boolean =>
       nowMs - (this.#sinceMs.get(node) ?? NEVER) > LEADER_IDLE_TICKS * TICK_MS;
     return this.#members.get(replica.group)?.every(isSteady) === true ? LEADER_IDLE_TICKS : NEVER;

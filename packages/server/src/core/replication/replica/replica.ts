@@ -114,6 +114,11 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.stateMachine.applied.index;
   }
 
+  /** The end of the log, which may not be committed. */
+  get lastIndex(): Index {
+    return this.#node.log.last(this.group);
+  }
+
   /** True if the Raft core has not delivered all committed entries. It delivers only those that are durable here. */
   get awaitsCommittedEntries(): boolean {
     return this.applied + this.#state.applier.length < this.committed;
