@@ -61,10 +61,13 @@ export const powerLossUnderPrograms: Scenario = {
   plaintext: true,
   async run(lab) {
     const programs = Object.entries(JSON.parse(process.env["PROGRAMS"] as string) as Record<string, WritingProgram>);
-    const { recovered } = await powerOffUnder(lab, (hosts, label) =>
+    const { lost, recovered } = await powerOffUnder(lab, (hosts, label) =>
       programs.map(([name, program]) => startProgram(program, hosts, `${name}, ${label}`)),
     );
-    await recovered;
+    const writes = (host: string, tag: string): Promise<void> =>
+      until(`SET ${tag} on ${host}`, async () => (await lab.call(host, "SET", tag, "1")) === "OK");
+    const served = Promise.all(lab.hostsExcept(lost).flatMap((host) => lab.tags.map((tag) => writes(host, tag))));
+    await Promise.all([measure("the other nodes accept writes", served), recovered]);
   },
 };
 
