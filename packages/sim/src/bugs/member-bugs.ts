@@ -199,7 +199,8 @@ export const memberBugs: readonly Bug[] = [
     what: "a node deletes replicas that their groups still need, and recreates them under the same ids",
     make: () => replicasCleared,
     profile: "members",
-    breaks: "replicas converge to the planned placement",
+    // A recreated replica has also forgotten its vote and its log.
+    breaks: ["replicas converge to the planned placement", "at most one leader per term", "committed entries match"],
   },
   {
     name: "map-forgotten",
