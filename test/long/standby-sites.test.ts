@@ -1,5 +1,5 @@
 /**
- * A standby of several nodes follows through S3 while its source is upgraded from the last release, and a switch works
+ * A standby of several nodes follows through S3 while its source is upgraded from 0.5.0, and a switch works
  * with TLS and passwords on both sides (needs npm and SeaweedFS' `weed`).
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { ask, contentsOf } from "../harness/contents.ts";
 import { newDirectory } from "../harness/directory.ts";
 import { writeEveryType } from "../harness/every-type.ts";
-import { LAST_RELEASE, releasedSherd } from "../harness/released.ts";
+import { releasedSherd } from "../harness/released.ts";
 import { hasSeaweedFs, startSeaweedFs } from "../harness/seaweedfs.ts";
 import { caughtUp, outputOf, STANDBY_WAIT_MS, startCommand, urlAt } from "../harness/standby.ts";
 import { Bank, progressOf } from "../harness/standby-loads.ts";
@@ -27,7 +27,8 @@ test.skipIf(!hasSeaweedFs)("a standby outlasts an upgrade, an outage of S3 and t
   onTestFinished(() => s3.stop());
   for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [released, upgraded] = [await releasedSherd(LAST_RELEASE), new Set<string>()];
+  // This is the last release that cannot be fenced.
+  const [released, upgraded] = [await releasedSherd("0.5.0"), new Set<string>()];
   const source = await TestCluster.start({ shards: 2, cli: (name) => (upgraded.has(name) ? undefined : released) });
   const target = await TestCluster.start({ nodes: 4, replicas: 3, shards: 3 });
   const [from, to, bank] = [portOf(source, "node-1"), portOf(target, "node-4"), new Bank()];
