@@ -98,6 +98,27 @@ test("slots that move count once, and move even above the ceiling", () => {
   expect([...seen]).toEqual([100_000]);
 });
 
+test.each(["noeviction", "allkeys-lru"])("a standby ignores the ceiling under %s until it is opened", (policy) => {
+  const scenario = start(3);
+  const asFollower = (...commands: string[]): string => ask(scenario, 0, "sherd.standby writer", ...commands);
+  expect(ask(scenario, 0, `config set max-data-size 10kb maxmemory-policy ${policy}`)).toBe("OK");
+  expect(asFollower("sherd.standby begin", "sherd.standby report 1")).toBe("OK");
+  scenario.runFor(1_000);
+  for (const tag of ["a", "b", "c"]) {
+    expect(asFollower("multi", `set {${tag}}big ${"x".repeat(11_000)}`, "incr {a}count", "exec")).toContain("OK");
+    scenario.runFor(4_000);
+  }
+  expect(asFollower("dbsize")).toBe("4");
+  for (const { node } of scenario.cluster.hosts)
+    expect(node!.inspect()).toMatchObject({ problems: [], dataSize: { maxBytes: 0, isFull: false, delayedWrites: 0 } });
+  expect(ask(scenario, 1, "config get max-data-size")).toContain("10240");
+
+  expect(ask(scenario, 0, "config set read-only no")).toBe("OK");
+  scenario.runFor(1_000);
+  if (policy === "noeviction") expect(ask(scenario, 1, "set {a}k new")).toMatch(OOM);
+  else scenario.waitUntil("the data fits", () => sizesOf(scenario).every(({ status }) => status.bytes <= 10_240));
+});
+
 test("the settings are validated, and `maxmemory` stays fixed", () => {
   const scenario = start(1);
   for (const pair of [

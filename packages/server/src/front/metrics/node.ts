@@ -41,7 +41,7 @@ export const NODE: readonly MetricDefinition[] = [
     name: "sherd_max_data_size_bytes",
     type: "gauge",
     heading: "Node",
-    help: "The setting `max-data-size`, or 0 for no ceiling. The label is `maxmemory-policy`.",
+    help: "The setting `max-data-size`, or 0 for no ceiling and on a standby. The label is `maxmemory-policy`.",
     labels: ["policy"],
     collect: ({ node }) => one(node.dataSize.maxBytes, { policy: node.dataSize.policy }),
   },

@@ -36,7 +36,7 @@ export interface DataSizeStatus {
   readonly bytes: number;
   /** False while a shard has not been counted or has not reported. `bytes` is then too low. */
   readonly isComplete: boolean;
-  /** `max-data-size`, or 0 for none. */
+  /** `max-data-size`, or 0 if no ceiling is in force, as on a standby. */
   readonly maxBytes: number;
   readonly policy: MaxmemoryPolicy;
   /** Writes that add data fail with OOM. */
@@ -49,7 +49,7 @@ export interface DataSizeStatus {
  * the shards that it leads to all others, and draws its own conclusions from the sum.
  */
 export class DataSize {
-  /** 0 if there is none. */
+  /** 0 if there is none. A standby has none, because it must hold whatever its source holds. */
   ceiling = 0;
   policy: MaxmemoryPolicy = "noeviction";
   /** The eviction jobs of the shards that this node leads. */
@@ -75,11 +75,12 @@ export class DataSize {
 
   #onMap(map: ClusterMap): void {
     const { maxDataSize, maxmemoryPolicy } = clusterSettingsOf(map);
-    const hasChanged = maxDataSize !== this.ceiling || maxmemoryPolicy !== this.policy;
-    this.ceiling = maxDataSize;
+    const ceiling = map.standby === undefined ? maxDataSize : 0;
+    const hasChanged = ceiling !== this.ceiling || maxmemoryPolicy !== this.policy;
+    this.ceiling = ceiling;
     this.policy = maxmemoryPolicy;
     if (hasChanged) this.#reports.update([], this.#deps.env.monotonicMs());
-    if (hasChanged) this.#backpressure = this.#evicts ? new Backpressure(maxDataSize) : undefined;
+    if (hasChanged) this.#backpressure = this.#evicts ? new Backpressure(ceiling) : undefined;
     this.#reports.retain(new Set(allShardsOf(map).map(({ group }) => group)));
     this.#updateBackpressure();
   }
