@@ -293,6 +293,9 @@ const FIRST_LEVELS = {
   // Level 7: backups
   /** A read of a cluster snapshot may end among tombstones, with a key to continue after. */
   yieldsSnapshotReads: 7,
+  // Level 7: standbys
+  /** SHERD.STANDBY DEMOTE exists, and the cluster map records it. */
+  recordsDemotion: 7,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

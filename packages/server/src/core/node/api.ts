@@ -149,7 +149,7 @@ export interface NodeApi {
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
-  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad">;
+  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "demote">;
   readonly loadGuard: LoadGuard;
   /** Takes the time up to which a standby has the writes of its source, and ends a load. */
   reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void;

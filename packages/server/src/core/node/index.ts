@@ -39,6 +39,7 @@ export type { LeaderHint } from "../replication/leadership/index.ts";
 export type { Published } from "../replication/messages/index.ts";
 export type { HotKey, Request } from "../replication/replica/index.ts";
 export type { NodeApi } from "./api.ts";
+export { onDemotion } from "./archive/demotions.ts";
 export { FenceRepair } from "./archive/fence-repair.ts";
 export { LoadGuard } from "./archive/load-guard.ts";
 export { ArchiveSource } from "./archive/source.ts";

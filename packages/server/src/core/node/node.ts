@@ -252,9 +252,9 @@ export class Node implements NodeApi {
   }
 
   get readOnly(): ReadOnlySwitch {
-    const isUpgraded = (): boolean => clusterRules(this.components).hasReadOnly;
+    const rules = clusterRules(this.components);
     const sendMapToPeers = (): void => this.#sendMapToPeers();
-    return new ReadOnlySwitch({ ...this.components, env: this.env, isUpgraded, sendMapToPeers }, this);
+    return new ReadOnlySwitch({ ...this.components, env: this.env, rules, sendMapToPeers }, this);
   }
 
   reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void {

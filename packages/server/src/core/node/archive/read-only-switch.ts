@@ -1,4 +1,4 @@
-import { type GroupId, groupId, SherdError, slot } from "../../base/index.ts";
+import { type GroupId, groupId, type Rules, SherdError, slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
 import {
   array,
@@ -22,6 +22,8 @@ import type { ReplicationProgress } from "../replication-progress.ts";
 export const CANNOT_BE_READ_ONLY: Reply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
 );
+const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);
+const STILL_WRITABLE = "this cluster accepts writes, and only a read-only cluster can be demoted";
 const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
 
 /** The setting has changed by now, so the error must not be one that denies an effect. */
@@ -34,7 +36,8 @@ interface SwitchDependencies {
   readonly env: Pick<Env, "wallMs">;
   readonly map: Pick<LocalMap, "current">;
   readonly mapChanges: Pick<MapChanges, "edit">;
-  isUpgraded(): boolean;
+  /** The rules that all nodes know. */
+  readonly rules: Rules;
   sendMapToPeers(): void;
 }
 
@@ -89,6 +92,25 @@ export class ReadOnlySwitch {
     return { timeMs, isLoading: true, loadVersion: version };
   }
 
+  /** Replies with OK once this node has the map with the demotion, and has sent it to the others. */
+  demote(done: Done): void {
+    const deps = this.#deps;
+    if (!deps.rules.recordsDemotion) return done(CANNOT_DEMOTE);
+    let firstVersion: number | undefined;
+    deps.mapChanges.edit(
+      ({ version, settings, demotedAt = 0 }) => {
+        firstVersion ??= version;
+        // A proposal whose reply was lost may have been applied, and a second one would close the connections again.
+        if (demotedAt > firstVersion) return undefined;
+        return settings?.readOnly === true ? { expected: version, demote: true } : STILL_WRITABLE;
+      },
+      (reply) => {
+        if (reply === OK) deps.sendMapToPeers();
+        done(reply);
+      },
+    );
+  }
+
   /** Also changes the `others` among the settings. */
   allowWrites(others: Partial<ClusterSettings>, done: Done): void {
     const edit = (): MapEdit => ({ settings: { ...others, readOnly: false }, standby: null });
@@ -103,7 +125,7 @@ export class ReadOnlySwitch {
     next: (groups: GroupId[]) => void,
   ): void {
     const deps = this.#deps;
-    if (!deps.isUpgraded()) return fail(CANNOT_BE_READ_ONLY);
+    if (!deps.rules.hasReadOnly) return fail(CANNOT_BE_READ_ONLY);
     if (coordinatorOf(deps.map.current) === undefined) return fail(STARTING);
     const complete = (reply: Reply): void => {
       if (reply.type === "array")

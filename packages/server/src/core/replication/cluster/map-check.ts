@@ -72,6 +72,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   users: objectWith({ users: optional(objectWith({ version: Number.isSafeInteger, list: isUserList })) }),
   members: objectWith({ membership: optional(isMembership) }),
   mismatches: objectWith({ comparison: optional(isComparisonRecord) }),
+  "a demotion": objectWith({ demotedAt: optional(isCount) }),
   settings: objectWith({ settings: optional(areSettings) }),
   "skipped commands": objectWith({ skips: optional(areSkips) }),
   "a recovery": objectWith({

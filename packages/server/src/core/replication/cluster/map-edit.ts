@@ -69,6 +69,8 @@ export interface MapEdit {
   readonly comparison?: ComparisonRecord;
   /** Replaces the state of the standby, or removes it if it is null. It needs format level 6. */
   readonly standby?: NonNullable<ClusterMap["standby"]> | null;
+  /** Records a demotion, which lasts until an edit turns `read-only` off. It needs format level 7. */
+  readonly demote?: true;
 }
 
 interface NewShard {
@@ -126,6 +128,8 @@ export function editMap(
     ...(archives !== undefined && rulesAt(level).hasArchive && { archives: archives ?? undefined }),
     ...(edit.comparison !== undefined && { comparison: edit.comparison }),
     ...(edit.standby !== undefined && standbyFields(map, edit.standby)),
+    ...(edit.demote === true && { demotedAt: version }),
+    ...(settings?.readOnly === false && map.demotedAt !== undefined && { demotedAt: undefined }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
@@ -195,6 +199,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
     return areValid ? { moved: moved as OwnedSlots[] } : undefined;
   }
   if ("standby" in plain && plain.standby !== null && !isStandby(Object(plain.standby))) return undefined;
+  if ("demote" in plain && plain.demote !== true) return undefined;
   if ("skips" in plain && !areSkips(plain.skips)) return undefined;
   if ("comparison" in plain && !isComparisonRecord(plain.comparison)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs) || !areArchives(archives ?? [])) return undefined;

@@ -53,6 +53,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       comparison: map.comparison,
       standby: map.standby,
       wasStandby: map.wasStandby,
+      demotedAt: map.demotedAt,
     }),
   );
 }
@@ -101,6 +102,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       comparison: plain.comparison,
       standby: plain.standby,
       wasStandby: plain.wasStandby,
+      demotedAt: plain.demotedAt,
       recovery: plain.recovery,
       skips: plain.skips,
     }),

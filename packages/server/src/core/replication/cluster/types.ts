@@ -233,6 +233,8 @@ export interface ClusterMap {
   readonly standby?: StandbyState | undefined;
   /** Set when a standby is opened for writes, until the cluster becomes a standby again. */
   readonly wasStandby?: true | undefined;
+  /** The map version of the latest SHERD.STANDBY DEMOTE, until `read-only` is turned off. It needs format level 7. */
+  readonly demotedAt?: number | undefined;
   /**
    * The destinations of continuous backups, each with a recent value of its newest restorable time, or 0 if there is none
    * yet. Undefined unless the cluster is archived, which needs format level 4.

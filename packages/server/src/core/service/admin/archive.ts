@@ -97,6 +97,7 @@ export function archiveHandlers(node: NodeApi): NodeHandlers<Caller> {
   const ifUpgraded =
     (handler: (node: NodeApi, args: Args, client: Caller) => Result): NodeHandler<Caller> =>
     (args, client) => {
+      client.readsArchive = true;
       if (coordinatorOf(node.map) !== undefined && node.rulesOf(META_GROUP).hasArchive)
         return handler(node, args, client);
       return rulesAt(node.requestLimits.level).hasArchive ? STARTING : NOT_UPGRADED;

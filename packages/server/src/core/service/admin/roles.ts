@@ -17,12 +17,12 @@ interface ShownReplica {
 /** Redis Sentinel shows an unknown master in this way. */
 export const UNKNOWN_MASTER = { host: "?", respPort: 0 } as const;
 
-/** Cluster clients write to the leader of each shard, so the cluster port always reports a master. */
+/** Cluster clients write to the leader of each shard, so `reportedRole` does not apply to the cluster port. */
 const seesOneMaster = ({ isOnClusterPort }: Port, { primary }: Sources): boolean =>
   primary.isOnlyMaster && !isOnClusterPort;
 
 export const seesReplica = (caller: Port, sources: Sources): boolean =>
-  seesOneMaster(caller, sources) && sources.primary.elected?.id !== sources.node.id;
+  sources.primary.isDemoted || (seesOneMaster(caller, sources) && sources.primary.elected?.id !== sources.node.id);
 
 /**
  * Returns the replicas that the elected master lists. Redisson passes their number to WAIT whenever it takes a lock, so
@@ -77,7 +77,7 @@ export function roleFields(caller: Port, sources: Sources, offsets: Offsets): Fi
       ["master_link_status", master === undefined ? "down" : "up"],
       ["master_sync_in_progress", 0],
       ["slave_repl_offset", offsets.applied],
-      ["slave_read_only", 0],
+      ["slave_read_only", sources.primary.isDemoted ? 1 : 0],
       ["connected_slaves", 0],
     ];
   }

@@ -26,6 +26,8 @@ const addressOf = ({ addresses }: NodeInfo): string => `${addresses.host} ${addr
  * Any node could serve those clients, but some clients listen to all sentinels at once, so the nodes have to agree.
  * They all name the leader of the meta group, because that node is also known to reach a quorum. That leadership
  * moves away from a node whose disk or links are unhealthy, but does not return.
+ *
+ * A demoted cluster has no primary, so that its clients ask the sentinels of the other site.
  */
 export class SentinelPrimary {
   readonly #node: Node;
@@ -35,6 +37,8 @@ export class SentinelPrimary {
   #announced: NodeInfo | undefined;
   /** This node has named itself during an election, so its clients must be told when there is a leader again. */
   #hasNamedItself = false;
+  /** The cluster has been demoted or a standby, so subscribers may be using another site until they are told. */
+  #wasSecondSite = false;
   #leaderlessSinceMs: number | undefined;
 
   constructor(node: Node, pubsub: Pick<PubSub, "announce">, options: Options) {
@@ -54,7 +58,7 @@ export class SentinelPrimary {
   choose(): NodeInfo | undefined {
     const leader = this.#followLeader();
     const { id, map, nowMs } = this.#node;
-    if (leader !== undefined) return leader;
+    if (leader !== undefined || this.isDemoted) return leader;
     // Without a result, SENTINEL MASTER shows this node as a primary that is down, and Lettuce connects to it anyway.
     this.#hasNamedItself = true;
     if (this.#sendsClientsAway || this.#node.hasUnhealthyLinks) return undefined;
@@ -65,6 +69,10 @@ export class SentinelPrimary {
   /** Whether all nodes but the elected one report themselves as its replicas. */
   get isOnlyMaster(): boolean {
     return this.#options.reportedRole === "elected";
+  }
+
+  get isDemoted(): boolean {
+    return this.#node.map.demotedAt !== undefined;
   }
 
   get elected(): NodeInfo | undefined {
@@ -85,14 +93,25 @@ export class SentinelPrimary {
     const id = this.#sendsClientsAway ? undefined : node.leaderOf(META_GROUP)?.node;
     const leader = id !== undefined && this.isReachable(id) ? node.map.nodes.get(id) : undefined;
     this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? node.nowMs) : undefined;
-    if (leader === undefined || (leader === this.#announced && !this.#hasNamedItself)) return leader;
-    const known = [this.#announced, this.#hasNamedItself ? node.map.nodes.get(node.id) : undefined];
+    const isSecondSite = this.isDemoted || node.map.standby !== undefined;
+    this.#wasSecondSite ||= isSecondSite;
+    if (leader === undefined || this.isDemoted) return undefined;
+    const isOpened = this.#wasSecondSite && !isSecondSite;
+    if (isOpened || leader !== this.#announced || this.#hasNamedItself) this.#announce(leader, isOpened);
+    this.#wasSecondSite = isSecondSite;
+    return leader;
+  }
+
+  /** A cluster that has been opened does not know the other site's primary, and gives its own as the former one. */
+  #announce(leader: NodeInfo, isOpened: boolean): void {
+    const { id, map } = this.#node;
+    const known = [this.#announced, this.#hasNamedItself ? map.nodes.get(id) : undefined];
     const former = known.find((one) => one !== undefined && addressOf(one) !== addressOf(leader));
-    if (former !== undefined) {
-      this.#pubsub.announce(SWITCH_CHANNEL, utf8Bytes(`${PRIMARY_NAME} ${addressOf(former)} ${addressOf(leader)}`));
+    if (former !== undefined || isOpened) {
+      const text = `${PRIMARY_NAME} ${addressOf(former ?? leader)} ${addressOf(leader)}`;
+      this.#pubsub.announce(SWITCH_CHANNEL, utf8Bytes(text));
     }
     this.#announced = leader;
     this.#hasNamedItself = false;
-    return leader;
   }
 }

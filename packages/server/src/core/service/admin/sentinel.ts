@@ -17,6 +17,7 @@ import { PRIMARY_NAME, type SentinelPrimary } from "./sentinel-primary.ts";
 import type { AdminSources } from "./sources.ts";
 
 const NO_SUCH_PRIMARY = err(`No such master with that name. The name of a sherd cluster is ${PRIMARY_NAME}.`);
+const DEMOTED = err("No such master with that name. This cluster is demoted, so ask the sentinels of the other site.");
 const NO_QUORUM = errorReply("NOQUORUM", "This node knows no elected primary. It may be cut off from the other nodes.");
 
 const isPrimaryName = (name: Uint8Array): boolean =>
@@ -28,8 +29,12 @@ function describe({ id, addresses }: NodeInfo, name: string, more: Readonly<Reco
   return mapOf(Object.entries(fields).map(([field, value]) => [field, bulkText(String(value))]));
 }
 
-/** Without a primary, this node is shown as one that is down, and clients ask the next sentinel. */
+/**
+ * Without a primary, this node is shown as one that is down, and clients ask the next sentinel. A demoted cluster shows
+ * nothing, because some clients ignore the flags.
+ */
 function describePrimary(node: NodeApi, primary: SentinelPrimary): Reply[] {
+  if (primary.isDemoted) return [];
   const chosen = primary.choose();
   const { nodes, metaReplicas } = node.map;
   const shown = chosen ?? nodes.get(node.id);
@@ -74,12 +79,15 @@ export function sentinelHandlers({ node, primary }: AdminSources): NodeHandlers<
       ? NIL_ARRAY
       : array([bulkText(addresses.host), bulkText(String(addresses.respPort))]);
   };
-  const one = named(() => describePrimary(node, primary)[0] ?? NO_SUCH_PRIMARY);
+  const one = named(() => describePrimary(node, primary)[0] ?? (primary.isDemoted ? DEMOTED : NO_SUCH_PRIMARY));
   const all = (): Reply => array(describePrimary(node, primary));
-  const replicas = named(() => array(primary.isOnlyMaster ? describeReplicas(node, primary) : []));
+  const replicas = named(() =>
+    array(primary.isOnlyMaster && !primary.isDemoted ? describeReplicas(node, primary) : []),
+  );
   const describeOther = (other: NodeInfo): Reply =>
     describe(other, other.id, { flags: primary.isReachable(other.id) ? "sentinel" : "s_down,sentinel,disconnected" });
   const quorum = (): Reply => {
+    if (primary.isDemoted) return DEMOTED;
     const usable = [...node.map.nodes.keys()].filter((id) => primary.isReachable(id)).length;
     const text = `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`;
     return primary.elected === undefined ? NO_QUORUM : { type: "simple", text };

@@ -26,6 +26,14 @@ export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
 
   return {
     "sherd.standby|begin": (_args, client) => replyLater(client, (done) => node.readOnly.beginStandby(done)),
+    "sherd.standby|demote": (_args, client) =>
+      replyLater(client, (done) => {
+        client.isDemoting = true;
+        node.readOnly.demote((reply) => {
+          client.isDemoting = false;
+          done(reply);
+        });
+      }),
     "sherd.standby|fence": (_args, client) => replyLater(client, (done) => node.readOnly.fence(done)),
     "sherd.standby|report"([time, option, ...rest], client) {
       const parsed = parseInt64(time as Uint8Array);

@@ -5,6 +5,7 @@ import { allowsSubscriptions, checkPermission } from "./checks/index.ts";
 import { ClientReaper } from "./client-reaper.ts";
 import { ClientStatisticsView } from "./client-statistics.ts";
 import { Connection } from "./connection.ts";
+import { closeClientsAtDemotion } from "./demoted-clients.ts";
 import { LocalCommands } from "./handlers/index.ts";
 import { type ClientSocket, PendingLocalCommand } from "./requests/index.ts";
 import { type Client, SharedState } from "./state/index.ts";
@@ -28,6 +29,7 @@ export class Connections extends SharedState {
     super(node, serverInfo);
     this.access.update(node.map?.users?.list, node.mapIsCurrent);
     node.onMap(() => this.#onMap());
+    closeClientsAtDemotion(this);
     node.onIterationEnd(() => this.#onIterationEnd());
     node.onTick((nowMs) => this.#onTick(nowMs));
   }

@@ -29,6 +29,7 @@ function reset(client: Client, { access, pubsub, monitors, tracking }: SharedSta
   client.redirect = client.isOnClusterPort;
   client.selectFailed = false;
   client.isStandbyWriter = false;
+  client.readsArchive = false;
   client.database = 0;
   client.replies.suppressReplies(0);
   client.transaction?.end();

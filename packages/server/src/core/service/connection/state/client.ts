@@ -95,6 +95,10 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   selectFailed = false;
   /** Set by SHERD.STANDBY WRITER. */
   isStandbyWriter = false;
+  /** The client waits for the reply to SHERD.STANDBY DEMOTE. */
+  isDemoting = false;
+  /** The client has sent SHERD.ARCHIVE. */
+  readsArchive = false;
   readonly loadGuard: LoadGuard;
   /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
   needsPassword = false;

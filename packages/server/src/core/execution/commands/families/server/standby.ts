@@ -26,6 +26,15 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
       },
       {
         ...OWN,
+        name: "sherd.standby|demote",
+        syntax: "SHERD.STANDBY DEMOTE",
+        summary:
+          "Makes a read-only cluster close its clients' connections, report a replica's role, and name no master.",
+        arity: 2,
+        repliesAsync: true,
+      },
+      {
+        ...OWN,
         name: "sherd.standby|fence",
         syntax: "SHERD.STANDBY FENCE",
         summary: "Sets `read-only`, and returns each shard with a log index after which it refuses all writes.",
