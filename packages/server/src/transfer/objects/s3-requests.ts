@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { S3Client } from "@aws-sdk/client-s3";
 import { SherdError } from "../../core/base/index.ts";
 import { ReloadingCredentials } from "./s3-credentials.ts";
+import { encryptionOf, type S3Encryption } from "./s3-encryption.ts";
 
 export interface S3Timeouts {
   /** An attempt fails after this long without progress. */
@@ -93,13 +94,20 @@ export function replyOf(error: unknown): { readonly status: number | undefined; 
  * reply nor a conflict between conditional writes.
  */
 export class S3Requests {
+  readonly encryption: S3Encryption;
   readonly #client: S3Client;
   readonly #credentials: ReloadingCredentials;
   readonly #timeouts: S3Timeouts;
   readonly #closing = new AbortController();
   #hasSucceeded = false;
 
-  private constructor(client: S3Client, credentials: ReloadingCredentials, timeouts: S3Timeouts) {
+  private constructor(
+    client: S3Client,
+    credentials: ReloadingCredentials,
+    timeouts: S3Timeouts,
+    encryption: S3Encryption,
+  ) {
+    this.encryption = encryption;
     this.#credentials = credentials;
     this.#client = client;
     this.#timeouts = timeouts;
@@ -108,6 +116,7 @@ export class S3Requests {
 
   /** The SDK finds the endpoint, the region and the credentials in the environment and in the AWS profile. */
   static async open(timeouts: S3Timeouts = TIMEOUTS): Promise<S3Requests> {
+    const encryption = encryptionOf(process.env);
     // The warning is about later versions of the SDK, and not about the one in the bundle.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
     // The AWS command line reads the second variable too, but the SDK does not.
@@ -134,7 +143,7 @@ export class S3Requests {
           context,
         ),
     });
-    return new S3Requests(client, credentials, timeouts);
+    return new S3Requests(client, credentials, timeouts, encryption);
   }
 
   /** `request` must be safe to repeat. `extraMs` extends the timeout of a request whose progress cannot be seen. */

@@ -11,6 +11,7 @@ import {
   UploadPartCopyCommand,
 } from "@aws-sdk/client-s3";
 import { SherdError } from "../../core/base/index.ts";
+import { adviceForRefusedWrite } from "./s3-encryption.ts";
 import { replyOf, type S3Address, type S3Requests, urlOf } from "./s3-requests.ts";
 
 const MIB = 1024 * 1024;
@@ -33,10 +34,24 @@ export const bytesOfPart = (number: number): number => 16 * MIB * 2 ** Math.max(
 
 const withChecksum = (Body: Uint8Array) => ({ Body, ContentMD5: createHash("md5").update(Body).digest("base64") });
 
+/** Runs a request that stores data, and advises on encryption if a policy or KMS refuses it. */
+async function write<T>(s3: S3Requests, ...request: Parameters<typeof s3.run<T>>): Promise<T> {
+  try {
+    return await s3.run(...request);
+  } catch (error) {
+    const { code = "" } = replyOf(error);
+    if (!(error instanceof SherdError) || (code !== "AccessDenied" && !code.startsWith("KMS."))) throw error;
+    throw new SherdError(error.code, error.detail, {
+      cause: error.cause,
+      advice: adviceForRefusedWrite(s3.encryption),
+    });
+  }
+}
+
 export async function putWhole(s3: S3Requests, at: S3Address, bytes: Uint8Array, IfNoneMatch?: "*"): Promise<void> {
-  const input = { ...at, ...withChecksum(bytes), IfNoneMatch };
+  const input = { ...at, ...s3.encryption, ...withChecksum(bytes), IfNoneMatch };
   const extraMs = bytes.length / UPLOAD_BYTES_PER_MS_MIN;
-  await s3.run(at, (client, attempt) => client.send(new PutObjectCommand(input), attempt), extraMs);
+  await write(s3, at, (client, attempt) => client.send(new PutObjectCommand(input), attempt), extraMs);
 }
 
 type Content = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -71,7 +86,7 @@ export async function upload(s3: S3Requests, at: S3Address, content: Uint8Array 
     await inParts(s3, at, async (address) => {
       const input = { ...address, ...withChecksum(part as Buffer) };
       const extraMs = input.Body.length / UPLOAD_BYTES_PER_MS_MIN;
-      const sent = s3.run(at, (client, attempt) => client.send(new UploadPartCommand(input), attempt), extraMs);
+      const sent = write(s3, at, (client, attempt) => client.send(new UploadPartCommand(input), attempt), extraMs);
       const next = parts.next();
       // A part that is still in flight when the upload is aborted may stay in the bucket.
       await Promise.allSettled([sent, next]);
@@ -97,15 +112,15 @@ export async function copy(
     CopySourceIfMatch: head.ETag,
   };
   if (bytes <= partBytes) {
-    const input = { ...to, ...source };
-    await s3.run(to, (client, attempt) => client.send(new CopyObjectCommand(input), attempt), ASSEMBLY_MS);
+    const input = { ...to, ...s3.encryption, ...source };
+    await write(s3, to, (client, attempt) => client.send(new CopyObjectCommand(input), attempt), ASSEMBLY_MS);
     return;
   }
   await inParts(s3, to, async (address) => {
     const start = (address.PartNumber - 1) * partBytes;
     const end = Math.min(start + partBytes, bytes);
     const command = new UploadPartCopyCommand({ ...address, ...source, CopySourceRange: `bytes=${start}-${end - 1}` });
-    const reply = await s3.run(to, (client, attempt) => client.send(command, attempt), ASSEMBLY_MS);
+    const reply = await write(s3, to, (client, attempt) => client.send(command, attempt), ASSEMBLY_MS);
     const ETag = reply.CopyPartResult?.ETag;
     if (ETag === undefined) throw new SherdError("SHERD_STORAGE_REFUSED", `${urlOf(to)}: the part was not copied.`);
     return { ETag, isLast: end === bytes };
@@ -118,8 +133,11 @@ type SendPart = (
 
 async function inParts(s3: S3Requests, at: S3Address, sendPart: SendPart): Promise<void> {
   const token = randomUUID();
-  const { UploadId } = await s3.run(at, (client, attempt) =>
-    client.send(new CreateMultipartUploadCommand({ ...at, Metadata: { [UPLOAD_TOKEN]: token } }), attempt),
+  const { UploadId } = await write(s3, at, (client, attempt) =>
+    client.send(
+      new CreateMultipartUploadCommand({ ...at, ...s3.encryption, Metadata: { [UPLOAD_TOKEN]: token } }),
+      attempt,
+    ),
   );
   const address = { ...at, UploadId };
   try {
@@ -134,7 +152,12 @@ async function inParts(s3: S3Requests, at: S3Address, sendPart: SendPart): Promi
       if (isLast) break;
     }
     const input = { ...address, MultipartUpload: { Parts } };
-    await s3.run(at, (client, attempt) => client.send(new CompleteMultipartUploadCommand(input), attempt), ASSEMBLY_MS);
+    await write(
+      s3,
+      at,
+      (client, attempt) => client.send(new CompleteMultipartUploadCommand(input), attempt),
+      ASSEMBLY_MS,
+    );
   } catch (error) {
     if (replyOf(error).code === "NoSuchUpload") {
       // An earlier attempt may have completed the upload, and only its reply was lost.
