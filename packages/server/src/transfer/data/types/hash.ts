@@ -7,7 +7,7 @@ import { bulksOf, listOf, textOf } from "../replies.ts";
 import { type Attempt, fieldExpiryCommands, type Source, withExpiries } from "../source.ts";
 import { ChunkedValue, fieldExpiryOf, filled, firstPart, isFieldExpired, itemsOf, withFieldExpiry } from "../value.ts";
 import { inlineElementsOf } from "../value-walk.ts";
-import { addCommand, batchesOf, scanMembers, whyMemberTooLarge } from "./members.ts";
+import { addCommand, batchesOf, readAll, scanMembers, whyMemberTooLarge } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { LeafCheck, TransferType } from "./transfer-type.ts";
 
@@ -95,21 +95,13 @@ function ordinalCheckOf(head: Uint8Array): LeafCheck | undefined {
   };
 }
 
-/** HPEXPIRETIME needs the names of the fields, so a hash that may have expiring fields is read twice. */
+/** HPEXPIRETIME needs the names of the fields, so they are read first. A hash of any encoding may have field TTLs. */
 async function readHash(source: Source, key: Uint8Array): Promise<Attempt> {
-  const readAll = ["HGETALL", key];
-  const first = await readAtomically(
-    source,
-    key,
-    source.hasFieldExpiry ? [readAll, ["OBJECT", "ENCODING", key]] : [readAll],
-  );
+  if (!source.hasFieldExpiry) return readAll(source, key, "hash", 2, ["HGETALL", key]);
+  const first = await readAtomically(source, key, [["HKEYS", key]]);
   if ("status" in first) return first;
-  const asked = itemsOf(2, bulksOf(first.replies[0]));
-  // No server keeps expiring fields in the plain listpack encoding.
-  if (!source.hasFieldExpiry || textOf(first.replies[1]) === "listpack")
-    return collected("hash", asked, first.expiresAtMs);
-
-  const second = await readAtomically(source, key, [readAll, ...fieldExpiryCommands(key, asked)]);
+  const asked = itemsOf(1, bulksOf(first.replies[0]));
+  const second = await readAtomically(source, key, [["HGETALL", key], ...fieldExpiryCommands(key, asked)]);
   if ("status" in second) return second;
   const fields = itemsOf(2, bulksOf(second.replies[0]));
   const answers = second.replies.slice(1).flatMap(listOf);
