@@ -3,7 +3,8 @@ import { RespError, type RespValue } from "@sherd/client";
 import { DATABASES, SherdError } from "../../core/base/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { isUnknownCommand, listOf, type Store } from "../data/index.ts";
-import { type ExpiryMode, NOTHING_HELD, releaseTtls } from "./held-ttls.ts";
+import { type ExpiryMode, NOTHING_HELD } from "./held-ttls.ts";
+import { releaseTtls } from "./release-ttls.ts";
 import type { Scope } from "./scope.ts";
 
 /*
