@@ -64,10 +64,16 @@ function mismatchReason(rows: BaseGroup, map: ClusterMap): string | undefined {
   return found && `shard ${group} differed on ${found.nodes.join(", ")} (mismatch ${found.id})`;
 }
 
-/** This finds a repair whose mismatch was acknowledged while no archiver ran. */
+/**
+ * This finds a repair whose mismatch was acknowledged while no archiver ran. A new replica on the source's node counts as
+ * one, unless the map says that the source was intact when it left.
+ */
 function rebuildReason(rows: BaseGroup, map: ClusterMap): string | undefined {
   const members = membersOf(map, rows.group);
-  const rebuilt = formerSourcesOf(rows, map).find(({ node }) => members.some((member) => member.node === node));
+  const intact = map.membership?.removedIntact ?? [];
+  const rebuilt = formerSourcesOf(rows, map).find(
+    ({ replica, node }) => members.some((member) => member.node === node) && !intact.includes(replica),
+  );
   return rebuilt && `shard ${rows.group} was rebuilt on ${rebuilt.name} after it was copied`;
 }
 

@@ -283,6 +283,8 @@ const FIRST_LEVELS = {
   // Level 7: membership
   /** An operator can choose the number of replicas, and the membership records that choice. */
   choosesReplicaCount: 7,
+  /** The membership lists the removed replicas that were intact. */
+  listsIntactReplicas: 7,
   // Level 7: counters in values
   /** A collection's page numbers wrap around, instead of running out. */
   wrapsPageNumbers: 7,

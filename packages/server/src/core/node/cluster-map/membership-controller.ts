@@ -153,6 +153,7 @@ export class MembershipController {
       corrupt,
       areMachinesStable,
       newNodes,
+      listsIntactReplicas: rulesAt(this.#deps.upgrade.levels.minPeerLevel).listsIntactReplicas,
       isUp: (node) => hints.isUp(node),
       unreachableMs,
     });

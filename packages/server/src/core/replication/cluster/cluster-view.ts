@@ -46,6 +46,8 @@ export interface Observations {
   readonly corrupt: ReadonlySet<ReplicaId>;
   /** True once the upgrade is finished and no node has changed its machine for a while. Repairs wait for that. */
   readonly areMachinesStable?: boolean;
+  /** True if every node knows `Membership.removedIntact`. */
+  readonly listsIntactReplicas?: boolean;
   /** The nodes that have joined so recently that others of their machine may be about to follow. */
   readonly newNodes?: Pick<ReadonlySet<NodeId>, "has">;
   isUp(node: NodeId): boolean;

@@ -7,11 +7,12 @@ import {
   isCurrent,
   type Observations,
 } from "./cluster-view.ts";
+import { comparisonOf } from "./comparison.ts";
 import { plannedNodesOf, sortedByRank } from "./loads.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import { MembershipDraft } from "./membership-draft.ts";
 import { Surplus } from "./surplus.ts";
-import type { ClusterMap } from "./types.ts";
+import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
 /** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
 interface Reconfiguration {
@@ -136,9 +137,10 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   // Add the replicas that the map lists but the Raft configuration lacks.
   const learnersMax = growsByTwo(view, report, staying) ? 2 : 1;
   const unconfigured = members.filter(({ replica }) => !configured.has(replica));
-  for (const { replica, node } of unconfigured) {
+  for (const member of unconfigured) {
+    const { replica, node } = member;
     // Also retire a replica whose node went down before it was added, so that another node can host the replica.
-    if (!stays.has(replica) || !view.observed.isUp(node)) draft.retire(group, replica);
+    if (!stays.has(replica) || !view.observed.isUp(node)) retire(view, group, member);
     else if (report.learners.length < learnersMax) return { kind: "configure", change: { addLearner: replica } };
   }
 
@@ -291,6 +293,13 @@ function replaceCorrupt(view: ClusterView): void {
     if (next !== undefined) markFirstCandidate ??= () => draft.markCorrupt(group, next.replica);
   }
   markFirstCandidate?.();
+}
+
+/** The record of an intact replica lets an archive tell a later return to its node from a rebuild there. */
+function retire({ draft, observed }: ClusterView, group: GroupId, { replica, damaged }: ReplicaInfo): void {
+  draft.retire(group, replica);
+  if (observed.listsIntactReplicas !== true || damaged === true || observed.corrupt.has(replica)) return;
+  if (!comparisonOf(draft.map).mismatches.some((one) => one.group === group)) draft.markRemovedIntact(replica);
 }
 
 /** Removes from the map the nodes that are leaving permanently and no longer host a replica. */

@@ -120,6 +120,12 @@ export class MembershipDraft {
     this.set({ removed: [...this.#membership.removed, replica].slice(-REMOVED_REPLICAS_MAX) });
   }
 
+  /** Records that the removal of a retired replica was no repair. */
+  markRemovedIntact(replica: ReplicaId): void {
+    const removed = new Set(this.#membership.removed);
+    this.set({ removedIntact: [...(this.#membership.removedIntact ?? []), replica].filter((one) => removed.has(one)) });
+  }
+
   /** Drops all replicas of a group that has lost its quorum, without a record of their removal. */
   clear(group: GroupId): void {
     this.#place(group, []);

@@ -168,7 +168,7 @@ export function decodeMembersChange(bytes: Uint8Array): MembersChange | undefine
 
 export function isMembership(plain: unknown): boolean {
   if (typeof plain !== "object" || plain === null) return false;
-  const { firstId, copies, nextReplica, leaving, removed, former, tokens, targets } = plain as Partial<
+  const { firstId, copies, nextReplica, leaving, removed, removedIntact, former, tokens, targets } = plain as Partial<
     Record<keyof Membership, unknown>
   >;
   return (
@@ -176,7 +176,8 @@ export function isMembership(plain: unknown): boolean {
     isCount(copies) &&
     isCount(nextReplica) &&
     [leaving, removed, former, tokens].every(Array.isArray) &&
-    areTargets(targets)
+    areTargets(targets) &&
+    optional(listOf(isCount))(removedIntact)
   );
 }
 

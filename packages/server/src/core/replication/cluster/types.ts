@@ -154,6 +154,11 @@ export interface Membership {
   readonly leaving: readonly LeavingNode[];
   /** Permanently removed replicas, newest last. A node that still has the rows of one deletes them. */
   readonly removed: readonly ReplicaId[];
+  /**
+   * Those of `removed` that were neither corrupt nor in a shard with a listed mismatch, so that their removal was no
+   * repair. It needs format level 7.
+   */
+  readonly removedIntact?: readonly ReplicaId[] | undefined;
   /** Permanently removed nodes, newest last. All peers refuse them. */
   readonly former: readonly NodeId[];
   readonly tokens: readonly JoinToken[];
