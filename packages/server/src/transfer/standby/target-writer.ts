@@ -5,7 +5,7 @@ import { RowKind } from "../../core/storage/store/index.ts";
 import { timeText } from "../../terminal/output.ts";
 import { type Command, type Source, storeScripts } from "../data/index.ts";
 import { isCheckpointKey, type TargetCommand } from "../replay/index.ts";
-import { commandsOfChange, LastingFailure } from "./changes/index.ts";
+import { commandsOfChange, LastingFailure, needsOldVersion } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
 import { START_OVER, type StandbyTarget, TransactionTooLarge } from "./target.ts";
@@ -286,7 +286,7 @@ export class TargetWriter {
   async #commandsOf(changed: ChangedKey, { before, after }: States): Promise<AsyncIterable<Command>> {
     const { database, slot, key, row, changedPages } = changed;
     const valueId = row === undefined || row.kind === RowKind.string ? 0 : idOf(row.payload);
-    const old = valueId === 0 || changedPages === undefined ? undefined : await before?.row(changed);
+    const old = row && changedPages && needsOldVersion(row) ? await before?.row(changed) : undefined;
     const change = {
       slot,
       key,

@@ -13,7 +13,7 @@ import { Rows, shown } from "../../../core/execution/commands/testing/rows.ts";
 import { withShortLaps } from "../../../core/execution/state-machine/testing/old-values.ts";
 import { textOf } from "../../data/index.ts";
 import { TrackedRows } from "./testing/tracked-rows.ts";
-import { type Draw, LATER_MS, times, WORKLOADS, type Workload } from "./testing/workloads.ts";
+import { type Draw, LATER_MS, SMALL_WORKLOADS, times, WORKLOADS, type Workload } from "./testing/workloads.ts";
 
 type Ask = (words: readonly string[]) => Promise<string>;
 
@@ -60,7 +60,7 @@ async function follow(name: string, seed: number, size: number, ask: Ask, isOrde
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
     return Math.floor((state / 2 ** 32) * limit);
   };
-  const workload = WORKLOADS[name]?.(draw) as Workload;
+  const workload = (WORKLOADS[name] ?? SMALL_WORKLOADS[name])?.(draw) as Workload;
   const source = new TrackedRows("k");
   // In about half of the runs, numbers wrap around and are reused within a round.
   const lap = draw(2) === 0 ? 9 + draw(60) : undefined;
@@ -84,17 +84,20 @@ async function follow(name: string, seed: number, size: number, ask: Ask, isOrde
 const check = (name: string, target: () => Ask, isOrdered: boolean): Promise<void> =>
   fc.assert(
     fc.asyncProperty(fc.noBias(fc.nat()), async (seed) => {
-      for (const size of [3, 60, 3_000]) await follow(name, seed + size, size, target(), isOrdered);
+      for (const size of name in WORKLOADS ? [3, 60, 3_000] : times(12, (at) => 1 + at))
+        await follow(name, seed + size, size, target(), isOrdered);
     }),
     { numRuns: scaled(1), endOnFailure: true },
   );
 
-test.each(Object.keys(WORKLOADS))("a %s in sherd equals the source after every round", (name) =>
-  check(name, () => askerOf(Object.assign(new Rows(), { nowMs: 1_000 })), name === "ordered hash"),
+const NAMES = Object.keys({ ...WORKLOADS, ...SMALL_WORKLOADS });
+
+test.each(NAMES)("a %s in sherd equals the source after every round", (name) =>
+  check(name, () => askerOf(Object.assign(new Rows(), { nowMs: 1_000 })), name.endsWith("ordered hash")),
 );
 
 for (const [program, version, names] of [
-  ["valkey-server", valkeyVersion(), Object.keys(WORKLOADS).filter((name) => !["json", "bloom"].includes(name))],
+  ["valkey-server", valkeyVersion(), NAMES.filter((name) => !["json", "bloom"].includes(name))],
   ["redis-server", redisVersion(), ["stream"]],
   [REDIS_8, redis8Version(), ["stream", "ordered hash"]],
 ] as const) {

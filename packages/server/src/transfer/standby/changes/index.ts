@@ -1,8 +1,8 @@
 /**
  * changes: turns two stored versions of a key into the Redis commands that change the first into the second.
  *
- * A value that has kept its pages sends only its differences. Any other value, a JSON document and a Bloom filter are
- * sent whole.
+ * A value that has kept its pages sends only its differences, as does a hash, list, set or sorted set that fits into
+ * its head row in both versions. Any other value, a JSON document and a Bloom filter are sent whole.
  *
  * Invariants
  * - The commands for a whole value replace whatever the key holds, so they can be repeated. Differences need a target
@@ -14,5 +14,5 @@
  *
  * It sends nothing itself. The idle times of a stream's consumers are not transferred, because no command sets them.
  */
-export { commandsOfChange, readValue } from "./key-change.ts";
+export { commandsOfChange, needsOldVersion, readValue } from "./key-change.ts";
 export { LastingFailure } from "./lasting-failure.ts";

@@ -29,6 +29,7 @@ test.each([
 
 test.each([
   ["a whole hash", "hset k f1 v"],
+  ["a small hash", "hset k f1 v f2 v"],
   ["a difference", LARGE_HASH],
 ])("the TTLs in %s are held, and those of fields need a target that has them", async (_what, setup) => {
   const lines = ["hpexpireat k 5 fields 1 f1", "pexpireat k 6"];
@@ -89,4 +90,20 @@ test("the overflow pages of many new entries are read together", async () => {
   times(500, () => source.ask(`xadd k * f ${"v".repeat(2_000)}`));
   expect(await source.changes()).toHaveLength(501);
   expect(source.reads.requests).toBeLessThan(20);
+});
+
+test.each([
+  ["zadd k 1 a 2 b 3 c", ["zincrby k 5 a"], ["zadd k 6 a"]],
+  ["zadd k 1 a 2 b 3 c 4 d", ["zpopmin k", "zadd k inf e"], ["zrem k a", "zadd k inf e"]],
+  ["sadd k a b c d", ["srem k a", "sadd k e"], ["srem k a", "sadd k e"]],
+  ["sadd k a b", ["del k", "sadd k c"], ["del k", "sadd k c"]],
+  ["hset k a 1 b 2 c 3", ["hincrby k b 1"], ["hset k b 3"]],
+  ["hset k a 1 b 2 c 3", ["hdel k a", "hset k a 1"], ["hdel k a", "hset k a 1"]],
+  ["hset k a 1 b 2 c 3", ["hpexpireat k 5 fields 1 b"], ["hset k b 2", "hpexpireat k 5 fields 1 b"]],
+  ["hset k a 1 b 2 c 3", ["del k", "hset k b 2 a 1 c 3"], ["del k", "hset k b 2 a 1 c 3"]],
+  ["rpush k a b c", ["lpop k", "rpush k d"], ["ltrim k 1 2", "rpush k d"]],
+  ["rpush k a b c d", ["lpush k x y", "ltrim k 0 4"], ["ltrim k 0 2", "lpush k x y"]],
+  ["rpush k a b c", ["lset k 1 x"], ["del k", "rpush k a x c"]],
+])("in the small collection of %j, %j sends %j", async (setup, lines, sent) => {
+  expect(await sentFor([setup], lines)).toEqual(sent);
 });

@@ -10,6 +10,7 @@ import { UnreadableKey } from "../../data/source.ts";
 import { NO_FIELD_EXPIRY_REASON } from "../../data/types/hash.ts";
 import { TRANSFER_TYPES } from "../../data/types/table.ts";
 import { ValueWalk } from "../../data/value-walk.ts";
+import { hasInlineDifference, inlineDifference } from "./inline.ts";
 import { LastingFailure } from "./lasting-failure.ts";
 import { listDifference } from "./list.ts";
 import { hashDifference, setDifference, sortedSetDifference } from "./members.ts";
@@ -40,6 +41,12 @@ const refusal = (key: Uint8Array, reason: string): LastingFailure =>
     advice:
       "Upgrade the target or load its module, and run the command again. Or delete the key at the source, and pass --start-over.",
   });
+
+/** False if this version is sent whole, whatever the target holds. */
+export function needsOldVersion({ kind, payload }: Pick<KeyVersion, "kind" | "payload">): boolean {
+  if (kind === RowKind.string) return false;
+  return idOf(payload) !== 0 || hasInlineDifference(valueTypeOfKind(kind));
+}
 
 /**
  * Yields the commands that give the key its new value and TTL. Throws a `SherdError` if the target cannot hold the
@@ -78,6 +85,11 @@ async function* edit(
 ): Difference {
   const id = after.kind === RowKind.string ? 0 : idOf(after.payload);
   if ((id === 0 || written?.size === 0) && bytesEqual(before.payload, after.payload)) return "done";
+  const inline = inlineDifference(type, before.payload, after.payload);
+  if (inline !== undefined) {
+    for (const command of inline) yield complete(command, key, target);
+    return "done";
+  }
   const differenceOf = DIFFERENCES[type];
   if (id === 0 || id !== unsharedIdOf(before.payload) || written === undefined || differenceOf === undefined)
     return "whole";

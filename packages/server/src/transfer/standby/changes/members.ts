@@ -2,6 +2,7 @@ import { stored } from "../../../core/execution/commands/index.ts";
 import { type Element, rootsOf } from "../../../core/storage/btree/index.ts";
 import { type Command, scoreText } from "../../data/index.ts";
 import { type ElementChange, elementChanges } from "./element-changes.ts";
+import { FieldCommands, inInsertionOrder } from "./hash-fields.ts";
 import { openTreeChange } from "./tree-change.ts";
 import type { Difference, ValueChange } from "./types.ts";
 import type { ValuePages } from "./value-pages.ts";
@@ -34,7 +35,7 @@ async function* memberDifference(
 export const setDifference = (change: ValueChange): Difference =>
   memberDifference(change, 0, ["srem", "sadd"], ({ name }) => [name]);
 
-/** A sorted set of one leaf lacks the tree that is ordered by member, and is sent whole. */
+/** A sorted set of one leaf lacks the tree that is ordered by member, so it is sent whole if it has pages in the other version. */
 export const sortedSetDifference = (change: ValueChange): Difference =>
   memberDifference(change, 1, ["zrem", "zadd"], ({ name, value }) => [scoreText(stored.scoreOfKey(value)), name]);
 
@@ -43,45 +44,16 @@ export async function* hashDifference(change: ValueChange): Difference {
   const { head } = change.after;
   const unordered = elementChanges(await openTreeChange(change, 0));
   const isOrdered = stored.nextOrdinalOf(head) !== stored.NO_ORDINAL;
-  const fields = isOrdered ? await inInsertionOrder(unordered, stored.nextOrdinalOf(change.before.head)) : unordered;
+  const fields = isOrdered ? inInsertionOrder(await arrayOf(unordered), change.before.head) : unordered;
   if (fields === undefined) return "whole";
-  const mayHaveOrdinals = stored.mayHaveOrdinals(head);
-  const [removed, added] = [new VariadicCommand("hdel"), new VariadicCommand("hset")];
-  const expiries: Command[] = [];
-  // HSET removes a field's TTL, so the TTLs come last.
-  const take = (): Command[] => [...removed.take(), ...added.take(), ...expiries.splice(0)];
-  for await (const { before, after } of fields) {
-    if (after === undefined) {
-      if (removed.add(before.name)) yield* take();
-      continue;
-    }
-    const { name, value } = after;
-    const expiresAtMs = stored.expiryOfField(value, mayHaveOrdinals);
-    if (expiresAtMs !== 0) expiries.push(["hpexpireat", String(expiresAtMs), "fields", "1", name]);
-    if (added.add(name, value.subarray(stored.headerBytesOf(value[0], mayHaveOrdinals)))) yield* take();
-  }
-  yield* take();
+  const commands = new FieldCommands(head);
+  for await (const field of fields) if (commands.add(field)) yield* commands.take();
+  yield* commands.take();
   return "done";
 }
 
-const ordinalOf = (field: Element | undefined): number =>
-  field === undefined ? stored.NO_ORDINAL : stored.ordinalAt(field.value, 0);
-
-/**
- * Sorts the changes of a hash that keeps its insertion order, and is therefore small. Removals come first, and include
- * the fields that have moved to the end. Returns undefined if the fields have been renumbered.
- */
-async function inInsertionOrder(
-  changes: AsyncIterable<ElementChange>,
-  firstNewOrdinal: number,
-): Promise<ElementChange[] | undefined> {
-  const sorted: ElementChange[] = [];
-  for await (const change of changes) {
-    const { before, after } = change;
-    sorted.push(change);
-    if (after === undefined || ordinalOf(before) === ordinalOf(after)) continue;
-    if (ordinalOf(after) < firstNewOrdinal) return undefined;
-    if (before !== undefined) sorted.push({ before, after: undefined });
-  }
-  return sorted.sort((one, other) => ordinalOf(one.after) - ordinalOf(other.after));
+async function arrayOf(changes: AsyncIterable<ElementChange>): Promise<ElementChange[]> {
+  const all: ElementChange[] = [];
+  for await (const change of changes) all.push(change);
+  return all;
 }

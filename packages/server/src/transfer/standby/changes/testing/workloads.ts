@@ -78,6 +78,57 @@ function stream(draw: Draw): Workload {
   };
 }
 
+/** Few short names, so that a collection stays in its head row, and often returns to an earlier state. */
+function small(draw: Draw, add: (name: string) => string, ...edits: ((name: string) => string | string[])[]): Workload {
+  const any = (): string => `m${draw(12)}`;
+  const fill = (count: number): string[] => times(Math.min(count, 12), () => add(any()));
+  return {
+    fill,
+    edits: [...[add, ...edits].map((edit) => () => edit(any())), () => (draw(9) === 0 ? ["del k", ...fill(12)] : [])],
+  };
+}
+
+export const SMALL_WORKLOADS: Readonly<Record<string, (draw: Draw) => Workload>> = {
+  "small ordered hash": (draw) =>
+    small(
+      draw,
+      (name) => `hset k ${name} ${draw(2)}`,
+      (name) => `hdel k ${name}`,
+      (name) => [`hdel k ${name}`, `hset k ${name} 0`],
+      (name) => `hpexpireat k ${LATER_MS + draw(2)} fields 1 ${name}`,
+      (name) => `hpersist k fields 1 ${name}`,
+    ),
+  "small hash": (draw) =>
+    small(
+      draw,
+      (name) => `hset k ${name} ${"v".repeat([1, 1, 1, 2, 70, 70, 300][draw(7)] as number)}`,
+      (name) => `hdel k ${name}`,
+      (name) => `hpexpireat k ${LATER_MS + draw(2)} fields 1 ${name}`,
+    ),
+  "small set": (draw) =>
+    small(
+      draw,
+      (name) => `sadd k ${name}`,
+      (name) => `srem k ${name}`,
+    ),
+  "small sorted set": (draw) =>
+    small(
+      draw,
+      (name) => `zadd k ${draw(5) - 2} ${name}`,
+      (name) => `zincrby k 0.5 ${name}`,
+      (name) => `zrem k ${name}`,
+    ),
+  "small list": (draw) =>
+    small(
+      draw,
+      () => `${draw(2) === 0 ? "l" : "r"}push k ${draw(3)}`,
+      () => `${draw(2) === 0 ? "l" : "r"}pop k`,
+      () => "rpoplpush k k",
+      () => `lset k ${draw(20)} x`,
+      () => "ltrim k 0 30",
+    ),
+};
+
 export const WORKLOADS: Readonly<Record<string, (draw: Draw) => Workload>> = {
   hash: (draw) => hash(draw, nameOf, () => valueOf(draw), 3_000),
   "ordered hash": (draw) => hash(draw, String, () => "v".repeat(1 + draw(60)), 120),
