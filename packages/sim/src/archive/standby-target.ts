@@ -80,6 +80,11 @@ export class StandbyTarget {
         const [old, oldRow] = [values.get(name), yield* round.before.row(database, slot, key)];
         if (old?.payload !== (oldRow && latin1(oldRow.payload)))
           throw new Violation(EQUALS_MIRROR, `the old row of ${name} in database ${database} is not the target's`);
+        if (
+          oldRow !== undefined &&
+          JSON.stringify(yield* readValue(round.before, change, oldRow)) !== JSON.stringify(old)
+        )
+          throw new Violation(EQUALS_MIRROR, `the old pages of ${name} in database ${database} are not the target's`);
         if (pages === undefined) count("key of a single shard's flush or swap");
         if (row === undefined) values.delete(name);
         else if (pages === undefined || old?.valueId !== valueIdOf(row))

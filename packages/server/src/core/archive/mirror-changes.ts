@@ -11,6 +11,7 @@ import {
 import type { Env } from "../env/index.ts";
 import { PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "../execution/state-machine/index.ts";
 import type { ReplayedGroup } from "./replayed-group.ts";
+import { type OldVersions, UndoLog } from "./undo-log.ts";
 
 export const CLEARED = -1;
 export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
@@ -21,6 +22,8 @@ export interface SlotChanges {
   readonly keys: Set<string>;
   /** The page numbers of each value id. */
   readonly pages: Map<number, Set<number>>;
+  /** Some of these keys and pages may be missing here. */
+  old?: OldVersions;
 }
 
 /**
@@ -38,6 +41,7 @@ export class MirrorChanges {
   keyCount = 0;
   pageCount = 0;
   readonly #env: Pick<Env, "latin1">;
+  readonly #undo: UndoLog = new UndoLog();
 
   constructor(env: Pick<Env, "latin1">) {
     this.#env = env;
@@ -49,7 +53,18 @@ export class MirrorChanges {
     shard.keyspace.observer = {
       changed: (slot, name, isPage) => {
         if (!source.ownership.owns(slot) || (isPage && name.length !== PAGE_NAME_BYTES)) return;
-        this.change(withDatabaseNumber(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot)), name, isPage);
+        const place = withDatabaseNumber(numbers.indexOf(databaseOf(slot)), hashSlotOf(slot));
+        const count = this.keyCount + this.pageCount;
+        this.change(place, name, isPage);
+        if (this.keyCount + this.pageCount === count) return;
+        // This is the first change in the round, and the keyspace has not made it yet.
+        if (isPage) {
+          const page = this.#undo.page(shard.keyspace, slot, name);
+          if (page !== undefined) this.#oldVersionsIn(place).pages.set(this.#env.latin1(name), page);
+        } else {
+          const row = this.#undo.row(shard.keyspace, slot, name);
+          if (row !== undefined) this.#oldVersionsIn(place).rows.set(this.#env.latin1(name), row);
+        }
       },
       cleared: (physical) => {
         for (const database of physical === undefined ? ALL_DATABASES : [numbers.indexOf(physical)])
@@ -75,6 +90,12 @@ export class MirrorChanges {
       const { size } = changes.keys;
       this.keyCount += changes.keys.add(this.#env.latin1(name)).size - size;
     }
+  }
+
+  #oldVersionsIn(place: Slot): OldVersions {
+    const changes = this.slots.get(place) as SlotChanges;
+    changes.old ??= { rows: new Map(), pages: new Map() };
+    return changes.old;
   }
 
   clear(database: number, ranges: readonly SlotRange[]): void {

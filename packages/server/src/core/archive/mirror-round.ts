@@ -7,10 +7,12 @@ import {
   type SlotRange,
   withDatabaseNumber,
 } from "../base/index.ts";
-import { type KeyedRow, newRow, type Pins, type Row } from "../storage/store/index.ts";
+import { pageNumberOf, valueIdOfPage } from "../execution/state-machine/index.ts";
+import type { KeyedRow, PageName, Pins, Row } from "../storage/store/index.ts";
 import { ALL_DATABASES, CLEARED, type MirrorChanges, type SlotChanges } from "./mirror-changes.ts";
 import type { MirrorView, Parts } from "./mirror-view.ts";
 import type { StoreTask } from "./store-task.ts";
+import { copyOfRow } from "./undo-log.ts";
 
 /** A part of the changed keys ends at one of these limits. */
 const PART_KEYS_MAX = 1_000;
@@ -53,7 +55,10 @@ export class RoundChanges {
     this.#changes = changes;
     this.swaps = swapsFor(this.#origins);
     this.cleared = ALL_DATABASES.filter((database) => this.#origins[database] === CLEARED);
-    this.before = before.renumbered(this.#origins);
+    this.before = before.renumbered(this.#origins, {
+      row: (database, slot, key) => this.#changesIn(database, slot)?.old?.rows.get(latin1(key)),
+      page: (database, name) => this.#oldPage(database, name),
+    });
     this.after = after;
   }
 
@@ -90,6 +95,20 @@ export class RoundChanges {
     return ranges;
   }
 
+  /** Returns undefined if the slot has no changes, or if `before` has the rows of another database in it. */
+  #changesIn(database: number, slot: Slot): SlotChanges | undefined {
+    return this.#isReplaced(database, slot) ? undefined : this.#changes.slots.get(withDatabaseNumber(database, slot));
+  }
+
+  /** A page that the round has not written is the same in both states. */
+  #oldPage(database: number, page: PageName): Uint8Array | null | undefined {
+    const { slot, name } = page;
+    const changes = this.#changesIn(database, slot);
+    if (changes === undefined) return undefined;
+    const isWritten = changes.pages.get(valueIdOfPage(name))?.has(pageNumberOf(name)) === true;
+    return isWritten ? changes.old?.pages.get(latin1(name)) : this.after.cachedPage(database, page);
+  }
+
   #isReplaced(database: number, slot: number): boolean {
     return (this.#changes.origins.get(database)?.[slot] ?? database) !== this.#origins[database];
   }
@@ -117,8 +136,9 @@ export class RoundChanges {
     let bytes = 0;
     for (const { name, shard, slot } of part.reverse()) {
       const cached = shard.keyspace.get(slot, name.key, false);
-      const row = cached === undefined ? yield* this.after.row(name.database, name.slot, name.key) : copyOf(cached);
-      taken.push({ ...name, row });
+      const row =
+        cached === undefined ? yield* this.after.row(name.database, name.slot, name.key) : cached && copyOfRow(cached);
+      taken.push({ ...name, row: row ?? undefined });
       bytes += row?.payload.length ?? 0;
       if (bytes >= PART_BYTES) break;
     }
@@ -127,9 +147,6 @@ export class RoundChanges {
     return taken;
   }
 }
-
-const copyOf = (row: Row | null): Row | undefined =>
-  row === null ? undefined : newRow(row.kind, row.expiresAtMs, row.version, new Uint8Array(row.payload));
 
 function* asChanged(database: number, keys: StoreTask<readonly KeyedRow[]>): StoreTask<ChangedRow[]> {
   return (yield* keys).map((keyed) => ({ ...keyed, database, pages: undefined }));

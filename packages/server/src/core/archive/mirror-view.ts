@@ -1,4 +1,12 @@
-import { assert, isInRange, SherdError, type Slot, type SlotRange } from "../base/index.ts";
+import {
+  assert,
+  isInRange,
+  type Lsn,
+  SherdError,
+  type Slot,
+  type SlotRange,
+  withDatabaseNumber,
+} from "../base/index.ts";
 import {
   decodeRawRow,
   type KeyedRow,
@@ -13,6 +21,7 @@ import {
 } from "../storage/store/index.ts";
 import type { ReplayedGroup } from "./replayed-group.ts";
 import { type StoreTask, waitFor } from "./store-task.ts";
+import { cachedPage } from "./undo-log.ts";
 
 interface PinnedShard {
   readonly shard: ReplayedGroup;
@@ -20,7 +29,17 @@ interface PinnedShard {
   /** The physical number of each of the clients' databases, or undefined for one that counts as empty. */
   readonly numbers: readonly (number | undefined)[];
   readonly rows: PinnedRows;
+  /** While the shard stays at this LSN, its row cache has the pinned state. */
+  readonly lsn: Lsn;
 }
+
+/** Lookups that save reads from the engine. Null means that there is no such row, and undefined that it is unknown. */
+export interface RowsInMemory {
+  row(database: number, slot: Slot, key: Uint8Array): Row | null | undefined;
+  page(database: number, name: PageName): Uint8Array | null | undefined;
+}
+
+type Pages = readonly (Uint8Array | null)[];
 
 /** Reads something in parts. The caller must complete each task before it takes the next one. */
 export type Parts<Item> = Generator<StoreTask<readonly Item[]>, void, void>;
@@ -39,8 +58,10 @@ function* read<Result>(start: (done: (result: Result | undefined) => void) => vo
 /** The rows of all shards at one moment, by the clients' database numbers and plain hash slots. Tasks may run at once. */
 export class MirrorView {
   readonly #shards: readonly PinnedShard[];
+  readonly #memory: RowsInMemory;
 
-  private constructor(shards: readonly PinnedShard[]) {
+  private constructor(shards: readonly PinnedShard[], memory?: RowsInMemory) {
+    this.#memory = memory ?? { row: () => undefined, page: (database, name) => this.cachedPage(database, name) };
     this.#shards = shards;
   }
 
@@ -50,7 +71,8 @@ export class MirrorView {
     yield* waitFor((done) => {
       for (const shard of shards) {
         store.pinRows(shard.keyspace, (rows) => {
-          pinned.push({ shard, slots: shard.slots, numbers: shard.machine.slotSource.databaseNumbers, rows });
+          const { applied, slotSource } = shard.machine;
+          pinned.push({ shard, slots: shard.slots, numbers: slotSource.databaseNumbers, rows, lsn: applied.lsn });
           if (pinned.length === shards.length) done();
         });
       }
@@ -63,8 +85,9 @@ export class MirrorView {
   }
 
   /** Returns a view of the same pins, in which each database has the rows of its origin, or none for CLEARED. */
-  renumbered(origins: readonly number[]): MirrorView {
-    return new MirrorView(this.#shards.map((one) => ({ ...one, numbers: origins.map((from) => one.numbers[from]) })));
+  renumbered(origins: readonly number[], memory: RowsInMemory): MirrorView {
+    const shards = this.#shards.map((one) => ({ ...one, numbers: origins.map((from) => one.numbers[from]) }));
+    return new MirrorView(shards, memory);
   }
 
   ownerOf(slot: Slot): PinnedShard {
@@ -77,6 +100,8 @@ export class MirrorView {
     const { numbers, rows } = this.ownerOf(slot);
     const [physical, from] = [numbers[database], rawKeyOf(slot, key)];
     if (physical === undefined) return undefined;
+    const known = this.#memory.row(database, slot, key);
+    if (known !== undefined) return known ?? undefined;
     const found = yield* read<RawRows>((done) => rows.raw(physical, from, successor(from), done));
     const [raw] = found.rows;
     if (found.corruption !== undefined || raw?.isValid === false) throw unreadable();
@@ -84,13 +109,26 @@ export class MirrorView {
   }
 
   /** See `PinnedRows.pages`. */
-  *pages(database: number, names: readonly PageName[]): StoreTask<readonly (Uint8Array | null)[]> {
+  *pages(database: number, names: readonly PageName[]): StoreTask<Pages> {
     const { numbers, rows, slots } = this.ownerOf((names[0] as PageName).slot);
     const physical = numbers[database];
     if (physical === undefined) return names.map(() => null);
     const end = names.findIndex(({ slot }) => !slots.some((range) => isInRange(range, slot)));
     const owned = end < 0 ? names : names.slice(0, end);
-    return yield* read<readonly (Uint8Array | null)[]>((done) => rows.pages(physical, owned, done));
+    const known = owned.map((name) => this.#memory.page(database, name));
+    const missing = owned.filter((_, at) => known[at] === undefined);
+    const stored = missing.length === 0 ? [] : yield* read<Pages>((done) => rows.pages(physical, missing, done));
+    let next = 0;
+    const pages = known.map((page) => (page === undefined ? stored[next++] : page));
+    return (stored.length < missing.length ? pages.slice(0, pages.indexOf(undefined)) : pages) as Pages;
+  }
+
+  /** Looks in the shard's row cache, unless the shard has advanced. The result is as in `RowsInMemory`. */
+  cachedPage(database: number, { slot, name }: PageName): Uint8Array | null | undefined {
+    const { shard, numbers, lsn } = this.ownerOf(slot);
+    const physical = numbers[database];
+    if (physical === undefined || shard.machine.applied.lsn !== lsn) return undefined;
+    return cachedPage(shard.keyspace, withDatabaseNumber(physical, slot), name);
   }
 
   /** The keys are ordered by slot and name, so a rebuilt mirror gives the same order. */

@@ -1,10 +1,10 @@
 /* Offers a mirror's views and rounds to code that works with promises. */
 
 import type { MirrorView, RoundChanges } from "../../core/archive/index.ts";
-import { bytesEqual, DATABASES, latin1Bytes, SLOT_COUNT } from "../../core/base/index.ts";
+import { bytesEqual, DATABASES, SLOT_COUNT } from "../../core/base/index.ts";
+import { fillPageName, PAGE_NAME_BYTES } from "../../core/execution/state-machine/index.ts";
 import type { KeyedRow } from "../../core/storage/store/index.ts";
 import { PageLoader, type StoredKey } from "../data/index.ts";
-import { pageName } from "../data/page-name.ts";
 import { extrasOf, runTask } from "../scratch/index.ts";
 import type { ChangedKey, MirrorPosition, MirrorRound, MirrorState } from "./mirror-types.ts";
 
@@ -28,7 +28,10 @@ function readersOf(view: MirrorView): Pick<MirrorState, "row" | "pages"> {
     },
     pages(database) {
       loaders[database] ??= new PageLoader(async (refs) => {
-        const names = refs.map(({ slot, valueId, page }) => ({ slot, name: latin1Bytes(pageName(valueId, page)) }));
+        const names = refs.map(({ slot, valueId, page }) => ({
+          slot,
+          name: fillPageName(new Uint8Array(PAGE_NAME_BYTES), valueId, page),
+        }));
         return (await runTask(view.pages(database, names))).map((page) => page ?? undefined);
       });
       return loaders[database];

@@ -5,15 +5,30 @@ import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { writeRun } from "../../core/archive/index.ts";
 import { RecordedCluster } from "../../core/archive/testing/recorded-cluster.ts";
-import { ByteWriter, groupId, index, LEVEL_NEWEST, latin1, SLOT_COUNT, slot } from "../../core/base/index.ts";
+import {
+  ByteWriter,
+  groupId,
+  hashSlotOf,
+  index,
+  LEVEL_NEWEST,
+  latin1,
+  SLOT_COUNT,
+  slot,
+} from "../../core/base/index.ts";
+import { slotOfKey } from "../../core/execution/commands/index.ts";
 import { EntryEncoder, FINISH, Opcode } from "../../core/execution/state-machine/index.ts";
 import { EntryKind } from "../../core/raft/index.ts";
 import { parse } from "../../core/replication/coordinator/testing/cluster.ts";
+import { idOf } from "../../core/storage/btree/index.ts";
+import { PinnedRowsReader } from "../../core/storage/store/pinned-rows-reader.ts";
 import { encodeFrame, encodeObject, SIGNATURE } from "../archive/frames.ts";
 import { newBaseId, Timeline } from "../archive/timeline.ts";
+import { type ChunkedValue, textOf } from "../data/index.ts";
 import { openObjectStore } from "../objects/index.ts";
+import { commandsOfChange, readValue } from "./changes/index.ts";
+import { CAPABLE_TARGET } from "./changes/testing/tracked-rows.ts";
 import { openMirror } from "./mirror.ts";
-import type { MirrorPosition, MirrorRound } from "./mirror-types.ts";
+import type { ChangedKey, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 
 /** Archives a cluster whose first segment has `a = 0`. Each call of `store` writes a further segment. */
 async function archived() {
@@ -124,6 +139,45 @@ test("neither a move of slots nor the removal of shards changes a key, and a fai
   cluster.direct("incr b");
   await store([2, 4]);
   expect(await changesOf(await (await open(mirror.position)).next())).toBe("b:2>3");
+});
+
+test("a round has both versions of a sorted set's pages without reading the engine", async () => {
+  const { cluster, mirror, store } = await archived();
+  cluster.direct(`zadd b ${Array.from({ length: 100 }, (_, at) => `${at} u${at}`).join(" ")}`);
+  await store();
+  await mirror.next();
+  cluster.direct("zincrby b 1 u5");
+  cluster.direct("zincrby b 1 u5");
+  await store();
+  const round = (await mirror.next())!;
+  const reads = (["raw", "pages"] as const).map((method) => vi.spyOn(PinnedRowsReader.prototype, method));
+  const sent: string[] = [];
+  for await (const part of round.keys()) {
+    const [changed] = part as [ChangedKey];
+    const [before, after] = [(await round.before.row(changed))!, changed.row!];
+    const versions = {
+      before: { ...before, pages: round.before.pages(0) },
+      after: { ...after, pages: round.after.pages(0) },
+      writtenPages: changed.changedPages?.(idOf(after.payload)),
+    };
+    for await (const command of commandsOfChange({ ...changed, ...versions }, CAPABLE_TARGET))
+      sent.push(command.map(textOf).join(" "));
+  }
+  expect(sent).toEqual(["zadd b 7 u5"]);
+  for (const read of reads) expect(read).not.toHaveBeenCalled();
+});
+
+test("a state keeps its pages when the mirror has advanced", async () => {
+  const { cluster, mirror, store } = await archived();
+  cluster.direct(`hset b ${Array.from({ length: 200 }, (_, at) => `f${at} old`).join(" ")}`);
+  await store();
+  const { after } = (await mirror.next())!;
+  cluster.direct("hset b f5 new");
+  await store();
+  await mirror.next();
+  const name = { database: 0, slot: hashSlotOf(slotOfKey(Buffer.from("b"))), key: Buffer.from("b") };
+  const hash = await readValue("hash", name.slot, { ...(await after.row(name))!, pages: after.pages(0) });
+  expect(new Set((hash as ChunkedValue).map(([, value]) => textOf(value)))).toEqual(new Set(["old"]));
 });
 
 test("a timeline is delivered to its end, with the doubt about its base", async () => {
