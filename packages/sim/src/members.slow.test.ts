@@ -268,4 +268,5 @@ test("the replacement of a node never casts doubt on a base that was copied from
   scenario.waitUntil("the old one is forgotten", () => first.node?.map.nodes.has(lost.info.id) === false);
   expect(maps.flatMap((map) => doubtsAbout(base, map))).toEqual([]);
   expect(hasOutlivedSource(base, maps.at(-1)!)).toBe(true);
+  expect(maps.at(-1)?.membership?.removedIntact).toContain(origin.replicas[0]?.replica);
 });

@@ -19,5 +19,7 @@ test("the field TTLs of a hash in the listpack encoding are read", async () => {
     { hasFieldExpiry: true, readAtomically } as unknown as Source,
     Buffer.from("k"),
   );
-  expect([...(read as { value: ChunkedValue }).value.map((item) => item.map(textOf))]).toEqual([["f", "v", "5"]]);
+  expect(Array.from((read as { value: ChunkedValue }).value.items(), (item) => item.map(textOf))).toEqual([
+    ["f", "v", "5"],
+  ]);
 });
