@@ -126,6 +126,24 @@ test("the lag of a standby grows without reports, also after a restart, and ends
   await expect.poll(lag, WAIT).toBeNaN();
 });
 
+test("a standby hides expired keys and fields from reads, until its follower renews them", async () => {
+  const [follower, send] = [await connect(), await connect()];
+  const reads = ["GET a", "PEXPIRETIME a", "EXISTS a b", "HEXISTS h f", "KEYS a", "FCALL peek 0", READ];
+  const replies = () => Promise.all(reads.map((line) => send(line)));
+  await follower("FLUSHALL", "SHERD.EXPIRY SUSPEND", "SHERD.STANDBY WRITER", "SHERD.STANDBY BEGIN");
+  await follower("SET a 1 PXAT 5", "SET b 2 PXAT 5", "HSETEX h PXAT 5 FIELDS 1 f 1", reportNow());
+  expect(await replies()).toEqual([null, -2, 0, 0, [], null, [null, null]]);
+  expect([await send("SCAN 0"), await send("DBSIZE")]).toEqual([["0", ["h"]], 3]);
+  expect(await callGrpc("Get", { Data: "a" })).not.toContain('"Exists":true');
+
+  const laterMs = Date.now() + 3_600_000;
+  const renewals = [`PEXPIREAT a ${laterMs}`, "HPERSIST h FIELDS 1 f", "RENAME b c"];
+  expect(await follower("MULTI", ...renewals, "EXEC")).toEqual([1, [1], "OK"]);
+  expect(await replies()).toEqual(["1", laterMs, 1, 1, ["a"], "1", ["1", null]]);
+  expect(await callGrpc("Get", { Data: "a" })).toContain('"Exists":true');
+  expect(await follower("SHERD.EXPIRY RESUME", "CONFIG SET read-only no", "EXISTS a c")).toBe(1);
+});
+
 const READS = [
   "GET a",
   "MGET a b",

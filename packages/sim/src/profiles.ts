@@ -465,6 +465,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     moves: 0.6,
     parts: 0.2,
   },
+  "standby-expiry": {
+    what: "keys and hash fields expire on a standby and are renewed, while nodes fail and slots move",
+    faults: [],
+    share: 0,
+    network: "good",
+    leveldb: 0,
+  },
   fence: {
     what: "the write fence is set and lifted while clients write, nodes fail and slots move",
     faults: [],

@@ -39,6 +39,7 @@ import { FINAL, Recovery } from "./recovery.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
 import { Resharding } from "./resharding.ts";
 import { playScriptChurn, SCRIPT_CHURN } from "./script-churn.ts";
+import { playStandbyExpiry, STANDBY_EXPIRY } from "./standby-expiry/index.ts";
 import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
@@ -147,6 +148,7 @@ export function runSeed(options: RunOptions): RunResult {
     if (options.profile === CUT_OFF) return runScripted(options, playCutOff);
     if (options.profile === IDLE_WORKERS) return runScripted(options, playIdleWorkers);
     if (options.profile === FENCE) return runScripted(options, playFence);
+    if (options.profile === STANDBY_EXPIRY) return runScripted(options, playStandbyExpiry);
     if (options.profile === EVICTION) return runScripted(options, playEviction);
     if (options.profile === GROWTH) return runScripted(options, playGrowth);
     if (options.profile === REPLICA_COUNT) return runScripted(options, playReplicaCount);

@@ -88,6 +88,7 @@ export const INVARIANTS = [
   "nothing changes without a majority",
   "no write is acknowledged beyond the fence",
   "no client sees a part of a standby's load",
+  "no client of a standby sees what has expired",
   "nothing expires while expiry is suspended",
   "nothing is evicted unless the settings ask for it",
   "one machine cannot set the time",

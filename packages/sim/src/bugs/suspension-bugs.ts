@@ -1,4 +1,6 @@
+import { BatchContext } from "sherd/core/execution/cross-shard";
 import { Databases, ParticipantFeature } from "sherd/core/execution/state-machine";
+import { STANDBY_EXPIRY } from "../standby-expiry/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -33,5 +35,17 @@ export const suspensionBugs: readonly Bug[] = [
     ...MIGRATIONS,
     profile: "moves",
     breaks: "nothing expires while expiry is suspended",
+  },
+  {
+    name: "coordinator-shows-expired-keys",
+    what: "only the shards of a standby hide expired keys, so a read over several shards sees them",
+    make: () =>
+      patched(BatchContext, ({ isUnexpired }) => ({
+        isUnexpired(expiresAtMs, slot) {
+          return this.isExpirySuspended(slot) || isUnexpired.call(this, expiresAtMs, slot);
+        },
+      })),
+    profile: STANDBY_EXPIRY,
+    breaks: "no client of a standby sees what has expired",
   },
 ];

@@ -80,6 +80,7 @@ export interface CommandContext extends RowAccess, WorkLimits {
   isUnexpired(expiresAtMs: number, slot: Slot): boolean;
   /**
    * Expiry times up to this one have passed in the slot's database. It is `nowMs`, or 0 while expiry is suspended there.
+   * A read on a standby gets `nowMs` even then.
    * Handlers must compare expiry times with this, and use `nowMs` only to convert relative TTLs.
    */
   expiryCutoffMs(slot: Slot): number;

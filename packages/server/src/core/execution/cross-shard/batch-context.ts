@@ -133,8 +133,8 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
 
   /** Also records how the request's result depends on expiry. */
   override isUnexpired(expiresAtMs: number, slot: Slot): boolean {
-    if (this.isExpirySuspended(slot)) return true;
     const isUnexpired = super.isUnexpired(expiresAtMs, slot);
+    if (this.isExpirySuspended(slot)) return isUnexpired;
     const { running } = this.#deps;
     if (isUnexpired && expiresAtMs > 0) running.validUntilMs = Math.min(running.validUntilMs, expiresAtMs);
     if (!isUnexpired) running.writer = NO_WRITER;

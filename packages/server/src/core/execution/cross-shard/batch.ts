@@ -358,6 +358,7 @@ export class CrossShardBatch {
     context.version = this.#running.version;
     context.seed = seed | 0;
     context.begin(this.#deps.limits);
+    context.isStandbyRead = context.fence?.isStandby === true && !isWrite(spec);
     context.isOverCeiling = this.#deps.dataSize?.isFull === true;
     this.#scriptRunner.begin(false, this.#scriptMissesMax);
     context.events = recorderFor(this.#deps.scripts.events);

@@ -104,6 +104,11 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
    * caught up, because a later leader with a slower clock could otherwise show the key again.
    */
   awaitsLogTime = false;
+  /**
+   * The command is a read on a standby, and so does not see what has expired even where expiry is suspended. The caller
+   * sets this field after `RowContext.begin`, and never for a write.
+   */
+  isStandbyRead = false;
 
   /** The rows that the command needs and that are not in memory. */
   missingRows: RowToFetch[] = [];
@@ -154,6 +159,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
     this.locks = undefined;
     this.hasSeenExpiry = false;
     this.awaitsLogTime = false;
+    this.isStandbyRead = false;
     if (this.missingRows.length > 0) this.missingRows = [];
     this.keysToList = undefined;
     this.#hasWritten = false;
@@ -333,7 +339,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   abstract isExpirySuspended(slot: Slot): boolean;
 
   expiryCutoffMs(slot: Slot): number {
-    return this.isExpirySuspended(slot) ? 0 : this.nowMs;
+    return this.isExpirySuspended(slot) && !this.isStandbyRead ? 0 : this.nowMs;
   }
 
   /**
@@ -341,7 +347,9 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
    * this sets `hasSeenExpiry`. If log time has not reached it yet, this sets `awaitsLogTime` too.
    */
   isUnexpired(expiresAtMs: number, slot: Slot): boolean {
-    if (expiresAtMs === 0 || expiresAtMs > this.nowMs || this.isExpirySuspended(slot)) return true;
+    if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
+    // A key that a standby hides may return with a new TTL, so there is no reason to wait for log time.
+    if (this.isExpirySuspended(slot)) return !this.isStandbyRead;
     this.hasSeenExpiry = true;
     if (expiresAtMs > this.logTimeMs) this.awaitsLogTime = true;
     return false;

@@ -12,6 +12,7 @@ import {
   transactions,
 } from "../commands/index.ts";
 import { type CommandState } from "./command-state.ts";
+import type { WriteFenceFeature } from "./features/write-fence.ts";
 import { FETCH, VALIDATE } from "./internal-commands.ts";
 import { ShardKeyHistory } from "./key-history.ts";
 import type { RestartTracker } from "./restart-tracker.ts";
@@ -35,9 +36,11 @@ export class ShardReader implements StateReader {
   isBlockedByLock = false;
   readonly #state: CommandState;
   readonly #history: ShardKeyHistory;
+  readonly #fence: Pick<WriteFenceFeature, "current">;
 
-  constructor(state: CommandState) {
+  constructor(state: CommandState, fence: Pick<WriteFenceFeature, "current">) {
     this.#state = state;
+    this.#fence = fence;
     const { keyspace, applied, databases, context, ownership } = state;
     this.#history = new ShardKeyHistory(keyspace, applied, databases, context, ownership);
     context.history = this.#history;
@@ -120,6 +123,7 @@ export class ShardReader implements StateReader {
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(limits, level.current);
+    context.isStandbyRead = this.#fence.current?.isStandby === true;
     context.replyBytesMax = Math.min(context.replyBytesMax, this.#state.readBytesMax);
     // A read that returns a single value, as GET does, would share its rows anyway.
     if (slices === undefined && spec.replies[0] !== "bulk") context.pages.borrowed.begin(spec.replies);

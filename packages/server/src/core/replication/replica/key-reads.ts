@@ -61,8 +61,9 @@ interface ReadReplica {
 
 /** What a read needs to judge whether a key has expired. */
 interface Now {
+  /** A read that leaves out a key with a later expiry time must wait for log time. */
   readonly logTimeMs: number;
-  /** It is 0 while expiry is suspended in the database. */
+  /** It is 0 while expiry is suspended in the database, except on a standby. */
   readonly clockMs: number;
   /** The cross-shard batch that holds locks. It may still remove the TTL of a key that it saw before the expiry. */
   readonly lockingBatch: LockingBatch | undefined;
@@ -123,15 +124,22 @@ export class KeyReads {
       return this.#replica.clusterSnapshots.read(read, (reply) => done(reply, false));
     }
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
-    const { stateMachine } = this.#replica;
-    const { logTimeMs } = stateMachine.applied;
     const database = databaseOf(at);
-    const cutoffMs = hasDatabase(stateMachine.keyspace.suspended, database) ? 0 : Math.max(logTimeMs, clockMs);
-    const now: Now = { logTimeMs, clockMs: cutoffMs, lockingBatch: stateMachine.lockingBatch };
+    const now = this.#nowIn(database, clockMs);
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#randomKey(database, now, done);
     else if (spec === SHARD_KEYS) done(this.#countShardKeys(database, args.length > 0), false);
     else done(this.#countSlotKeys(at, args[0]), false);
+  }
+
+  /** Follows the rules of `RowLookups.isUnexpired`. */
+  #nowIn(database: number, clockMs: number): Now {
+    const { applied, keyspace, fence, lockingBatch } = this.#replica.stateMachine;
+    const nowMs = Math.max(applied.logTimeMs, clockMs);
+    if (!hasDatabase(keyspace.suspended, database))
+      return { logTimeMs: applied.logTimeMs, clockMs: nowMs, lockingBatch };
+    const cutoffMs = fence?.current?.isStandby === true ? nowMs : 0;
+    return { logTimeMs: cutoffMs, clockMs: cutoffMs, lockingBatch };
   }
 
   /**

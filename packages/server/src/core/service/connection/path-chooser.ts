@@ -163,6 +163,8 @@ export class PathChooser {
 
   #mayLog(request: InFlightRequest): boolean {
     if (this.#order.hasUnorderedWrites || !this.#isSmallRead(request)) return false;
+    // A logged read would see the expired keys that a standby keeps for its follower's writes.
+    if (this.#node.map.standby !== undefined) return false;
     // A shard may escalate a logged read, so there must be a coordinator.
     const coordinator = coordinatorOf(this.#node.map);
     if (coordinator === undefined) return false;
