@@ -85,7 +85,7 @@ export const READS: readonly Read[] = [
 ];
 
 /** Except on a standby, a read behind a write to its shard is logged, once the connection has had small replies. */
-export const READ_BEHIND_WRITE: readonly Argv[] = Array.from({ length: 8 }, () => [
+export const READ_BEHIND_WRITE: readonly Argv[] = Array.from({ length: 16 }, () => [
   ["del", "{a}none"],
   ["get", "{a}token"],
 ]).flat();
