@@ -12,7 +12,7 @@ import { awsEnvironment } from "./testing/environment.ts";
 const [METHOD, KEY] = ["AWS_S3_SERVER_SIDE_ENCRYPTION", "AWS_S3_SSE_KMS_KEY_ID"];
 const ARN = "arn:aws:kms:us-east-1:111122223333:key/1234";
 
-type Answer = readonly [status: number, body?: string | Buffer, headers?: Record<string, string>];
+type Answer = readonly [status: number, body?: string | Buffer | undefined, headers?: Record<string, string>];
 const error = (status: number, code: string): Answer => [status, `<Error><Code>${code}</Code></Error>`];
 
 /** A bucket whose policy demands these values of the two headers. As with KMS, no ETag is the MD5 of its object. */
