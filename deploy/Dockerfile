@@ -12,6 +12,8 @@ RUN npm install --global --ignore-scripts --no-audit --no-fund /sherd-*.tgz \
 # The uid of this user is 1000.
 USER node
 VOLUME /var/lib/sherd
+# `sherd start` keeps its data below the working directory.
+WORKDIR /var/lib/sherd
 # The RESP, cluster, gRPC, peer and HTTP ports.
 EXPOSE 6379 7379 7000 7100 7080
 ENTRYPOINT ["sherd"]

@@ -175,6 +175,8 @@ test("ports, paths and limits are those of the program", () => {
   const { data } = parse(textOf("sherd.yaml")) as { data: string };
   expect(`/var/lib/${unit.get("StateDirectory")}`).toBe(data);
   expect(instruction("VOLUME")).toBe(data);
+  // `sherd start` writes below the working directory.
+  expect(instruction("WORKDIR")).toBe(data);
   expect(service.volumes).toEqual(["/etc/sherd:/etc/sherd:ro", `${Object.keys(compose.volumes)[0]}:${data}`]);
   expect(existsSync(resolve(DEPLOY, service.build.context, service.build.dockerfile))).toBe(true);
 
