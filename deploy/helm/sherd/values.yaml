@@ -8,10 +8,10 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of pods. Further pods join by themselves. Read the manual before you lower it.
+# The number of pods. Further pods join by themselves. A lower number is refused until their nodes have been removed.
 replicaCount: 3
 
-# The cluster as it is first created. Never change `id`, `nodes`, `shards` or `replicas` afterwards: the nodes would refuse to start.
+# The cluster as it is first created. An upgrade that changes `id`, `nodes`, `shards` or `replicas` is refused.
 # `sherd cluster reshard` and `sherd cluster replicas` change a running cluster.
 bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
@@ -26,9 +26,13 @@ bootstrap:
   done: false
 
 auth:
-  # A Secret with the initial password of the default user.
+  # A Secret with the password of the default user. Editing it does not change the cluster's password.
   existingSecret: ""
   passwordKey: password
+  # To rotate the password, name a new Secret above and the old one here. The cluster then accepts both passwords.
+  previousSecret: ""
+  # A Secret whose password the cluster is to stop accepting.
+  revokedSecret: ""
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. It protects the traffic between the nodes.
@@ -63,8 +67,61 @@ antiAffinity: required
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-podAnnotations: {}
+nodeAffinity: {}
+# The default spreads the pods over zones where that is possible.
+topologySpreadConstraints: []
 clusterDomain: cluster.local
+# An existing ServiceAccount for all pods. They do not mount its token.
+serviceAccountName: ""
+
+# For every object and pod, except the volume claims.
+commonLabels: {}
+commonAnnotations: {}
+
+# These fields are merged into the defaults of all pods: user and group 1000, a read-only root and no capabilities.
+# `enabled: false` omits a whole context, for a platform that assigns the user.
+podSecurityContext: {}
+containerSecurityContext: {}
+
+# Additions to the nodes' pods, in Kubernetes' own syntax.
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+initContainers: []
+sidecars: []
+
+# Additions to the other pods: backups, the archiver, the restore, and the check before an upgrade or a rollback.
+jobs:
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  # The default requests 50m of CPU and 128Mi of memory, with a limit of 512Mi.
+  checkResources: {}
+
+# The Service for clients. From outside Kubernetes, use port 6379, because redirects name the pods.
+service:
+  type: ClusterIP
+  labels: {}
+  annotations: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  externalTrafficPolicy: ""
+  # Fixed node ports, by the names resp, cluster, grpc and http.
+  nodePorts: {}
+
+# Limits who can connect to the nodes. The release's own pods always can, and only the nodes reach the peer port.
+networkPolicy:
+  enabled: false
+  # The peers that reach the client ports and the HTTP port. The default is every pod of the namespace.
+  clients: []
+  # The peers that reach only the HTTP port, such as Prometheus.
+  monitoring: []
+  extraIngress: []
 
 backup:
   enabled: false
@@ -97,6 +154,19 @@ archive:
       memory: 512Mi
     limits:
       memory: 1Gi
+
+# Loads a new, empty cluster. Backups and the archiver are off while `from` is set.
+restore:
+  # `archive` or `backup`. That section gives the place, and says whether the users are restored.
+  from: ""
+  # A time such as 2027-01-12T09:41:07Z. The default is the newest.
+  at: ""
+  # Whether the settings of CONFIG SET are restored too. Only an archive has them.
+  settings: true
+  # Further options of `sherd restore`, such as --skip-existing after an interruption.
+  extraArgs: []
+  # The default is that of `archive` or `backup`.
+  resources: {}
 
 serviceMonitor:
   enabled: false

@@ -2,7 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "sherd.fullname" . }}
-  labels: {{- include "sherd.labels" . | nindent 4 }}
+  {{- include "sherd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   # Any two nodes may hold two of a shard's three replicas.
   maxUnavailable: 1

@@ -1,9 +1,10 @@
+{{- $service := .Values.service | default dict -}}
 # This Service gives every pod a DNS name. The nodes must find each other before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "sherd.fullname" . }}-nodes
-  labels: {{- include "sherd.nodeLabels" . | nindent 4 }}
+  {{- include "sherd.metadata" (dict "root" . "labels" (include "sherd.nodeLabels" . | fromYaml)) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -17,11 +18,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "sherd.fullname" . }}
-  labels: {{- include "sherd.labels" . | nindent 4 }}
+  {{- include "sherd.metadata" (dict "root" . "labels" $service.labels "annotations" $service.annotations) | nindent 2 }}
 spec:
+  type: {{ $service.type | default "ClusterIP" }}
+  {{- range $field := list "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
+  {{- with get $service $field }}
+  {{ $field }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   selector: {{- include "sherd.nodeLabels" . | nindent 4 }}
   ports:
-    - { name: resp, port: 6379 }
-    - { name: cluster, port: 7379 }
-    - { name: grpc, port: 7000 }
-    - { name: http, port: 7080 }
+    {{- range list (list "resp" 6379) (list "cluster" 7379) (list "grpc" 7000) (list "http" 7080) }}
+    - { name: {{ first . }}, port: {{ last . }}{{ with get ($service.nodePorts | default dict) (first .) }}, nodePort: {{ int . }}{{ end }} }
+    {{- end }}

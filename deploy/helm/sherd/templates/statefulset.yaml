@@ -1,11 +1,13 @@
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
 {{- $stopWait := int (dig "stopWaitSeconds" 600 (.Values.settings | default dict)) -}}
+{{- $files := dict "sherd.yaml" (include "sherd.settings" .) -}}
+{{- if .Values.tls.requireClientCertificate }}{{ $_ := set $files "probe.cjs" (.Files.Get "files/probe.cjs") }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  labels: {{- include "sherd.labels" . | nindent 4 }}
+  {{- include "sherd.metadata" (dict "root" .) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ int .Values.replicaCount }}
@@ -17,19 +19,20 @@ spec:
     matchLabels: {{- include "sherd.nodeLabels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "sherd.nodeLabels" . | nindent 8 }}
-      annotations:
-        checksum/settings: {{ toJson (list .Values.settings .Values.insecure (omit .Values.tls "clientSecret")) | sha256sum }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- include "sherd.podMetadata" (dict "root" . "component" "node" "files" $files) | nindent 6 }}
     spec:
       {{- include "sherd.pod" . | nindent 6 }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . | quote }}
       {{- end }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       terminationGracePeriodSeconds: {{ add $stopWait 60 }}
       affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity: {{ toJson . }}
+        {{- end }}
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -45,11 +48,18 @@ spec:
                   matchLabels: {{- include "sherd.nodeLabels" . | nindent 20 }}
           {{- end }}
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "sherd.nodeLabels" . | nindent 14 }}
+        {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: sherd
           {{- include "sherd.container" . | nindent 10 }}
@@ -79,7 +89,7 @@ spec:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             # Commands that are run with `kubectl exec` try the Service, and then pods that need not be ready.
             - name: SHERD_URL
-              value: "{{ include "sherd.service" . }}{{ range until (int (min 5 .Values.bootstrap.nodes)) }},{{ $name }}-{{ . }}.{{ $domain }}{{ end }}"
+              value: {{ include "sherd.url" . | quote }}
             {{- if include "sherd.clientTls" . }}
             - { name: SHERD_CLIENT_CA, value: /etc/sherd-tls/ca.crt }
             {{- end }}
@@ -94,6 +104,12 @@ spec:
             - name: SHERD_PASSWORD
               {{- include "sherd.password" . | nindent 14 }}
             {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with .Values.extraEnvFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - { name: resp, containerPort: 6379 }
             - { name: cluster, containerPort: 7379 }
@@ -135,10 +151,18 @@ spec:
             {{- if .Values.tls.existingSecret }}
             - { name: tls, mountPath: /etc/sherd-tls, readOnly: true }
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+        {{- with .Values.sidecars }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         - name: config
-          configMap:
-            name: {{ $name }}
+          projected:
+            sources:
+              - configMap: { name: {{ $name }}-cluster, items: [{ key: cluster.json, path: cluster.json }] }
+              - {{ include "sherd.podFiles" (keys $files) | indent 16 | trim }}
         - name: tmp
           emptyDir: {}
         {{- with .Values.tls.existingSecret }}
@@ -146,6 +170,9 @@ spec:
           secret:
             secretName: {{ . | quote }}
             defaultMode: 288 # 0440 in octal
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

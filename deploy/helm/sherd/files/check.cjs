@@ -1,0 +1,100 @@
+// Runs before Helm upgrades or rolls back a release, and fails if the change would harm the running cluster.
+// /target has the revision that is to be applied, and /live has the ConfigMaps of the present one.
+const { resolveSrv } = require("node:dns/promises");
+const { readFileSync } = require("node:fs");
+const { rotatePassword } = require("./password.cjs");
+const { main, readIfExists, report, sherd } = require("./sherd.cjs");
+
+const SHARDS_DEFAULT = 5;
+
+const isRollback = process.argv[2] === "rollback";
+const target = JSON.parse(readFileSync("/target/release.json", "utf8"));
+/** A release of the 0.6.0 chart has no such file. */
+const live = JSON.parse(readIfExists("/live/current/release.json") ?? "{}");
+const { name, namespace } = target;
+
+function checkSettings() {
+  const { status, stderr } = sherd(["config", "node", "--config", "/target/sherd.yaml", "--name", `${name}-0`]);
+  if (status !== 0) throw new Error(`The nodes would not start with these settings.\n${stderr}`);
+}
+
+/** The numbers of shards with which a volume may have been created for a node to accept this file. */
+function acceptedShards({ shards, preset, nodes, replicas }) {
+  const recommended = Math.ceil(nodes.length / replicas);
+  return shards === (preset ? recommended : SHARDS_DEFAULT) ? [SHARDS_DEFAULT, recommended] : [shards];
+}
+
+function checkBootstrap(before) {
+  const after = JSON.parse(readFileSync("/target/cluster.json", "utf8"));
+  const keepsShards =
+    acceptedShards(before).every((shards) => acceptedShards(after).includes(shards)) ||
+    (before.shards === after.shards && !before.preset);
+  const changes = [
+    ["bootstrap.id", before.cluster, after.cluster],
+    ["bootstrap.nodes", before.nodes.length, after.nodes.length],
+    ["bootstrap.replicas", before.replicas, after.replicas],
+    ["bootstrap.shards", before.shards, keepsShards ? before.shards : after.shards],
+    ["clusterDomain", ...[before, after].map(({ nodes }) => nodes[0].host.split(".svc.").at(-1))],
+  ].filter(([, from, to]) => from !== to);
+  if (changes.length === 0) return;
+  throw new Error(`${changes.map(([value, from, to]) => `${value} cannot change from ${from} to ${to}.`).join("\n")}
+A pod would refuse its volume at its next start. Keep the present values. \`sherd cluster reshard\` and
+\`sherd cluster replicas\` change a running cluster, and replicaCount adds pods.
+Only if the pods already refuse the present values, and the new ones are those that created the volumes, add --no-hooks.`);
+}
+
+const isDropped = (pod) => pod.startsWith(`${name}-`) && Number(pod.slice(name.length + 1)) >= target.replicaCount;
+
+/** DNS also knows the pods that `kubectl scale` or the 0.6.0 chart has added. */
+async function dropsPods() {
+  if (live.replicaCount > target.replicaCount) return true;
+  const records = await resolveSrv(`_peer._tcp.${target.domain}.`).catch((error) => {
+    if (error.code === "ENOTFOUND" || error.code === "ENODATA") return [];
+    throw new Error(`The pods cannot be listed: ${error.message}.`);
+  });
+  return records.some((record) => isDropped(record.name.split(".")[0]));
+}
+
+async function checkMembers() {
+  if (!(await dropsPods())) return;
+  let status;
+  try {
+    status = report(["status"]);
+  } catch (error) {
+    throw new Error(`The change deletes pods, and the cluster cannot be asked whether it still needs them.
+Keep replicaCount until the cluster answers, and do not change the password or TLS at the same time.\n${error.message}`);
+  }
+  const members = status.nodes.map((node) => node.name).filter(isDropped);
+  if (members.length === 0) return;
+  const exec = `  kubectl -n ${namespace} exec ${name}-0 -- sherd`;
+  throw new Error(`${target.replicaCount} pods would leave out members of the cluster, which can cost a quorum: ${members.join(", ")}.
+Keep replicaCount, or first move their data to the other nodes:
+${members.map((member) => `${exec} cluster remove ${member}\n${exec} wait --ready`).join("\n")}
+Then repeat the change. Once those pods are gone, delete their volume claims.`);
+}
+
+// Helm counts a refused rollback as a revision, so a second `helm rollback` without a number has another target.
+const AFTER_ROLLBACK = `Helm has recorded this attempt as a revision. To repeat it, name its target: helm -n ${namespace} rollback ${target.release} ${target.revision}
+If \`helm history\` shows it as pending-rollback, which blocks upgrades, roll back to the revision that is shown as deployed.`;
+
+main(async () => {
+  try {
+    checkSettings();
+    const file = readIfExists("/live/current/cluster.json") ?? readIfExists("/live/legacy/cluster.json");
+    // Argo CD runs this hook before the installation too.
+    if (file === undefined) return;
+    checkBootstrap(JSON.parse(file));
+    if (isRollback && target.restores && !live.restores) {
+      throw new Error("That revision restores a backup, and would stop the backups. Choose a later one.");
+    }
+    await checkMembers();
+    await rotatePassword(live, target);
+  } catch (error) {
+    const lines = [
+      "Refused. No pod has been changed.",
+      error.message.trimEnd(),
+      ...(isRollback ? [AFTER_ROLLBACK] : []),
+    ];
+    throw new Error(lines.join("\n"));
+  }
+});

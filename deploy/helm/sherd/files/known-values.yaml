@@ -1,0 +1,98 @@
+# The names of all values, for the warning about unknown ones. A template can read neither values.yaml nor the schema.
+global:
+image:
+  repository:
+  tag:
+  pullPolicy:
+  pullSecrets:
+replicaCount:
+bootstrap:
+  id:
+  preset:
+  nodes:
+  shards:
+  replicas:
+  done:
+auth:
+  existingSecret:
+  passwordKey:
+  previousSecret:
+  revokedSecret:
+tls:
+  existingSecret:
+  clients:
+  requireClientCertificate:
+  clientSecret:
+insecure:
+resources:
+persistence:
+  size:
+  storageClass:
+settings:
+antiAffinity:
+nodeSelector:
+tolerations:
+priorityClassName:
+nodeAffinity:
+topologySpreadConstraints:
+clusterDomain:
+serviceAccountName:
+commonLabels:
+commonAnnotations:
+podSecurityContext:
+containerSecurityContext:
+podLabels:
+podAnnotations:
+extraEnv:
+extraEnvFrom:
+extraVolumes:
+extraVolumeMounts:
+initContainers:
+sidecars:
+jobs:
+  podLabels:
+  podAnnotations:
+  extraEnv:
+  extraVolumes:
+  extraVolumeMounts:
+  checkResources:
+service:
+  type:
+  labels:
+  annotations:
+  loadBalancerClass:
+  loadBalancerSourceRanges:
+  externalTrafficPolicy:
+  nodePorts:
+networkPolicy:
+  enabled:
+  clients:
+  monitoring:
+  extraIngress:
+backup:
+  enabled:
+  schedule:
+  keep:
+  users:
+  existingClaim:
+  resources:
+archive:
+  enabled:
+  url:
+  existingClaim:
+  existingSecret:
+  serviceAccountName:
+  keepDays:
+  users:
+  resources:
+restore:
+  from:
+  at:
+  settings:
+  extraArgs:
+  resources:
+serviceMonitor:
+  enabled:
+  interval:
+  labels:
+  credentialsSecret:

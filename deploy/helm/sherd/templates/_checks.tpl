@@ -1,0 +1,56 @@
+{{/* Rejects values with which the nodes would not start. */}}
+{{- define "sherd.check" -}}
+{{- if not (or .Values.insecure (and .Values.auth.existingSecret .Values.tls.existingSecret)) -}}
+{{- fail "Set auth.existingSecret and tls.existingSecret. On a trusted network you may set insecure=true instead." -}}
+{{- end -}}
+{{- if not (and (kindIs "string" .Values.bootstrap.id) (regexMatch "^[0-9a-f]{40}$" (toString .Values.bootstrap.id))) -}}
+{{- fail "Set bootstrap.id to a string of 40 hex digits. For a new cluster, run `openssl rand -hex 20`. For existing volumes, use the id that they were created with." -}}
+{{- end -}}
+{{- if and .Values.tls.requireClientCertificate (not (include "sherd.clientTls" .)) -}}
+{{- fail "tls.requireClientCertificate needs tls.existingSecret and tls.clients." -}}
+{{- end -}}
+{{- $clientAuth := .Values.settings.tlsClientAuth | default (ternary "require" "no" (hasKey .Values.settings "tlsCa")) -}}
+{{- if and (eq $clientAuth "require") (not .Values.tls.requireClientCertificate) -}}
+{{- fail "The settings require client certificates, which the probes would lack. Set tls.requireClientCertificate instead." -}}
+{{- end -}}
+{{- range list "cluster" "name" "join" "data" "host" "listen" "respPort" "clusterPort" "grpcPort" "peerPort" "httpPort" -}}
+{{- if hasKey $.Values.settings . -}}
+{{- fail (printf "Remove settings.%s. The chart sets the nodes' names, addresses and paths, because its Services, probes and volumes depend on them." .) -}}
+{{- end -}}
+{{- end -}}
+{{- if lt (int .Values.replicaCount) (int .Values.bootstrap.nodes) -}}
+{{- fail "replicaCount must be at least bootstrap.nodes. For a new cluster of one node, set bootstrap.nodes and bootstrap.replicas to 1." -}}
+{{- end -}}
+{{- if gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes) -}}
+{{- fail "bootstrap.replicas must be at most bootstrap.nodes." -}}
+{{- end -}}
+{{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis")) -}}
+{{- fail "bootstrap.preset must be redis or empty." -}}
+{{- end -}}
+{{- if and .Values.bootstrap.preset (regexMatch "^v?0[.][1-6]([.-]|$)" (toString .Values.image.tag)) -}}
+{{- fail "bootstrap.preset needs an image of 0.7.0 or newer." -}}
+{{- end -}}
+{{- if and .Values.auth.revokedSecret (eq (toString .Values.auth.revokedSecret) (toString .Values.auth.existingSecret)) -}}
+{{- fail "auth.revokedSecret must not be auth.existingSecret." -}}
+{{- end -}}
+{{- if and (.Values.restore).from .Values.bootstrap.done -}}
+{{- fail "restore.from needs a new cluster, so it excludes bootstrap.done. After a restore, set restore.from to an empty string." -}}
+{{- end -}}
+{{- if not (has .Values.antiAffinity (list "required" "preferred")) -}}
+{{- fail "antiAffinity must be required or preferred." -}}
+{{- end -}}
+{{- if not (or (dig "limits" "memory" "" (.Values.resources | default dict)) .Values.settings.memoryMib) -}}
+{{- fail "Set resources.limits.memory or settings.memoryMib. A node would otherwise take half of its host's memory." -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Lists the values that the chart does not know. The arguments are a map of values, the known ones, and their prefix. */}}
+{{- define "sherd.unknownValues" -}}
+{{- $known := index . 1 -}}
+{{- $prefix := last . -}}
+{{- range $key, $value := first . -}}
+{{- if not (hasKey $known $key) }} {{ $prefix }}{{ $key }}
+{{- else if and (get $known $key) (kindIs "map" $value) }}{{ include "sherd.unknownValues" (list $value (get $known $key) (printf "%s%s." $prefix $key)) }}
+{{- end -}}
+{{- end -}}
+{{- end -}}

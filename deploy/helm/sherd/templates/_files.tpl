@@ -1,0 +1,54 @@
+{{/* The cluster file. The arguments are the chart's context and the preset. */}}
+{{- define "sherd.clusterFile" -}}
+{{- $preset := last . -}}
+{{- with first . -}}
+{{- $name := include "sherd.fullname" . -}}
+{{- $domain := include "sherd.domain" . -}}
+
+{{- /* The nodes know this rule, so they accept the file if a preset is added or removed later. */ -}}
+{{- $recommended := divf .Values.bootstrap.nodes .Values.bootstrap.replicas | ceil -}}
+{{- $shards := .Values.bootstrap.shards | default (ternary 5 $recommended (empty $preset)) -}}
+
+{{- /* The chart cannot generate the id, because every rendering must give the same one, also without access to Kubernetes. */ -}}
+{{- $cluster := dict "cluster" .Values.bootstrap.id "shards" (int $shards) "replicas" (int .Values.bootstrap.replicas) -}}
+{{- $nodes := list -}}
+{{- range until (int .Values.bootstrap.nodes) -}}
+{{- $nodes = append $nodes (dict "name" (printf "%s-%d" $name .) "host" (printf "%s-%d.%s" $name . $domain)) -}}
+{{- end -}}
+{{- $_ := set $cluster "nodes" $nodes -}}
+{{- with $preset }}{{ $_ := set $cluster "preset" . }}{{ end -}}
+{{- if .Values.bootstrap.done }}{{ $_ := set $cluster "begun" true }}{{ end -}}
+{{- toPrettyJson $cluster -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The nodes' configuration file. */}}
+{{- define "sherd.settings" -}}
+{{- $settings := dict "cluster" "cluster.json" "data" "/var/lib/sherd" "listen" "::" "insecure" .Values.insecure -}}
+{{- $consoleHosts := list (include "sherd.service" .) (join "," .Values.settings.consoleHosts) | compact | join "," -}}
+{{- if .Values.tls.existingSecret -}}
+{{- $_ := merge $settings (dict "peerTlsCert" "/etc/sherd-tls/tls.crt" "peerTlsKey" "/etc/sherd-tls/tls.key" "peerTlsCa" "/etc/sherd-tls/ca.crt") -}}
+{{- end -}}
+{{- if include "sherd.clientTls" . -}}
+{{- $_ := merge $settings (dict "tlsCert" "/etc/sherd-tls/tls.crt" "tlsKey" "/etc/sherd-tls/tls.key") -}}
+{{- end -}}
+{{- if .Values.tls.requireClientCertificate -}}
+{{- $_ := set $settings "tlsCa" "/etc/sherd-tls/ca.crt" -}}
+{{- end -}}
+{{- mergeOverwrite $settings .Values.settings (dict "consoleHosts" $consoleHosts) | toYaml -}}
+{{- end -}}
+
+{{/* The facts by which the check compares two revisions. */}}
+{{- define "sherd.release" -}}
+{{- $auth := .Values.auth -}}
+{{- dict
+  "release" .Release.Name
+  "namespace" .Release.Namespace
+  "name" (include "sherd.fullname" .)
+  "domain" (include "sherd.domain" .)
+  "replicaCount" (int .Values.replicaCount)
+  "restores" (not (empty (.Values.restore).from))
+  "backsUp" (not (empty (or .Values.backup.enabled (.Values.archive).enabled)))
+  "auth" (dict "secret" ($auth.existingSecret | default "") "key" $auth.passwordKey "previousSecret" ($auth.previousSecret | default "") "revokedSecret" ($auth.revokedSecret | default ""))
+  | toPrettyJson -}}
+{{- end -}}
