@@ -1,0 +1,252 @@
+/** The Helm chart renders and checks its values, and alerts fire for its pods (needs `helm` and `promtool`). */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import { newDirectory } from "../harness/directory.ts";
+import { run } from "../harness/external-programs.ts";
+import { CHART, CLUSTER_ID, type Manifest, render, renderAll, settingsOf } from "../harness/kubernetes/chart.ts";
+
+const hasHelm = (await run("helm", ["version"])).code === 0;
+const NO_HELM = "not run: helm is not on the PATH";
+const SECURE = ["auth.existingSecret=password", "tls.existingSecret=certificate"];
+const BACKUP = ["backup.enabled=true", "backup.existingClaim=backups"];
+const ARCHIVE = ["archive.enabled=true", "archive.existingClaim=archive"];
+const BUCKET = ["archive.enabled=true", "archive.url=s3://a/b", "archive.existingSecret=aws"];
+const MONITOR = ["serviceMonitor.enabled=true", "serviceMonitor.credentialsSecret=prometheus"];
+const MUTUAL = ["tls.requireClientCertificate=true", "tls.clientSecret=client"];
+const SERVICE = "db-sherd.test.svc.cluster.local";
+
+const settingsFile = async (...values: readonly string[]): Promise<string | undefined> =>
+  (await render(...values))["StatefulSet"]?.spec.template.metadata.annotations["files.sherd/sherd.yaml"];
+
+test.for([
+  ["image.tag=0.10.0", "/servingz"],
+  ["settings.closeWhenCutOff=true", "/servingz"],
+  ["image.tag=0.5.0", "/readyz"],
+  ["settings.stopWaitSeconds=0", "/readyz"],
+] as const)("with %s, the chart's readiness probe is %s", async ([value, path], { skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { StatefulSet } = await render(...SECURE, value);
+  expect(StatefulSet?.spec.template.spec.containers[0].readinessProbe).toMatchObject({ httpGet: { path } });
+});
+
+test.for([
+  [[], 5, undefined],
+  [["bootstrap.preset=redis"], 1, "redis"],
+  [["bootstrap.preset=redis", "bootstrap.nodes=4", "replicaCount=4"], 2, "redis"],
+  [["bootstrap.preset=redis", "bootstrap.shards=5"], 5, "redis"],
+] as const)(
+  "with %j, the chart's cluster has %i shards and the preset %s",
+  async ([values, shards, preset], { skip }) => {
+    if (!hasHelm) skip(NO_HELM);
+    const { ConfigMap } = await render(...SECURE, ...values);
+    const file = JSON.parse(`${ConfigMap?.data?.["cluster.json"]}`) as { shards: number; preset?: string };
+    expect([file.shards, file.preset]).toEqual([shards, preset]);
+  },
+);
+
+test("the chart passes Helm's linter, and rejects values that cannot work", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  for (const values of [
+    ["insecure=true", "antiAffinity=preferred", ...BACKUP, ...ARCHIVE],
+    [...SECURE, ...BACKUP, ...MONITOR],
+    [...SECURE, ...BACKUP, ...MONITOR, ...MUTUAL, ...BUCKET],
+  ]) {
+    const { code, output } = await run("helm", ["lint", "--strict", CHART, ...settingsOf(values)]);
+    expect(code, output).toBe(0);
+  }
+  const all = await render(...SECURE, ...BACKUP, ...MONITOR);
+  expect(Object.keys(all).sort().join(" ")).toBe(
+    "ConfigMap CronJob PodDisruptionBudget Service ServiceMonitor StatefulSet",
+  );
+  const { terminationGracePeriodSeconds } = (all["StatefulSet"] as Manifest).spec.template.spec;
+  expect(terminationGracePeriodSeconds).toBeGreaterThan(5 + 600 + STOP_MS_MAX / 1_000);
+  await expect(render()).rejects.toThrow("Set auth.existingSecret and tls.existingSecret");
+  await expect(render(...SECURE, "replicaCount=2")).rejects.toThrow("at least bootstrap.nodes");
+  await expect(render(...SECURE, "resources=null")).rejects.toThrow("Set resources.limits.memory");
+  await expect(render(...SECURE, "backup.enabled=true")).rejects.toThrow("Set backup.existingClaim");
+  await expect(render(...SECURE, "archive.enabled=true")).rejects.toThrow("Set either archive.url");
+  await expect(render(...SECURE, "bootstrap.id=")).rejects.toThrow("Set bootstrap.id");
+  await expect(render(...SECURE, ...MUTUAL, "tls.clients=false")).rejects.toThrow("needs tls.existingSecret");
+  await expect(render(...SECURE, ...MUTUAL, ...BACKUP, "tls.clientSecret=")).rejects.toThrow("Set tls.clientSecret");
+  await expect(render(...SECURE, "settings.tlsCa=/etc/sherd-tls/ca.crt")).rejects.toThrow("the probes would lack");
+  await expect(render(...SECURE, "settings.respPort=6380")).rejects.toThrow("Remove settings.respPort");
+  expect(await settingsFile(...SECURE, "settings.consoleHosts=db.example")).toContain(
+    `consoleHosts: ${SERVICE},db.example\n`,
+  );
+  const { ServiceMonitor } = await render(...SECURE, ...MUTUAL, ...MONITOR);
+  const tlsConfig = {
+    cert: { secret: { name: "client", key: "tls.crt" } },
+    keySecret: { name: "client", key: "tls.key" },
+  };
+  expect(ServiceMonitor?.spec).toMatchObject({ endpoints: [{ tlsConfig }] });
+});
+
+test("the nodes listen on IPv6 and IPv4", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  expect(await settingsFile(...SECURE)).toMatch(/^listen: ['"]::['"]$/m);
+});
+
+test("more pods and `bootstrap.done` restart no pod", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [before, after] = [await render(...SECURE), await render(...SECURE, "replicaCount=9", "bootstrap.done=true")];
+  expect(after["StatefulSet"]?.spec.template).toEqual(before["StatefulSet"]?.spec.template);
+  const fileOf = ({ ConfigMap }: typeof before): object => JSON.parse(ConfigMap?.data?.["cluster.json"] as string);
+  expect(fileOf(after)).toEqual({ ...fileOf(before), begun: true });
+});
+
+test("pods of the 0.6.0 chart get a cluster file without the preset", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const all = await renderAll(...SECURE, "bootstrap.preset=redis");
+  const old = all.find(({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "db-sherd");
+  const file: unknown = JSON.parse(`${old?.data?.["cluster.json"]}`);
+  expect(file).toEqual({ cluster: CLUSTER_ID, nodes: expect.any(Array), replicas: 3, shards: 5 });
+  expect(old?.data?.["sherd.yaml"]).toContain("peerTlsCert");
+});
+
+test("the schema rejects wrong types, and accepts the loose ones of earlier values files", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  for (const value of ["replicaCount=many", "service.type=Balancer", "extraEnv.A=b", "restore.from=s3"]) {
+    await expect(render(...SECURE, value), value).rejects.toThrow("schema");
+  }
+  const file = join(newDirectory(), "values.json");
+  const loose = { replicaCount: "3", insecure: "true", image: { tag: 7 }, tolerations: {}, nodeSelector: [], mine: 1 };
+  writeFileSync(file, JSON.stringify({ ...loose, archive: null, backup: { keep: "7", enable: true } }));
+  const args = ["install", "db", CHART, "--dry-run=client", "--values", file, ...settingsOf([])];
+  const { code, output } = await run("helm", args);
+  expect(code, output).toBe(0);
+  expect(output).toMatch(/WARNING: The chart ignores these unknown values: backup.enable mine\s*$/);
+});
+
+test("the schema and the list of known values name every value", () => {
+  const read = (name: string) => parse(readFileSync(join(CHART, name), "utf8"));
+  interface Schema {
+    readonly properties?: Record<string, Schema>;
+  }
+  const inSchema = ({ properties }: Schema): unknown =>
+    properties ? Object.fromEntries(Object.entries(properties).map(([name, one]) => [name, inSchema(one)])) : null;
+  const inValues = (value: object): unknown =>
+    Object.fromEntries(
+      Object.entries(value).map(([name, one]) => {
+        const isSection = name !== "resources" && one?.constructor === Object && Object.keys(one).length > 0;
+        return [name, isSection ? inValues(one) : null];
+      }),
+    );
+  const names = inValues(read("values.yaml")) as object;
+  expect(inSchema(read("values.schema.json"))).toEqual(names);
+  expect(read("files/known-values.yaml")).toEqual({ ...names, global: null });
+});
+
+test("a security context is merged into the defaults, or omitted", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const values = ["podSecurityContext.runAsUser=2000", "containerSecurityContext.readOnlyRootFilesystem=false"];
+  expect((await render(...SECURE, ...values))["StatefulSet"]?.spec.template.spec).toMatchObject({
+    securityContext: { runAsUser: 2000, runAsNonRoot: true },
+    containers: [{ securityContext: { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false } }],
+  });
+  const { StatefulSet } = await render(...SECURE, "podSecurityContext.enabled=false");
+  expect(StatefulSet?.spec.template.spec.securityContext).toEqual({});
+});
+
+test("the NetworkPolicy opens the peer port only to nodes", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const values = ["networkPolicy.enabled=true", "networkPolicy.clients[0].podSelector.matchLabels.app=shop"];
+  const own = { "app.kubernetes.io/name": "sherd", "app.kubernetes.io/instance": "db" };
+  const pods = (matchLabels: object) => ({ podSelector: { matchLabels } });
+  expect((await render(...SECURE, ...values))["NetworkPolicy"]?.spec).toHaveProperty("ingress", [
+    { from: [pods({ ...own, "app.kubernetes.io/component": "node" })], ports: [{ port: 7100 }] },
+    { from: [pods(own), pods({ app: "shop" })], ports: [6379, 7379, 7000, 7080].map((port) => ({ port })) },
+  ]);
+});
+
+test("a restore turns the backups and the archiver off", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const values = [...SECURE, ...BACKUP, ...BUCKET, "restore.from=archive", "restore.at=1799743267"];
+  const { CronJob, Deployment, Job } = await render(...values);
+  expect([CronJob, Deployment]).toEqual([undefined, undefined]);
+  expect(Job?.spec.template.spec.containers[0]).toMatchObject({
+    command: ["node", "/scripts/restore.cjs", "s3://a/b", "--at=1799743267", "--users", "--settings"],
+    envFrom: [{ secretRef: { name: "aws" } }],
+  });
+  await expect(render(...values, "bootstrap.done=true")).rejects.toThrow("restore.from needs a new cluster");
+});
+
+test("one alert fires for a pod that is down, for a pod that is no target, for suspended expiry and for a stopped archiver", async ({
+  skip,
+}) => {
+  if (!hasHelm || (await run("promtool", ["--version"])).code !== 0) skip("not run: it needs helm and promtool");
+  const [{ relabelings }] = ((await render(...SECURE, ...MONITOR))["ServiceMonitor"] as Manifest).spec.endpoints;
+  const added = relabelings.map(({ targetLabel, replacement }) => `${targetLabel}="${replacement}"`);
+  const labels = ['job="db-sherd-nodes"', ...added].join();
+  const scenario = (alert: string, ...zeros: readonly string[]) => ({
+    interval: "1m",
+    input_series: zeros.map((series) => ({ series, values: "0+0x5" })),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: "4m",
+        exp_samples: [{ labels: `{alertname="${alert}"}`, value: 1 }],
+      },
+    ],
+  });
+  const link = `sherd_peer_up{${labels},peer="db-sherd-1"}`;
+  const tests = [
+    scenario("SherdNodeDown", link, `up{${labels}}`, 'up{job="other"}'),
+    scenario("SherdNodeMissing", link),
+    ...["relayed", "unstable"].map((state) => ({
+      interval: "1m",
+      input_series: [{ series: `sherd_peer_${state}{${labels},peer="db-sherd-1"}`, values: "1+0x7 0+0x5" }],
+      promql_expr_test: ["3m", "6m", "11m"].map((time) => ({
+        expr: 'count(ALERTS{alertname="SherdLinkDegraded",alertstate="firing"})',
+        eval_time: time,
+        exp_samples: time === "6m" ? [{ labels: "{}", value: 1 }] : [],
+      })),
+    })),
+    {
+      interval: "1m",
+      input_series: [{ series: `sherd_expiry_suspended_databases{${labels}}`, values: "16+0x65 0+0x5" }],
+      promql_expr_test: ["55m", "65m", "70m"].map((time) => ({
+        expr: 'count(ALERTS{alertname="SherdExpirySuspended",alertstate="firing"})',
+        eval_time: time,
+        exp_samples: time === "65m" ? [{ labels: "{}", value: 1 }] : [],
+      })),
+    },
+    {
+      // A standby suspends expiry all the time. Its follower stops at minute 70.
+      interval: "1m",
+      input_series: [
+        { series: `sherd_expiry_suspended_databases{${labels}}`, values: "16+0x80" },
+        { series: `sherd_standby_lag_seconds{${labels}}`, values: "2+0x69 2+60x10" },
+      ],
+      promql_expr_test: [70, 80].map((minute) => ({
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: `${minute}m`,
+        exp_samples: minute === 80 ? [{ labels: '{alertname="SherdStandbyBehind"}', value: 1 }] : [],
+      })),
+    },
+    {
+      // The archiver stops at minute 20, all nodes are down from minute 41 to 46, and the archiver returns at minute 52.
+      interval: "1m",
+      input_series: [
+        {
+          series: `sherd_archive_restorable_timestamp_seconds{${labels}}`,
+          values: "0+60x20 1200+0x19 stale _x5 600+0x4 3120+60x5",
+        },
+      ],
+      promql_expr_test: [20, 30, 40, 45, 50, 55].map((minute) => ({
+        expr: 'count(ALERTS{alertname="SherdArchiveBehind",alertstate="firing"})',
+        eval_time: `${minute}m`,
+        exp_samples: minute >= 40 && minute <= 50 ? [{ labels: "{}", value: 1 }] : [],
+      })),
+    },
+  ];
+  const file = join(newDirectory(), "alerts.json");
+  writeFileSync(
+    file,
+    JSON.stringify({ rule_files: [join(CHART, "../../../docs/run/prometheus/sherd.rules.yml")], tests }),
+  );
+  const { code, output } = await run("promtool", ["test", "rules", file]);
+  expect(code, output).toBe(0);
+});
