@@ -118,6 +118,14 @@ withValkey("--start-over keeps the target's keys if the source refuses PSYNC", a
   expect(await askAll(node, "KEYS *", "SHERD.EXPIRY STATUS")).toEqual([["kept"], []]);
 });
 
+withValkey("--start-over keeps the target's keys if the source has none", async () => {
+  const source = await startRedis("valkey-server", ["--repl-diskless-sync-delay", "0"]);
+  await ask(node, "SET kept 1");
+  const refused = await sherd(...copyArguments(source), "--follow", "--start-over");
+  expect(refused).toMatchObject(exits(2, /source has no keys.*last resort, --force/));
+  expect(await ask(node, "KEYS *")).toEqual(["kept"]);
+});
+
 test.each([
   ["+sherd.expiry", /^imported/m],
   ["-sherd.expiry", /cannot suspend expiry/],

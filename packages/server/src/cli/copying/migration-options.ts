@@ -11,6 +11,7 @@ export interface MigrationOptions extends SideOptions, TransferOptions {
   readonly verify?: true;
   readonly spool: string;
   readonly startOver?: true;
+  readonly force?: true;
   readonly withoutSource?: true;
   readonly skipUnsupported?: true;
 }
@@ -36,6 +37,7 @@ export function addMigrationOptions(command: Command): Command {
     .addOption(mode("verify", "only compare all keys of both sides; exit code 1 if they differ"))
     .option("--spool <directory>", "where --follow keeps the data that the target does not have yet", "sherd-copy")
     .option("--start-over", "with --follow: delete all keys of the target, once the source's snapshot has arrived")
+    .option("--force", "with --start-over: delete them even if the source has no keys")
     .option("--without-source", "with --finish: the source is lost, so apply only what the spool has")
     .addOption(skipUnsupportedOption("with --follow and --finish: "));
 }
@@ -47,6 +49,7 @@ export function isMigration(options: MigrationOptions, command: Command): boolea
   };
   const [follows, finishes] = [options.follow === true, options.finish === true];
   needs(options.startOver === true, "--start-over", follows, "--follow");
+  needs(options.force === true, "--force", options.startOver === true, "--start-over");
   needs(options.withoutSource === true, "--without-source", finishes, "--finish");
   needs(options.skipUnsupported === true, "--skip-unsupported", follows || finishes, "--follow or --finish");
   if (follows && command.getOptionValueSource("timeout") === "default")

@@ -43,7 +43,12 @@ async function followOrFinish(stores: Sides, options: MigrationOptions): Promise
   };
   if (options.follow === true) {
     const run = (): Promise<void> =>
-      follow({ ...all, source: stores.source as Store, startsOver: options.startOver === true });
+      follow({
+        ...all,
+        source: stores.source as Store,
+        startsOver: options.startOver === true,
+        isForced: options.force === true,
+      });
     await stoppable(() => stopping.abort(), run);
     print("stopped; --follow continues from here, and --finish makes the target ready for clients");
     return EXIT.ok;

@@ -131,7 +131,7 @@ export const errorCatalogue = {
   SHERD_NOT_RESTORABLE: "Nothing was restored. `sherd restore SOURCE --list` shows what can be restored.",
   SHERD_NOT_PROMOTED: "Remove the cause, and repeat the promotion (docs/guide/standby.md).",
   SHERD_TARGET_NOT_EMPTY:
-    "Nothing was restored. Use an empty cluster, or choose keys with --match. To add all keys to those that are there, pass --replace or --skip-existing.",
+    "Nothing was restored. Use an empty cluster, or choose keys with --match. To add all keys to those that are there, pass --skip-existing, or --replace, which overwrites keys of the same name.",
   SHERD_LOCAL_CLUSTER:
     "This command needs a running local cluster and its data directory. Start one with `sherd start --data DIR` and pass the same DIR.",
   SHERD_NOT_WHOLE: "The cluster did not become healthy. Check `sherd status` and the nodes' logs.",
@@ -163,10 +163,17 @@ export class SherdError extends Error {
   readonly detail: string;
   /** What to do. It is the catalogue's advice for the code, unless `options.advice` gives more specific advice. */
   readonly advice: string;
+  /** A step that destroys data, as a clause that says what it destroys. The message offers it after all other advice. */
+  declare readonly lastResort?: string;
 
-  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; advice?: string | undefined }) {
-    const advice = options?.advice ?? errorCatalogue[code];
-    super(`${code}: ${detail} ${advice}`, options);
+  constructor(
+    code: ErrorCode,
+    detail: string,
+    options?: { cause?: unknown; advice?: string | undefined; lastResort?: string | undefined },
+  ) {
+    const [advice, lastResort] = [options?.advice ?? errorCatalogue[code], options?.lastResort];
+    super(`${code}: ${detail} ${advice}${lastResort === undefined ? "" : ` As a last resort, ${lastResort}`}`, options);
+    if (lastResort !== undefined) this.lastResort = lastResort;
     this.code = code;
     this.detail = detail;
     this.advice = advice;

@@ -46,7 +46,7 @@ export function describeWritten({ existing, expired, differing, leftOut }: Writt
   if (expired > 0) text += `already expired: ${countOfKeys(expired)}\n`;
   if (differing.count > 0) {
     text += `kept with a different value or TTL: ${countOfKeys(differing.count)}${names(differing)}. `;
-    text += "Use --replace to overwrite such keys, or --skip-existing to accept them.\n";
+    text += "Use --skip-existing to accept such keys, or --replace to overwrite them.\n";
   }
   return text + describeLeftOut(leftOut);
 }

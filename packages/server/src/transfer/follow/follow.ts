@@ -9,6 +9,7 @@ import { namingFile, type Store } from "../data/index.ts";
 import {
   type Checkpoint,
   CheckpointKey,
+  COPY_AGAIN,
   describeLostSuspension,
   mustBeEmpty,
   resumeExpiry,
@@ -46,7 +47,7 @@ export interface FollowOptions {
 
 /** Copies the source and applies its writes until the signal aborts. */
 export function follow(
-  options: FollowOptions & { readonly source: Store; readonly startsOver: boolean },
+  options: FollowOptions & { readonly source: Store; readonly startsOver: boolean; readonly isForced: boolean },
 ): Promise<void> {
   return withSpool(options, async () => {
     const { target, notify } = options;
@@ -80,10 +81,7 @@ export async function finish(options: FollowOptions): Promise<number> {
     if (!checkpoints().some(({ phase }) => phase === "releasing")) {
       const masters = options.source && new Masters(options.source);
       const lost = await describeLostSuspension(target, { only }, expiryModeOf(keys));
-      if (lost !== undefined && masters !== undefined)
-        throw stopped(
-          `${lost} --follow --start-over copies all keys again, and --finish --without-source keeps those that are left.`,
-        );
+      if (lost !== undefined && masters !== undefined) throw cannotContinue(lost, KEEP_KEYS);
       if (lost !== undefined) notify(`warning: ${lost}\n`);
       if (
         masters === undefined &&
@@ -114,6 +112,11 @@ export async function finish(options: FollowOptions): Promise<number> {
   removeIfEmpty(join(spoolDirectory, "lock"), spoolDirectory);
   return omissions;
 }
+
+const KEEP_KEYS = "--finish --without-source keeps the keys that are left.";
+
+const cannotContinue = (detail: string, advice: string): SherdError =>
+  new SherdError("SHERD_REPLAY_STOPPED", detail, { advice, lastResort: COPY_AGAIN });
 
 const stopped = (detail: string): SherdError => new SherdError("SHERD_REPLAY_STOPPED", detail);
 
@@ -148,15 +151,19 @@ async function claimToFollow(
   keys: readonly CheckpointKey[],
   masters: Masters,
 ): Promise<void> {
-  const advice = "Use --start-over to delete its keys first.";
+  const notEmpty = (key: string): SherdError =>
+    cannotContinue(
+      `${target.name} must be empty, and has ${key}.`,
+      "If an earlier copy was finished, clients may be using it. Use an empty target.",
+    );
   for (const [index, key] of keys.entries()) {
     const found = await key.claim();
     if (found?.phase === "releasing") throw stopped("The copy is being finished. Run the command with --finish.");
-    if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, advice);
+    if (found === undefined) await mustBeEmpty(target, { only, slots: masters.list[index]?.slots }, notEmpty);
     mustCopySameDatabases(key, only);
   }
   const lost = await describeLostSuspension(target, { only }, expiryModeOf(keys));
-  if (lost !== undefined) throw stopped(`${lost} ${advice}`);
+  if (lost !== undefined) throw cannotContinue(lost, KEEP_KEYS);
 }
 
 const describeScope = (only: Scope["only"]): string =>
@@ -182,7 +189,7 @@ async function claimAll(target: Store): Promise<CheckpointKey[]> {
 
 /** Runs a follower for each master until `body` resolves, the signal aborts, or anything fails. */
 async function withFollowers(
-  options: FollowOptions & { readonly startsOver?: boolean },
+  options: FollowOptions & { readonly startsOver?: boolean; readonly isForced?: boolean },
   keys: readonly CheckpointKey[],
   masters: Masters | undefined,
   body: (followers: readonly Follower[], signal: AbortSignal) => Promise<void>,

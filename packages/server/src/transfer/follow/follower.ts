@@ -4,7 +4,7 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { sentence } from "../../remote/types.ts";
-import { type Checkpoint, type CheckpointKey, type SourcePart } from "../replay/index.ts";
+import { type Checkpoint, type CheckpointKey, COPY_AGAIN, type SourcePart } from "../replay/index.ts";
 import { LagClock } from "./lag.ts";
 import { LinkLost, MasterLink, type Start } from "./master-link.ts";
 import type { MasterState } from "./masters.ts";
@@ -261,5 +261,6 @@ class Failure extends Error {}
 const historyLost = (name: string, { source }: Checkpoint): SherdError =>
   new SherdError(
     "SHERD_REPLAY_STOPPED",
-    `${name} cannot continue its earlier stream, because it has restarted, ${source?.processId === undefined ? "has freed its backlog, " : ""}is another server, or has taken over without the latest writes. The target is unchanged. --start-over replaces its keys with those that the source has now, and --finish --without-source keeps them.`,
+    `${name} cannot continue its earlier stream, because it has restarted, ${source?.processId === undefined ? "has freed its backlog, " : ""}is another server, or has taken over without the latest writes.`,
+    { advice: "The target is unchanged, and --finish --without-source keeps its keys.", lastResort: COPY_AGAIN },
   );

@@ -74,7 +74,7 @@ export class SpoolApplier {
     mustBeSupported(describeUnsupported(contents), options);
     this.totalKeys = contents.keys;
     if (first !== undefined)
-      await this.#key.commit({ ...first, held: await options.setup.prepare(this.#key, this.#signal) });
+      await this.#key.commit({ ...first, held: await options.setup.prepare(this.#key, contents.keys, this.#signal) });
     await clearIfNeeded(this.#key, options.scope);
     const onProgress = (keys: number): void => {
       this.loadedKeys = keys;

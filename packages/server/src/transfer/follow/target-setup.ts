@@ -1,7 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../../core/base/index.ts";
 import type { Store } from "../data/index.ts";
-import { CheckpointKey, type ExpiryMode, type Scope, suspendExpiry } from "../replay/index.ts";
+import {
+  CheckpointKey,
+  type ExpiryMode,
+  FORCE_START_OVER,
+  mustBeEmpty,
+  type Scope,
+  suspendExpiry,
+} from "../replay/index.ts";
 
 const POLL_MS = 20;
 
@@ -9,6 +16,8 @@ interface SetupOptions {
   readonly target: Store;
   readonly only: Scope["only"];
   readonly startsOver?: boolean;
+  /** `startsOver` may replace the target's keys by an empty source. */
+  readonly isForced?: boolean;
   readonly notify: (line: string) => void;
 }
 
@@ -17,6 +26,7 @@ export class TargetSetup {
   readonly #options: SetupOptions;
   readonly #keys: readonly CheckpointKey[];
   readonly #withSnapshot = new Set<CheckpointKey>();
+  #isSourceEmpty = true;
   #mode: Promise<ExpiryMode> | undefined;
 
   /** There is one key for each master. */
@@ -29,7 +39,8 @@ export class TargetSetup {
    * Call this when the snapshot of the key's master has arrived and has been checked. With `startsOver`, it waits for
    * the snapshots of all masters, because the target's keys may be the only copy until then.
    */
-  async prepare(key: CheckpointKey, signal: AbortSignal): Promise<ExpiryMode> {
+  async prepare(key: CheckpointKey, snapshotKeys: number, signal: AbortSignal): Promise<ExpiryMode> {
+    if (snapshotKeys > 0) this.#isSourceEmpty = false;
     this.#withSnapshot.add(key);
     while (this.#options.startsOver === true && this.#withSnapshot.size < this.#keys.length)
       await sleep(POLL_MS, undefined, { signal });
@@ -39,11 +50,19 @@ export class TargetSetup {
   }
 
   async #prepareOnce(): Promise<ExpiryMode> {
-    const { target, only, startsOver, notify } = this.#options;
+    const { target, only, startsOver, isForced, notify } = this.#options;
+    if (startsOver === true && this.#isSourceEmpty && isForced !== true)
+      await mustBeEmpty(target, { only }, (key) => emptySourceError(target, key));
     if (startsOver === true) await clearTarget(target, only);
     return expiryModeOf(this.#keys) ?? suspendExpiry(target, { only }, notify);
   }
 }
+
+const emptySourceError = ({ name }: Store, key: string): SherdError =>
+  new SherdError("SHERD_TARGET_NOT_EMPTY", `${name} has data, such as ${key}, and the source has no keys.`, {
+    advice: "Nothing was changed. If the source has lost its data, --finish --without-source keeps the target's keys.",
+    lastResort: FORCE_START_OVER,
+  });
 
 /** All masters of a copy use the mode with which it began. Returns undefined if it has not begun. */
 export const expiryModeOf = (keys: readonly CheckpointKey[]): ExpiryMode | undefined =>

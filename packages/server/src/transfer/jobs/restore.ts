@@ -54,7 +54,9 @@ export async function restoreToStore(job: RestoreJob, store: data.Store): Promis
 export async function restoreToFile(job: RestoreJob, file: string): Promise<Restored> {
   const { selection, signal, monitor } = job;
   if (job.existing !== "replace" && file !== data.STANDARD && (await isFile(file)))
-    throw new SherdError("SHERD_EXPORT_FILE", `${file} exists.`, { advice: "Choose another name, or pass --replace." });
+    throw new SherdError("SHERD_EXPORT_FILE", `${file} exists.`, {
+      advice: "Choose another name, or pass --replace to overwrite the file.",
+    });
   const sink = fileSink(file, { isPrivate: true, mayHaveKeys });
   return withKeys(job, (source) =>
     transfer(source, { ...selection, expired: "keep" }, sink, { monitor, label: "restore", signal }),

@@ -98,7 +98,7 @@ export class FencedKey<State extends object> {
     });
   }
 
-  /** Runs reads in any databases, outside a transaction. */
+  /** Runs idempotent commands in any databases, outside a transaction. */
   async query(reads: readonly TargetCommand[]): Promise<RespValue[]> {
     const commands = reads.flatMap(({ database, command }) => [["SELECT", String(database)], command]);
     const replies = await this.store.retry(() => this.#send(commands));
@@ -129,8 +129,9 @@ export class FencedKey<State extends object> {
     return `The key ${this.name} at ${this.store.name}`;
   }
 
-  #refused({ message }: RespError): SherdError {
-    return new SherdError("SHERD_OPERATION_FAILED", `${this.store.name} refused a transaction: ${sentence(message)}`);
+  #refused(cause: RespError): SherdError {
+    const detail = `${this.store.name} refused a transaction: ${sentence(cause.message)}`;
+    return new SherdError("SHERD_OPERATION_FAILED", detail, { cause });
   }
 
   /** Throws if the target cannot replay commands. It changes nothing. */

@@ -14,6 +14,7 @@ import {
 import { type Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { TtlHolder } from "./held-ttls.ts";
 import { type JsonDialect, jsonDialectOf } from "./json-dialect.ts";
+import { IMPORT_AGAIN } from "./last-resorts.ts";
 import {
   describeModules,
   describeUnsupported,
@@ -136,14 +137,23 @@ export async function replayFile(
   const key = new CheckpointKey(store, "import");
   const earlier = await key.claim();
   if (earlier === undefined) {
-    await mustBeEmpty(store, options.scope, "The commands of an append-only file would change or delete its keys.");
+    await mustBeEmpty(store, options.scope, (example) => {
+      const detail = `${store.name} must be empty, and has ${example}. The commands of an append-only file would change or delete its keys.`;
+      return new SherdError("SHERD_REPLAY_STOPPED", detail, { advice: "Use an empty target." });
+    });
   } else if (earlier.run !== found.digest) {
-    const detail = `${store.name} has a part of another append-only file, or the file has changed. Import that file again, or delete all keys with FLUSHALL first.`;
-    throw new SherdError("SHERD_REPLAY_STOPPED", detail);
+    const detail = `${store.name} has a part of another append-only file, or the file has changed.`;
+    throw new SherdError("SHERD_REPLAY_STOPPED", detail, {
+      advice: "Import that file again.",
+      lastResort: IMPORT_AGAIN,
+    });
   } else if (earlier.phase !== "releasing") {
     const lost = await describeLostSuspension(store, options.scope, earlier.held);
     if (lost !== undefined)
-      throw new SherdError("SHERD_REPLAY_STOPPED", `${lost} Delete all keys with FLUSHALL, and import the file again.`);
+      throw new SherdError("SHERD_REPLAY_STOPPED", lost, {
+        advice: "Import the file into an empty target.",
+        lastResort: IMPORT_AGAIN,
+      });
   }
   const held = earlier?.held ?? (await suspendExpiry(store, options.scope, options.notify));
   try {
@@ -155,7 +165,7 @@ export async function replayFile(
   } catch (error) {
     if (held === "suspended")
       options.notify(
-        `Expiry stays suspended at ${store.name}, so that the same command can continue the import. To abandon it, send FLUSHALL and SHERD.EXPIRY RESUME.\n`,
+        `Expiry stays suspended at ${store.name}, so that the same command can continue the import. To abandon it, send SHERD.EXPIRY RESUME, which keeps the keys that have arrived.\n`,
       );
     throw error;
   }

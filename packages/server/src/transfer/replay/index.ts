@@ -15,6 +15,7 @@ export { type Checkpoint, CheckpointKey, isSuspendedCheckpoint, type SourcePart 
 export { type Committed, FencedKey, type TargetCommand } from "./fenced-key.ts";
 export { type ExpiryMode, releasedTime, TtlHolder } from "./held-ttls.ts";
 export { readSnapshot, replayFile, survey } from "./import-redis.ts";
+export { COPY_AGAIN, FORCE_START_OVER, RELOAD_STANDBY } from "./last-resorts.ts";
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
 export { Replayer, type ReplayOptions } from "./replayer.ts";
 export { keyword } from "./rewrite.ts";

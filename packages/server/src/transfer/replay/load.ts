@@ -27,13 +27,12 @@ export const describeModules = ({ modules }: RdbContents): string =>
 
 /**
  * Throws if the target has a key in the scope. Replayed commands have the same effect as at the source only if they
- * start from the same state. A replayed FLUSHALL or FLUSHDB would also delete unrelated keys.
+ * start from the same state. A replayed FLUSHALL or FLUSHDB would also delete unrelated keys. `errorOf` gets a phrase that
+ * names one key.
  */
-export function mustBeEmpty(target: Store, scope: Scope, advice: string): Promise<void> {
+export function mustBeEmpty(target: Store, scope: Scope, errorOf: (key: string) => SherdError): Promise<void> {
   return scanScope(target, scope, async ({ database }, [key]) => {
-    if (key === undefined) return;
-    const detail = `${target.name} must be empty, and has the key ${describeBytes(key)} in database ${database}. ${advice}`;
-    throw new SherdError("SHERD_REPLAY_STOPPED", detail);
+    if (key !== undefined) throw errorOf(`the key ${describeBytes(key)} in database ${database}`);
   });
 }
 

@@ -9,6 +9,7 @@ import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { editCostsOf } from "./edit-costs.ts";
 import { TtlHolder } from "./held-ttls.ts";
 import { allowsJsonScripts, documentOfScript, WITHOUT_JSON_SCRIPTS } from "./json-dialect.ts";
+import { COPY_AGAIN } from "./last-resorts.ts";
 import { keyword } from "./rewrite.ts";
 import { deleteKeys, type Scope } from "./scope.ts";
 import { type Action, Translator } from "./translator.ts";
@@ -245,8 +246,8 @@ export class Replayer {
     if (refusals.some((one) => one !== undefined)) return this.#commitWithout(steps, refusals);
     if (this.#options.skipsUnsupported) return this.#commitInTwo(steps);
     const detail = `${this.#describe(commands[0] as Step)} begins a transaction of ${countOf(commands.length, "command")} that the target cannot take at once: ${sentence(refusal.message)} All earlier transactions have been applied.`;
-    const advice = "With --skip-unsupported it is applied in parts. --start-over copies the current keys instead.";
-    throw new SherdError("SHERD_RDB_UNSUPPORTED", detail, { advice });
+    const advice = "With --skip-unsupported it is applied in parts.";
+    throw new SherdError("SHERD_RDB_UNSUPPORTED", detail, { advice, lastResort: COPY_AGAIN });
   }
 
   async #commitInTwo(steps: readonly Step[], at: number = steps.length >> 1): Promise<void> {

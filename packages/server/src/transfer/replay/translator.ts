@@ -4,6 +4,7 @@ import { type Command, textOf } from "../data/index.ts";
 import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
 import { fromJsonDialect, type JsonDialect } from "./json-dialect.ts";
+import { COPY_AGAIN } from "./last-resorts.ts";
 import { keyword, rewrite, Unsupported } from "./rewrite.ts";
 import { databaseIn, type Scope } from "./scope.ts";
 import { mustBeValid } from "./validate.ts";
@@ -110,7 +111,8 @@ function validated(action: Action): Action {
 export const slotsMove = (): SherdError =>
   new SherdError(
     "SHERD_REPLAY_STOPPED",
-    "Slots of the source cluster have moved, and the order of the writes on two masters is unknown. When the move is over, run the command with --start-over.",
+    "Slots of the source cluster have moved, and the order of the writes on two masters is unknown.",
+    { advice: "The copy cannot continue. Wait until the move is over.", lastResort: COPY_AGAIN },
   );
 
 /** Every master of a cluster logs the same FUNCTION commands, and a command may be repeated after a restart. */

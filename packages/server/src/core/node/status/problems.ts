@@ -204,7 +204,7 @@ function standbyProblems({ map, standby }: NodeObservations): Problem[] {
   }
   if (map.standby?.isDoubtful === true) {
     const text =
-      "the standby's values came from a doubtful base, and may be wrong: once the archive has a new base, load it again with `sherd restore --follow --start-over`";
+      "the standby's values came from a doubtful base, and may be wrong: once the archive has a new base, load it again with `sherd restore --follow --start-over`, which deletes its keys";
     problems.push({ kind: "standby-doubtful", unready: false, text });
   }
   return problems;
