@@ -54,21 +54,25 @@ test(
     const admin = await RespConnection.open({ host: "127.0.0.1", port: target });
     onTestFinished(() => admin.destroy());
     const contents = await contentsOf(source);
-    // The promotion replaces the password of the user that it runs as.
-    await askAt(source, "ACL SETUSER default >secret");
+    // The promotion takes all rights from the user that it runs as.
+    await askAt(source, "ACL SETUSER admin on >secret ~* +@all");
+    await askAt(source, "ACL SETUSER default >secret -@all");
     await ask(admin, "ACL SETUSER revoked on nopass");
-    expect(await outputOf(restore(...planned, "--users"))).toContain("users that the source lacks: revoked.");
+    expect(await outputOf(restore(...planned, "--exact-users"))).toContain("users that the source lacks: revoked\n");
     await expect(askAt(target, "GET session")).rejects.toThrow("NOAUTH");
-    await ask(admin, "AUTH secret");
-    await ask(admin, "ACL SETUSER default nopass");
+    await ask(admin, "AUTH admin secret");
+    expect(await ask(admin, "ACL USERS")).not.toContain("revoked");
+    await ask(admin, "ACL SETUSER default nopass +@all");
 
     expect(await contentsOf(target)).toEqual(contents);
     expect(await askAt(target, "SHERD.EXPIRY STATUS")).toEqual([]);
     expect(await askAt(target, "AUTH app secret")).toBe("OK");
     expect(await askAt(target, "SET accepted x")).toBe("OK");
-    expect(await outputOf(restore(...planned), 2)).toContain("Nothing remains to be done");
+    expect(await outputOf(restore(...planned))).toContain("is promoted already");
+    expect(await outputOf(restore("--follow", "--start-over"), 3)).toContain("the archive's source is read-only");
+    expect(await askAt(target, "GET accepted")).toBe("x");
     await askAt(target, "FLUSHALL");
-    expect(await outputOf(restore("--follow"), 3)).toContain("has been promoted");
+    expect(await outputOf(restore("--follow"), 3)).toMatch(/has been promoted.*last resort.*deletes all keys/);
   },
 );
 
@@ -97,12 +101,15 @@ test.skipIf(lacksRedis)(
     await follower.signal("SIGTERM");
     const checkpoint = JSON.parse((await askAt(target, `GET ${CHECKPOINT}`)) as string) as object;
     const { port: other } = await startRedis();
-    const promoteWith = async (fields: object) => {
+    const promoteWith = async (fields: object, ...args: string[]) => {
       await askAt(other, `SET ${CHECKPOINT} ${JSON.stringify({ ...checkpoint, counters: undefined, ...fields })}`);
-      return restore("--promote", "--without-source", "--without-archive", "--url", urlAt(other));
+      return restore("--promote", "--without-source", "--without-archive", "--url", urlAt(other), ...args);
     };
     for (const fields of [{ phase: "loading" }, { pending: true }])
       expect(await refusal(await promoteWith(fields))).toContain("is incomplete");
+    expect(await refusal(await promoteWith({ phase: "loading" }, "--force"))).toContain("is incomplete");
+    const forced = await promoteWith({ pending: true, diverged: "Written." }, "--force");
+    expect(await outputOf(forced)).toMatch(/Written\. Its follower has not confirmed/);
     await outputOf(await promoteWith({}));
 
     await askAt(source, "SET last x");

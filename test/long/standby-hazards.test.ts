@@ -275,7 +275,7 @@ test("a function arrives in the transaction of its keys", async () => {
   expect(await ask(connection, "FUNCTION LIST")).toHaveLength(1);
 });
 
-test("the follower moves to another node of its URL, and stops at a cluster that may evict", async () => {
+test("the follower moves to another node of its URL, and stops at a cluster that lets keys expire", async () => {
   const source = await followedCluster(1, LONG_LIST);
   const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const port = cluster.firstNode.respPort;
@@ -290,6 +290,6 @@ test("the follower moves to another node of its URL, and stops at a cluster that
   await source.run("RPUSH list y");
   await source.reaches(port);
   expect(follower.output).not.toContain("rebuilding");
-  await ask(await dial(cluster, "node-1"), "CONFIG SET max-data-size 1gb maxmemory-policy allkeys-random");
-  await expectEnd(follower, 3, "may evict keys");
+  await ask(await dial(cluster, "node-1"), "SHERD.EXPIRY RESUME");
+  await expectEnd(follower, 3, "no longer suspended");
 });

@@ -9,6 +9,9 @@ export interface PromoteOptions {
   readonly source?: string;
   readonly withoutSource?: true;
   readonly withoutArchive?: true;
+  readonly exactUsers?: true;
+  readonly demote?: true;
+  readonly force?: true;
 }
 
 const OTHER_MODES = [
@@ -34,15 +37,31 @@ export function addPromoteOptions(command: Command): void {
   add("--without-archive", "with --without-source: also give up the archived writes that the target lacks", [
     "source",
     "users",
+    "exactUsers",
     "settings",
   ]);
+  add("--exact-users", "with --promote: like --users, and also delete the target's other users", []);
+  add(
+    "--demote",
+    "with --source or --follow: the read-only site closes its clients' connections, and reports that it is a replica",
+    [],
+  );
+  add(
+    "--force",
+    "with --promote: accept keys that may be wrong; with --start-over: delete keys that may be newer than the archive's",
+    [],
+  );
   addTlsOptions(addCredentialOptions(command, "from"), "from");
 }
 
 /** Ends the command if an option lacks another one that it needs. */
 export function checkPromoteOptions(command: Command): void {
   const fail = (text: string): never => command.error(`error: ${text}`, { exitCode: EXIT.error });
-  const { promote, source, withoutSource, withoutArchive, ...others } = command.opts<PromoteOptions>();
+  const { promote, source, withoutSource, withoutArchive, exactUsers, demote, force, follow, startOver, ...others } =
+    command.opts<PromoteOptions & { readonly follow?: true; readonly startOver?: true }>();
+  if (exactUsers === true && promote !== true) fail("--exact-users needs --promote");
+  if (demote === true && (source ?? follow) === undefined) fail("--demote needs --promote --source, or --follow");
+  if (force === true && (promote ?? startOver) === undefined) fail("--force needs --promote or --start-over");
   if (promote === true && (source ?? withoutSource) === undefined)
     fail("--promote needs --source URL, or --without-source if the source is lost");
   if (promote !== true && (source ?? withoutSource ?? withoutArchive) !== undefined)

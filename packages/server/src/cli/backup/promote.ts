@@ -18,7 +18,13 @@ export async function promote(archive: string, options: RestoreOptions & Promote
     objects: options.withoutArchive === true ? undefined : await openObjectStore(archive),
     target: await addressOfAll(target),
     source: source && (await addressOfAll(source)),
-    wanted: { users: options.users === true, settings: options.settings === true },
+    wanted: {
+      users: (options.users ?? options.exactUsers) === true,
+      exactUsers: options.exactUsers === true,
+      settings: options.settings === true,
+    },
+    isForced: options.force === true,
+    demotes: options.demote === true,
     retry: retryOptionsOf(options),
     monitor: reporter.monitor,
     signal: stopper.signal,
@@ -27,10 +33,18 @@ export async function promote(archive: string, options: RestoreOptions & Promote
     () => stopper.abort(),
     () => promoteStandby(job),
   );
+  const demotion = job.demotes ? ` ${source?.name} is demoted, and has closed its clients' connections.` : "";
+  if (result.timeMs === undefined)
+    return reporter.finish(
+      true,
+      { ...result, repeated: true },
+      `${target.name} is promoted already, and accepts writes.${demotion}\n`,
+    );
+  const has = result.doubt === undefined ? "It has" : "Apart from the keys that may be wrong, it has";
   const data =
     source === undefined
-      ? `It has all writes up to ${timeText(result.timeMs)}. Later ones may be lost. Keep all clients away from the source.`
-      : `It has every acknowledged write of ${source.name}, which stays read-only.`;
+      ? `${has} all writes up to ${timeText(result.timeMs)}. Later ones may be lost. Keep all clients away from the source.`
+      : `${has} every acknowledged write of ${source.name}, which stays read-only.${demotion}`;
   return reporter.finish(
     true,
     { ...result, drained: source !== undefined },

@@ -11,6 +11,8 @@ import type { ConnectionOptions } from "../options/connection.ts";
 export interface StandbyOptions extends ConnectionOptions, TransferOptions {
   readonly follow?: true;
   readonly startOver?: true;
+  readonly force?: true;
+  readonly demote?: true;
 }
 
 /** None of these is a failure, so that a supervisor does not start the follower again. */
@@ -31,6 +33,8 @@ export async function keepRestoring(location: string, options: StandbyOptions): 
     address: () => addressOfAll(cluster),
     timeoutMs: retryOptionsOf(options).timeoutMs,
     startsOver: options.startOver === true,
+    isForced: options.force === true,
+    demotes: options.demote === true,
     signal: stopper.signal,
     notify,
   };

@@ -87,7 +87,7 @@ export { Store } from "./store.ts";
 export { addStream, type Entry, idText, type Pending } from "./stream-steps.ts";
 export { digestOf, sourceOf, transferTypeOf } from "./types/table.ts";
 export type { LeafCheck, ValueCheck } from "./types/transfer-type.ts";
-export { checkUsers, rulesFor, storeUsers } from "./users.ts";
+export { checkUsers, ownUserOf, rulesFor, storeUsers } from "./users.ts";
 export {
   bytesOfItem,
   ChunkedValue,

@@ -13,13 +13,20 @@ export async function readUsers(store: Store): Promise<string[]> {
   throw new SherdError("SHERD_OPERATION_FAILED", `reading the users at ${store.name}: ${sentence(reply.message)}`);
 }
 
+/** The user as which the store's connections log in. */
+export const ownUserOf = (store: Store): string => store.address.credentials?.username ?? "default";
+
 /**
  * Creates or replaces these users, in a Redis Cluster on every master. This must be the last use of the store, because
- * it may change the password or the rights of the store's own user, which therefore comes last.
+ * it may change the password or the rights of the store's own user, which therefore comes last. Work that must follow
+ * the other users goes into `beforeOwnUser`.
  */
-export async function storeUsers(store: Store, lines: readonly string[]): Promise<void> {
+export async function storeUsers(
+  store: Store,
+  lines: readonly string[],
+  beforeOwnUser?: () => Promise<void>,
+): Promise<void> {
   checkUsers(store, lines, "All keys were imported, but no users.");
-  const own = store.address.credentials?.username ?? "default";
   const users = lines.map((line) => {
     const [, name = "", ...rules] = line.split(" ");
     if (store.topology.kind === "sherd") {
@@ -27,16 +34,19 @@ export async function storeUsers(store: Store, lines: readonly string[]): Promis
     }
     return [latin1Bytes(name), ...rulesFor(store, rules).map(latin1Bytes)] as const;
   });
-  users.sort(([one], [other]) => Number(utf8(one) === own) - Number(utf8(other) === own));
+  const own = users.find(([name]) => utf8(name) === ownUserOf(store));
   const keys = store.topology.kind === "cluster" ? keyOfEachServer(store) : [Buffer.alloc(0)];
-  for (const [name, ...rules] of users) {
+  const storeOne = async ([name, ...rules]: (typeof users)[number]): Promise<void> => {
     for (const key of keys) {
       const reply = await store.call(key, ["ACL", "SETUSER", name, "reset", ...rules]);
       if (!(reply instanceof RespError)) continue;
       const detail = `storing the user ${utf8(name)} at ${store.name}: ${sentence(reply.message)} All keys were imported.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-  }
+  };
+  for (const user of users) if (user !== own) await storeOne(user);
+  await beforeOwnUser?.();
+  if (own !== undefined) await storeOne(own);
   if (lines.length > 0 && store.address.credentials !== undefined) warnOfDefaultUser(store, lines);
 }
 

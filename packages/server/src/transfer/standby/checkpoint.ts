@@ -30,6 +30,8 @@ export interface StandbyCheckpoint {
   readonly counters?: Counters | undefined;
   /** A sentence that says why the target may differ from the source in unknown keys. */
   readonly diverged?: string | undefined;
+  /** A forced promotion has accepted the divergence, so a follower goes on. */
+  readonly accepted?: true | undefined;
 }
 
 /** The statistics of a Redis that reveal changes by others. */
@@ -71,6 +73,7 @@ export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   history: POSITION.shape.cluster.shape.history.optional(),
   counters: z.object({ processId: z.string(), keys: z.string(), changes: z.number(), pfcounts: count }).optional(),
   diverged: z.string().optional(),
+  accepted: z.literal(true).optional(),
 });
 
 export const checkpointKeyOf = (store: Store): FencedKey<StandbyCheckpoint> =>
@@ -79,9 +82,9 @@ export const checkpointKeyOf = (store: Store): FencedKey<StandbyCheckpoint> =>
 /** Reading does not disturb a running follower. */
 export const readCheckpoint = (store: Store): Promise<StandbyCheckpoint | undefined> => checkpointKeyOf(store).read();
 
-/** Returns a sentence unless the target has exactly the source's state at the checkpoint's position. */
-export function whyIncomplete({ phase, pending, diverged, position }: StandbyCheckpoint): string | undefined {
-  if (diverged !== undefined) return diverged;
+/** Returns a sentence if the target may lack a part of the source's state at the checkpoint's position. */
+export function whyIncomplete({ phase, pending, diverged, accepted, position }: StandbyCheckpoint): string | undefined {
+  if (diverged !== undefined && accepted !== true) return diverged;
   if (phase === "loading") return "Its initial load is not finished.";
   if (position.upstream?.isPartial === true) return "Its source is a standby that is being loaded.";
   return pending === true ? "Its follower has not confirmed the last changes." : undefined;
@@ -92,6 +95,17 @@ export const completeToMs = ({ timeMs, upstream }: MirrorPosition): number =>
   Math.min(timeMs, upstream?.timeMs ?? timeMs);
 
 export const doubtOf = ({ doubt, upstream }: MirrorPosition): string | undefined => doubt ?? upstream?.doubt;
+
+/** Returns sentences with all reasons why some of the target's keys may be wrong, or undefined if there is none. */
+export function whyInexact(checkpoint: StandbyCheckpoint): string | undefined {
+  const doubt = doubtOf(checkpoint.position);
+  const reasons = [
+    checkpoint.diverged,
+    whyIncomplete({ ...checkpoint, accepted: true }),
+    doubt && `It may have wrong values, because ${doubt}.`,
+  ];
+  return reasons.filter((one) => one !== undefined).join(" ") || undefined;
+}
 
 export const CHECKPOINT_KEY: string = `${CHECKPOINT_PREFIX}standby`;
 /** A list in database 0, whose elements come from `encodeNames`. */

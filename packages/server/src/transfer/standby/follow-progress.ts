@@ -1,5 +1,6 @@
 import { timeText } from "../../terminal/output.ts";
 import { countOfKeys } from "../data/index.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import { completeToMs, doubtOf } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 
@@ -56,6 +57,6 @@ export class ProgressReporter {
       completeToMs: timeMs,
     });
     if (doubt !== undefined)
-      this.#notify(`warning: some values may be wrong, because ${doubt}. Load the target again with --start-over.`);
+      this.#notify(`warning: some values may be wrong, because ${doubt}. As a last resort, ${RELOAD_STANDBY}`);
   }
 }

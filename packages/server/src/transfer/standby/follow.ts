@@ -6,14 +6,15 @@ import { timeText } from "../../terminal/output.ts";
 import { essential, Failures } from "../archive/failures.ts";
 import { countOfKeys, databasesToRead, OutageTimeout, Source, type Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { readCheckpoint, type StandbyCheckpoint } from "./checkpoint.ts";
 import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
-import { divergedError, START_OVER, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
-import { wasStandby } from "./target-checks.ts";
-import { mustSuit, setUpTarget } from "./target-setup.ts";
+import { mustNotHaveDiverged, PROMOTE_AS_IT_IS, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
+import { isPassingRefusal, wasStandby } from "./target-checks.ts";
+import { demoteOnce, mustBeSherd, mustSuit, setUpTarget } from "./target-setup.ts";
 import { TargetWriter } from "./target-writer.ts";
 
 export interface FollowOptions {
@@ -23,6 +24,12 @@ export interface FollowOptions {
   /** After an outage of this length, the follower opens new connections. It never gives up. */
   readonly timeoutMs: number;
   readonly startsOver: boolean;
+  /** `startsOver` deletes the target's keys even if they may be newer than the archive's. */
+  readonly isForced?: boolean;
+  /** The target presents itself to clients as a replica. */
+  readonly demotes?: boolean;
+  /** The follower ends if the target refuses writes, as it does without memory. Otherwise it waits. */
+  readonly endsAtRefusal?: boolean;
   readonly signal: AbortSignal;
   readonly notify: Notify;
 }
@@ -73,6 +80,8 @@ class Follower {
           if (signal.aborted) break;
           if (error instanceof StaleCheckpoint) notify(`reading the checkpoint again: ${error.detail}`);
           else if (error instanceof SherdError && OUTAGES.includes(error.code)) this.#failures.onFailure(FOLLOW, error);
+          else if (this.#waitsAfter(error))
+            this.#failures.onFailure(FOLLOW, new SherdError("SHERD_UNREACHABLE", error.detail));
           else throw error;
         }
       }
@@ -81,6 +90,11 @@ class Follower {
       this.#progress.stop();
       await this.#mirror?.close();
     }
+  }
+
+  /** A target that refuses the very first write is probably the wrong one. */
+  #waitsAfter(error: unknown): error is SherdError {
+    return this.#hasSeenCheckpoint && this.#options.endsAtRefusal !== true && isPassingRefusal(error);
   }
 
   /** Any long outage of the target ends this call with SHERD_UNREACHABLE. */
@@ -110,11 +124,12 @@ class Follower {
   }
 
   async #resume(store: Store): Promise<FollowEnd> {
-    const { notify } = this.#options;
+    const { notify, demotes } = this.#options;
+    if (demotes === true) mustBeSherd(store);
     const startsOver = this.#options.startsOver && this.#epoch === 0;
     const found = startsOver ? undefined : await readCheckpoint(store);
     if (found !== undefined) {
-      if (found.diverged !== undefined) throw divergedError(store, found.diverged);
+      mustNotHaveDiverged(store, found);
       const end = this.#endAt(found);
       if (end !== undefined) return end;
       if (found.inParts === true) this.#progress.onLoad(0);
@@ -127,7 +142,7 @@ class Follower {
       await mustSuit(store, startsOver);
       const first = await this.#firstMirror();
       this.#options.signal.throwIfAborted();
-      this.#epoch = await setUpTarget(store, first, { owner: this.#owner, startsOver, notify });
+      this.#epoch = await setUpTarget(store, first, { ...this.#options, owner: this.#owner, startsOver });
       this.#hasSeenCheckpoint = true;
     }
     const target = await StandbyTarget.claim(store, this.#owner, (latest) => {
@@ -137,6 +152,7 @@ class Follower {
     });
     this.#epoch = target.checkpoint.epoch;
     await target.mustBeIntact();
+    if (demotes === true) await demoteOnce(store);
     const writer = new TargetWriter(target, await Source.open(store), notify, (keys) => this.#progress.onLoad(keys));
     const mirror = await this.#mirrorAt(target.checkpoint.position);
     const missed = stateOf(mirror.position) === stateOf(target.checkpoint.position) ? undefined : this.#last?.round;
@@ -148,6 +164,8 @@ class Follower {
 
   /** Looks for a promotion on the open connections, because it may replace the password that new ones need. */
   async #endAfter(error: unknown, store: Store): Promise<FollowEnd> {
+    // CONFIG SET read-only no looks like a divergence until the checkpoint is gone.
+    if (error instanceof LastingFailure && this.#hasSeenCheckpoint && (await wasStandby(store))) return "promoted";
     if (!(error instanceof StaleCheckpoint)) throw error;
     const found = await readCheckpoint(store);
     const end = found === undefined ? await endWithoutCheckpoint(store) : this.#endAt(found);
@@ -231,10 +249,10 @@ const adviseStartOver =
   (Failure: typeof SherdError) =>
   (cause: unknown): never => {
     if (!isNotRestorable(cause)) throw cause;
-    throw new Failure(cause.code, cause.detail, { cause, advice: `The target keeps its data. ${START_OVER}` });
+    throw new Failure(cause.code, cause.detail, { cause, advice: PROMOTE_AS_IT_IS, lastResort: RELOAD_STANDBY });
   };
 
-/** A promotion and --start-over delete the checkpoint. So does a Redis that loses its keys. */
+/** A promotion, CONFIG SET read-only no and --start-over delete the checkpoint. So does a Redis that loses its keys. */
 async function endWithoutCheckpoint(store: Store): Promise<FollowEnd> {
   if (store.topology.kind === "sherd") return (await wasStandby(store)) ? "promoted" : "replaced";
   if ((await databasesToRead(store)).length > 0) return "promoted";

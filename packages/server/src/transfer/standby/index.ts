@@ -8,7 +8,7 @@
  * - Every write of a follower to a key is conditional on the checkpoint, so a process that was replaced changes none.
  * - A round is one transaction, or else the target refuses reads until it has all of the round.
  * - Nothing expires at the target before its promotion.
- * - Only `startsOver` deletes keys that did not come from the archive.
+ * - Only `startsOver` deletes keys that did not come from the archive, and only `isForced` if they may be newer.
  *
  * The follower does not connect to the source, and never promotes the target by itself.
  */

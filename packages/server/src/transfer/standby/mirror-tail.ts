@@ -4,6 +4,7 @@ import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { asDamage } from "../archive/frames.ts";
 import { readAhead } from "../archive/read-ahead.ts";
 import { type Head, type Segment, Timeline } from "../archive/timeline.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 
 /** The head is read at most this often, and the listings of timelines and doubts at most this often. */
@@ -12,7 +13,8 @@ const LISTINGS_EVERY_MS = 5_000;
 
 export const cannotContinue = (cause: string): SherdError =>
   new SherdError("SHERD_NOT_RESTORABLE", `The standby cannot continue, because ${cause}.`, {
-    advice: "The target keeps its data. To empty it and load it again, pass --start-over.",
+    advice: "The target keeps its data.",
+    lastResort: RELOAD_STANDBY,
   });
 
 /** Reads the segments of a timeline that is still being written. Any call may be repeated after an error. */
@@ -78,8 +80,8 @@ export class TimelineTail {
   async #explain(number: number, damage: SherdError): Promise<SherdError> {
     if (number < (await this.timeline.start()))
       return cannotContinue(`the archive's retention has removed segment ${number}, which it needs next`);
-    const advice = "Put the object back, or run the archiver with --new-base and then the follower with --start-over.";
-    return new LastingFailure("SHERD_BACKUP_CORRUPT", damage.detail, { advice });
+    const advice = "Put the object back. If it is lost, run the archiver with --new-base.";
+    return new LastingFailure("SHERD_BACKUP_CORRUPT", damage.detail, { advice, lastResort: RELOAD_STANDBY });
   }
 
   async #refresh(): Promise<void> {

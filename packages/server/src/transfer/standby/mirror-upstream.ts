@@ -1,6 +1,7 @@
 import { keySlot } from "@sherd/client";
 import { slot } from "../../core/base/index.ts";
 import { textOf } from "../data/index.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure, readValue } from "./changes/index.ts";
 import { CHECKPOINT, CHECKPOINT_KEY, completeToMs, doubtOf, type StandbyCheckpoint } from "./checkpoint.ts";
 import type { MirrorKey, MirrorPosition, MirrorState } from "./mirror-types.ts";
@@ -18,7 +19,8 @@ export async function upstreamOf(state: MirrorState): Promise<MirrorPosition["up
   const { phase, inParts, position, held, diverged } = parse(textOf(value as Uint8Array));
   if (held !== "suspended")
     throw new LastingFailure("SHERD_REPLAY_STOPPED", "The source is a standby whose TTLs are 1,100 years too long.", {
-      advice: "Give its follower the permission +sherd.expiry, and load both standbys again with --start-over.",
+      advice: "Give its follower the permission +sherd.expiry. Both standbys then need a new load.",
+      lastResort: RELOAD_STANDBY,
     });
   return {
     timeMs: completeToMs(position),

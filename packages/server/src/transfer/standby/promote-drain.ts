@@ -7,30 +7,32 @@ import { asDamage } from "../archive/frames.ts";
 import { Timeline } from "../archive/timeline.ts";
 import type { Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import { readCheckpoint, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
 import { type FollowOptions, followArchive } from "./follow.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
-import { notPromoted } from "./promote-errors.ts";
-import { divergedError, START_OVER } from "./target.ts";
-import { wasStandby } from "./target-checks.ts";
+import { FORCE_PROMOTES, notPromoted } from "./promote-errors.ts";
+import { divergedError, mustNotHaveDiverged } from "./target.ts";
 
 const POLL_MS = 50;
 /** While the checkpoint stands still, the archive is read at this interval to find the cause. */
 const DIAGNOSIS_MS = 2_000;
 
 /** Throws unless the target is a standby that is complete, or that a follower can complete without a new load. */
-export async function promotableCheckpoint(target: Store): Promise<StandbyCheckpoint> {
+export async function promotableCheckpoint(target: Store, isForced: boolean): Promise<StandbyCheckpoint> {
   const found = await readCheckpoint(target);
-  if (found === undefined && (await wasStandby(target)))
-    throw notPromoted(`The promotion of ${target.name} is already complete.`, "Nothing remains to be done.");
   if (found === undefined)
     throw notPromoted(
       `${target.name} is not a standby. Its promotion is already complete, or no follower has begun to load it.`,
-      "Check the address.",
+      "Check the address. If CONFIG SET read-only no was interrupted there, repeat it.",
     );
-  if (found.diverged !== undefined) throw divergedError(target, found.diverged);
-  if (found.phase === "loading" || found.position.upstream?.isPartial === true)
-    throw notPromoted(`${target.name} is incomplete. ${whyIncomplete(found)}`, "Let the follower finish it.");
+  if (found.phase === "releasing") return found;
+  if (found.diverged !== undefined && !isForced) throw divergedError(target, found.diverged);
+  mustNotHaveDiverged(target, found);
+  const detail = `${target.name} is incomplete. ${whyIncomplete(found)}`;
+  if (found.phase === "loading") throw notPromoted(detail, "Let the follower finish it.");
+  if (found.position.upstream?.isPartial === true && !isForced)
+    throw notPromoted(detail, `Let the follower finish it. ${FORCE_PROMOTES}`);
   return found;
 }
 
@@ -57,7 +59,7 @@ export async function mustBeNewestTimeline(objects: ObjectStore, at: MirrorPosit
   for (const later of await Timeline.allIn(objects)) {
     if (later.number <= at.timeline || (await later.bases()).length === 0) continue;
     const detail = `The target has the writes up to ${timeText(at.timeMs)}, and cannot follow the archive into timeline ${later.number}.`;
-    throw notPromoted(detail, START_OVER);
+    throw notPromoted(detail, "The target keeps its data.", RELOAD_STANDBY);
   }
 }
 
@@ -88,10 +90,10 @@ export class Drain {
   }
 
   async until(isReached: (found: StandbyCheckpoint) => boolean): Promise<StandbyCheckpoint> {
-    const { objects, signal, timeoutMs } = this.#options;
+    const { objects, signal, timeoutMs, isForced } = this.#options;
     let [seen, seenChecks, changedMs, idleMs, diagnosedMs, hadWork] = ["", 0, 0, 0, 0, false];
     for (; ; await sleep(POLL_MS, undefined, { signal })) {
-      const found = await promotableCheckpoint(this.#target);
+      const found = await promotableCheckpoint(this.#target, isForced === true);
       const [{ position, pending, owner, idleChecks = 0 }, nowMs] = [found, performance.now()];
       const state = JSON.stringify([position, pending]);
       // A follower that was only slow keeps its place, because its successor would rebuild the mirror again.
@@ -127,7 +129,12 @@ export class Drain {
     const stopper = new AbortController();
     this.#own = { stopper, replaces };
     try {
-      const end = await followArchive({ ...this.#options, startsOver: false, signal: stopper.signal });
+      const end = await followArchive({
+        ...this.#options,
+        startsOver: false,
+        endsAtRefusal: true,
+        signal: stopper.signal,
+      });
       if (end === "promoted") throw notPromoted(`Another process is promoting ${this.#target.name}.`, "Wait for it.");
       this.#own = undefined;
     } catch (error) {

@@ -5,8 +5,10 @@ import type { Store } from "../data/index.ts";
 
 export const ANY_KEY: Uint8Array = Buffer.alloc(0);
 
-export const notPromoted = (detail: string, advice: string): SherdError =>
-  new SherdError("SHERD_NOT_PROMOTED", detail, { advice });
+export const notPromoted = (detail: string, advice: string, lastResort?: string): SherdError =>
+  new SherdError("SHERD_NOT_PROMOTED", detail, { advice, lastResort });
+
+export const FORCE_PROMOTES = "--force promotes it nevertheless, and says what may be wrong.";
 
 export function refused(store: Store, what: string, reply: RespError): SherdError {
   const advice = reply.kind === "NOPERM" ? "docs/run/security.md lists the permissions." : "Remove the cause.";
@@ -23,5 +25,9 @@ export async function callOrThrow(store: Store, ...command: string[]): Promise<R
 /** Returns the error with one more sentence of advice. */
 export const advising = (cause: unknown, more: string): unknown =>
   cause instanceof SherdError
-    ? new SherdError(cause.code, cause.detail, { cause, advice: `${cause.advice} ${more}` })
+    ? new SherdError(cause.code, cause.detail, {
+        cause,
+        advice: `${cause.advice} ${more}`,
+        lastResort: cause.lastResort,
+      })
     : cause;

@@ -1,6 +1,6 @@
 /* The users and settings that a promotion brings on request. */
 import { RespError } from "@sherd/client";
-import { latin1, latin1Bytes } from "../../core/base/index.ts";
+import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
 import { bulksOf, type Command, rulesFor, type Store } from "../data/index.ts";
@@ -14,14 +14,16 @@ const SHERD_RULES = / [+-]sherd\.[^\s)]+/g;
 
 export interface Wanted {
   readonly users: boolean;
+  /** The target's users that the source lacks are deleted. Otherwise they stay, because a site may have its own. */
+  readonly exactUsers: boolean;
   readonly settings: boolean;
 }
 
 export interface PromotedExtras {
   /** Lines of ACL LIST. */
   readonly users: readonly string[];
-  /** The target's users that the source lacks. They stay, because a site may have users of its own. */
-  readonly keptUsers: readonly string[];
+  /** The target's users that the source lacks. */
+  readonly otherUsers: readonly string[];
   /** The settings in which the target differs. */
   readonly settings: readonly Setting[];
 }
@@ -40,16 +42,26 @@ export async function mustAllowOpening(target: Store, wanted: Wanted, hasHeldTtl
   if (target.topology.kind === "sherd") await mustAccept(target, "CONFIG SET", ["CONFIG", "SET", INVALID_WORD, ""]);
   else if (wanted.settings)
     throw notPromoted(`${target.name} is not a sherd cluster, so it has other settings.`, "Leave out --settings.");
+  if (wanted.exactUsers) await callOrThrow(target, "ACL", "DELUSER", INVALID_WORD);
   if (!hasHeldTtls) return;
   await callOrThrow(target, "EVAL", "return 1", "0");
   await callOrThrow(target, "SCAN", "0");
 }
 
 async function usersBesides(target: Store, lines: readonly string[]): Promise<string[]> {
-  const known = new Set(["default", ...lines.map((line) => line.split(" ")[1])]);
+  const known = new Set(["default", ...lines.map((line) => utf8(latin1Bytes(line.split(" ")[1] ?? "")))]);
   return bulksOf(await callOrThrow(target, "ACL", "USERS"))
-    .map((name) => latin1(name))
+    .map((name) => utf8(name))
     .filter((name) => !known.has(name));
+}
+
+/** Returns an archived map, and throws if it lacks the wanted users. */
+export function withArchivedUsers(map: ClusterMap, wanted: Wanted): ClusterMap {
+  if (!wanted.users || (map.users?.list.length ?? 0) > 0) return map;
+  throw notPromoted(
+    "The archive has no users: the source had none, or the archiver ran without --users.",
+    "Leave out --users and --exact-users.",
+  );
 }
 
 /** Takes the wanted parts from the source's map, and throws unless the target will accept the users. */
@@ -64,8 +76,8 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     const words = [name, "reset", ...rules, INVALID_WORD].map(latin1Bytes);
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
-  const keptUsers = wanted.users ? await usersBesides(target, users) : [];
-  if (!wanted.settings) return { users, keptUsers, settings: [] };
+  const otherUsers = wanted.users ? await usersBesides(target, users) : [];
+  if (!wanted.settings) return { users, otherUsers, settings: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
-  return { users, keptUsers, settings: differing(clusterSettingsOf(map), current) };
+  return { users, otherUsers, settings: differing(clusterSettingsOf(map), current) };
 }

@@ -1,10 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
+import { RespError } from "@sherd/client";
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { type Lsn, lsnAt } from "../../core/base/index.ts";
 import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
+import { sentence } from "../../remote/types.ts";
 import { fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
-import { callOrThrow, notPromoted } from "./promote-errors.ts";
+import { ANY_KEY, callOrThrow, notPromoted } from "./promote-errors.ts";
+
+const CANNOT_DEMOTE = /^NOPERM|SHERD_LEVEL_NOT_YET|unknown subcommand/i;
 
 /** The running cluster from which a planned switch takes over. */
 export class PromotionSource {
@@ -28,7 +33,8 @@ export class PromotionSource {
     if (!isDeepStrictEqual(archived.history, identity.history))
       throw notPromoted(
         `${this.name} has been recovered or has skipped a command, so the target cannot catch up with it.`,
-        "Load the target again with --follow --start-over.",
+        "--without-source --without-archive promotes the target with the data that it has.",
+        RELOAD_STANDBY,
       );
     if (map.standby !== undefined)
       throw notPromoted(
@@ -45,6 +51,22 @@ export class PromotionSource {
 
   async isReadOnly(): Promise<boolean> {
     return textOf(fieldsOf(await callOrThrow(this.#store, "CONFIG", "GET", "read-only")).get("read-only")) === "yes";
+  }
+
+  /** Throws if the source cannot be demoted. It must still accept writes, because it then only refuses the command. */
+  async mustAllowDemotion(): Promise<void> {
+    const reply = await this.#store.call(ANY_KEY, ["SHERD.STANDBY", "DEMOTE"]);
+    if (!(reply instanceof RespError) || !CANNOT_DEMOTE.test(reply.message)) return;
+    const detail = `${this.name} cannot be demoted: ${sentence(reply.message)}`;
+    throw notPromoted(
+      detail,
+      "It needs format level 7 and the permission +sherd.standby. Otherwise leave out --demote.",
+    );
+  }
+
+  /** Makes the read-only source close its clients' connections, and present itself as a replica. */
+  async demote(): Promise<void> {
+    await callOrThrow(this.#store, "SHERD.STANDBY", "DEMOTE");
   }
 
   /** Makes all shards refuse writes. The returned function tells whether a position has all that they have accepted. */

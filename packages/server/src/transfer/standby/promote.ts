@@ -5,44 +5,28 @@
  * 2. `promoting`: the follower is fenced, and the target is checked once more. A repetition returns to step 1, because
  *    the source may have been opened again meanwhile.
  * 3. `releasing`: expiry resumes, so the target can never follow again. It gets the settings and the users, and is
- *    opened. The checkpoint is deleted last.
+ *    opened, and its checkpoint is deleted. Only the command's own user and the demotion of the source come later.
  */
 import { SherdError } from "../../core/base/index.ts";
-import type { RespAddress } from "../../remote/address.ts";
-import { describeUsers, type RetryOptions, Store, storeUsers } from "../data/index.ts";
-import type { Monitor } from "../driver/index.ts";
+import { ownUserOf, Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
-import { resumeExpiry } from "../replay/index.ts";
-import { completeToMs, doubtOf, type StandbyCheckpoint, whyIncomplete } from "./checkpoint.ts";
+import { RELOAD_STANDBY } from "../replay/index.ts";
+import { completeToMs, doubtOf, type StandbyCheckpoint, whyIncomplete, whyInexact } from "./checkpoint.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { archiveEnd, Drain, mustBeNewestTimeline, promotableCheckpoint } from "./promote-drain.ts";
-import { advising, callOrThrow, notPromoted } from "./promote-errors.ts";
-import { checkedExtras, mustAllowOpening, type PromotedExtras, type Wanted } from "./promote-extras.ts";
+import { advising, callOrThrow, FORCE_PROMOTES, notPromoted } from "./promote-errors.ts";
+import { checkedExtras, mustAllowOpening, type PromotedExtras, withArchivedUsers } from "./promote-extras.ts";
+import type { Promoted, PromotionJob } from "./promote-job.ts";
+import { endFollowing, storeExtras } from "./promote-release.ts";
+import { isOpenAlready, repeatPromotion } from "./promote-repeat.ts";
 import { PromotionSource } from "./promote-source.ts";
-import { divergedError, START_OVER, StandbyTarget, withStandbyStore } from "./target.ts";
+import { markPromoted } from "./promoted-mark.ts";
+import { divergedError, StandbyTarget, withStandbyStore } from "./target.ts";
 import { describeLostProtection } from "./target-checks.ts";
 
 /** The source is fenced only while the target is at most this far behind, because clients wait for that backlog. */
 const FENCE_LAG_MS_MAX = 10_000;
 const WITHOUT_ARCHIVE = "To promote the target with only the data that it has, pass --without-archive.";
-
-export interface PromotionJob {
-  /** The source is undefined if it is lost. Only then may the archive be undefined too. */
-  readonly source: RespAddress | undefined;
-  readonly objects: ObjectStore | undefined;
-  readonly target: RespAddress;
-  readonly wanted: Wanted;
-  readonly retry: RetryOptions;
-  readonly monitor: Pick<Monitor, "notify" | "warn">;
-  readonly signal: AbortSignal;
-}
-
-export interface Promoted {
-  /** The target has all writes that the source had acknowledged at this time. */
-  readonly timeMs: number;
-  readonly users: number;
-  readonly doubt: string | undefined;
-}
 
 export const promoteStandby = (job: PromotionJob): Promise<Promoted> =>
   withStandbyStore(job.target, job.retry, (target) => new Promotion(job, target).run());
@@ -50,7 +34,7 @@ export const promoteStandby = (job: PromotionJob): Promise<Promoted> =>
 class Promotion {
   readonly #job: PromotionJob;
   readonly #store: Store;
-  #extras: PromotedExtras = { users: [], keptUsers: [], settings: [] };
+  #extras: PromotedExtras = { users: [], otherUsers: [], settings: [] };
   #drain: Drain | undefined;
   /** Tells the operator in which state a failure leaves both sides. */
   #state = "This run has not changed which side accepts writes.";
@@ -61,17 +45,20 @@ class Promotion {
   }
 
   async run(): Promise<Promoted> {
-    const { source, objects, retry, signal } = this.#job;
+    const { signal, isForced } = this.#job;
     try {
       this.#closeOnAbort(this.#store);
-      const found = await this.#check();
-      if (objects === undefined) return await this.#release(await this.#claimAsItIs(found));
-      if (source === undefined) return await this.#release(await this.#claimAfterLoss(found, objects));
-      const target = await Store.using(source, retry, (store) => {
-        this.#closeOnAbort(store);
-        return this.#claimAfterFence(found, objects, new PromotionSource(store));
+      if (await isOpenAlready(this.#store)) {
+        this.#state = `${this.#store.name} is promoted already.`;
+        return { timeMs: undefined, users: await repeatPromotion(this.#store, this.#job), doubt: undefined };
+      }
+      // Any step may be the first to notice a divergence.
+      return await this.#attempt().catch(async (error: unknown) => {
+        const mayHaveDiverged = error instanceof SherdError && error.code === "SHERD_REPLAY_STOPPED";
+        if (!isForced || !mayHaveDiverged || !(await StandbyTarget.acceptDivergence(this.#store))) throw error;
+        await this.#drain?.close();
+        return this.#attempt();
       });
-      return await this.#release(target);
     } catch (cause) {
       if (signal.aborted)
         throw new SherdError("SHERD_INTERRUPTED", "The promotion was stopped.", { cause, advice: this.#state });
@@ -81,15 +68,29 @@ class Promotion {
     }
   }
 
+  async #attempt(): Promise<Promoted> {
+    const { source, objects, retry, demotes } = this.#job;
+    const found = await this.#check();
+    if (objects === undefined) return this.#release(await this.#claimAsItIs(found));
+    if (source === undefined) return this.#release(await this.#claimAfterLoss(found, objects));
+    return Store.using(source, retry, async (store) => {
+      this.#closeOnAbort(store);
+      const old = new PromotionSource(store);
+      const promoted = await this.#release(await this.#claimAfterFence(found, objects, old));
+      if (demotes) await old.demote();
+      return promoted;
+    });
+  }
+
   #closeOnAbort(store: Store): void {
     this.#job.signal.throwIfAborted();
     this.#job.signal.addEventListener("abort", () => store.destroy());
   }
 
   async #check(): Promise<StandbyCheckpoint> {
-    const [store, found] = [this.#store, await promotableCheckpoint(this.#store)];
+    const [store, found] = [this.#store, await promotableCheckpoint(this.#store, this.#job.isForced)];
     await mustAllowOpening(store, this.#job.wanted, found.held !== "suspended");
-    if (found.phase === "releasing" || store.topology.kind !== "sherd") return found;
+    if (found.phase === "releasing" || found.accepted === true || store.topology.kind !== "sherd") return found;
     const lost = await describeLostProtection(store, found);
     if (lost !== undefined) throw divergedError(store, lost);
     return found;
@@ -100,25 +101,26 @@ class Promotion {
     objects: ObjectStore,
     source: PromotionSource,
   ): Promise<StandbyTarget> {
-    const { wanted, monitor } = this.#job;
+    const { wanted, monitor, isForced, demotes } = this.#job;
     const checkSource = async ({ position }: StandbyCheckpoint): Promise<void> => {
       this.#extras = await checkedExtras(this.#store, await source.verifiedMap(position.cluster, wanted.users), wanted);
     };
     await checkSource(found);
     const wasReadOnly = await source.isReadOnly();
     if (found.phase === "releasing") {
-      if (found.drained === true && wasReadOnly) return StandbyTarget.takeOver(this.#store);
+      if (found.drained === true && wasReadOnly) return StandbyTarget.takeOver(this.#store, true);
       const detail = `An earlier promotion has ended the standby, and ${source.name} may have accepted writes since.`;
-      throw notPromoted(detail, `--without-source gives up those writes. To keep them, ${START_OVER}`);
+      throw notPromoted(detail, "--without-source gives up those writes.", RELOAD_STANDBY);
     }
     const fenced = `${source.name} may be read-only. Repeat the command, or give up by sending it CONFIG SET read-only no.`;
     if (wasReadOnly) this.#state = fenced;
+    else if (demotes) await source.mustAllowDemotion();
     await archiveEnd(objects, found.position);
     const drain = await this.#startDrain(found, objects);
     const current = await this.#catchUp(drain, source);
     const doubt = doubtOf(current.position);
-    if (doubt !== undefined)
-      throw notPromoted(`${this.#store.name} may have wrong values, because ${doubt}.`, START_OVER);
+    if (doubt !== undefined && !isForced)
+      throw notPromoted(`${this.#store.name} may have wrong values, because ${doubt}.`, FORCE_PROMOTES, RELOAD_STANDBY);
     await checkSource(current);
 
     this.#state = fenced;
@@ -153,12 +155,7 @@ class Promotion {
       throw advising(cause, WITHOUT_ARCHIVE);
     };
     const { last, map } = await archiveEnd(objects, found.position).catch(advise);
-    this.#extras = await checkedExtras(this.#store, map, wanted);
-    if (wanted.users && this.#extras.users.length === 0)
-      throw notPromoted(
-        "The archive has no users: the source had none, or the archiver ran without --users.",
-        "Leave out --users.",
-      );
+    this.#extras = await checkedExtras(this.#store, withArchivedUsers(map, wanted), wanted);
     if (found.phase !== "releasing") {
       await mustBeNewestTimeline(objects, found.position).catch(advise);
       monitor.notify(`waiting for ${this.#store.name} to reach the end of the archive\n`);
@@ -169,17 +166,17 @@ class Promotion {
 
   #claimAsItIs(found: StandbyCheckpoint): Promise<StandbyTarget> {
     const reason = whyIncomplete(found);
-    if (reason === undefined) return this.#claim();
+    if (reason === undefined || this.#job.isForced || found.phase === "releasing") return this.#claim();
     throw notPromoted(
       `${this.#store.name} is incomplete. ${reason}`,
-      "Only a follower with the archive can complete it.",
+      `Only a follower with the archive can complete it. ${FORCE_PROMOTES}`,
     );
   }
 
   async #startDrain({ phase }: StandbyCheckpoint, objects: ObjectStore): Promise<Drain> {
-    const { target, retry, signal, monitor } = this.#job;
+    const { target, retry, signal, monitor, isForced } = this.#job;
     if (phase === "promoting") {
-      const claimed = await StandbyTarget.takeOver(this.#store);
+      const claimed = await StandbyTarget.takeOver(this.#store, true);
       if (claimed.checkpoint.phase === "promoting") await claimed.update({ phase: "following" });
     }
     const notify = (line: string): void => monitor.notify(`${line}\n`);
@@ -187,6 +184,7 @@ class Promotion {
       objects,
       address: async () => target,
       timeoutMs: retry.timeoutMs,
+      isForced,
       signal,
       notify,
     });
@@ -195,7 +193,7 @@ class Promotion {
 
   async #claim(isDrained?: (position: MirrorPosition) => boolean): Promise<StandbyTarget> {
     const { name } = this.#store;
-    const target = await StandbyTarget.takeOver(this.#store, ({ position }) => {
+    const target = await StandbyTarget.takeOver(this.#store, this.#job.isForced, ({ position }) => {
       if (isDrained?.(position) === false)
         throw notPromoted(`${name} has lost its last changes.`, "Check whether it has restarted.");
     });
@@ -206,25 +204,19 @@ class Promotion {
   }
 
   async #release(target: StandbyTarget): Promise<Promoted> {
-    const [store, { monitor }, { users, keptUsers, settings }] = [this.#store, this.#job, this.#extras];
-    const { position, held } = target.checkpoint;
-    const [timeMs, doubt] = [completeToMs(position), doubtOf(position)];
+    const [store, { monitor }, { checkpoint }] = [this.#store, this.#job, target];
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
-    if (held !== "suspended") monitor.notify(`correcting the TTLs of ${store.name}\n`);
-    await resumeExpiry(store, { only: undefined }, [held]);
-    if (settings.length > 0) await callOrThrow(store, "CONFIG", "SET", ...settings.flat());
-    for (const [name, value] of settings) monitor.notify(`set ${name} ${value || '""'}\n`);
-    if (users.length > 0)
-      monitor.notify(`storing the users; from now on, they need the source's passwords at ${store.name}\n`);
-    await storeUsers(store, users);
-    if (this.#job.wanted.users) monitor.notify(describeUsers(users.length) || "The source has no users.\n");
-    if (store.topology.kind === "sherd") await callOrThrow(store, "CONFIG", "SET", "read-only", "no");
-    await target.remove();
-    if (keptUsers.length > 0)
-      monitor.warn(
-        `warning: ${store.name} keeps users that the source lacks: ${keptUsers.join(", ")}. Remove revoked ones with ACL DELUSER.\n`,
-      );
-    if (doubt !== undefined) monitor.warn(`warning: ${store.name} may have wrong values, because ${doubt}.\n`);
-    return { timeMs, users: users.length, doubt };
+    const inexact = whyInexact(checkpoint);
+    if (inexact !== undefined) monitor.warn(`warning: ${store.name} may differ from the source. ${inexact}\n`);
+    await endFollowing(store, checkpoint.held, monitor);
+    await storeExtras(store, this.#extras, this.#job, async () => {
+      if (store.topology.kind === "sherd") await callOrThrow(store, "CONFIG", "SET", "read-only", "no");
+      else await markPromoted(store);
+      await target.remove();
+      this.#state = `${store.name} accepts writes, but the user ${ownUserOf(store)} may be unchanged. Repeat the command with --force.`;
+    });
+    this.#state = `${store.name} is promoted. Repeat the command to demote the source.`;
+    const { position } = checkpoint;
+    return { timeMs: completeToMs(position), users: this.#extras.users.length, doubt: doubtOf(position) ?? inexact };
   }
 }

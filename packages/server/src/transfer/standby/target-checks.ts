@@ -27,8 +27,15 @@ export async function askTarget(store: Store, ...command: Command): Promise<Resp
   const reply = await store.call(Buffer.alloc(0), command);
   if (!(reply instanceof RespError)) return reply;
   const detail = `${store.name} refused ${command.slice(0, 2).map(textOf).join(" ")}: ${sentence(reply.message)}`;
-  throw new SherdError("SHERD_OPERATION_FAILED", detail);
+  throw new SherdError("SHERD_OPERATION_FAILED", detail, { cause: reply });
 }
+
+/** A Redis has no memory or disk, or is a replica for the moment. sherd's READONLY has a second sentence, and lasts. */
+const PASSING_REFUSAL = /^(EXECABORT [^:]*: -?)?(OOM|MISCONF|NOREPLICAS|READONLY(?!.*This cluster))\b/;
+
+/** Whether the target has refused a write for a reason that may end without any change to the follower. */
+export const isPassingRefusal = (error: unknown): error is SherdError =>
+  error instanceof SherdError && error.cause instanceof RespError && PASSING_REFUSAL.test(error.cause.message);
 
 export function countersOf(reply: RespValue | undefined): Counters {
   const info = textOf(reply);
@@ -72,11 +79,9 @@ export async function queuedBytesMaxOf(store: Store): Promise<number> {
 const describePolicy = (limitBytes: number, policy: string | undefined): string | undefined =>
   limitBytes > 0 && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;
 
+/** A sherd cluster evicts nothing while expiry is suspended, so it may have the source's policy. */
 export async function describeEviction(store: Store): Promise<string | undefined> {
-  if (store.topology.kind === "sherd") {
-    const { maxDataSize, maxmemoryPolicy } = clusterSettingsOf(await currentMapOf(store));
-    return describePolicy(maxDataSize, maxmemoryPolicy);
-  }
+  if (store.topology.kind === "sherd") return undefined;
   const info = textOf(await askTarget(store, "INFO", "memory"));
   return describePolicy(Number(/^maxmemory:(\d+)/m.exec(info)?.[1]), /^maxmemory_policy:(\S+)/m.exec(info)?.[1]);
 }
@@ -93,5 +98,6 @@ export async function describeLostProtection(
     return "Its setting read-only was turned off, so clients may have written to it.";
   if (!isDeepStrictEqual(history, identityOf(map).history))
     return "It has been recovered or has skipped a command, so it may have lost writes.";
-  return describePolicy(maxDataSize, maxmemoryPolicy) ?? describeLostSuspension(store, { only: undefined }, held);
+  if (held !== "suspended") return describePolicy(maxDataSize, maxmemoryPolicy);
+  return describeLostSuspension(store, { only: undefined }, held);
 }

@@ -1,10 +1,12 @@
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { databasesToRead, readFunctions, type Store, textOf } from "../data/index.ts";
-import { suspendExpiry } from "../replay/index.ts";
+import { RELOAD_STANDBY, suspendExpiry } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { CHECKPOINT_KEY, checkpointKeyOf } from "./checkpoint.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
+import { unmarkPromoted } from "./promoted-mark.ts";
+import { mustBeReplaceable, type StartOverOptions } from "./start-over.ts";
 import { askTarget, currentMapOf, describeEviction, wasStandby } from "./target-checks.ts";
 
 /** Throws if the target cannot become a standby. It changes nothing. */
@@ -17,15 +19,29 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
   if (startsOver) return;
   if (await wasStandby(store))
     throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has been promoted, so clients may be using it.`, {
-      advice: "Disable the follower's service, or pass --start-over to delete all keys and functions of the target.",
+      advice: "Disable the follower's service.",
+      lastResort: RELOAD_STANDBY,
     });
   const [used] = await databasesToRead(store);
   if (used === undefined && (await readFunctions(store)).texts.length === 0) return;
   const contents = used === undefined ? "function libraries" : `keys in database ${used}`;
   throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
-    advice:
-      "It may have been promoted. Use an empty target, or pass --start-over to delete all its keys and functions.",
+    advice: "It may have been promoted, so clients may be using it. Use an empty target.",
+    lastResort: RELOAD_STANDBY,
   });
+}
+
+/** Throws unless the target can be demoted. */
+export function mustBeSherd({ name, topology }: Store): void {
+  if (topology.kind === "sherd") return;
+  throw new SherdError("SHERD_CONFIG_INVALID", `${name} is not a sherd cluster, so it cannot be demoted.`, {
+    advice: "Leave out --demote.",
+  });
+}
+
+/** A cluster that is demoted already keeps its connections. */
+export async function demoteOnce(store: Store): Promise<void> {
+  if ((await currentMapOf(store)).demotedAt === undefined) await askTarget(store, "SHERD.STANDBY", "DEMOTE");
 }
 
 async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<void> {
@@ -48,17 +64,18 @@ async function fenceFollower(store: Store): Promise<number> {
  */
 export async function setUpTarget(
   store: Store,
-  { position }: ArchiveMirror,
-  { owner, startsOver, notify }: { owner: string; startsOver: boolean; notify: (line: string) => void },
+  mirror: ArchiveMirror,
+  options: StartOverOptions & { readonly owner: string; readonly startsOver: boolean; readonly isForced?: boolean },
 ): Promise<number> {
+  const [{ position }, { owner, startsOver, isForced, notify }] = [mirror, options];
   // Building the mirror may have taken long.
   await mustSuit(store, startsOver);
-  if (store.topology.kind === "sherd") {
-    await mustNotBeSource(store, position.cluster);
-    await askTarget(store, "SHERD.STANDBY", "BEGIN");
-  }
+  if (store.topology.kind === "sherd") await mustNotBeSource(store, position.cluster);
+  if (startsOver && isForced !== true) await mustBeReplaceable(store, mirror, options);
+  if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "BEGIN");
   const epoch = startsOver ? (await fenceFollower(store)) + 1 : 1;
   if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "REPORT", "0");
+  else await unmarkPromoted(store);
   const key = checkpointKeyOf(store);
   if (startsOver) await askTarget(store, "FLUSHALL", "ASYNC");
   const held = await suspendExpiry(store, { only: undefined }, () =>

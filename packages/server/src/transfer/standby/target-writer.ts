@@ -4,11 +4,11 @@ import { idOf } from "../../core/storage/btree/index.ts";
 import { RowKind } from "../../core/storage/store/index.ts";
 import { timeText } from "../../terminal/output.ts";
 import { type Command, type Source, storeScripts } from "../data/index.ts";
-import { isCheckpointKey, type TargetCommand } from "../replay/index.ts";
+import { isCheckpointKey, RELOAD_STANDBY, type TargetCommand } from "../replay/index.ts";
 import { commandsOfChange, LastingFailure, needsOldVersion } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
-import { START_OVER, type StandbyTarget, TransactionTooLarge } from "./target.ts";
+import { type StandbyTarget, TransactionTooLarge } from "./target.ts";
 import { askTarget, QUEUE_LIMIT, queuedBytesMaxOf } from "./target-checks.ts";
 import { TargetScripts } from "./target-scripts.ts";
 
@@ -184,7 +184,8 @@ export class TargetWriter {
     if (bytes > (await queuedBytesMaxOf(store))) {
       const detail = `The changes after ${timeText(checkpoint.position.timeMs)} need a transaction of ${Math.ceil(bytes / MIB)} MiB, which exceeds ${QUEUE_LIMIT} of ${store.name}.`;
       throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, {
-        advice: `Raise that setting, and run the command again. Otherwise ${START_OVER}`,
+        advice: "Raise that setting, and run the command again.",
+        lastResort: RELOAD_STANDBY,
       });
     }
     await this.#target.updateStreaming({ position: round.position, pending: true }, this.#partsOf(round));

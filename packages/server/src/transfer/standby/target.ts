@@ -5,15 +5,16 @@ import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { firstError, outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
-import { type Committed, type FencedKey, type TargetCommand, TtlHolder } from "../replay/index.ts";
+import { type Committed, type FencedKey, RELOAD_STANDBY, type TargetCommand, TtlHolder } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import {
   type Counters,
   checkpointKeyOf,
   completeToMs,
-  doubtOf,
+  readCheckpoint,
   type StandbyCheckpoint,
   whyIncomplete,
+  whyInexact,
 } from "./checkpoint.ts";
 import {
   askTarget,
@@ -30,7 +31,9 @@ const CLAIM_RETRY_MS = 10;
 /** How sherd refuses a transaction for its size. */
 const TOO_LARGE = /too large|TOO_LARGE|TOO_COSTLY|memoryMib|needed the memory/;
 
-export const START_OVER = "`sherd restore ARCHIVE --follow --start-over` deletes its keys and loads it again.";
+/** The safe way out of most lasting failures, if the standby is needed now. */
+export const PROMOTE_AS_IT_IS =
+  "The target keeps its data. If it must take over now, use --promote --without-source --without-archive --force.";
 
 /** This process no longer knows the state of the target, and must read the checkpoint again. */
 export class StaleCheckpoint extends SherdError {
@@ -48,8 +51,14 @@ export class TransactionTooLarge extends SherdError {
 
 export const divergedError = ({ name }: Store, reason: string): SherdError =>
   new LastingFailure("SHERD_REPLAY_STOPPED", `${name} is no longer an exact copy. ${reason}`, {
-    advice: `Remove the cause. Then ${START_OVER}`,
+    advice:
+      "The target keeps its data, and --promote --force opens it nevertheless. To follow again, remove the cause first.",
+    lastResort: RELOAD_STANDBY,
   });
+
+export function mustNotHaveDiverged(store: Store, { diverged, accepted }: StandbyCheckpoint): void {
+  if (diverged !== undefined && accepted !== true) throw divergedError(store, diverged);
+}
 
 /** Opens a store whose connections may write to a read-only cluster. They all go to the one address. */
 export async function withStandbyStore<T>(
@@ -106,8 +115,8 @@ export class StandbyTarget {
     for (const untilMs = performance.now() + CLAIM_MS_MAX; ; await sleep(CLAIM_RETRY_MS)) {
       const found = await key.read();
       if (found === undefined) throw new StaleCheckpoint(`${store.name} is not a standby: it has no key ${key.name}.`);
-      if (found.diverged !== undefined) throw divergedError(store, found.diverged);
       const [fields, target] = [decide(found), new StandbyTarget(key)];
+      mustNotHaveDiverged(store, typeof fields === "string" ? found : { ...found, ...fields });
       try {
         if (typeof fields === "string") throw new StaleCheckpoint(`${store.name} is incomplete. ${fields}`);
         await target.update({ ...fields, owner, epoch: found.epoch + (found.owner === owner ? 0 : 1) });
@@ -118,12 +127,32 @@ export class StandbyTarget {
     }
   }
 
-  /** Claims a complete target for its promotion, after which no follower claims it. `accept` may throw. */
-  static takeOver(store: Store, accept?: (found: StandbyCheckpoint) => void): Promise<StandbyTarget> {
+  /**
+   * Claims the target for its promotion, after which no follower claims it. The target must be complete, or with
+   * `isForced` only loaded. `accept` may throw.
+   */
+  static takeOver(
+    store: Store,
+    isForced: boolean,
+    accept?: (found: StandbyCheckpoint) => void,
+  ): Promise<StandbyTarget> {
     return StandbyTarget.claim(store, randomUUID(), (found) => {
       accept?.(found);
-      return whyIncomplete(found) ?? (found.phase === "following" ? { phase: "promoting" } : {});
+      const reason =
+        found.phase === "releasing" || (isForced && found.phase !== "loading") ? undefined : whyIncomplete(found);
+      return reason ?? (found.phase === "following" ? { phase: "promoting" } : {});
     });
+  }
+
+  /** Lets followers and promotions go on with a target that has diverged. Returns false if that changes nothing. */
+  static async acceptDivergence(store: Store): Promise<boolean> {
+    const found = await readCheckpoint(store);
+    if (found === undefined || found.accepted === true) return false;
+    const diverged =
+      found.diverged ?? (store.topology.kind === "sherd" ? await describeLostProtection(store, found) : undefined);
+    if (diverged === undefined) return false;
+    await StandbyTarget.claim(store, randomUUID(), () => ({ diverged, accepted: true }));
+    return true;
   }
 
   get checkpoint(): StandbyCheckpoint {
@@ -186,7 +215,7 @@ export class StandbyTarget {
   report(): Promise<void> {
     if (whyIncomplete(this.checkpoint) !== undefined) return this.refuseReads();
     const { position } = this.checkpoint;
-    const doubt = doubtOf(position) === undefined ? [] : ["DOUBTFUL"];
+    const doubt = whyInexact(this.checkpoint) === undefined ? [] : ["DOUBTFUL"];
     return this.#report(String(Math.floor(completeToMs(position))), ...doubt);
   }
 
@@ -236,7 +265,7 @@ export class StandbyTarget {
       const detail = `${name} refused a transaction: ${sentence(replies.message)}`;
       throw TOO_LARGE.test(replies.message)
         ? new TransactionTooLarge(detail)
-        : new SherdError("SHERD_OPERATION_FAILED", detail);
+        : new SherdError("SHERD_OPERATION_FAILED", detail, { cause: replies });
     }
     if (hasCommands && replies.length === 0)
       throw new StaleCheckpoint(`The reply of ${name} to a transaction was lost.`);
@@ -253,7 +282,7 @@ export class StandbyTarget {
   }
 
   async #stopIf(diverged: string | undefined): Promise<void> {
-    if (diverged === undefined) return;
+    if (diverged === undefined || this.checkpoint.accepted === true) return;
     this.#counters = undefined;
     await this.update({ diverged });
     throw divergedError(this.store, diverged);
@@ -269,8 +298,9 @@ export class StandbyTarget {
     const what = textOf(command[0]).toUpperCase() + (key === undefined ? "" : ` ${describeBytes(key)}`);
     const detail = `${what} failed in database ${database} of ${this.store.name}: ${sentence((replies[at] as RespError).message)}`;
     throw new SherdError("SHERD_OPERATION_FAILED", detail, {
+      cause: replies[at],
       advice:
-        "Remove the cause, and run the command again. It repairs the target, which cannot be promoted until then.",
+        "Remove the cause, and run the command again, which repairs the target. Until then, a promotion needs --force.",
     });
   }
 }

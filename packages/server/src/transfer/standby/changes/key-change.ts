@@ -10,6 +10,7 @@ import { UnreadableKey } from "../../data/source.ts";
 import { NO_FIELD_EXPIRY_REASON } from "../../data/types/hash.ts";
 import { TRANSFER_TYPES } from "../../data/types/table.ts";
 import { ValueWalk } from "../../data/value-walk.ts";
+import { RELOAD_STANDBY } from "../../replay/index.ts";
 import { hasInlineDifference, inlineDifference } from "./inline.ts";
 import { LastingFailure } from "./lasting-failure.ts";
 import { listDifference } from "./list.ts";
@@ -39,7 +40,8 @@ const expiryOf = ({ expiresAtMs }: KeyVersion): number => (expiresAtMs === NEVER
 const refusal = (key: Uint8Array, reason: string): LastingFailure =>
   new LastingFailure("SHERD_OPERATION_FAILED", `Cannot copy the key ${describeBytes(key)}: ${reason}.`, {
     advice:
-      "Upgrade the target or load its module, and run the command again. Or delete the key at the source, and pass --start-over.",
+      "Upgrade the target or load its module, and run the command again. Without that, only a new load from a source without the key helps.",
+    lastResort: RELOAD_STANDBY,
   });
 
 /** False if this version is sent whole, whatever the target holds. */
