@@ -80,12 +80,15 @@ async function releaseKeys(store: Store, keys: readonly Uint8Array[], held: Held
 }
 
 async function releaseLargeHash(store: Store, key: Uint8Array): Promise<boolean> {
+  // Older sherd releases lack NOVALUES.
+  const hasValues = store.topology.kind === "sherd";
+  const options = ["COUNT", String(SCRIPT_FIELDS_MAX), ...(hasValues ? [] : ["NOVALUES"])];
   let found = false;
   let cursor = "0";
   do {
-    const step = await call(store, key, ["HSCAN", key, cursor, "COUNT", String(SCRIPT_FIELDS_MAX), "NOVALUES"]);
+    const step = await call(store, key, ["HSCAN", key, cursor, ...options]);
     cursor = step.length === 0 ? "0" : textOf(step[0]);
-    const names = bulksOf(step[1]);
+    const names = bulksOf(step[1]).filter((_, at) => !hasValues || at % 2 === 0);
     // HSCAN returns all fields of a listpack at once.
     for (let from = 0; from < names.length; from += SCRIPT_FIELDS_MAX)
       if ((await runScript(store, RELEASE_FIELDS, [key], names.slice(from, from + SCRIPT_FIELDS_MAX))).found)
