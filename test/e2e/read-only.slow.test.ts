@@ -192,6 +192,17 @@ test("during a load, only the follower sees data, and the node stays ready", asy
   expect(String(await send("SHERD.STANDBY BEGIN", "SHERD.ARCHIVE MAP"))).not.toContain("wasStandby");
 });
 
+test("opening resumes expiry only on a standby, and leaves the checkpoint to a promotion", async () => {
+  const [promotion, send] = [await connect(), await connect()];
+  const checkpoint = "sherd-copy:checkpoint:standby";
+  await send("SHERD.EXPIRY SUSPEND 5", `SET ${checkpoint} x`, "SHERD.STANDBY FENCE", "CONFIG SET read-only no");
+  expect([await send("SHERD.EXPIRY STATUS"), await send(`GET ${checkpoint}`)]).toEqual([[5], "x"]);
+  await promotion("SHERD.STANDBY WRITER", "SHERD.STANDBY BEGIN", "SHERD.STANDBY FENCE", "CONFIG SET read-only no");
+  expect([await send("SHERD.EXPIRY STATUS"), await send(`GET ${checkpoint}`)]).toEqual([[], "x"]);
+  await send("SHERD.EXPIRY SUSPEND 5", "SHERD.STANDBY BEGIN", "SHERD.STANDBY FENCE", "CONFIG SET read-only no");
+  expect([await send("SHERD.EXPIRY STATUS"), await send(`GET ${checkpoint}`)]).toEqual([[], null]);
+});
+
 test("a delayed report does not end a later load, and a load does not lift a fence", async () => {
   const [old, send] = [await connect(), await connect()];
   await old("SHERD.STANDBY BEGIN", reportNow());

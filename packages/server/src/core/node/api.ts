@@ -145,8 +145,11 @@ export interface NodeApi {
    * background.
    */
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
-  /** Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. */
-  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void): void;
+  /**
+   * Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. Turning
+   * `readOnly` off ends a standby, and deletes its follower's checkpoint unless the caller `isStandbyWriter`.
+   */
+  changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter?: boolean): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
   readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "demote">;

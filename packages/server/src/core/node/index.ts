@@ -43,6 +43,7 @@ export { onDemotion } from "./archive/demotions.ts";
 export { FenceRepair } from "./archive/fence-repair.ts";
 export { LoadGuard } from "./archive/load-guard.ts";
 export { ArchiveSource } from "./archive/source.ts";
+export { StandbyRelease } from "./archive/standby-release.ts";
 export { WriteLimiter } from "./catch-up/index.ts";
 export type { ChangeMembers } from "./cluster-map/operator-changes.ts";
 export type { ChangeUsers } from "./cluster-map/user-changes.ts";

@@ -266,7 +266,7 @@ export class Node implements NodeApi {
     for (const node of map.current.nodes.keys()) if (node !== this.id) map.sendTo(node);
   }
 
-  changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void): void {
+  changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter = false): void {
     const { mapChanges } = this.components;
     if ("replicaCopyRate" in given && !clusterRules(this.components).limitsCopyRate)
       return complete(CANNOT_LIMIT_COPIES);
@@ -276,7 +276,7 @@ export class Node implements NodeApi {
     const { readOnly, ...withoutReadOnly } = given;
     const { hasReadOnly } = clusterRules(this.components);
     if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);
-    if (readOnly === false && hasReadOnly) return this.readOnly.allowWrites(withoutReadOnly, complete);
+    if (readOnly === false && hasReadOnly) return this.readOnly.allowWrites(withoutReadOnly, isStandbyWriter, complete);
     const settings = hasReadOnly ? given : withoutReadOnly;
     if ("tableCompression" in settings && !clusterRules(this.components).compressesTables)
       return complete(CANNOT_COMPRESS);

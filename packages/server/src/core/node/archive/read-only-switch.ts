@@ -18,17 +18,26 @@ import type { Request } from "../../replication/replica/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { MapChanges } from "../cluster-map/map-changes.ts";
 import type { ReplicationProgress } from "../replication-progress.ts";
+import { StandbyRelease } from "./standby-release.ts";
 
 export const CANNOT_BE_READ_ONLY: Reply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
 );
 const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);
 const STILL_WRITABLE = "this cluster accepts writes, and only a read-only cluster can be demoted";
+const LOADED_AGAIN =
+  "a follower has just begun to load this cluster, which stays read-only; stop it and repeat the command";
 const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
 
 /** The setting has changed by now, so the error must not be one that denies an effect. */
 const unconfirmed = (cause: string): Reply =>
   errorReply(INDETERMINATE.kind, `Not all shards have confirmed the change. Repeat the command. ${cause}`);
+
+const unfinished = (cause: string): Reply =>
+  errorReply(
+    INDETERMINATE.kind,
+    `The standby may have stopped following, but may not be open yet. Repeat the command. ${cause}`,
+  );
 
 type Done = (reply: Reply) => void;
 
@@ -111,9 +120,45 @@ export class ReadOnlySwitch {
     );
   }
 
-  /** Also changes the `others` among the settings. */
-  allowWrites(others: Partial<ClusterSettings>, done: Done): void {
-    const edit = (): MapEdit => ({ settings: { ...others, readOnly: false }, standby: null });
+  /**
+   * Also changes the `others` among the settings. A standby first loses its follower and resumes expiry. A promotion
+   * passes `keepsCheckpoint`, because it has fenced the follower itself, and needs the checkpoint if it is repeated.
+   */
+  allowWrites(others: Partial<ClusterSettings>, keepsCheckpoint: boolean, done: Done): void {
+    let found: ClusterMap["standby"];
+    // An edit that changes nothing is a linearizable read of the map.
+    const read = ({ standby }: ClusterMap): undefined => {
+      found = standby;
+    };
+    this.#deps.mapChanges.edit(read, (reply) => {
+      if (reply !== OK) return done(reply);
+      if (found === undefined) return this.#open(others, undefined, done);
+      const { loadVersion } = found;
+      const finish: Done = (last) => done(last.type === "error" && last.kind !== "ERR" ? unfinished(last.text) : last);
+      this.#release(keepsCheckpoint, (released) =>
+        released === OK ? this.#open(others, loadVersion, finish) : finish(released),
+      );
+    });
+  }
+
+  #release(keepsCheckpoint: boolean, done: Done): void {
+    const unfence = ({ standby }: ClusterMap): MapEdit => ({
+      ...(standby && { standby: { ...standby, isFenced: false } }),
+    });
+    const release = new StandbyRelease({
+      coordinate: (request) => this.#node.coordinate(request),
+      liftFence: (lifted) => this.#change(unfence, false, lifted, () => lifted(OK)),
+    });
+    if (keepsCheckpoint) release.resumeExpiry(done);
+    else release.fenceFollower((reply) => (reply === OK ? release.resumeExpiry(done) : done(reply)));
+  }
+
+  /** `releasedLoad` is the `loadVersion` of the standby that has been released. A later load has a new checkpoint. */
+  #open(others: Partial<ClusterSettings>, releasedLoad: number | undefined, done: Done): void {
+    const edit = ({ standby }: ClusterMap): MapEdit | string =>
+      standby === undefined || standby.loadVersion === releasedLoad
+        ? { settings: { ...others, readOnly: false }, standby: null }
+        : LOADED_AGAIN;
     this.#change(edit, false, done, () => done(OK));
   }
 

@@ -43,7 +43,7 @@ function get(args: readonly Uint8Array[], caller: Caller, { settings, node, serv
   return { type: "map", entries: found };
 }
 
-function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources): Reply | AsyncReply {
+function set(args: readonly Uint8Array[], caller: Caller, { settings, slow, node }: AdminSources): Reply | AsyncReply {
   if (args.length % 2 === 1) return SYNTAX_ERROR;
   const pairs: [string, string][] = [];
   for (let at = 0; at < args.length; at += 2) {
@@ -58,7 +58,8 @@ function set(args: readonly Uint8Array[], { settings, slow, node }: AdminSources
   };
   if (change.cluster === undefined) return applyLocally();
   const asyncReply = new AsyncReply();
-  node.changeSettings(change.cluster, (reply) => asyncReply.complete(reply === OK ? applyLocally() : reply));
+  const complete = (reply: Reply): void => asyncReply.complete(reply === OK ? applyLocally() : reply);
+  node.changeSettings(change.cluster, complete, caller.isStandbyWriter);
   return asyncReply;
 }
 
@@ -73,5 +74,5 @@ export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => (
       "The server is running without a config file that it could rewrite. Give permanent settings when the node " +
         "starts, as flags, as environment variables or in its configuration file",
     ),
-  "config|set": (args) => set(args, sources),
+  "config|set": (args, client) => set(args, client, sources),
 });
