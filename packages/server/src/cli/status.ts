@@ -202,12 +202,20 @@ function describeArchive({ restorableToMs }: ClusterStatus): string[] {
   return [`Newest restorable time of the continuous backup: ${newest}.`];
 }
 
-function describeReadOnly({ readOnly, standby }: ClusterStatus): string[] {
+/** The cluster map does not show whether a promotion has fenced the cluster, so the warning is always given. */
+function describeReadOnly({ readOnly, demoted, standby }: ClusterStatus): string[] {
   if (readOnly === undefined) return [];
-  if (standby === undefined) return ["The cluster is read-only. CONFIG SET read-only no allows writes."];
+  const demotion = demoted
+    ? ["It is demoted: its nodes report the role of a replica, and name no Sentinel master."]
+    : [];
+  if (standby === undefined) {
+    const advice =
+      "CONFIG SET read-only no allows writes. If its standby has been promoted, two sites would then accept writes.";
+    return ["The cluster is read-only.", ...demotion, advice];
+  }
   const lag = `${(standby.lagMs / 1_000).toFixed(1)} s`;
   const state = standby.isLoading ? `incomplete, and its load began ${lag} ago` : `${lag} behind its source`;
-  return [`The cluster is a read-only standby. It is ${state}.`];
+  return [`The cluster is a read-only standby. It is ${state}.`, ...demotion];
 }
 
 function describeCrossShard(summary: CrossShardSummary): string {

@@ -67,6 +67,7 @@ export const clusterMapSchema: z.ZodType<ClusterMap> = z
     // The status of a later release may have settings that this one does not know.
     settings: z.looseObject({}).optional(),
     coordinator: count.transform(groupId).optional(),
+    demotedAt: count.optional(),
     reshard: z
       .object({
         target: z.array(z.object({ from: slotNumber, to: slotNumber, group: count.transform(groupId) })),

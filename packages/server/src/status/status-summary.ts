@@ -59,6 +59,8 @@ export interface ClusterStatus {
   readonly orderedPipelines?: true | undefined;
   /** Set if the setting `read-only` is on. */
   readonly readOnly?: true | undefined;
+  /** Set from SHERD.STANDBY DEMOTE until the cluster is opened for writes. */
+  readonly demoted?: true | undefined;
   /** Undefined unless the cluster is a standby. */
   readonly standby?: NodeStatus["standby"] | undefined;
   /** Undefined until a node knows the size or a ceiling is set. */
@@ -277,10 +279,13 @@ function dataSizeOf(reports: readonly NodeReport[]): NodeStatus["dataSize"] {
 }
 
 /** The follower reports to one node, which therefore has the lowest lag and the true one. */
-function readOnlyStateOf(map: ClusterMap, reports: readonly NodeReport[]): Pick<ClusterStatus, "readOnly" | "standby"> {
+function readOnlyStateOf(
+  map: ClusterMap,
+  reports: readonly NodeReport[],
+): Pick<ClusterStatus, "readOnly" | "demoted" | "standby"> {
   if (map.settings?.readOnly !== true) return {};
   const [standby] = reports.flatMap((report) => report.standby ?? []).sort((left, right) => left.lagMs - right.lagMs);
-  return { readOnly: true, standby };
+  return { readOnly: true, ...(map.demotedAt !== undefined && { demoted: true }), standby };
 }
 
 function newestRestorableTime(reports: readonly NodeReport[]): number | undefined {

@@ -1,6 +1,6 @@
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { PARTIAL_COMMAND_CHECK_MS } from "../../core/base/index.ts";
-import type { NodeApi } from "../../core/node/index.ts";
+import { type NodeApi, onDemotion } from "../../core/node/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, type Front, type ListenOptions, listen, type SocketServer, socketServer } from "../listen.ts";
 import { AuthFailureLimit } from "./auth-failure-limit.ts";
@@ -56,7 +56,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     () => node.map.nodes.keys(),
   );
   addReflection(server, loadProto("reflection.proto"), [proto, kvStoreProto, healthProto]);
-  const sockets = ownSockets(server, options, authFailures);
+  const sockets = ownSockets(server, node, options, authFailures);
   sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
   const port = await listen(sockets.server, "gRPC", options);
   const checks = setInterval(() => {
@@ -77,9 +77,21 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
 
 /**
  * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
+ * A demotion ends them with GOAWAY, after which a channel resolves its target's name again.
  */
-function ownSockets(server: Server, options: ListenOptions, authFailures: AuthFailureLimit): SocketServer {
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+function ownSockets(
+  server: Server,
+  node: NodeApi,
+  options: ListenOptions,
+  authFailures: AuthFailureLimit,
+): SocketServer {
+  let injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  onDemotion(node, () => {
+    // At the end of its grace period, `drain` also destroys later connections, so those get a new injector.
+    injector.drain(CLOSE_GRACE_MS);
+    injector.destroy();
+    injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  });
   const lingering = new LingeringSockets();
   const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };
   return socketServer(options, "gRPC", socketOptions, (socket) => {

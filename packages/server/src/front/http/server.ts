@@ -204,6 +204,7 @@ function statusBody(node: NodeApi, request: IncomingMessage, traffic: Traffic | 
       coordinator,
       settings,
       reshard: node.map.reshard,
+      demotedAt: node.map.demotedAt,
       // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
       membership: membership && {
         copies: membership.copies,
