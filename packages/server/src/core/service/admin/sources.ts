@@ -128,7 +128,7 @@ export interface Caller {
   /** True if the command is part of a transaction, so that its handler must reply at once. */
   readonly isInExec?: boolean;
   isStandbyWriter?: boolean;
-  isDemoting?: boolean;
+  sparedUpTo?: number;
   readsArchive?: boolean;
   readonly socket: { readonly remoteAddress: string; readonly isRemote?: boolean };
 }

@@ -28,9 +28,10 @@ export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
     "sherd.standby|begin": (_args, client) => replyLater(client, (done) => node.readOnly.beginStandby(done)),
     "sherd.standby|demote": (_args, client) =>
       replyLater(client, (done) => {
-        client.isDemoting = true;
+        client.sparedUpTo = Number.POSITIVE_INFINITY;
         node.readOnly.demote((reply) => {
-          client.isDemoting = false;
+          // The connections may hear of the new map only after this reply.
+          client.sparedUpTo = node.map.version;
           done(reply);
         });
       }),

@@ -9,14 +9,15 @@ const UNBLOCKED = errorReply(
 );
 
 /** These connections belong to the tools that carry out the switch, which must not be interrupted. */
-const stays = (client: Client): boolean => client.isDemoting || client.isStandbyWriter || client.readsArchive;
+const stays = (client: Client, demotedAt: number): boolean =>
+  demotedAt <= client.sparedUpTo || client.isStandbyWriter || client.readsArchive;
 
 /**
  * Closes the connections on both ports once for each SHERD.STANDBY DEMOTE, because a client asks Sentinel or DNS for
  * its server only when it connects. Commands in flight still get their replies.
  */
 export function closeClientsAtDemotion(shared: SharedState): void {
-  onDemotion(shared.node, () => {
-    for (const client of shared.all) if (!stays(client)) client.dismiss(UNBLOCKED);
+  onDemotion(shared.node, (demotedAt) => {
+    for (const client of shared.all) if (!stays(client, demotedAt)) client.dismiss(UNBLOCKED);
   });
 }

@@ -95,8 +95,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   selectFailed = false;
   /** Set by SHERD.STANDBY WRITER. */
   isStandbyWriter = false;
-  /** The client waits for the reply to SHERD.STANDBY DEMOTE. */
-  isDemoting = false;
+  /** Demotions up to this map version leave the connection open. Its own SHERD.STANDBY DEMOTE sets this. */
+  sparedUpTo = 0;
   /** The client has sent SHERD.ARCHIVE. */
   readsArchive = false;
   readonly loadGuard: LoadGuard;
