@@ -1,7 +1,9 @@
+import { OK } from "sherd/core/execution/commands";
 import { BatchContext, CrossShardBatch } from "sherd/core/execution/cross-shard";
 import { ParticipantFeature, WriteFenceFeature } from "sherd/core/execution/state-machine";
-import { FenceRepair, LoadGuard } from "sherd/core/node";
-import { FENCE, LOAD_HIDDEN } from "../fence/index.ts";
+import { FenceRepair, LoadGuard, StandbyRelease } from "sherd/core/node";
+import { Connection } from "sherd/core/service/connection";
+import { EXPIRY_RESUMED, FENCE, FOLLOWER_FENCED, LOAD_HIDDEN, SENDS_AWAY } from "../fence/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -62,5 +64,28 @@ export const fenceBugs: readonly Bug[] = withProfile(FENCE, [
     what: "a forwarded reply does not tell a lagging node that a standby is being loaded",
     make: () => patched(LoadGuard, () => ({ attachTo: (reply) => reply })),
     breaks: LOAD_HIDDEN,
+  },
+  {
+    name: "opening-keeps-follower",
+    what: "`read-only no` leaves the checkpoint of a standby, so its follower goes on",
+    make: () => patched(StandbyRelease, () => ({ fenceFollower: (done) => done(OK) })),
+    breaks: FOLLOWER_FENCED,
+  },
+  {
+    name: "opening-keeps-suspension",
+    what: "`read-only no` leaves the expiry of a standby suspended",
+    make: () => patched(StandbyRelease, () => ({ resumeExpiry: (done) => done(OK) })),
+    breaks: EXPIRY_RESUMED,
+  },
+  {
+    name: "demotion-keeps-subscribers",
+    what: "a demoted node leaves the connections of subscribers open",
+    make: () =>
+      patched(Connection, ({ dismiss }) => ({
+        dismiss(error) {
+          return !this.isListening && dismiss.call(this, error);
+        },
+      })),
+    breaks: SENDS_AWAY,
   },
 ]);

@@ -9,7 +9,10 @@ import type { Sabotage, SimHost } from "../node/index.ts";
 import type { Program, Received } from "../transactions/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
+import { playDemotions } from "./demotion.ts";
 import { LoadReaders, PARTIAL_KEYS } from "./load-readers.ts";
+import { playOpenings } from "./opening.ts";
+import type { Stage } from "./stage.ts";
 
 export const FENCE = "fence";
 
@@ -17,6 +20,8 @@ const KIB = 1024;
 const ROUNDS = 3;
 const WRITERS = 4;
 const PATIENCE_MS = 120_000;
+/** A fault lasts up to 4 s, and an election may follow it. */
+const SETTLE_MS = 8_000;
 /** The second byte of a Raft message is its type. */
 const MSG_APPEND = 3;
 const REPORTS_MAX = 240;
@@ -106,7 +111,22 @@ class Run {
     this.#phase = { name: "over" };
     awaitRunners(this.#world, writers);
     this.#interruptLift();
-    return this.#checked + this.#playLoads();
+    const checked = this.#checked + this.#playLoads() + playOpenings(this.#stage);
+    playDemotions(this.#stage);
+    return checked;
+  }
+
+  get #stage(): Stage {
+    return {
+      world: this.#world,
+      random: this.#random,
+      hosts: this.#cluster.hosts,
+      ask: (command, setup) => this.#ask(command, setup),
+      injectFault: () => this.#injectFault(),
+      settle: () => this.#runFor(SETTLE_MS),
+      restartAll: () => this.#restartAll(),
+      waitFor: (what, isReached) => this.#await(what, isReached),
+    };
   }
 
   /** Only the first step of `CONFIG SET read-only no` happens. */
@@ -300,7 +320,7 @@ class Run {
   }
 
   /** Repeats an idempotent command on any node until it succeeds. */
-  #ask(command: Argv): unknown {
+  #ask(command: Argv, setup: readonly Argv[] = SETUP): unknown {
     let last: Received | undefined;
     const isDone = (): boolean => last !== undefined && !(last.reply instanceof Failure);
     function* next(): Program {
@@ -308,7 +328,7 @@ class Run {
     }
     const runner = new ProgramRunner(
       this.#world,
-      { name: `operator-${this.#writes}`, setup: SETUP, next },
+      { name: `operator-${this.#writes}`, setup, next },
       () => this.#cluster.hosts,
     );
     const again = (): void => runner.run(() => void (isDone() || this.#world.after(100, again)));
