@@ -67,7 +67,7 @@ Keep replicaCount until the cluster answers, and do not change the password or T
   const members = status.nodes.map((node) => node.name).filter(isDropped);
   if (members.length === 0) return;
   const exec = `  kubectl -n ${namespace} exec ${name}-0 -- sherd`;
-  throw new Error(`${target.replicaCount} pods would leave out members of the cluster, which can cost a quorum: ${members.join(", ")}.
+  throw new Error(`replicaCount ${target.replicaCount} would leave out members of the cluster, which can cost a quorum: ${members.join(", ")}.
 Keep replicaCount, or first move their data to the other nodes:
 ${members.map((member) => `${exec} cluster remove ${member}\n${exec} wait --ready`).join("\n")}
 Then repeat the change. Once those pods are gone, delete their volume claims.`);
