@@ -18,9 +18,13 @@ export async function labMissing(): Promise<string | undefined> {
   return probe.code === 0 ? undefined : `it needs iproute2, nftables and micromamba (${probe.output.trim()})`;
 }
 
-/** Runs a command of kube-lab.sh, and returns its output. Throws if it fails. */
-export async function lab(...args: readonly string[]): Promise<string> {
-  const { code, output } = await run(LAB, args, { env: { HOSTS }, timeoutMs: LAB_MS_MAX });
-  if (code !== 0) throw new Error(`kube-lab.sh ${args.join(" ")}: ${output}`);
-  return output;
-}
+/** Returns a function that runs a command of kube-lab.sh, and returns its output or throws. */
+export const labWith =
+  (env: Readonly<Record<string, string>>) =>
+  async (...args: readonly string[]): Promise<string> => {
+    const { code, output } = await run(LAB, args, { env, timeoutMs: LAB_MS_MAX });
+    if (code !== 0) throw new Error(`kube-lab.sh ${args.join(" ")}: ${output}`);
+    return output;
+  };
+
+export const lab: (...args: readonly string[]) => Promise<string> = labWith({ HOSTS });
