@@ -69,8 +69,11 @@ test(
     expect(await askAt(target, "AUTH app secret")).toBe("OK");
     expect(await askAt(target, "SET accepted x")).toBe("OK");
     expect(await outputOf(restore(...planned))).toContain("is promoted already");
+    expect(await outputOf(restore("--follow", "--start-over"), 3)).toContain("since its promotion");
+    await askAt(target, "CONFIG SET read-only yes");
     expect(await outputOf(restore("--follow", "--start-over"), 3)).toContain("the archive's source is read-only");
     expect(await askAt(target, "GET accepted")).toBe("x");
+    await askAt(target, "CONFIG SET read-only no");
     await askAt(target, "FLUSHALL");
     expect(await outputOf(restore("--follow"), 3)).toMatch(/has been promoted.*last resort.*deletes all keys/);
   },

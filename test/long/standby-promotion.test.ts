@@ -83,7 +83,7 @@ test("the follower waits while a Valkey is a replica or has no memory", async ()
   expect(follower.output).not.toContain("rebuilding");
 });
 
-test("--start-over needs --force for an empty source, and for a lost one if the target is in use", async () => {
+test("--start-over needs --force for an empty source, and for a lost one unless the target is a standby", async () => {
   const [source, port] = [await followedCluster(1, "SET old x"), await newStandby()];
   source.follow(port);
   await source.reaches(port);
@@ -91,8 +91,9 @@ test("--start-over needs --force for an empty source, and for a lost one if the 
   await source.archiver.signal("SIGKILL");
   await outputOf(promote(source, port, ...LOST));
   await askAt(port, "SET order x");
+  await askAt(port, "CONFIG SET read-only yes");
   await expectEnd(source.follow(port, "--start-over", "--timeout", "3"), 3, "its source may be lost");
-  expect(await askAt(port, "SET order y GET")).toBe("x");
+  expect(await askAt(port, "GET order")).toBe("x");
   source.follow(port, "--start-over", "--force");
   await source.reaches(port);
 });
@@ -106,13 +107,27 @@ test("after CONFIG SET has opened a standby, a promotion changes no key, and the
   await source.run("SET a late");
   await outputOf(follower);
   const planned = ["--source", urlAt(source.port), "--users"];
-  expect(await outputOf(promote(source, port, ...planned))).toMatch(/accepts writes too.*keeps the users/s);
+  expect(await outputOf(promote(source, port, ...planned), 2)).toContain("accepts writes too");
+  await source.run("CONFIG SET read-only yes");
+  expect(await outputOf(promote(source, port, ...planned))).toContain("keeps the users");
   expect(await askAt(port, "ACL USERS")).toEqual(["default"]);
   await outputOf(promote(source, port, ...planned, "--force"));
   expect(await askAt(port, "AUTH app secret")).toBe("OK");
   expect(await askAt(port, "GET a")).toBe("new");
   await askAt(port, "CONFIG SET read-only yes");
   expect(await outputOf(promote(source, port, ...LOST), 2)).toContain("has been made read-only since");
+});
+
+test("--exact-users does not delete the last user that can log in", async () => {
+  const [source, port] = [await followedCluster(1), await newStandby()];
+  source.follow(port);
+  await source.reaches(port);
+  await askAt(port, "ACL SETUSER admin on >secret ~* +@all");
+  const planned = ["--source", urlAt(source.port), "--exact-users", "--user", "admin", "--password", "secret"];
+  expect(await outputOf(promote(source, port, ...planned), 2)).toContain("could lock everyone out");
+  expect(await source.run("ACL SETUSER app on >secret ~* +@all")).toEqual(["OK"]);
+  await outputOf(promote(source, port, ...planned));
+  expect(await askAt(port, "ACL USERS")).toEqual(["app", "default"]);
 });
 
 test("with --demote, clients that list both sites' sentinels use only the writable site", async () => {

@@ -9,12 +9,13 @@ import type { ObjectStore } from "../objects/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { readCheckpoint, type StandbyCheckpoint } from "./checkpoint.ts";
+import { demoteOnce } from "./demotion.ts";
 import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 import { mustNotHaveDiverged, PROMOTE_AS_IT_IS, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
 import { isPassingRefusal, wasStandby } from "./target-checks.ts";
-import { demoteOnce, mustBeSherd, mustSuit, setUpTarget } from "./target-setup.ts";
+import { mustSuit, setUpTarget } from "./target-setup.ts";
 import { TargetWriter } from "./target-writer.ts";
 
 export interface FollowOptions {
@@ -125,7 +126,6 @@ class Follower {
 
   async #resume(store: Store): Promise<FollowEnd> {
     const { notify, demotes } = this.#options;
-    if (demotes === true) mustBeSherd(store);
     const startsOver = this.#options.startsOver && this.#epoch === 0;
     const found = startsOver ? undefined : await readCheckpoint(store);
     if (found !== undefined) {
@@ -145,6 +145,7 @@ class Follower {
       this.#epoch = await setUpTarget(store, first, { ...this.#options, owner: this.#owner, startsOver });
       this.#hasSeenCheckpoint = true;
     }
+    if (demotes === true) await demoteOnce(store);
     const target = await StandbyTarget.claim(store, this.#owner, (latest) => {
       if (this.#endAt(latest) !== undefined) throw new StaleCheckpoint(`Another process has claimed ${store.name}.`);
       // Another mirror may have the keys in another order.
@@ -152,7 +153,6 @@ class Follower {
     });
     this.#epoch = target.checkpoint.epoch;
     await target.mustBeIntact();
-    if (demotes === true) await demoteOnce(store);
     const writer = new TargetWriter(target, await Source.open(store), notify, (keys) => this.#progress.onLoad(keys));
     const mirror = await this.#mirrorAt(target.checkpoint.position);
     const missed = stateOf(mirror.position) === stateOf(target.checkpoint.position) ? undefined : this.#last?.round;

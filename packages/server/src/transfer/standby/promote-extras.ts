@@ -3,7 +3,7 @@ import { RespError } from "@sherd/client";
 import { latin1Bytes, utf8 } from "../../core/base/index.ts";
 import { userLine } from "../../core/execution/acl/index.ts";
 import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
-import { bulksOf, type Command, rulesFor, type Store } from "../data/index.ts";
+import { bulksOf, type Command, ownUserOf, rulesFor, type Store } from "../data/index.ts";
 import { differing, type Setting, settingsIn } from "../restore/settings.ts";
 import { ANY_KEY, callOrThrow, notPromoted, refused } from "./promote-errors.ts";
 
@@ -77,6 +77,12 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
   const otherUsers = wanted.users ? await usersBesides(target, users) : [];
+  const keepsLogin = !otherUsers.includes(ownUserOf(target)) || users.some((line) => line.split(" ").includes("on", 2));
+  if (wanted.exactUsers && !keepsLogin)
+    throw notPromoted(
+      `The source has no enabled user of its own, so deleting ${ownUserOf(target)} could lock everyone out of ${target.name}.`,
+      "Use --users instead of --exact-users.",
+    );
   if (!wanted.settings) return { users, otherUsers, settings: [] };
   const current = settingsIn(await callOrThrow(target, "CONFIG", "GET", "*"));
   return { users, otherUsers, settings: differing(clusterSettingsOf(map), current) };

@@ -6,6 +6,7 @@ import { addressText, type RespAddress } from "../../remote/address.ts";
 import { Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { checkpointKeyOf, readCheckpoint } from "./checkpoint.ts";
+import { demote } from "./demotion.ts";
 import { newestStart } from "./mirror-start.ts";
 import { notPromoted } from "./promote-errors.ts";
 import { checkedExtras, withArchivedUsers } from "./promote-extras.ts";
@@ -24,7 +25,7 @@ export async function isOpenAlready(store: Store): Promise<boolean> {
   if (!clusterSettingsOf(map).readOnly) return found?.phase !== "releasing";
   throw notPromoted(
     `${store.name} was promoted earlier, and has been made read-only since.`,
-    "If no other site accepts writes, send it CONFIG SET read-only no.",
+    "If no other site accepts writes, send it CONFIG SET read-only no, and repeat this command.",
   );
 }
 
@@ -34,7 +35,7 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
   const key = checkpointKeyOf(store);
   await endFollowing(store, (await key.read())?.held, monitor);
   if (key.current !== undefined) await key.commit(undefined);
-  if (source !== undefined) await warnIfWritable(source, job);
+  if (source !== undefined) await mustNotBeWritable(source, job);
   let users = 0;
   if (objects !== undefined && (wanted.users || wanted.settings)) {
     if (job.isForced) {
@@ -43,21 +44,23 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
       users = extras.users.length;
     } else monitor.notify("This run keeps the users and settings. With --force, those of the source replace them.\n");
   }
-  if (source !== undefined && job.demotes) await Store.using(source, retry, (one) => new PromotionSource(one).demote());
+  if (source !== undefined && job.demotes) await Store.using(source, retry, demote);
   return users;
 }
 
 /** The old site may have been shut down since the promotion, which is no reason to fail. */
-async function warnIfWritable(source: RespAddress, { retry, monitor }: PromotionJob): Promise<void> {
-  try {
-    if (await Store.using(source, retry, (one) => new PromotionSource(one).isReadOnly())) return;
-    monitor.warn(
-      `warning: ${addressText(source)} accepts writes too, and the target does not get them. CONFIG SET read-only yes stops them.\n`,
-    );
-  } catch (error) {
-    if (!(error instanceof SherdError)) throw error;
-    monitor.warn(`warning: the source may accept writes too. ${error.detail}\n`);
-  }
+async function mustNotBeWritable(source: RespAddress, { retry, monitor }: PromotionJob): Promise<void> {
+  const isReadOnly = await Store.using(source, retry, (one) => new PromotionSource(one).isReadOnly()).catch(
+    (error: unknown) => {
+      if (!(error instanceof SherdError)) throw error;
+      monitor.warn(`warning: the source may accept writes too. ${error.detail}\n`);
+    },
+  );
+  if (isReadOnly !== false) return;
+  throw notPromoted(
+    `${addressText(source)} accepts writes too, and the target does not get them.`,
+    "Choose one site, and send CONFIG SET read-only yes to the other.",
+  );
 }
 
 async function sourceMapOf(objects: ObjectStore, { source, retry, wanted }: PromotionJob): Promise<ClusterMap> {

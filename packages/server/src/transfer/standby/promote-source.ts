@@ -1,31 +1,27 @@
 import { isDeepStrictEqual } from "node:util";
-import { RespError } from "@sherd/client";
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { type Lsn, lsnAt } from "../../core/base/index.ts";
 import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
-import { sentence } from "../../remote/types.ts";
 import { fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
-import { ANY_KEY, callOrThrow, notPromoted } from "./promote-errors.ts";
-
-const CANNOT_DEMOTE = /^NOPERM|SHERD_LEVEL_NOT_YET|unknown subcommand/i;
+import { callOrThrow, notPromoted } from "./promote-errors.ts";
 
 /** The running cluster from which a planned switch takes over. */
 export class PromotionSource {
   readonly name: string;
-  readonly #store: Store;
+  readonly store: Store;
 
   constructor(store: Store) {
     this.name = store.name;
-    this.#store = store;
+    this.store = store;
   }
 
   /** Returns the current map, and throws unless this cluster's logs continue the archived ones. */
   async verifiedMap(archived: ClusterIdentity, withUsers: boolean): Promise<ClusterMap> {
     const advice = "Pass the cluster that the archiver reads to --source.";
-    if (this.#store.topology.kind !== "sherd") throw notPromoted(`${this.name} is not a sherd cluster.`, advice);
-    const [bytes] = listOf(await callOrThrow(this.#store, "SHERD.ARCHIVE", "MAP", ...(withUsers ? ["USERS"] : [])));
+    if (this.store.topology.kind !== "sherd") throw notPromoted(`${this.name} is not a sherd cluster.`, advice);
+    const [bytes] = listOf(await callOrThrow(this.store, "SHERD.ARCHIVE", "MAP", ...(withUsers ? ["USERS"] : [])));
     const map = decodeMap(bytes as Uint8Array, `the reply of ${this.name}`);
     const identity = identityOf(map);
     if (!isSameCluster(archived, identity))
@@ -45,33 +41,17 @@ export class PromotionSource {
   }
 
   async timeMs(): Promise<number> {
-    const [seconds, microseconds] = listOf(await callOrThrow(this.#store, "TIME")).map(textOf);
+    const [seconds, microseconds] = listOf(await callOrThrow(this.store, "TIME")).map(textOf);
     return Number(seconds) * 1_000 + Number(microseconds) / 1_000;
   }
 
   async isReadOnly(): Promise<boolean> {
-    return textOf(fieldsOf(await callOrThrow(this.#store, "CONFIG", "GET", "read-only")).get("read-only")) === "yes";
-  }
-
-  /** Throws if the source cannot be demoted. It must still accept writes, because it then only refuses the command. */
-  async mustAllowDemotion(): Promise<void> {
-    const reply = await this.#store.call(ANY_KEY, ["SHERD.STANDBY", "DEMOTE"]);
-    if (!(reply instanceof RespError) || !CANNOT_DEMOTE.test(reply.message)) return;
-    const detail = `${this.name} cannot be demoted: ${sentence(reply.message)}`;
-    throw notPromoted(
-      detail,
-      "It needs format level 7 and the permission +sherd.standby. Otherwise leave out --demote.",
-    );
-  }
-
-  /** Makes the read-only source close its clients' connections, and present itself as a replica. */
-  async demote(): Promise<void> {
-    await callOrThrow(this.#store, "SHERD.STANDBY", "DEMOTE");
+    return textOf(fieldsOf(await callOrThrow(this.store, "CONFIG", "GET", "read-only")).get("read-only")) === "yes";
   }
 
   /** Makes all shards refuse writes. The returned function tells whether a position has all that they have accepted. */
   async fence(): Promise<(position: MirrorPosition) => boolean> {
-    const pairs = listOf(await callOrThrow(this.#store, "SHERD.STANDBY", "FENCE")).map(Number);
+    const pairs = listOf(await callOrThrow(this.store, "SHERD.STANDBY", "FENCE")).map(Number);
     return ({ lsns, lastGroup }) => {
       const applied = new Map(lsns);
       // A shard that the position lacks is new to it, or has been removed after the fence.

@@ -12,6 +12,7 @@ import { ownUserOf, Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import { completeToMs, doubtOf, type StandbyCheckpoint, whyIncomplete, whyInexact } from "./checkpoint.ts";
+import { demote, mustAllowDemotion } from "./demotion.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { archiveEnd, Drain, mustBeNewestTimeline, promotableCheckpoint } from "./promote-drain.ts";
 import { advising, callOrThrow, FORCE_PROMOTES, notPromoted } from "./promote-errors.ts";
@@ -77,7 +78,7 @@ class Promotion {
       this.#closeOnAbort(store);
       const old = new PromotionSource(store);
       const promoted = await this.#release(await this.#claimAfterFence(found, objects, old));
-      if (demotes) await old.demote();
+      if (demotes) await demote(store);
       return promoted;
     });
   }
@@ -112,9 +113,9 @@ class Promotion {
       const detail = `An earlier promotion has ended the standby, and ${source.name} may have accepted writes since.`;
       throw notPromoted(detail, "--without-source gives up those writes.", RELOAD_STANDBY);
     }
-    const fenced = `${source.name} may be read-only. Repeat the command, or give up by sending it CONFIG SET read-only no.`;
+    const fenced = `${source.name} may be read-only. Repeat the command. To give up, check that ${this.#store.name} still refuses writes, and only then send CONFIG SET read-only no to ${source.name}.`;
     if (wasReadOnly) this.#state = fenced;
-    else if (demotes) await source.mustAllowDemotion();
+    else if (demotes) await mustAllowDemotion(source.store);
     await archiveEnd(objects, found.position);
     const drain = await this.#startDrain(found, objects);
     const current = await this.#catchUp(drain, source);

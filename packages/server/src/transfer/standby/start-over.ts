@@ -9,6 +9,7 @@ import { LastingFailure } from "./changes/index.ts";
 import { CHECKPOINT_KEY } from "./checkpoint.ts";
 import { newestStart } from "./mirror-start.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
+import { isMarkedPromoted } from "./promoted-mark.ts";
 import { askTarget, currentMapOf } from "./target-checks.ts";
 
 const POLL_MS = 200;
@@ -27,11 +28,7 @@ export async function mustBeReplaceable(
   mirror: ArchiveMirror,
   options: StartOverOptions,
 ): Promise<void> {
-  const reason = (await isEmpty(mirror))
-    ? "the archive's source has no keys"
-    : (await acceptsClients(target))
-      ? await whySourceIsRetired(options)
-      : undefined;
+  const reason = await whyTargetMayBeNewer(target, mirror, options);
   if (reason === undefined) return;
   await mustBeEmpty(target, { only: undefined }, (key) => {
     const detail = `${target.name} has data, such as ${key}, and ${reason}.`;
@@ -48,10 +45,28 @@ async function isEmpty(mirror: ArchiveMirror): Promise<boolean> {
   return true;
 }
 
-/** A Redis is never read-only, so only its checkpoint tells. That may be of any release, and is not parsed. */
-async function acceptsClients(target: Store): Promise<boolean> {
-  if (target.topology.kind === "sherd") return !clusterSettingsOf(await currentMapOf(target)).readOnly;
-  return !/"phase":"(loading|following)"/.test(textOf(await askTarget(target, "GET", CHECKPOINT_KEY)));
+async function whyTargetMayBeNewer(
+  target: Store,
+  mirror: ArchiveMirror,
+  options: StartOverOptions,
+): Promise<string | undefined> {
+  if (await isEmpty(mirror)) return "the archive's source has no keys";
+  const role = await roleOf(target);
+  if (role === "standby") return undefined;
+  // The former source may have returned, and its archive then looks healthy.
+  return role === "promoted" ? "has accepted writes since its promotion" : whySourceIsRetired(options);
+}
+
+/** A promoted cluster that a later switch has made read-only counts as `other`. */
+async function roleOf(target: Store): Promise<"standby" | "promoted" | "other"> {
+  if (target.topology.kind === "sherd") {
+    const map = await currentMapOf(target);
+    if (map.standby !== undefined) return "standby";
+    return map.wasStandby === true && !clusterSettingsOf(map).readOnly ? "promoted" : "other";
+  }
+  // The checkpoint may be of any release, so it is not parsed.
+  if (/"phase":"(loading|following)"/.test(textOf(await askTarget(target, "GET", CHECKPOINT_KEY)))) return "standby";
+  return (await isMarkedPromoted(target)) ? "promoted" : "other";
 }
 
 /** Returns a clause if a switch has fenced the source, or if it may be lost. A running archiver's time always advances. */
@@ -66,12 +81,11 @@ async function whySourceIsRetired({
     const { timeline, last } = await newestStart(objects);
     const map = timeline.mapOf(last);
     if (clusterSettingsOf(map).readOnly && (map.standby === undefined || map.standby.isFenced === true))
-      return "accepts writes, whereas the archive's source is read-only";
+      return "the archive's source is read-only";
     const endMs = Math.max(last.state.restorableToMs, (await timeline.head())?.restorableToMs ?? 0);
     if (firstMs === undefined) notify("waiting for the archive to grow, which shows that its source is running");
     firstMs ??= endMs;
     if (endMs > firstMs) return undefined;
-    if (performance.now() >= untilMs)
-      return `accepts writes, whereas the archive ends at ${timeText(endMs)}, so its source may be lost`;
+    if (performance.now() >= untilMs) return `the archive ends at ${timeText(endMs)}, so its source may be lost`;
   }
 }

@@ -4,6 +4,7 @@ import { databasesToRead, readFunctions, type Store, textOf } from "../data/inde
 import { RELOAD_STANDBY, suspendExpiry } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { CHECKPOINT_KEY, checkpointKeyOf } from "./checkpoint.ts";
+import { mustAllowDemotion } from "./demotion.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
 import { unmarkPromoted } from "./promoted-mark.ts";
 import { mustBeReplaceable, type StartOverOptions } from "./start-over.ts";
@@ -31,19 +32,6 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
   });
 }
 
-/** Throws unless the target can be demoted. */
-export function mustBeSherd({ name, topology }: Store): void {
-  if (topology.kind === "sherd") return;
-  throw new SherdError("SHERD_CONFIG_INVALID", `${name} is not a sherd cluster, so it cannot be demoted.`, {
-    advice: "Leave out --demote.",
-  });
-}
-
-/** A cluster that is demoted already keeps its connections. */
-export async function demoteOnce(store: Store): Promise<void> {
-  if ((await currentMapOf(store)).demotedAt === undefined) await askTarget(store, "SHERD.STANDBY", "DEMOTE");
-}
-
 async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<void> {
   if (!isSameCluster(source, identityOf(await currentMapOf(store)))) return;
   throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} is the cluster that this archive comes from.`, {
@@ -65,13 +53,19 @@ async function fenceFollower(store: Store): Promise<number> {
 export async function setUpTarget(
   store: Store,
   mirror: ArchiveMirror,
-  options: StartOverOptions & { readonly owner: string; readonly startsOver: boolean; readonly isForced?: boolean },
+  options: StartOverOptions & {
+    readonly owner: string;
+    readonly startsOver: boolean;
+    readonly isForced?: boolean;
+    readonly demotes?: boolean;
+  },
 ): Promise<number> {
-  const [{ position }, { owner, startsOver, isForced, notify }] = [mirror, options];
+  const [{ position }, { owner, startsOver, isForced, demotes, notify }] = [mirror, options];
   // Building the mirror may have taken long.
   await mustSuit(store, startsOver);
   if (store.topology.kind === "sherd") await mustNotBeSource(store, position.cluster);
   if (startsOver && isForced !== true) await mustBeReplaceable(store, mirror, options);
+  if (demotes === true) await mustAllowDemotion(store);
   if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "BEGIN");
   const epoch = startsOver ? (await fenceFollower(store)) + 1 : 1;
   if (store.topology.kind === "sherd") await askTarget(store, "SHERD.STANDBY", "REPORT", "0");

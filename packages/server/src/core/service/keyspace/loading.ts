@@ -16,6 +16,11 @@ export const STANDBY_LOADING: ErrorReply = noEffectError(
   "LOADING",
   "Redis is loading the dataset in memory. This standby is incomplete until `sherd restore --follow` has finished its load.",
 );
+/** A node refuses writes with this text. That of `READ_ONLY` is frozen, and does not warn of a second writable site. */
+export const CLUSTER_READ_ONLY: ErrorReply = errorReply(
+  "READONLY",
+  "You can't write against a read only replica. This cluster is read-only. Only if no other site accepts writes, promote it with `sherd restore --promote`, or send CONFIG SET read-only no.",
+);
 const WRITE_HIDDEN = errorReply("INDETERMINATE", "The cluster has become a standby while the command was running");
 
 /** These commands show data, although their flags do not say so. */
@@ -44,6 +49,7 @@ export function replyAfterLoad(
   spec: CommandSpec,
   reply: Reply,
 ): Reply {
-  if (reply === READ_ONLY || reply === STANDBY_LOADING || !isHiddenByLoad(client, spec)) return reply;
+  const isRefusal = reply === READ_ONLY || reply === CLUSTER_READ_ONLY || reply === STANDBY_LOADING;
+  if (isRefusal || !isHiddenByLoad(client, spec)) return reply;
   return isWrite(spec) ? WRITE_HIDDEN : STANDBY_LOADING;
 }

@@ -1,6 +1,6 @@
-import { type CommandSpec, type ErrorReply, findSubcommand, READ_ONLY } from "../../execution/commands/index.ts";
+import { type CommandSpec, type ErrorReply, findSubcommand } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { isHiddenByLoad, STANDBY_LOADING } from "./loading.ts";
+import { CLUSTER_READ_ONLY, isHiddenByLoad, STANDBY_LOADING } from "./loading.ts";
 import type { KeyspaceClient } from "./shards.ts";
 
 /** Whether the setting `read-only` is on and applies to the client. */
@@ -29,6 +29,6 @@ export function checkReadOnly(
   const [first] = args;
   const named = (first && findSubcommand(spec, first)) ?? spec;
   const writes = spec.hasUndeclaredKeys !== true && (named.flags.includes("write") || named.name === "script|flush");
-  if (isReadOnly && (isInSession || writes)) return READ_ONLY;
+  if (isReadOnly && (isInSession || writes)) return CLUSTER_READ_ONLY;
   return isLoading && isHiddenByLoad(client, named) ? STANDBY_LOADING : undefined;
 }
