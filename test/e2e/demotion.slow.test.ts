@@ -2,13 +2,13 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectClient } from "@sherd/client";
 import { sherd } from "@sherd/testkit";
-import { Redis, type RedisOptions } from "ioredis";
+import { Redis, type SentinelAddress } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { CHECKPOINT, expectEnd, followedCluster, PATIENT } from "../harness/followed.ts";
 import { askAt, caughtUp, urlAt } from "../harness/standby.ts";
 
-async function open(options: RedisOptions): Promise<Redis> {
+async function open(options: { port: number } | { name: string; sentinels: SentinelAddress[] }): Promise<Redis> {
   const redis = new Redis({ host: "127.0.0.1", ...options });
   onTestFinished(() => redis.disconnect());
   // The client reports each sentinel that names no master as an error, and then asks the next one.
