@@ -75,7 +75,7 @@ Then repeat the change. Once those pods are gone, delete their volume claims.`);
 
 // Helm counts a refused rollback as a revision, so a second `helm rollback` without a number has another target.
 const AFTER_ROLLBACK = `Helm has recorded this attempt as a revision. To repeat it, name its target: helm -n ${namespace} rollback ${target.release} ${target.revision}
-If \`helm history\` shows it as pending-rollback, which blocks upgrades, roll back to the revision that is shown as deployed.`;
+If \`helm history\` shows it as pending-rollback, which blocks upgrades, roll back to the newest revision that was applied, even if it has failed.`;
 
 main(async () => {
   try {

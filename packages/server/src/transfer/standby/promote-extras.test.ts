@@ -7,6 +7,6 @@ import { checkedExtras } from "./promote-extras.ts";
 test("a promoted Redis is not given the denials that sherd has added, which it would refuse", async () => {
   const redis = { topology: { kind: "cluster" }, call: async () => [] } as unknown as Store;
   const map = { users: { list: [{ name: "u", rules: rulesOf("on +@all -shutdown") }] } } as unknown as ClusterMap;
-  const { users } = await checkedExtras(redis, map, { users: true, settings: false });
+  const { users } = await checkedExtras(redis, map, { users: true, exactUsers: false, settings: false });
   expect(users).toEqual(["user u on resetchannels +@all -shutdown"]);
 });
