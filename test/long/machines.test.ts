@@ -267,6 +267,6 @@ test("the preset of a new cluster reaches every node, also one that joins later"
     const connection = await RespConnection.open({ host, port });
     onTestFinished(() => connection.destroy());
     const settings = await ask(connection, "CONFIG GET cluster-enabled ordered-pipelines");
-    expect(`${host} ${settings}`).toBe(`${host} cluster-enabled,no,ordered-pipelines,yes`);
+    expect(`${host} ${String(settings)}`).toBe(`${host} cluster-enabled,no,ordered-pipelines,yes`);
   }
 }, 600_000);

@@ -39,10 +39,8 @@ main(async () => {
   // The restored default user has its old password. An open connection stays signed in, and adds that of the Secret.
   const connection = await signedIn(SHERD_PASSWORD);
   try {
-    await run("restore", ...args).finally(() =>
-      connection.must("ACL", "SETUSER", "default", `#${hashOf(SHERD_PASSWORD)}`),
-    );
+    await run("restore", ...args);
   } finally {
-    connection.close();
+    await connection.must("ACL", "SETUSER", "default", `#${hashOf(SHERD_PASSWORD)}`).finally(() => connection.close());
   }
 });

@@ -9,7 +9,7 @@ export interface Read {
   readonly expired: Expected;
 }
 
-export const transaction = (...commands: readonly Argv[]): Argv[] => [["multi"], ...commands, ["exec"]];
+const transaction = (...commands: readonly Argv[]): Argv[] => [["multi"], ...commands, ["exec"]];
 
 const TAGS = ["{a}", "{b}"] as const;
 const TOKENS = TAGS.map((tag) => `${tag}token`);

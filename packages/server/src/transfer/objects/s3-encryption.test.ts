@@ -62,9 +62,11 @@ function rangeOf(object: Buffer, range = ""): { bytes: Buffer; text: string } {
 }
 
 async function open(bucket: Pick<EncryptedBucket, "answer">, variables: Record<string, string>) {
-  const server = createServer(async (request, response) => {
-    const [status, body, headers] = bucket.answer(request, await buffer(request));
-    response.writeHead(status, headers).end(body);
+  const server = createServer((request, response) => {
+    void buffer(request).then((received) => {
+      const [status, body, headers] = bucket.answer(request, received);
+      response.writeHead(status, headers).end(body);
+    });
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const environment = { ...awsEnvironment((server.address() as AddressInfo).port), ...variables };
