@@ -14,8 +14,8 @@ const WRITER = fileURLToPath(new URL("writer-program.ts", import.meta.url));
 const STEP_MS_MAX = 400_000;
 /** Each look starts several programs. */
 const POLL_MS = 1_000;
-/** This allows for an election and two commands that time out, but not for a shard without a quorum. */
-const GAP_MS_MAX = 30_000;
+/** This allows for the restart of a pod that a quorum needs, but not for a quorum that stays lost. */
+const GAP_MS_MAX = 45_000;
 /** The default requests would not fit on the lab's hosts, which share one machine. */
 const SMALL = { resources: { requests: { cpu: "10m", memory: "64Mi" } } };
 

@@ -18,14 +18,15 @@ async function rotatePassword(live, target) {
   try {
     if (!(await connection.signIn(current))) {
       if (previous !== undefined && (await connection.signIn(previous))) {
-        await connection.must("ACL", "SETUSER", "default", `#${hashOf(current)}`);
+        await connection.changeUser(`#${hashOf(current)}`);
       } else if (isChanged || target.backsUp) {
         throw new Error(`The cluster does not accept the password in ${secret}${previousSecret ? `, nor one in ${previousSecret}` : ""}, so backups would fail.
 Upgrade with auth.previousSecret set to a Secret that has a working password. The cluster then accepts both.`);
       } else return;
     }
     if (revoked !== undefined && (await connection.signIn(revoked))) {
-      await connection.must("ACL", "SETUSER", "default", `!${hashOf(revoked)}`);
+      // Removing an absent password is an error. Adding it in the same command makes the change idempotent.
+      await connection.changeUser(`#${hashOf(revoked)}`, `!${hashOf(revoked)}`);
     }
   } catch (error) {
     if (!(error instanceof Unreachable)) throw error;

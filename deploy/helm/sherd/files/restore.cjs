@@ -41,6 +41,6 @@ main(async () => {
   try {
     await run("restore", ...args);
   } finally {
-    await connection.must("ACL", "SETUSER", "default", `#${hashOf(SHERD_PASSWORD)}`).finally(() => connection.close());
+    await connection.changeUser(`#${hashOf(SHERD_PASSWORD)}`).finally(() => connection.close());
   }
 });

@@ -12,6 +12,9 @@ const REPLY_MS_MAX = 20_000;
 /** The list of an archive has up to 10,000 commands for each timeline. */
 const OUTPUT_BYTES_MAX = 256 * 1024 * 1024;
 
+/** An election makes the outcome of one change unknown. More in a row mean that the cluster is not stable. */
+const ACL_ATTEMPTS_MAX = 3;
+
 /** The cluster did not answer. */
 class Unreachable extends Error {}
 
@@ -75,6 +78,17 @@ class Connection {
     const reply = await this.call(...words);
     if (reply.startsWith("-")) throw new Error(`${words[0]} failed: ${reply.slice(1)}`);
     return reply;
+  }
+
+  /** Applies ACL rules to the default user. They must be idempotent, because an unknown outcome repeats them. */
+  async changeUser(...rules) {
+    for (let attempt = 1; ; attempt++) {
+      const reply = await this.call("ACL", "SETUSER", "default", ...rules);
+      if (reply === "+OK") return;
+      if (!reply.startsWith("-INDETERMINATE") || attempt === ACL_ATTEMPTS_MAX) {
+        throw new Error(`The password change has failed, and can be repeated: ${reply.slice(1)}`);
+      }
+    }
   }
 
   /** Signs in as the default user, and returns whether the password is right. */
