@@ -116,6 +116,8 @@ test("after CONFIG SET has opened a standby, a promotion changes no key, and the
   expect(await askAt(port, "GET a")).toBe("new");
   await askAt(port, "CONFIG SET read-only yes");
   expect(await outputOf(promote(source, port, ...LOST), 2)).toContain("has been made read-only since");
+  await source.run("CONFIG SET read-only no");
+  expect(await outputOf(promote(source, port, ...planned), 2)).toContain("leave the target read-only");
 });
 
 test("--exact-users does not delete the last user that can log in", async () => {

@@ -2,7 +2,6 @@
 import { identityOf } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterMap, clusterSettingsOf } from "../../core/replication/cluster/index.ts";
-import { addressText, type RespAddress } from "../../remote/address.ts";
 import { Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { checkpointKeyOf, readCheckpoint } from "./checkpoint.ts";
@@ -17,7 +16,7 @@ import { isMarkedPromoted } from "./promoted-mark.ts";
 import { currentMapOf } from "./target-checks.ts";
 
 /** Throws if the target was open and is read-only again, because a later switch may have made another site writable. */
-export async function isOpenAlready(store: Store): Promise<boolean> {
+export async function isOpenAlready(store: Store, job: PromotionJob): Promise<boolean> {
   const found = await readCheckpoint(store);
   if (store.topology.kind !== "sherd") return found === undefined && isMarkedPromoted(store);
   const map = await currentMapOf(store);
@@ -25,7 +24,9 @@ export async function isOpenAlready(store: Store): Promise<boolean> {
   if (!clusterSettingsOf(map).readOnly) return found?.phase !== "releasing";
   throw notPromoted(
     `${store.name} was promoted earlier, and has been made read-only since.`,
-    "If no other site accepts writes, send it CONFIG SET read-only no, and repeat this command.",
+    (await isSourceWritable(job))
+      ? "The source accepts writes, so leave the target read-only. A switch to it needs a new standby."
+      : "If no other site accepts writes, send it CONFIG SET read-only no, and repeat this command.",
   );
 }
 
@@ -35,7 +36,11 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
   const key = checkpointKeyOf(store);
   await endFollowing(store, (await key.read())?.held, monitor);
   if (key.current !== undefined) await key.commit(undefined);
-  if (source !== undefined) await mustNotBeWritable(source, job);
+  if (await isSourceWritable(job))
+    throw notPromoted(
+      `The source accepts writes too, and ${store.name} does not get them.`,
+      "Choose one site, and send CONFIG SET read-only yes to the other.",
+    );
   let users = 0;
   if (objects !== undefined && (wanted.users || wanted.settings)) {
     if (job.isForced) {
@@ -49,18 +54,15 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
 }
 
 /** The old site may have been shut down since the promotion, which is no reason to fail. */
-async function mustNotBeWritable(source: RespAddress, { retry, monitor }: PromotionJob): Promise<void> {
-  const isReadOnly = await Store.using(source, retry, (one) => new PromotionSource(one).isReadOnly()).catch(
-    (error: unknown) => {
-      if (!(error instanceof SherdError)) throw error;
-      monitor.warn(`warning: the source may accept writes too. ${error.detail}\n`);
-    },
-  );
-  if (isReadOnly !== false) return;
-  throw notPromoted(
-    `${addressText(source)} accepts writes too, and the target does not get them.`,
-    "Choose one site, and send CONFIG SET read-only yes to the other.",
-  );
+async function isSourceWritable({ source, retry, monitor }: PromotionJob): Promise<boolean> {
+  if (source === undefined) return false;
+  try {
+    return !(await Store.using(source, retry, (one) => new PromotionSource(one).isReadOnly()));
+  } catch (error) {
+    if (!(error instanceof SherdError)) throw error;
+    monitor.warn(`warning: the source may accept writes. ${error.detail}\n`);
+    return false;
+  }
 }
 
 async function sourceMapOf(objects: ObjectStore, { source, retry, wanted }: PromotionJob): Promise<ClusterMap> {

@@ -49,7 +49,7 @@ class Promotion {
     const { signal, isForced } = this.#job;
     try {
       this.#closeOnAbort(this.#store);
-      if (await isOpenAlready(this.#store)) {
+      if (await isOpenAlready(this.#store, this.#job)) {
         this.#state = `${this.#store.name} is promoted already.`;
         return { timeMs: undefined, users: await repeatPromotion(this.#store, this.#job), doubt: undefined };
       }
