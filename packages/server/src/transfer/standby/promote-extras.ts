@@ -77,8 +77,8 @@ export async function checkedExtras(target: Store, map: ClusterMap, wanted: Want
     await mustAccept(target, `the user ${name}`, ["ACL", "SETUSER", ...words]);
   }
   const otherUsers = wanted.users ? await usersBesides(target, users) : [];
-  const keepsLogin = !otherUsers.includes(ownUserOf(target)) || users.some((line) => line.split(" ").includes("on", 2));
-  if (wanted.exactUsers && !keepsLogin)
+  const hasEnabledUser = users.some((line) => line.split(" ").includes("on", 2));
+  if (wanted.exactUsers && !hasEnabledUser && otherUsers.includes(ownUserOf(target)))
     throw notPromoted(
       `The source has no enabled user of its own, so deleting ${ownUserOf(target)} could lock everyone out of ${target.name}.`,
       "Use --users instead of --exact-users.",
