@@ -82,7 +82,7 @@ test("dated backups and single files are restored", async () => {
   expect(await sherd("restore", directory, "--match", "a", "--output", file)).toEqual(result(0, "restored 2 keys"));
   expect(await sherd("restore", directory, "--output", file)).toEqual({
     code: 2,
-    output: expect.stringMatching(/exists.*--replace\.\n$/s) as string,
+    output: expect.stringMatching(/exists.*--replace to overwrite the file\.\n$/s) as string,
   });
   expect(await sherd("restore", file, "--database", "1", ...at)).toEqual(result(0, "restored 1 key"));
   expect(await ask(node, "MGET a b")).toEqual(["1", null]);
