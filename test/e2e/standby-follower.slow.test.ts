@@ -34,5 +34,5 @@ test("a standby with other shards is loaded, follows, and resumes after a kill",
 
   await second.signal("SIGKILL");
   for (const line of ["CONFIG SET read-only no", "SET last y", "CONFIG SET read-only yes"]) await ask(target, line);
-  await expectEnd(source.follow(port), 3, "read-only was turned off");
+  await expectEnd(source.follow(port), 3, "has been promoted");
 });
