@@ -18,7 +18,7 @@ async function check(destination) {
       throw new Error("The cluster does not accept the password of auth.existingSecret (docs/run/kubernetes.md).");
     }
     const { begun } = JSON.parse(readFileSync("/etc/sherd/cluster.json", "utf8"));
-    if (begun && /^db\d+:keys=[1-9]/m.test(await connection.must("INFO", "keyspace"))) return;
+    if (begun && (await connection.hasKeys())) return;
     // A cluster remembers that it has been backed up or archived. Its id cannot tell, because values may reuse one.
     const { timelines, backups } = report(["restore", destination, "--list"]);
     const lacksBackups = backups.length > 0 && (await connection.must("SHERD.LASTBACKUP")) === "$-1";

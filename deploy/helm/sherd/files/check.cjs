@@ -2,19 +2,23 @@
 // /target has the revision that is to be applied, and /live has the ConfigMaps of the present one.
 const { resolveSrv } = require("node:dns/promises");
 const { readFileSync } = require("node:fs");
+const { join } = require("node:path");
 const { rotatePassword } = require("./password.cjs");
-const { main, readIfExists, report, sherd } = require("./sherd.cjs");
+const { Connection, main, readIfExists, report, sherd, Unreachable } = require("./sherd.cjs");
 
 const SHARDS_DEFAULT = 5;
 
+/** The volumes are mounted beside that of the scripts. */
+const mounted = (path) => join(process.argv[1], "../..", path);
+
 const isRollback = process.argv[2] === "rollback";
-const target = JSON.parse(readFileSync("/target/release.json", "utf8"));
+const target = JSON.parse(readFileSync(mounted("target/release.json"), "utf8"));
 /** A release of the 0.6.0 chart has no such file. */
-const live = JSON.parse(readIfExists("/live/current/release.json") ?? "{}");
+const live = JSON.parse(readIfExists(mounted("live/current/release.json")) ?? "{}");
 const { name, namespace } = target;
 
 function checkSettings() {
-  const { status, stderr } = sherd(["config", "node", "--config", "/target/sherd.yaml", "--name", `${name}-0`]);
+  const { status, stderr } = sherd(["config", "node", "--config", mounted("target/sherd.yaml"), "--name", `${name}-0`]);
   if (status !== 0) throw new Error(`The nodes would not start with these settings.\n${stderr}`);
 }
 
@@ -25,7 +29,11 @@ function acceptedShards({ shards, preset, nodes, replicas }) {
 }
 
 function checkBootstrap(before) {
-  const after = JSON.parse(readFileSync("/target/cluster.json", "utf8"));
+  const after = JSON.parse(readFileSync(mounted("target/cluster.json"), "utf8"));
+  if (isRollback && before.begun && !after.begun) {
+    throw new Error(`That revision lacks bootstrap.done, so pods that lose their volumes could form an empty cluster.
+Choose a later one, or upgrade with its values and bootstrap.done=true.`);
+  }
   const keepsShards =
     acceptedShards(before).every((shards) => acceptedShards(after).includes(shards)) ||
     (before.shards === after.shards && !before.preset);
@@ -41,6 +49,25 @@ function checkBootstrap(before) {
 A pod would refuse its volume at its next start. Keep the present values. \`sherd cluster reshard\` and
 \`sherd cluster replicas\` change a running cluster, and replicaCount adds pods.
 Only if the pods already refuse the present values, and the new ones are those that created the volumes, add --no-hooks.`);
+}
+
+async function checkRestore() {
+  if (!target.restores || live.restores) return;
+  if (isRollback) throw new Error("That revision restores a backup, and would stop the backups. Choose a later one.");
+  const connection = new Connection();
+  try {
+    for (const password of [process.env.SHERD_PASSWORD, process.env.PREVIOUS_PASSWORD]) {
+      if (password && (await connection.signIn(password))) break;
+    }
+    if (!(await connection.hasKeys())) return;
+    throw new Error(`The cluster has keys, and restore.from would stop its backups. A restore needs an empty cluster.
+Leave restore.from empty, and keep bootstrap.done (docs/run/kubernetes.md#restoring).`);
+  } catch (error) {
+    // Pods that have lost their volumes do not answer until this upgrade unsets bootstrap.done.
+    if (!(error instanceof Unreachable)) throw error;
+  } finally {
+    connection.close();
+  }
 }
 
 const isDropped = (pod) => pod.startsWith(`${name}-`) && Number(pod.slice(name.length + 1)) >= target.replicaCount;
@@ -80,13 +107,12 @@ If \`helm history\` shows it as pending-rollback, which blocks upgrades, roll ba
 main(async () => {
   try {
     checkSettings();
-    const file = readIfExists("/live/current/cluster.json") ?? readIfExists("/live/legacy/cluster.json");
+    const file =
+      readIfExists(mounted("live/current/cluster.json")) ?? readIfExists(mounted("live/legacy/cluster.json"));
     // Argo CD runs this hook before the installation too.
     if (file === undefined) return;
+    await checkRestore();
     checkBootstrap(JSON.parse(file));
-    if (isRollback && target.restores && !live.restores) {
-      throw new Error("That revision restores a backup, and would stop the backups. Choose a later one.");
-    }
     await checkMembers();
     await rotatePassword(live, target);
   } catch (error) {

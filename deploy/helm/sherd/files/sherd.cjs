@@ -45,7 +45,8 @@ class Connection {
 
   constructor() {
     const { SHERD_URL, SHERD_CLIENT_CA, SHERD_CLIENT_CERT, SHERD_CLIENT_KEY } = process.env;
-    const address = { host: SHERD_URL.split(",")[0], port: RESP_PORT };
+    const [host, port = RESP_PORT] = SHERD_URL.split(",")[0].split(":");
+    const address = { host, port: Number(port) };
     const [ca, cert, key] = [SHERD_CLIENT_CA, SHERD_CLIENT_CERT, SHERD_CLIENT_KEY].map((at) => at && readFileSync(at));
     this.#socket = ca ? tls.connect({ ...address, ca, cert, key }) : net.connect(address);
     this.#socket.setEncoding("latin1").setKeepAlive(true, REPLY_MS_MAX);
@@ -96,6 +97,10 @@ class Connection {
     const reply = await this.call("AUTH", "default", password);
     if (reply === "+OK" || reply.startsWith("-WRONGPASS")) return reply === "+OK";
     throw new Unreachable(`The cluster cannot check a password: ${reply.slice(1)}`);
+  }
+
+  async hasKeys() {
+    return /^db\d+:keys=[1-9]/m.test(await this.must("INFO", "keyspace"));
   }
 
   close() {
