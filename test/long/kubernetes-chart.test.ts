@@ -1,12 +1,15 @@
-/** The Helm chart renders and checks its values, and alerts fire for its pods (needs `helm` and `promtool`). */
-import { readFileSync, writeFileSync } from "node:fs";
+/** The Helm chart renders and checks its values, its Jobs' scripts work, and alerts fire (needs `helm` and `promtool`). */
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { RespConnection } from "@sherd/client";
+import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
-import { run } from "../harness/external-programs.ts";
+import { type Run, run } from "../harness/external-programs.ts";
 import { CHART, CLUSTER_ID, type Manifest, render, renderAll, settingsOf } from "../harness/kubernetes/chart.ts";
+import { JobPod } from "../harness/kubernetes/scripts.ts";
 
 const hasHelm = (await run("helm", ["version"])).code === 0;
 const NO_HELM = "not run: helm is not on the PATH";
@@ -249,4 +252,87 @@ test("one alert fires for a pod that is down, for a pod that is no target, for s
   );
   const { code, output } = await run("promtool", ["test", "rules", file]);
   expect(code, output).toBe(0);
+});
+
+/** A pod whose cluster has this member. */
+const podWithMember = (name: string, env: Readonly<Record<string, string>> = {}): JobPod =>
+  new JobPod(env, { status: `echo '${JSON.stringify({ nodes: [{ name }] })}'` });
+const refusal = (reason: string) => ({ code: 1, output: expect.stringContaining(reason) });
+const PASSED = { code: 0, output: "" };
+
+test.for([
+  ["upgrade", "settings.memoryMb=1000", "SHERD_CONFIG_INVALID"],
+  ["upgrade", "bootstrap.shards=2", "bootstrap.shards cannot change from 5 to 2"],
+  ["upgrade", "replicaCount=3", "can cost a quorum: db-sherd-3."],
+  ["rollback", "restore.from=backup", "That revision restores a backup"],
+] as const)("the check refuses the %s to %s", async ([action, value, reason], { skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  expect(await podWithMember("db-sherd-3").check(action, BACKUP, [...BACKUP, value])).toEqual(refusal(reason));
+});
+
+test("only an upgrade can unset `bootstrap.done`", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [pod, done] = [podWithMember("db-sherd-2"), ["bootstrap.done=true"]];
+  expect(await pod.check("rollback", done, [])).toEqual(refusal("lacks bootstrap.done"));
+  expect(await pod.check("rollback", done, done)).toEqual(PASSED);
+  expect(await pod.check("rollback", [], [])).toEqual(PASSED);
+  expect(await pod.check("upgrade", done, [])).toEqual(PASSED);
+});
+
+/** Starts a node with a password. Returns the variables of a Job, and a function that sends a command. */
+async function startNode() {
+  const cluster = await TestCluster.start({ nodes: 1, replicas: 1, shards: 1 });
+  const { host, respPort: port } = cluster.firstNode;
+  const connection = await RespConnection.open({ host, port });
+  onTestFinished(() => void connection.close());
+  const call = (command: string) => connection.call(command.split(" "));
+  await call("ACL SETUSER default >secret");
+  await call("AUTH secret");
+  return { cluster, call, env: { SHERD_URL: `${host}:${port}`, SHERD_PASSWORD: "secret" } };
+}
+
+test("a restore cannot begin on a cluster that has keys", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { cluster, call, env } = await startNode();
+  const [pod, restore] = [podWithMember("db-sherd-2", env), [...BACKUP, "restore.from=backup"]];
+  expect(await pod.check("upgrade", BACKUP, restore)).toEqual(PASSED);
+  await call("SET key value");
+  expect(await pod.check("upgrade", BACKUP, restore)).toEqual(refusal("The cluster has keys"));
+  expect(await pod.check("upgrade", restore, restore)).toEqual(PASSED);
+  // Pods that have lost their volumes do not answer.
+  await cluster.kill(cluster.firstNode.name);
+  expect(await pod.check("upgrade", BACKUP, restore)).toMatchObject({ code: 0 });
+});
+
+const PATIENCE = { timeout: 15_000 };
+
+/** Runs the restore's script, with `body` in the place of `sherd restore`. */
+async function restoreBy(env: Readonly<Record<string, string>>, body: () => Promise<void>): Promise<Run> {
+  const pod = new JobPod(env, { wait: "true", restore: "touch running; while [ -e running ]; do sleep 0.1; done" });
+  const [job, running] = [pod.run("restore.cjs", "/backups", "--users"), join(pod.root, "running")];
+  await expect.poll(() => existsSync(running), PATIENCE).toBe(true);
+  await body();
+  rmSync(running);
+  return job;
+}
+
+test("a restore that has lost its connection still adds the Secret's password", async () => {
+  const { call, env } = await startNode();
+  const job = await restoreBy(env, async () => {
+    await call("CLIENT KILL TYPE normal");
+    const clients = async () => Buffer.from((await call("CLIENT LIST")) as Uint8Array).toString();
+    await expect.poll(clients, PATIENCE).toContain("cmd=ping");
+    await call("ACL SETUSER default resetpass >old");
+  });
+  expect(job).toEqual(PASSED);
+  expect([await call("AUTH old"), await call("AUTH secret")]).toEqual(["OK", "OK"]);
+});
+
+test("a restore that is locked out at its end says that the data is complete", async () => {
+  const { call, env } = await startNode();
+  const job = await restoreBy(env, async () => {
+    await call("ACL SETUSER default resetpass >old");
+    await call("CLIENT KILL TYPE normal");
+  });
+  expect(job).toEqual(refusal("The data has been restored"));
 });
