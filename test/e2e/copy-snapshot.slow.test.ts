@@ -1,10 +1,10 @@
 import { type RespConnection, RespError } from "@sherd/client";
 import { freePorts, sherd } from "@sherd/testkit";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { CHECKPOINT_PREFIX } from "../../packages/server/src/core/archive/index.ts";
 import { SherdError } from "../../packages/server/src/core/base/index.ts";
 import { ClusterSnapshot, Writer } from "../../packages/server/src/transfer/data/index.ts";
 import { type CopyJob, copy } from "../../packages/server/src/transfer/jobs/copy.ts";
-import { CHECKPOINT_PREFIX } from "../../packages/server/src/transfer/replay/scope.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { ask } from "../harness/contents.ts";
 import { dial } from "../harness/users.ts";

@@ -1,5 +1,6 @@
 /** archive: the decisions of a continuous backup and of a restore from it (docs/inside/archive.md). */
 
+export { CHECKPOINT_PREFIX, STANDBY_CHECKPOINT_KEY } from "./checkpoint-keys.ts";
 export { Cut } from "./cut.ts";
 export { type Doubt, doubtsAbout, hasOutlivedSource, isCurable, isSuspect, originOf } from "./doubts.ts";
 export { MarkerFinder } from "./markers.ts";

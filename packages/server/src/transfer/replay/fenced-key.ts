@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { ClientError, encodeCommand, type RespConnection, RespError, type RespValue, SLOT_COUNT } from "@sherd/client";
 import type { z } from "zod";
+import { CHECKPOINT_PREFIX } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { type Command, firstError, keyInSlot, outageOf, type Store, textOf } from "../data/index.ts";
-import { CHECKPOINT_PREFIX } from "./scope.ts";
 
 /** A command with the database of the target that it runs in. */
 export interface TargetCommand {

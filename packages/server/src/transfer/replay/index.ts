@@ -19,6 +19,6 @@ export { COPY_AGAIN, FORCE_START_OVER, RELOAD_STANDBY } from "./last-resorts.ts"
 export { clearIfNeeded, describeUnsupported, loadSnapshot, mustBeEmpty, mustBeSupported } from "./load.ts";
 export { Replayer, type ReplayOptions } from "./replayer.ts";
 export { keyword } from "./rewrite.ts";
-export { CHECKPOINT_PREFIX, databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
+export { databaseIn, isCheckpointKey, type Scope } from "./scope.ts";
 export { describeLostSuspension, resumeExpiry, suspendExpiry } from "./target-expiry.ts";
 export { slotsMove } from "./translator.ts";

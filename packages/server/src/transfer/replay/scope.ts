@@ -1,4 +1,5 @@
 import { keySlot } from "@sherd/client";
+import { CHECKPOINT_PREFIX } from "../../core/archive/index.ts";
 import { databasesToRead, type Store, scanAllKeys, textOf } from "../data/index.ts";
 
 /** The part of the target that one source fills. Nothing else may write there. */
@@ -12,9 +13,6 @@ export interface Scope {
 /** The target's database for one of the source, or undefined if that is not copied. */
 export const databaseIn = ({ only }: Scope, database: number): number | undefined =>
   only === undefined ? database : only.from === database ? only.to : undefined;
-
-/** The prefix of the keys that hold checkpoints (see `checkpoint.ts`). */
-export const CHECKPOINT_PREFIX = "sherd-copy:checkpoint:";
 
 export const isCheckpointKey = (key: Uint8Array): boolean =>
   textOf(key.subarray(0, CHECKPOINT_PREFIX.length)) === CHECKPOINT_PREFIX;

@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
+import { CHECKPOINT_PREFIX, STANDBY_CHECKPOINT_KEY } from "../../core/archive/index.ts";
 import { isLsn, type Lsn } from "../../core/base/index.ts";
 import { keyInSlot, type Store } from "../data/index.ts";
-import { CHECKPOINT_PREFIX, type ExpiryMode, FencedKey } from "../replay/index.ts";
+import { type ExpiryMode, FencedKey } from "../replay/index.ts";
 import type { MirrorKey, MirrorPosition } from "./mirror-types.ts";
 
 /* The follower's own keys in the target (docs/formats/standby.md). */
@@ -77,7 +78,7 @@ export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
 });
 
 export const checkpointKeyOf = (store: Store): FencedKey<StandbyCheckpoint> =>
-  new FencedKey(store, "standby", CHECKPOINT);
+  new FencedKey(store, STANDBY_CHECKPOINT_KEY.slice(CHECKPOINT_PREFIX.length), CHECKPOINT);
 
 /** Reading does not disturb a running follower. */
 export const readCheckpoint = (store: Store): Promise<StandbyCheckpoint | undefined> => checkpointKeyOf(store).read();
@@ -107,15 +108,14 @@ export function whyInexact(checkpoint: StandbyCheckpoint): string | undefined {
   return reasons.filter((one) => one !== undefined).join(" ") || undefined;
 }
 
-export const CHECKPOINT_KEY: string = `${CHECKPOINT_PREFIX}standby`;
 /** A list in database 0, whose elements come from `encodeNames`. */
-export const PENDING_KEY: string = `${CHECKPOINT_KEY}:pending`;
+export const PENDING_KEY: string = `${STANDBY_CHECKPOINT_KEY}:pending`;
 
 /** The key under which a large value is built. It is in the slot of the real key, so that RENAME copies nothing. */
 export const stagingKeyOf = ({ database, slot }: MirrorKey): MirrorKey => ({
   database,
   slot,
-  key: Buffer.from(`${CHECKPOINT_KEY}:${keyInSlot(slot).toString("latin1")}${randomUUID()}`, "latin1"),
+  key: Buffer.from(`${STANDBY_CHECKPOINT_KEY}:${keyInSlot(slot).toString("latin1")}${randomUUID()}`, "latin1"),
 });
 
 const NAME_HEADER_BYTES = 7;

@@ -1,12 +1,13 @@
 import { keySlot } from "@sherd/client";
+import { STANDBY_CHECKPOINT_KEY } from "../../core/archive/index.ts";
 import { slot } from "../../core/base/index.ts";
 import { textOf } from "../data/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure, readValue } from "./changes/index.ts";
-import { CHECKPOINT, CHECKPOINT_KEY, completeToMs, doubtOf, type StandbyCheckpoint } from "./checkpoint.ts";
+import { CHECKPOINT, completeToMs, doubtOf, type StandbyCheckpoint } from "./checkpoint.ts";
 import type { MirrorKey, MirrorPosition, MirrorState } from "./mirror-types.ts";
 
-const NAME = Buffer.from(CHECKPOINT_KEY);
+const NAME = Buffer.from(STANDBY_CHECKPOINT_KEY);
 const KEY: MirrorKey = { database: 0, slot: slot(keySlot(NAME)), key: NAME };
 
 /** Reads the source's own checkpoint, which it has if it is a standby in a chain. */
@@ -33,7 +34,7 @@ function parse(text: string): StandbyCheckpoint {
   try {
     return CHECKPOINT.parse(JSON.parse(text));
   } catch (cause) {
-    const detail = `The source's key ${CHECKPOINT_KEY} is not a checkpoint of this release.`;
+    const detail = `The source's key ${STANDBY_CHECKPOINT_KEY} is not a checkpoint of this release.`;
     throw new LastingFailure("SHERD_REPLAY_STOPPED", detail, { cause, advice: "Upgrade this follower." });
   }
 }

@@ -1,12 +1,12 @@
 /* Keeps `--start-over` from deleting the only current copy of the data. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { STANDBY_CHECKPOINT_KEY } from "../../core/archive/index.ts";
 import { clusterSettingsOf } from "../../core/replication/cluster/index.ts";
 import { timeText } from "../../terminal/output.ts";
 import { type Store, textOf } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { FORCE_START_OVER, isCheckpointKey, mustBeEmpty } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
-import { CHECKPOINT_KEY } from "./checkpoint.ts";
 import { newestStart } from "./mirror-start.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
 import { isMarkedPromoted } from "./promoted-mark.ts";
@@ -65,7 +65,8 @@ async function roleOf(target: Store): Promise<"standby" | "promoted" | "other"> 
     return map.wasStandby === true && !clusterSettingsOf(map).readOnly ? "promoted" : "other";
   }
   // The checkpoint may be of any release, so it is not parsed.
-  if (/"phase":"(loading|following)"/.test(textOf(await askTarget(target, "GET", CHECKPOINT_KEY)))) return "standby";
+  if (/"phase":"(loading|following)"/.test(textOf(await askTarget(target, "GET", STANDBY_CHECKPOINT_KEY))))
+    return "standby";
   return (await isMarkedPromoted(target)) ? "promoted" : "other";
 }
 

@@ -1,9 +1,9 @@
-import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
+import { type ClusterIdentity, identityOf, isSameCluster, STANDBY_CHECKPOINT_KEY } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { databasesToRead, readFunctions, type Store, textOf } from "../data/index.ts";
 import { RELOAD_STANDBY, suspendExpiry } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
-import { CHECKPOINT_KEY, checkpointKeyOf } from "./checkpoint.ts";
+import { checkpointKeyOf } from "./checkpoint.ts";
 import { mustAllowDemotion } from "./demotion.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
 import { unmarkPromoted } from "./promoted-mark.ts";
@@ -41,8 +41,8 @@ async function mustNotBeSource(store: Store, source: ClusterIdentity): Promise<v
 
 /** Deletes the checkpoint, which may be of any release, and returns its epoch. */
 async function fenceFollower(store: Store): Promise<number> {
-  const text = textOf(await askTarget(store, "GET", CHECKPOINT_KEY));
-  await askTarget(store, "DEL", CHECKPOINT_KEY);
+  const text = textOf(await askTarget(store, "GET", STANDBY_CHECKPOINT_KEY));
+  await askTarget(store, "DEL", STANDBY_CHECKPOINT_KEY);
   return Number(/"epoch":(\d+)/.exec(text)?.[1] ?? 0);
 }
 

@@ -1,3 +1,4 @@
+import { STANDBY_CHECKPOINT_KEY } from "../../archive/index.ts";
 import { latin1Bytes, type Slot, slot } from "../../base/index.ts";
 import {
   type CommandSpec,
@@ -10,8 +11,7 @@ import {
 } from "../../execution/commands/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
 
-/** Every transaction of the follower watches this key of database 0 (docs/formats/standby.md). */
-const CHECKPOINT_KEY = latin1Bytes("sherd-copy:checkpoint:standby");
+const CHECKPOINT_KEY = latin1Bytes(STANDBY_CHECKPOINT_KEY);
 const DEL = commandByName(latin1Bytes("del")) as CommandSpec;
 
 type Done = (reply: Reply) => void;
