@@ -8,7 +8,7 @@ import { checkpointKeyOf, readCheckpoint } from "./checkpoint.ts";
 import { demote } from "./demotion.ts";
 import { newestStart } from "./mirror-start.ts";
 import { notPromoted } from "./promote-errors.ts";
-import { checkedExtras, withArchivedUsers } from "./promote-extras.ts";
+import { checkedExtras, mustAllowOpening, withArchivedUsers } from "./promote-extras.ts";
 import type { PromotionJob } from "./promote-job.ts";
 import { endFollowing, storeExtras } from "./promote-release.ts";
 import { PromotionSource } from "./promote-source.ts";
@@ -44,12 +44,17 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
   let users = 0;
   if (objects !== undefined && (wanted.users || wanted.settings)) {
     if (job.isForced) {
+      await mustAllowOpening(store, wanted, false);
       const extras = await checkedExtras(store, await sourceMapOf(objects, job), wanted);
       await storeExtras(store, extras, job, async () => {});
       users = extras.users.length;
     } else monitor.notify("This run keeps the users and settings. With --force, those of the source replace them.\n");
   }
-  if (source !== undefined && job.demotes) await Store.using(source, retry, demote);
+  if (source !== undefined && objects !== undefined && job.demotes)
+    await Store.using(source, retry, async (one) => {
+      await new PromotionSource(one).identifiedMap(identityOf(await archivedMapOf(objects)), false);
+      await demote(one);
+    });
   return users;
 }
 
@@ -65,9 +70,13 @@ async function isSourceWritable({ source, retry, monitor }: PromotionJob): Promi
   }
 }
 
-async function sourceMapOf(objects: ObjectStore, { source, retry, wanted }: PromotionJob): Promise<ClusterMap> {
+async function archivedMapOf(objects: ObjectStore): Promise<ClusterMap> {
   const { timeline, last } = await newestStart(objects);
-  const archived = timeline.mapOf(last);
+  return timeline.mapOf(last);
+}
+
+async function sourceMapOf(objects: ObjectStore, { source, retry, wanted }: PromotionJob): Promise<ClusterMap> {
+  const archived = await archivedMapOf(objects);
   if (source === undefined) return withArchivedUsers(archived, wanted);
   return Store.using(source, retry, (one) => new PromotionSource(one).verifiedMap(identityOf(archived), wanted.users));
 }

@@ -17,16 +17,21 @@ export class PromotionSource {
     this.store = store;
   }
 
-  /** Returns the current map, and throws unless this cluster's logs continue the archived ones. */
-  async verifiedMap(archived: ClusterIdentity, withUsers: boolean): Promise<ClusterMap> {
+  /** Returns the current map, and throws unless this is the archived cluster. */
+  async identifiedMap(archived: ClusterIdentity, withUsers: boolean): Promise<ClusterMap> {
     const advice = "Pass the cluster that the archiver reads to --source.";
     if (this.store.topology.kind !== "sherd") throw notPromoted(`${this.name} is not a sherd cluster.`, advice);
     const [bytes] = listOf(await callOrThrow(this.store, "SHERD.ARCHIVE", "MAP", ...(withUsers ? ["USERS"] : [])));
     const map = decodeMap(bytes as Uint8Array, `the reply of ${this.name}`);
-    const identity = identityOf(map);
-    if (!isSameCluster(archived, identity))
+    if (!isSameCluster(archived, identityOf(map)))
       throw notPromoted(`${this.name} is not the cluster that the target follows.`, advice);
-    if (!isDeepStrictEqual(archived.history, identity.history))
+    return map;
+  }
+
+  /** Returns the current map, and throws unless this cluster's logs continue the archived ones. */
+  async verifiedMap(archived: ClusterIdentity, withUsers: boolean): Promise<ClusterMap> {
+    const map = await this.identifiedMap(archived, withUsers);
+    if (!isDeepStrictEqual(archived.history, identityOf(map).history))
       throw notPromoted(
         `${this.name} has been recovered or has skipped a command, so the target cannot catch up with it.`,
         "--without-source --without-archive promotes the target with the data that it has.",
