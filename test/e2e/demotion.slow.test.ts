@@ -53,6 +53,9 @@ test("a demotion ends gRPC connections, shows on both ports, and leaves the tool
   await client.put("key", "value");
   const status = async (): Promise<string> => (await sherd("status", "--url", urlAt(respPort))).output;
   await askAt(respPort, "SHERD.STANDBY FENCE");
+  expect(await askAt(respPort, "SHERD.STANDBY DEMOTE DRYRUN")).toBe("OK");
+  await expect(askAt(respPort, "SHERD.STANDBY DEMOTE DRY")).rejects.toThrow("syntax");
+  expect(await askAt(respPort, "HELLO 2")).toContain("master");
   for (let demotions = 0; demotions < 2; demotions += 1) {
     const session = connectHttp2(`http://${urlAt(grpcPort)}`);
     onTestFinished(() => session.destroy());

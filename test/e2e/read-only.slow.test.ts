@@ -32,6 +32,7 @@ const WRITES = [
 ];
 const READ = "EVAL return(redis.call('mget','a','b')) 1 a";
 const REFUSED = expect.stringContaining("READONLY You can't write");
+const END_LOAD = "SHERD.STANDBY REPORT 1 DOUBTFUL";
 const WAIT = { timeout: 20_000 };
 
 let cluster: TestCluster;
@@ -65,7 +66,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.dispose());
 beforeEach(async () => {
-  expect(await (await connect())("CONFIG SET read-only no", "RPUSH list x", "MSET a 1 b 2")).toBe("OK");
+  expect(await (await connect())(END_LOAD, "CONFIG SET read-only no", "RPUSH list x", "MSET a 1 b 2")).toBe("OK");
 });
 
 test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only reads work", async (command) => {
@@ -187,7 +188,9 @@ test("during a load, only the follower sees data, and the node stays ready", asy
   await follower(reportNow());
   expect((await problems()).join()).not.toContain("standby");
   await follower("SHERD.STANDBY REPORT 0");
-  expect(await send("CONFIG SET read-only no", "GET a")).toBe("5");
+  expect(await send("CONFIG SET read-only no")).toMatch(/^ERR this standby is being loaded/);
+  expect(await send("GET a")).toEqual(LOADING);
+  expect(await send(END_LOAD, "CONFIG SET read-only no", "GET a")).toBe("5");
   expect(String(await send("SHERD.ARCHIVE MAP"))).toContain('"wasStandby":true');
   expect(String(await send("SHERD.STANDBY BEGIN", "SHERD.ARCHIVE MAP"))).not.toContain("wasStandby");
 });
@@ -200,6 +203,8 @@ test("opening resumes expiry only on a standby, and leaves the checkpoint to a p
   await promotion("SHERD.STANDBY WRITER", "SHERD.STANDBY BEGIN", "SHERD.STANDBY FENCE", "CONFIG SET read-only no");
   expect([await send("SHERD.EXPIRY STATUS"), await send(`GET ${checkpoint}`)]).toEqual([[], "x"]);
   await send("SHERD.EXPIRY SUSPEND 5", "SHERD.STANDBY BEGIN", "SHERD.STANDBY FENCE", "CONFIG SET read-only no");
+  expect([await send("SHERD.EXPIRY STATUS"), await promotion(`GET ${checkpoint}`)]).toEqual([[5], "x"]);
+  await send(END_LOAD, "CONFIG SET read-only no");
   expect([await send("SHERD.EXPIRY STATUS"), await send(`GET ${checkpoint}`)]).toEqual([[], null]);
 });
 
@@ -224,6 +229,6 @@ test("the client fails writes at once, keeps its session, and waits for the end 
   await send("CONFIG RESETSTAT");
   const read = client.get("a");
   await expect.poll(() => send("INFO errorstats"), WAIT).toContain("LOADING");
-  await send("CONFIG SET read-only no");
+  await send(END_LOAD, "CONFIG SET read-only no");
   expect([await read, await client.increment("a")]).toEqual(["1", 2]);
 });

@@ -34,6 +34,7 @@ test("--force promotes a Valkey after a stray write, with the rest of the archiv
   expect(await ask(connection, "MGET stray later")).toEqual(["x", "x"]);
   expect(await ask(connection, "TTL session")).toBeLessThanOrEqual(900);
   expect(await outputOf(promote(source, port, ...planned))).toContain("is promoted already");
+  expect(await outputOf(promote(source, port, ...planned, "--force", "--settings"), 2)).toContain("has other settings");
 });
 
 test("--force promotes a standby that has lost its follower and its archive in the middle of a round", async () => {
@@ -111,13 +112,60 @@ test("after CONFIG SET has opened a standby, a promotion changes no key, and the
   await source.run("CONFIG SET read-only yes");
   expect(await outputOf(promote(source, port, ...planned))).toContain("keeps the users");
   expect(await askAt(port, "ACL USERS")).toEqual(["default"]);
-  await outputOf(promote(source, port, ...planned, "--force"));
+  await askAt(port, "ACL SETUSER local on >secret");
+  expect(await outputOf(promote(source, port, ...planned, "--force"))).toContain(
+    "keeps users that the source lacks: local.",
+  );
+  expect(await askAt(port, "ACL USERS")).toContain("local");
   expect(await askAt(port, "AUTH app secret")).toBe("OK");
   expect(await askAt(port, "GET a")).toBe("new");
   await askAt(port, "CONFIG SET read-only yes");
   expect(await outputOf(promote(source, port, ...LOST), 2)).toContain("has been made read-only since");
   await source.run("CONFIG SET read-only no");
   expect(await outputOf(promote(source, port, ...planned), 2)).toContain("leave the target read-only");
+});
+
+test("CONFIG SET does not open a standby that its follower is about to clear", async () => {
+  const [source, port] = [await followedCluster(1, "SET a x"), await newStandby()];
+  const { url, stalled } = await stallAt(port, "FLUSHALL");
+  const follower = source.follow(url, "--start-over", "--force");
+  await stalled;
+  await expect(askAt(port, "CONFIG SET read-only no")).rejects.toThrow("SHERD.STANDBY REPORT 1 DOUBTFUL");
+  await expect(askAt(port, "SET order x")).rejects.toThrow("READONLY");
+  await follower.signal("SIGKILL");
+  for (const line of ["SHERD.STANDBY REPORT 1 DOUBTFUL", "CONFIG SET read-only no", "SET order x"])
+    expect(await askAt(port, line)).toBe("OK");
+});
+
+test("--follow --demote demotes its target once, and only when that is a standby", async () => {
+  const [source, port] = [await followedCluster(1, "SET a x"), await newStandby()];
+  await askAt(port, "CONFIG SET read-only yes");
+  const { url, stalled } = await stallAt(port, "BEGIN");
+  const first = source.follow(url, "--demote");
+  await stalled;
+  await first.signal("SIGKILL");
+  expect(await askAt(port, "HELLO 2")).toContain("master");
+  source.follow(port, "--demote");
+  await source.reaches(port);
+  // Events are stored in order, so this one follows all demotions.
+  await askAt(port, "ACL SETUSER last-event");
+  const events = async (): Promise<string> => String(await askAt(port, "SHERD.EVENTS"));
+  await expect.poll(events, PATIENT).toContain("last-event");
+  expect((await events()).match(/STANDBY DEMOTE/g)).toHaveLength(1);
+});
+
+test("a repeated promotion demotes only the archive's source", async () => {
+  const [source, port, other] = [await followedCluster(1, "SET a x"), await newStandby(), await newStandby()];
+  source.follow(port);
+  await source.reaches(port);
+  await outputOf(promote(source, port, "--source", urlAt(source.port)));
+  await askAt(other, "CONFIG SET read-only yes");
+  expect(await outputOf(promote(source, port, "--source", urlAt(other), "--demote"), 2)).toContain(
+    "is not the cluster",
+  );
+  expect(await askAt(other, "HELLO 2")).toContain("master");
+  await outputOf(promote(source, port, "--source", urlAt(source.port), "--demote"));
+  expect(await askAt(source.port, "HELLO 2")).toContain("replica");
 });
 
 test("--exact-users does not delete the last user that can log in", async () => {

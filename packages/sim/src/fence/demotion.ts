@@ -69,6 +69,7 @@ function demoteWithoutNode(stage: Stage, absent: SimHost): void {
   kept.push(...caller, ...connectApplications(stage, hosts));
   absent.start();
   stage.ask(["sherd.standby", "begin"]);
+  stage.ask(["sherd.standby", "report", "1"]);
   stage.settle();
   check(CLOSES_ONCE, kept, ({ isClosed }) => !isClosed);
   checkLooksDemoted(stage, stage.hosts);

@@ -13,15 +13,18 @@ const CHECKPOINT = "sherd-copy:checkpoint:standby";
 const KEYS = ["contested{a}", "contested{b}"] as const;
 const CHECKS_PER_OPENING = 20;
 /** Each of these puts a standby whose follower runs into the state in which it is opened. */
-const LAST_COMMANDS: readonly Argv[] = [
-  ["sherd.standby", "report", "1"],
-  ["sherd.standby", "report", "0"],
-  ["sherd.standby", "fence"],
+const LAST_COMMANDS: readonly (readonly Argv[])[] = [
+  [["sherd.standby", "report", "1"]],
+  [
+    ["sherd.standby", "report", "0"],
+    ["sherd.standby", "report", "1", "doubtful"],
+  ],
+  [["sherd.standby", "fence"]],
 ];
 
-/** Opens a current, a loading and a fenced standby under its follower. Returns the number of checked writes. */
+/** Opens a current, a partly loaded and a fenced standby under its follower. Returns the number of checked writes. */
 export function playOpenings(stage: Stage): number {
-  return LAST_COMMANDS.reduce((sum, command) => sum + new Opening(stage).play(command), 0);
+  return LAST_COMMANDS.reduce((sum, commands) => sum + new Opening(stage).play(commands), 0);
 }
 
 class Opening {
@@ -34,7 +37,7 @@ class Opening {
     this.#stage = stage;
   }
 
-  play(lastCommand: Argv): number {
+  play(lastCommands: readonly Argv[]): number {
     const stage = this.#stage;
     stage.settle();
     stage.ask(["sherd.standby", "begin"]);
@@ -47,7 +50,7 @@ class Opening {
     const clients = stage.hosts.map((host) =>
       this.#start(`client-${host.name}`, ORDINARY, [host], () => this.#write()),
     );
-    stage.ask(lastCommand);
+    for (const command of lastCommands) stage.ask(command);
     stage.world.after(stage.random.between(0, 250), () => stage.injectFault());
     stage.ask(["config", "set", "read-only", "no"], ORDINARY);
     stage.waitFor("writes to the opened standby", () => this.#checked >= CHECKS_PER_OPENING);

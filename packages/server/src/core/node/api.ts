@@ -147,12 +147,13 @@ export interface NodeApi {
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
   /**
    * Changes settings of the cluster. Replies OK once this node's map has them; other nodes follow shortly. Turning
-   * `readOnly` off ends a standby, and deletes its follower's checkpoint unless the caller `isStandbyWriter`.
+   * `readOnly` off ends a standby. Unless the caller `isStandbyWriter`, that deletes the follower's checkpoint, and is
+   * refused during a load.
    */
   changeSettings(settings: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter?: boolean): void;
   /** Records the time of a backup, unless a later one is known. Replies OK once this node's map has it. */
   recordBackup(atMs: number, complete: (reply: Reply) => void): void;
-  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "demote">;
+  readonly readOnly: Pick<ReadOnlySwitch, "fence" | "beginStandby" | "beginLoad" | "checkDemotion" | "demote">;
   readonly loadGuard: LoadGuard;
   /** Takes the time up to which a standby has the writes of its source, and ends a load. */
   reportStandbyTime(report: StandbyReport, done: (reply: Reply) => void): void;

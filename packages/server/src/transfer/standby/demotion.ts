@@ -6,12 +6,11 @@ import type { Store } from "../data/index.ts";
 import { askTarget, currentMapOf } from "./target-checks.ts";
 
 const DEMOTE = ["SHERD.STANDBY", "DEMOTE"] as const;
-const UNSUPPORTED = /^NOPERM|SHERD_LEVEL_NOT_YET|unknown (sub)?command/i;
 
-/** Throws if the store cannot be demoted. One that accepts writes only refuses the command, and a read-only one obeys. */
+/** Throws if the store cannot be demoted once it is read-only. It changes nothing. */
 export async function mustAllowDemotion(store: Store): Promise<void> {
-  const reply = await store.call(Buffer.alloc(0), DEMOTE);
-  if (!(reply instanceof RespError) || !UNSUPPORTED.test(reply.message)) return;
+  const reply = await store.call(Buffer.alloc(0), [...DEMOTE, "DRYRUN"]);
+  if (!(reply instanceof RespError)) return;
   throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} cannot be demoted: ${sentence(reply.message)}`, {
     advice: "That needs a sherd cluster with format level 7, and the permission +sherd.standby. Leave out --demote.",
   });

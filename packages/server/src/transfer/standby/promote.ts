@@ -115,7 +115,7 @@ class Promotion {
     }
     const fenced = `${source.name} may be read-only. Repeat the command. To give up, check that ${this.#store.name} still refuses writes, and only then send CONFIG SET read-only no to ${source.name}.`;
     if (wasReadOnly) this.#state = fenced;
-    else if (demotes) await mustAllowDemotion(source.store);
+    if (demotes) await mustAllowDemotion(source.store);
     await archiveEnd(objects, found.position);
     const drain = await this.#startDrain(found, objects);
     const current = await this.#catchUp(drain, source);

@@ -26,7 +26,13 @@ export const CANNOT_BE_READ_ONLY: Reply = err(
 const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);
 const STILL_WRITABLE = "this cluster accepts writes, and only a read-only cluster can be demoted";
 const LOADED_AGAIN =
-  "a follower has just begun to load this cluster, which stays read-only; stop it and repeat the command";
+  "a follower has just begun to load this cluster, which stays read-only; check that the follower still runs";
+/** Its prefix is not LOADING, because clients would repeat the command, and open the standby at the end of its load. */
+const STILL_LOADING = err(
+  "this standby is being loaded, so its data is incomplete, and it stays read-only. Let its follower finish. If it was " +
+    "complete before, `sherd restore --promote --force` opens it. As a last resort, stop the follower, send " +
+    "SHERD.STANDBY REPORT 1 DOUBTFUL, and repeat this command: any key may then be missing or outdated.",
+);
 const STARTING = noEffectError("TRYAGAIN", "The cluster is starting or raising its format level");
 
 /** The setting has changed by now, so the error must not be one that denies an effect. */
@@ -101,6 +107,11 @@ export class ReadOnlySwitch {
     return { timeMs, isLoading: true, loadVersion: version };
   }
 
+  /** Returns OK if the cluster can be demoted once it is read-only. */
+  checkDemotion(): Reply {
+    return this.#deps.rules.recordsDemotion ? OK : CANNOT_DEMOTE;
+  }
+
   /** Replies with OK once this node has the map with the demotion, and has sent it to the others. */
   demote(done: Done): void {
     const deps = this.#deps;
@@ -121,10 +132,11 @@ export class ReadOnlySwitch {
   }
 
   /**
-   * Also changes the `others` among the settings. A standby first loses its follower and resumes expiry. A promotion
-   * passes `keepsCheckpoint`, because it has fenced the follower itself, and needs the checkpoint if it is repeated.
+   * Also changes the `others` among the settings. A standby first loses its follower and resumes expiry. It is refused
+   * during a load, which includes the follower's setup, when no checkpoint exists whose deletion would fence it. A
+   * promotion has checked the data and fenced the follower itself, and keeps the checkpoint in case it is repeated.
    */
-  allowWrites(others: Partial<ClusterSettings>, keepsCheckpoint: boolean, done: Done): void {
+  allowWrites(others: Partial<ClusterSettings>, isPromotion: boolean, done: Done): void {
     let found: ClusterMap["standby"];
     // An edit that changes nothing is a linearizable read of the map.
     const read = ({ standby }: ClusterMap): undefined => {
@@ -133,9 +145,10 @@ export class ReadOnlySwitch {
     this.#deps.mapChanges.edit(read, (reply) => {
       if (reply !== OK) return done(reply);
       if (found === undefined) return this.#open(others, undefined, done);
-      const { loadVersion } = found;
+      const { loadVersion, isLoading } = found;
+      if (isLoading && !isPromotion) return done(STILL_LOADING);
       const finish: Done = (last) => done(last.type === "error" && last.kind !== "ERR" ? unfinished(last.text) : last);
-      this.#release(keepsCheckpoint, (released) =>
+      this.#release(isPromotion, (released) =>
         released === OK ? this.#open(others, loadVersion, finish) : finish(released),
       );
     });

@@ -26,15 +26,18 @@ export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
 
   return {
     "sherd.standby|begin": (_args, client) => replyLater(client, (done) => node.readOnly.beginStandby(done)),
-    "sherd.standby|demote": (_args, client) =>
-      replyLater(client, (done) => {
+    "sherd.standby|demote"([option, ...rest], client) {
+      if (option !== undefined)
+        return rest.length === 0 && word(option) === "dryrun" ? node.readOnly.checkDemotion() : SYNTAX_ERROR;
+      return replyLater(client, (done) => {
         client.sparedUpTo = Number.POSITIVE_INFINITY;
         node.readOnly.demote((reply) => {
           // The connections may hear of the new map only after this reply.
           client.sparedUpTo = node.map.version;
           done(reply);
         });
-      }),
+      });
+    },
     "sherd.standby|fence": (_args, client) => replyLater(client, (done) => node.readOnly.fence(done)),
     "sherd.standby|report"([time, option, ...rest], client) {
       const parsed = parseInt64(time as Uint8Array);

@@ -27,10 +27,10 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
       {
         ...OWN,
         name: "sherd.standby|demote",
-        syntax: "SHERD.STANDBY DEMOTE",
+        syntax: "SHERD.STANDBY DEMOTE [DRYRUN]",
         summary:
-          "Makes a read-only cluster close its clients' connections, report a replica's role, and name no master.",
-        arity: 2,
+          "Makes a read-only cluster close its clients' connections, report a replica's role, and name no master. DRYRUN checks only the format level.",
+        arity: -2,
         repliesAsync: true,
       },
       {
