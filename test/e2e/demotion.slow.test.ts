@@ -6,7 +6,7 @@ import { Redis, type SentinelAddress } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { CHECKPOINT, expectEnd, followedCluster, PATIENT } from "../harness/followed.ts";
-import { askAt, caughtUp, urlAt } from "../harness/standby.ts";
+import { askAt, caughtUp, outputOf, urlAt } from "../harness/standby.ts";
 
 async function open(options: { port: number } | { name: string; sentinels: SentinelAddress[] }): Promise<Redis> {
   const redis = new Redis({ host: "127.0.0.1", ...options });
@@ -75,4 +75,15 @@ test("a demotion ends gRPC connections, shows on both ports, and leaves the tool
   await expect.poll(async () => String(await askAt(respPort, "SHERD.EVENTS")), PATIENT).toContain("STANDBY DEMOTE");
   await askAt(respPort, "CONFIG SET read-only no");
   expect(await askAt(respPort, "HELLO 2")).toContain("master");
+});
+
+test("a follower that sees only the first step of an opening does not report another follower", async () => {
+  const source = await followedCluster(1);
+  const port = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode.respPort;
+  const follower = source.follow(port);
+  await caughtUp(follower, source.port, port);
+  const writer = await open({ port });
+  await writer.call("SHERD.STANDBY", "WRITER");
+  await writer.del(CHECKPOINT);
+  expect(await outputOf(follower)).toContain("promoted or its checkpoint was deleted");
 });

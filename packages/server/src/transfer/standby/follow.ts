@@ -14,7 +14,7 @@ import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
 import { mustNotHaveDiverged, PROMOTE_AS_IT_IS, StaleCheckpoint, StandbyTarget, withStandbyStore } from "./target.ts";
-import { isPassingRefusal, wasStandby } from "./target-checks.ts";
+import { currentMapOf, isPassingRefusal, wasStandby } from "./target-checks.ts";
 import { mustSuit, setUpTarget } from "./target-setup.ts";
 import { TargetWriter } from "./target-writer.ts";
 
@@ -43,6 +43,8 @@ const RETRY_MS = 1_000;
 const CHECK_MS = 1_000;
 /** A stop waits this long for the current round, so that it leaves a target that can be promoted at once. */
 const STOP_MS_MAX = 3_000;
+/** Whoever has deleted the checkpoint edits the map next, which takes less than this unless it was interrupted. */
+const MAP_EDIT_MS_MAX = 5_000;
 const FOLLOW = essential("update the target");
 const OUTAGES: readonly string[] = ["SHERD_UNREACHABLE", "SHERD_STORAGE_UNAVAILABLE"];
 
@@ -254,10 +256,20 @@ const adviseStartOver =
 
 /** A promotion, CONFIG SET read-only no and --start-over delete the checkpoint. So does a Redis that loses its keys. */
 async function endWithoutCheckpoint(store: Store): Promise<FollowEnd> {
-  if (store.topology.kind === "sherd") return (await wasStandby(store)) ? "promoted" : "replaced";
+  if (store.topology.kind === "sherd") return endOfCluster(store);
   if ((await databasesToRead(store)).length > 0) return "promoted";
   const detail = `${store.name} is empty. It was flushed, or the server has restarted without its data.`;
   throw new SherdError("SHERD_REPLAY_STOPPED", detail, {
     advice: "Unless it was promoted, run the command again to load it.",
   });
+}
+
+/** An opening and --start-over both delete the checkpoint first, so only their next step tells them apart. */
+async function endOfCluster(store: Store): Promise<FollowEnd> {
+  for (const untilMs = performance.now() + MAP_EDIT_MS_MAX; performance.now() < untilMs; await sleep(POLL_MS)) {
+    const { standby } = await currentMapOf(store);
+    if (standby === undefined) break;
+    if (standby.isLoading || (await readCheckpoint(store)) !== undefined) return "replaced";
+  }
+  return "promoted";
 }
