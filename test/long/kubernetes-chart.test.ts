@@ -284,7 +284,7 @@ async function startNode() {
   const cluster = await TestCluster.start({ nodes: 1, replicas: 1, shards: 1 });
   const { host, respPort: port } = cluster.firstNode;
   const connection = await RespConnection.open({ host, port });
-  onTestFinished(() => void connection.close());
+  onTestFinished(() => connection.close());
   const call = (command: string) => connection.call(command.split(" "));
   await call("ACL SETUSER default >secret");
   await call("AUTH secret");
