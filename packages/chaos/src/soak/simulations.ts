@@ -28,7 +28,7 @@ export class Simulations {
     const { failure, report } = await new Promise<Verdict>((resolve) => {
       const onExit = (code: number | null, signal: string | null): void => {
         const reason = worker.killed ? "the run did not end" : `the worker exited with ${signal ?? code}`;
-        resolve({ failure: reason, report: reason });
+        resolve({ failure: reason, report: reason, probes: [] });
       };
       worker.once("exit", onExit);
       worker.once("message", (verdict) => {

@@ -1,3 +1,12 @@
-/** Runs a seed or a deliberate bug and says whether it passed, for the soak and the long suite `bugs`. */
+/** Runs a seed, a regression run or a deliberate bug and gives its verdict, for the soak and the long suite `bugs`. */
 export { V8_FLAGS } from "../v8-flags.ts";
-export { BUG_NAMES, checkBug, checkSeed, commandOfSeed, type Verdict } from "./verdicts.ts";
+export { EXPECTED_PROBES } from "./probes.ts";
+export {
+  BUG_NAMES,
+  checkBug,
+  checkRegression,
+  checkSeed,
+  commandOfSeed,
+  REGRESSION_NAMES,
+  type Verdict,
+} from "./verdicts.ts";

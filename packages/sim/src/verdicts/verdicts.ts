@@ -1,16 +1,23 @@
-import { bugByName, bugs, findBug } from "../bugs/index.ts";
+import type { CoverageProbe } from "sherd/core/base";
+import { bugByName, bugs, findBug, goalOfBug, withoutBug } from "../bugs/index.ts";
 import { commandOf, runJob, STEPS } from "../job.ts";
 import type { Job } from "../jobs.ts";
 import { profileOf } from "../profiles.ts";
+import { goalOfRegression, regressionByName, regressions } from "../regressions/runs.ts";
 import { lineOf } from "../report.ts";
+import { search } from "../seeds/index.ts";
+import { probesOf } from "./probes.ts";
 
 export interface Verdict {
   /** The reason in one line, if the check failed. */
   readonly failure: string | undefined;
   readonly report: string;
+  /** The coverage probes that were reached without a deliberate bug. */
+  readonly probes: readonly CoverageProbe[];
 }
 
 export const BUG_NAMES: readonly string[] = bugs.map(({ name }) => name);
+export const REGRESSION_NAMES: readonly string[] = regressions.map(({ name }) => name);
 const UNDECIDED = "a history is too complex to check";
 /** Seeds come in blocks, so that each profile meets each cluster size whatever the number of profiles is. */
 const BLOCK_SEEDS = 25;
@@ -36,8 +43,9 @@ export const commandOfSeed = (seed: number): string => commandOf(jobOf(seed));
 export function checkSeed(seed: number): Verdict {
   const outcome = runJob(jobOf(seed));
   const { failure, undecided } = outcome;
-  if (failure !== undefined) return { failure: failure.invariant, report: failure.report };
-  return { failure: undecided > 0 ? UNDECIDED : undefined, report: lineOf(outcome) };
+  const probes = probesOf(outcome.coverage);
+  if (failure !== undefined) return { failure: failure.invariant, report: failure.report, probes };
+  return { failure: undecided > 0 ? UNDECIDED : undefined, report: lineOf(outcome), probes };
 }
 
 /** Checks that the simulator finds a deliberate bug, and that the same run passes without the bug. */
@@ -45,6 +53,18 @@ export function checkBug(name: string): Verdict {
   const bug = bugByName(name);
   if (bug === undefined) throw new RangeError(`Unknown bug "${name}".`);
   const { result: found, failure } = findBug(bug);
-  if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}` };
-  return { failure: undefined, report: `${name}: seed ${found.seed}: ${found.violation?.invariant}` };
+  if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}`, probes: [] };
+  // A timing leads to a rare case, so its probes are worth another run.
+  const control = bug.timing && goalOfBug(withoutBug(bug)).run(found.seed);
+  const probes = probesOf(control?.coverage.entries() ?? []);
+  return { failure: undefined, report: `${name}: seed ${found.seed}: ${found.violation?.invariant}`, probes };
+}
+
+/** Checks that a regression run reaches its case and passes. Such runs reach the probes that random seeds rarely do. */
+export function checkRegression(name: string): Verdict {
+  const regression = regressionByName(name);
+  if (regression === undefined) throw new RangeError(`Unknown regression run "${name}".`);
+  const { result, failure } = search(goalOfRegression(regression));
+  if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}`, probes: [] };
+  return { failure: undefined, report: `${name}: seed ${result.seed}`, probes: probesOf(result.coverage.entries()) };
 }
