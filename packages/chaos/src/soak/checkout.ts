@@ -21,7 +21,8 @@ export function currentRevision(): string {
 export const longSuites = (): string[] =>
   readdirSync(join(ROOT, "test", "long"))
     .filter((file) => file.endsWith(".test.ts") && !file.startsWith("bugs-"))
-    .map((file) => file.replace(".test.ts", ""));
+    .map((file) => file.replace(".test.ts", ""))
+    .sort();
 
 export const propertyTestFiles = (): string[] =>
   git("grep", "-l", "fast-check", "--", "packages/*.test.ts").split("\n");

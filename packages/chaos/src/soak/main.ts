@@ -3,54 +3,74 @@
 import { randomInt } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { BUG_NAMES } from "@sherd/sim/verdicts";
+import { BUG_NAMES, REGRESSION_NAMES } from "@sherd/sim/verdicts";
 import { currentRevision, longSuites } from "./checkout.ts";
 import { type Options, readOptions, USAGE } from "./options.ts";
-import { hasProblem, tableOf } from "./report.ts";
-import { hasPassed, idOf, loadRound, planRound, type Round, roundOf, saveRound, type Task } from "./round.ts";
-import { isSimulation, runTasks } from "./schedule.ts";
+import { loadParts, type Release, readRelease, releaseRound } from "./release.ts";
+import { hasProblem, missedProbes, tableOf } from "./report.ts";
+import {
+  hasPassed,
+  hasRun,
+  idOf,
+  loadRound,
+  PROGRESS_FILE,
+  planRound,
+  type Round,
+  roundOf,
+  saveRound,
+  type Task,
+} from "./round.ts";
+import { isSimulation, runTasks, tasksOfPart } from "./schedule.ts";
 import { Simulations } from "./simulations.ts";
 import { runVitest } from "./vitest-run.ts";
 
 /** Fresh seeds lie above those that tests name, and fit the 32 bits of fast-check's seeds. */
 const SEED_MIN = 1_000_000;
 const SEED_MAX = 2_000_000_000;
-const PROGRESS_FILE = "round.json";
 
 process.exitCode = await main();
 
 async function main(): Promise<number> {
+  const release = readRelease();
   let options: Options;
+  let round: Round;
   try {
     options = readOptions(process.argv.slice(2));
+    if (options.help) {
+      console.log(USAGE);
+      return 0;
+    }
+    round = chooseRound(options, release);
   } catch (error) {
     console.error(`${(error as Error).message}\n\n${USAGE}`);
     return 2;
   }
-  if (options.help) {
-    console.log(USAGE);
-    return 0;
-  }
-  const round = chooseRound(options);
-  const chosen = round.tasks.filter((task) => options.only?.test(idOf(task)) ?? true);
+  const chosen = tasksOfPart(round.tasks, options.part).filter((task) => options.only?.test(idOf(task)) ?? true);
   if (chosen.length === 0) {
-    console.error(`No task matches --only ${options.only?.source}.\n\n${USAGE}`);
+    console.error(`No task matches --only and --part.\n\n${USAGE}`);
     return 2;
   }
-  await work(
-    round,
-    chosen.filter((task) => !hasPassed(task)),
-    options,
-  );
-  console.log(`\n${tableOf(round.tasks)}\n`);
+  const pending = chosen.filter((task) => !hasPassed(task));
+  if (!options.merge) await work(round, pending, options);
+  console.log(`\n${tableOf(round.tasks, options.skipManual ? release.manualSuites : {})}\n`);
   const revisions = new Set(round.tasks.flatMap(({ attempts }) => attempts.at(-1)?.revision ?? []));
   console.log(`First seed: ${round.firstSeed}. Revisions: ${[...revisions].join(", ")}. Logs: ${options.directory}`);
-  return round.tasks.some(hasProblem) ? 1 : 0;
+  const lacksPart = options.merge && !round.tasks.every(hasRun);
+  if (lacksPart) console.log("The round is incomplete: a part is missing or has not finished.");
+  return lacksPart || round.tasks.some(hasProblem) || missedProbes(round.tasks).length > 0 ? 1 : 0;
 }
 
-function chooseRound({ directory, seeds, only, minutes }: Options): Round {
+function chooseRound(options: Options, release: Release): Round {
+  const { directory, seeds, only, minutes } = options;
+  const suites = longSuites().filter((name) => !(options.skipManual && name in release.manualSuites));
+  const catalog = { suites, regressions: REGRESSION_NAMES, bugs: BUG_NAMES };
+  if (options.merge) return releaseRound(release, catalog, loadParts(directory));
   const saved = loadRound(join(directory, PROGRESS_FILE));
-  const catalog = { suites: longSuites(), bugs: BUG_NAMES };
+  if (options.release) {
+    if (process.versions.node !== release.node)
+      throw new RangeError(`The release's seeds need Node ${release.node}, but this is ${process.versions.node}.`);
+    return releaseRound(release, catalog, saved === undefined ? [] : [saved]);
+  }
   if (saved !== undefined && (only !== undefined || minutes === 0)) return roundOf(saved, catalog, saved.tasks);
   return planRound(saved, catalog, { firstSeed: randomInt(SEED_MIN, SEED_MAX), seeds });
 }

@@ -1,16 +1,20 @@
-import { commandOfSeed } from "@sherd/sim/verdicts";
+import { commandOfSeed, EXPECTED_PROBES } from "@sherd/sim/verdicts";
+import type { Release } from "./release.ts";
 import { hasPassed, hasRun, idOf, KINDS, type Kind, type Task } from "./round.ts";
+import { isSimulation } from "./schedule.ts";
 
 const TITLES: Record<Kind, string> = {
   suite: "long suites",
   properties: "property seeds",
   seed: "simulator seeds",
+  regression: "regression runs",
   bug: "deliberate bugs",
 };
 const COMMANDS: Record<Kind, (task: Task) => string> = {
   suite: ({ name, propertySeed }) => `SHERD_PROPERTY_SEED=${propertySeed} npm run long -- test/long/${name}.test.ts`,
   properties: ({ name }) => `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit`,
   seed: ({ name }) => commandOfSeed(Number(name)),
+  regression: ({ name }) => `npm run sim -- --update-seeds ${name}`,
   bug: ({ name }) => `npm run long -- bugs -t 'bug ${name}$'`,
 };
 const REASON_CHARACTERS_MAX = 100;
@@ -26,8 +30,17 @@ function problemOf({ attempts }: Task): string | undefined {
 
 export const hasProblem = (task: Task): boolean => problemOf(task) !== undefined;
 
-/** Returns a Markdown table with a row for each kind of task, and one for each problem. */
-export function tableOf(tasks: readonly Task[]): string {
+function unreachedProbes(tasks: readonly Task[]): string[] {
+  const reached = new Set(tasks.flatMap(({ attempts }) => attempts.at(-1)?.probes ?? []));
+  return EXPECTED_PROBES.filter((name) => !reached.has(name));
+}
+
+/** Lists the expected probes that a round has missed. There are none until all its simulations have run. */
+export const missedProbes = (tasks: readonly Task[]): string[] =>
+  tasks.filter(isSimulation).every(hasRun) ? unreachedProbes(tasks) : [];
+
+/** Returns a Markdown table with a row for each kind of task, each problem, and each suite that was left out. */
+export function tableOf(tasks: readonly Task[], leftOut: Release["manualSuites"] = {}): string {
   const totals = KINDS.map((kind) => {
     const all = tasks.filter((task) => task.kind === kind);
     const left = all.filter((task) => !hasRun(task)).length;
@@ -38,7 +51,18 @@ export function tableOf(tasks: readonly Task[]): string {
     return problem === undefined ? [] : [[idOf(task), problem, `\`${COMMANDS[task.kind](task)}\``]];
   });
   const header = ["task", "result", "to reproduce"];
-  const body = [...totals, ...problems];
+  const expected = EXPECTED_PROBES.length;
+  const body = [
+    ...totals,
+    ["coverage probes", `${expected - unreachedProbes(tasks).length} of ${expected} reached`, ""],
+    ...problems,
+    ...missedProbes(tasks).map((name) => ["coverage probe", `NEVER REACHED: ${name}`, ""]),
+    ...Object.entries(leftOut).map(([name, { needs }]) => [
+      `suite-${name}`,
+      `LEFT OUT: it needs ${needs}`,
+      `\`npm run long -- test/long/${name}.test.ts\``,
+    ]),
+  ];
   const widths = header.map((title, at) => Math.max(title.length, ...body.map((row) => row[at]?.length ?? 0)));
   return [header, widths.map((width) => "-".repeat(width)), ...body]
     .map((row) => `| ${row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(" | ")} |`)

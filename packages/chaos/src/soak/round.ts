@@ -1,12 +1,15 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 
-export const KINDS = ["suite", "properties", "seed", "bug"] as const;
+export const PROGRESS_FILE = "round.json";
+export const KINDS = ["suite", "properties", "seed", "regression", "bug"] as const;
 export type Kind = (typeof KINDS)[number];
 
 export interface Result {
   /** "incomplete" means that nothing failed, but a test was skipped. */
   readonly status: "passed" | "failed" | "incomplete";
   readonly reason: string;
+  /** The coverage probes that a simulation reached. */
+  readonly probes?: readonly string[];
 }
 
 export interface Attempt extends Result {
@@ -18,14 +21,14 @@ export interface Attempt extends Result {
 /** The unit of work. An interrupted task starts again from its beginning. */
 export interface Task {
   readonly kind: Kind;
-  /** The name of the long suite or the deliberate bug, or the seed. */
+  /** The name of the long suite, the regression run or the deliberate bug, or the seed. */
   readonly name: string;
   /** The seed of the property tests in a long suite. */
   readonly propertySeed: number;
   readonly attempts: Attempt[];
 }
 
-/** One pass over all long suites, all deliberate bugs and a range of fresh seeds. */
+/** One pass over all long suites, regression runs and deliberate bugs, and a range of seeds. */
 export interface Round {
   readonly firstSeed: number;
   readonly seeds: number;
@@ -35,6 +38,7 @@ export interface Round {
 /** What the checkout offers to run. */
 export interface Catalog {
   readonly suites: readonly string[];
+  readonly regressions: readonly string[];
   readonly bugs: readonly string[];
 }
 
@@ -67,6 +71,7 @@ export function roundOf({ firstSeed, seeds }: Omit<Round, "tasks">, catalog: Cat
     suite: catalog.suites,
     properties: range(Math.ceil(seeds / SEEDS_PER_PROPERTY_RUN)),
     seed: range(seeds),
+    regression: catalog.regressions,
     bug: catalog.bugs,
   };
   const planned = KINDS.flatMap((kind) =>

@@ -8,7 +8,17 @@ export interface Schedule {
   readonly run: (task: Task) => Promise<void>;
 }
 
-export const isSimulation = ({ kind }: Task): boolean => kind === "seed" || kind === "bug";
+/** One of the `count` shares of a round, numbered from 1. */
+export interface Part {
+  readonly number: number;
+  readonly count: number;
+}
+
+/** Deals the tasks out in turn, so that every part gets its share of each kind. */
+export const tasksOfPart = (tasks: readonly Task[], { number, count }: Part): Task[] =>
+  tasks.filter((_, at) => at % count === number - 1);
+
+export const isSimulation = ({ kind }: Task): boolean => kind === "seed" || kind === "regression" || kind === "bug";
 /** A timed suite asserts durations, which hold only on a quiet machine. */
 const isTimed = ({ kind, name }: Task): boolean => kind === "suite" && name.endsWith(".timed");
 

@@ -21,11 +21,11 @@ export class Simulations {
     this.#program = program;
   }
 
-  /** Runs a seed or a deliberate bug, and writes its report to the file `log`. The task fails if its worker dies. */
+  /** Runs a simulation, and writes its report to the file `log`. The task fails if its worker dies. */
   async run(task: Task, log: string): Promise<Result> {
     const worker = this.#idle.pop() ?? this.#start();
     const timer = setTimeout(() => worker.kill("SIGKILL"), TASK_MS_MAX);
-    const { failure, report } = await new Promise<Verdict>((resolve) => {
+    const { failure, report, probes } = await new Promise<Verdict>((resolve) => {
       const onExit = (code: number | null, signal: string | null): void => {
         const reason = worker.killed ? "the run did not end" : `the worker exited with ${signal ?? code}`;
         resolve({ failure: reason, report: reason, probes: [] });
@@ -40,7 +40,7 @@ export class Simulations {
     });
     clearTimeout(timer);
     writeFileSync(log, `${report}\n`);
-    return { status: failure === undefined ? "passed" : "failed", reason: failure ?? "" };
+    return { status: failure === undefined ? "passed" : "failed", reason: failure ?? "", probes };
   }
 
   /** The caller must wait for its runs first. */
