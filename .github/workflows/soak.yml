@@ -3,12 +3,6 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
-  workflow_call:
-    inputs:
-      whole-round:
-        description: Run a new round to its end, instead of continuing the last one for a limited time.
-        type: boolean
-        required: true
 permissions:
   contents: read
 jobs:
@@ -24,26 +18,15 @@ jobs:
         with:
           fetch-depth: 0 # The upgrade tests build the earlier releases.
           persist-credentials: false
-      - uses: ./.github/actions/setup
-      - uses: actions/setup-go@v6
-        with:
-          go-version: stable
-          cache: false
-      - name: Install what the long suites need
-        run: |
-          bash .ci/install-soak /opt/soak/bin
-          echo /opt/soak/bin >> "$GITHUB_PATH"
-          apt-get install -y -qq --no-install-recommends default-jdk-headless maven python3-pip python3-venv
-          npm ci
-      - if: ${{ !inputs.whole-round }}
-        uses: actions/cache/restore@v4
+      - uses: ./.github/actions/setup-soak
+      - uses: actions/cache/restore@v4
         with:
           path: tmp/soak/round.json
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: soak-
-      - run: npm run -s soak -- --jobs 2 ${{ !inputs.whole-round && '--minutes 240' || '' }} | tee -a "$GITHUB_STEP_SUMMARY"
+      - run: npm run -s soak -- --jobs 2 --skip-manual --minutes 240 | tee -a "$GITHUB_STEP_SUMMARY"
         shell: bash # Naming the shell turns on pipefail.
-      - if: ${{ always() && !inputs.whole-round }}
+      - if: ${{ always() }}
         uses: actions/cache/save@v4
         with:
           path: tmp/soak/round.json
@@ -53,3 +36,4 @@ jobs:
         with:
           name: soak-logs
           path: tmp/soak
+          overwrite: true
