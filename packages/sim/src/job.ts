@@ -26,7 +26,9 @@ export function optionsOf(job: Job): RunOptions {
 
 /** Returns the command line that reproduces the job. */
 export function commandOf(job: Job): string {
-  const argv = ["npm run sim -- --seed", job.seed, "--steps", job.steps, "--nodes", job.nodes, "--shards", job.shards];
+  const argv = ["npm run sim -- --seed", job.seed, "--steps", job.steps];
+  if (job.nodes !== undefined) argv.push("--nodes", job.nodes);
+  if (job.shards !== undefined) argv.push("--shards", job.shards);
   if (job.profile !== undefined) argv.push("--profile", job.profile);
   if (job.engine !== undefined) argv.push("--engine", job.engine);
   if (job.isOld !== undefined) argv.push("--age", job.isOld ? "old" : "new");

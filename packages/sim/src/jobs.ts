@@ -8,8 +8,8 @@ import { V8_FLAGS } from "./v8-flags.ts";
 export interface Job {
   readonly seed: string;
   readonly steps: number;
-  readonly nodes: number;
-  readonly shards: number;
+  readonly nodes: number | undefined;
+  readonly shards: number | undefined;
   readonly profile: string | undefined;
   readonly isOld?: boolean | undefined;
   readonly engine: EngineKind | undefined;

@@ -4,7 +4,7 @@ import { ENGINE_KINDS } from "./engine/index.ts";
 import { commandOf, optionsOf, outcomeOf, STEPS } from "./job.ts";
 import { type Job, type Outcome, runJobs } from "./jobs.ts";
 import { minimize } from "./minimize.ts";
-import { PROFILES, profileOf } from "./profiles.ts";
+import { PROFILES, profileInTurn, profileOf } from "./profiles.ts";
 import { goalOfRegression, regressionByName, regressions } from "./regressions/runs.ts";
 import { failureReport, lineOf, Summary } from "./report.ts";
 import { runSeed } from "./run.ts";
@@ -23,10 +23,11 @@ Options:
   --minutes N       Run consecutive seeds for N minutes.
   --twice           Run each seed twice and check that the traces are identical.
   --workers N       The number of worker processes for several runs (default: one per core).
-  --profile NAME    The fault profile (default: the bug's, or "default" for a single run; several seeds cycle through all).
+  --profile NAME    The profile (default: the bug's, or "default" for a single run; of several seeds, half get "everything").
+                    With "each", several seeds get all profiles in turn.
   --steps N         The number of commands that clients send before the faults stop (default: ${STEPS}; with --bug, ${BUG_STEPS}).
-  --nodes N         The number of nodes (default: 3).
-  --shards N        The number of shards (default: 2).
+  --nodes N         The number of nodes (default: 3, unless the profile draws it).
+  --shards N        The number of shards (default: 2, unless the profile draws it).
   --age old|new     Whether counters and clocks start just below their limits (default: chosen by the seed).
   --engine NAME     The storage engine, ${ENGINE_KINDS.join(" or ")} (default: chosen by the seed).
   --faults N,N,...  Inject only the faults with these ordinals, or "none".
@@ -54,8 +55,8 @@ const readOptions = () =>
       seed: { type: "string" },
       seeds: { type: "string", default: "1" },
       steps: { type: "string" },
-      nodes: { type: "string", default: "3" },
-      shards: { type: "string", default: "2" },
+      nodes: { type: "string" },
+      shards: { type: "string" },
       profile: { type: "string" },
       age: { type: "string" },
       engine: { type: "string" },
@@ -177,7 +178,8 @@ async function series(job: Job, limit: number | Until): Promise<number> {
     }
     const over = typeof limit === "number" ? given >= limit : performance.now() >= limit.untilMs;
     if (over) return undefined;
-    const profile = job.profile ?? (job.bug === undefined ? profileOf(first + given) : undefined);
+    const named = job.profile === "each" ? profileInTurn(first + given) : job.profile;
+    const profile = named ?? (job.bug === undefined ? profileOf(first + given) : undefined);
     const seed = { ...job, profile, seed: String(first + given) };
     given += 1n;
     if (values.twice) again = seed;
@@ -213,7 +215,6 @@ function readJob(): Job {
   const engine = ENGINE_KINDS.find((kind) => kind === values.engine);
   if (seed !== undefined && !/^\d{1,19}$/.test(seed))
     throw new RangeError("--seed must be a non-negative integer of at most 19 digits.");
-  if (profile !== undefined && !(profile in PROFILES)) throw new RangeError(`Unknown profile "${profile}".`);
   if (![undefined, "old", "new"].includes(values.age)) throw new RangeError(`Unknown age "${values.age}".`);
   if (values.engine !== undefined && engine === undefined) throw new RangeError(`Unknown engine "${values.engine}".`);
   if (faults !== undefined && !/^(none|\d+(,\d+)*)$/.test(faults)) {
@@ -222,6 +223,8 @@ function readJob(): Job {
   if (values.minutes !== undefined) minutesOf(values.minutes);
   if (values.workers !== undefined) count(values.workers, "workers");
   const several = values.minutes !== undefined || count(values.seeds, "seeds") > 1 || values.twice;
+  if (profile !== undefined && !(profile in PROFILES) && !(profile === "each" && several))
+    throw new RangeError(`Unknown profile "${profile}".`);
   if (values.minimize && several)
     throw new RangeError("--minimize needs a single run. Omit --seeds, --minutes and --twice.");
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {
@@ -235,8 +238,8 @@ function readJob(): Job {
     // `--minutes` starts from the current time, so that each invocation tries new seeds.
     seed: String(BigInt(seed ?? (values.minutes === undefined ? 1 : Date.now()))),
     steps: count(values.steps ?? String(bug === undefined ? STEPS : BUG_STEPS), "steps"),
-    nodes: count(values.nodes, "nodes"),
-    shards: count(values.shards, "shards"),
+    nodes: values.nodes === undefined ? undefined : count(values.nodes, "nodes"),
+    shards: values.shards === undefined ? undefined : count(values.shards, "shards"),
     profile,
     engine,
     isOld: values.age === undefined ? undefined : values.age === "old",

@@ -48,6 +48,14 @@ export interface Profile {
   readonly moves: boolean;
   /** An operator switches read leases on and off. */
   readonly leases: boolean;
+  /** The workloads of the run. A standby needs the archive, and eviction excludes the others. */
+  readonly commands: boolean;
+  readonly archive: boolean;
+  readonly standby: boolean;
+  readonly eviction: boolean;
+  /** See `ProfileKind`. */
+  readonly drawsCluster: boolean;
+  readonly hasLastingFault: boolean;
   readonly hotKeys: number;
   readonly wideKeys: number;
   readonly longValueBytes: number;
@@ -98,6 +106,45 @@ export function drawProfile(random: Random, name = "default"): Profile {
   if (kind === undefined) {
     throw new RangeError(`There is no profile "${name}", but there are ${Object.keys(PROFILES).join(", ")}.`);
   }
+  const profile = drawLimits(random, kind, drawParameters(random, kind));
+  return profile.archive || profile.eviction ? forArchive(random, profile) : profile;
+}
+
+function drawWorkloads(
+  random: Random,
+  kind: ProfileKind,
+): Pick<Profile, "commands" | "archive" | "standby" | "eviction"> {
+  const eviction = random.chance(kind.eviction ?? 0);
+  const archive = random.chance(kind.archive ?? 0) && !eviction;
+  const standby = random.chance(kind.standby ?? 0) && archive;
+  return { commands: !eviction && kind.archive !== 1, archive, standby, eviction };
+}
+
+/**
+ * An archiver must complete many rounds in a short run, so disks and links are fast except during their faults, and nodes
+ * return soon. The state machines keep the production limits, which a replay assumes.
+ */
+function forArchive(random: Random, profile: Profile): Profile {
+  const {
+    sessions: _sessions,
+    clientSessions: _clientSessions,
+    escalatedPipelinesMax: _pipelines,
+    command: _command,
+    paging: _paging,
+    replies: _replies,
+    ...sizes
+  } = profile.sizes;
+  return {
+    ...profile,
+    sizes: { ...sizes, evictionSampleKeys: random.stream("eviction sample").pick([4, 12, 100]) },
+    network: { ...profile.network, latencyMs: [0.05, 4], lossProbability: 0 },
+    faults: { ...profile.faults, longAwayProbability: 0.05 },
+    diskWriteMs: [0.1, 2],
+    engineMs: [0.02, 1.5],
+  };
+}
+
+function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly compacting: boolean } {
   // Long downtimes together with early log truncation force nodes to catch up by snapshot.
   const compacting = random.chance(0.3) || kind.compacting === true;
   const members = random.stream("members").chance(kind.members ?? 0);
@@ -110,7 +157,11 @@ export function drawProfile(random: Random, name = "default"): Profile {
   const hasParts = parts.chance(kind.parts ?? 0);
   const isFaultFree = kind.faults.length === 0;
   const leases = random.stream("leases").chance(kind.leases ?? 0);
-  const profile: Profile = {
+  return {
+    ...drawWorkloads(random.stream("workloads"), kind),
+    drawsCluster: kind.drawsCluster === true,
+    hasLastingFault: kind.hasLastingFault === true,
+    compacting,
     network: drawNetwork(random, kind.network),
     faults: { ...drawFaults(random, { ...kind, faults }, compacting), hasGoodClocks: leases },
     isFaultFree,
@@ -140,7 +191,17 @@ export function drawProfile(random: Random, name = "default"): Profile {
     longValueBytes: 2 * KIB,
     longValueProbability: compacting ? 0.7 : random.pick([0.05, 0.4]),
   };
-  const drawn = keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
+}
+
+function drawLimits(
+  random: Random,
+  kind: ProfileKind,
+  { compacting, ...profile }: ReturnType<typeof drawParameters>,
+): Profile {
+  const { isFaultFree } = profile;
+  // The tiny WAL would drop its entries before an archiver has read them.
+  const isTight = random.stream("tight").chance(kind.tight ?? 0) && !profile.archive && !profile.eviction;
+  const drawn = keepOutside(random.stream("kept"), isTight ? tighten(random, profile) : profile);
   return {
     ...drawn,
     ...(isFaultFree && promptLatencies(drawn)),
@@ -357,11 +418,12 @@ function drawFaults(
   compacting: boolean,
 ): FaultPlan {
   const weights: Record<string, number> = {};
+  const probability = random.stream("share").pick([share].flat());
   for (const kind of faults) {
     const rare = (RARE as Readonly<Record<string, number>>)[kind] ?? 1;
     // Each kind has its own random stream, so adding a kind does not affect the others.
     const own = random.stream(kind);
-    weights[kind] = own.chance(share) ? rare * own.between(0.2, 1) : 0;
+    weights[kind] = own.chance(probability) ? rare * own.between(0.2, 1) : 0;
   }
   if (compacting && faults.includes("crash")) weights["crash"] = 1;
   if (faults.length > 0 && Object.values(weights).every((weight) => weight === 0)) weights[random.pick(faults)] = 1;

@@ -8,6 +8,7 @@ import {
   NETWORK_FAULTS,
   PROCESS_FAULTS,
 } from "./faults/index.ts";
+import { Random } from "./world/index.ts";
 
 /**
  * The settings that all runs of a profile share. `drawProfile` derives each run's parameters from them and the seed.
@@ -15,9 +16,9 @@ import {
 export interface ProfileKind {
   /** A short description. */
   readonly what: string;
-  /** The possible fault kinds. `share` is the probability that a run enables a given kind. */
+  /** The possible fault kinds. `share` is the probability that a run enables a given kind, or a list to draw it from. */
   readonly faults: readonly string[];
-  readonly share: number;
+  readonly share: number | readonly number[];
   /** The share of runs that use LevelDB, which is slower to simulate than the in-memory engine. */
   readonly leveldb: number;
   /** How often a whole run has slow links and lost, delayed or duplicated messages: never, sometimes or mostly. */
@@ -36,8 +37,18 @@ export interface ProfileKind {
   readonly parts?: number;
   /** Every run starts at this format level, and its clients keep working until the upgrade has taken effect. */
   readonly upgradesFrom?: number;
-  /** All limits of a node are tiny. */
-  readonly tight?: true;
+  /** The run draws its numbers of nodes, shards and replicas, its settings, and any format level to upgrade from. */
+  readonly drawsCluster?: true;
+  /** After the other faults, one node fails until the others have shown that they serve without it. */
+  readonly hasLastingFault?: true;
+  /** The share of runs with a continuous backup. With 1, it is the only workload. */
+  readonly archive?: number;
+  /** The share of those runs in which a standby follows the archive. The others restore it. */
+  readonly standby?: number;
+  /** The share of runs with caches above `max-data-size`, instead of the other workloads. */
+  readonly eviction?: number;
+  /** The share of runs in which all limits of a node are tiny. */
+  readonly tight?: number;
   /** The share of runs that do not slow writes down, so that they reach the hard limits of the memtable and LSM level 0. */
   readonly withoutBackpressure?: number;
   /** Options of the store that replace the drawn ones. */
@@ -62,9 +73,69 @@ const OF_MEMBERS = [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "sh
  * The fault kinds that are compatible with membership changes. Disk corruption is excluded because the fault budget
  * knows only the initial members, and address faults because joining nodes are given the initial addresses.
  */
-export const WITH_MEMBERS: readonly string[] = [...OF_MEMBERS, ...CLOCK_FAULTS, "disk hangs", "disk slow"];
+export const WITH_MEMBERS: readonly string[] = [
+  ...OF_MEMBERS,
+  ...CLOCK_FAULTS,
+  "disk hangs",
+  "disk slow",
+  "disk operation slow",
+];
+
+const ARCHIVE: ProfileKind = {
+  what: "a continuous backup under all fault kinds, with moves of slots, and restores to many times and before flushes",
+  faults: FAULT_KINDS,
+  share: 0.4,
+  network: "any",
+  leveldb: 0.2,
+  everyMs: [500, 4_000],
+  targeted: {
+    "at a batch's step": 0.4,
+    "at a move's step": 0.3,
+    "flush during a move": 0.5,
+    "deposed unawares": 0.6,
+  },
+  moves: 0.6,
+  parts: 0.2,
+  archive: 1,
+};
+
+/** Describes a profile whose faults come from its driver (`drivers.ts`). */
+const scripted = (what: string, leveldb = 0): ProfileKind => ({ what, faults: [], share: 0, network: "good", leveldb });
+
+const EVERYTHING = "everything";
 
 export const PROFILES: Readonly<Record<string, ProfileKind>> = {
+  [EVERYTHING]: {
+    what: "a drawn cluster with drawn settings, workloads, operators and fault kinds",
+    drawsCluster: true,
+    hasLastingFault: true,
+    faults: FAULT_KINDS,
+    share: [0.12, 0.3, 0.6],
+    network: "any",
+    leveldb: 0.3,
+    members: 0.3,
+    rivals: true,
+    targeted: {
+      "answers lost": 0.4,
+      "restart to lead": 0.4,
+      "deposed unawares": 0.3,
+      "at a batch's step": 0.3,
+      "at a move's step": 0.3,
+      "flush during a move": 0.3,
+      "all disks nearly full": 0.1,
+      straggler: 0.2,
+    },
+    transactions: 0.5,
+    moves: 0.4,
+    retryingClients: { share: 0.6, count: 1 },
+    parts: 0.2,
+    leases: 0.25,
+    eagerLeaders: 0.3,
+    tight: 0.1,
+    archive: 0.35,
+    standby: 0.5,
+    eviction: 0.12,
+  },
   default: {
     what: "each fault kind in about half of the runs, with retries and competing membership changes",
     faults: FAULT_KINDS,
@@ -92,13 +163,6 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     parts: 1,
   },
   "fault-free": { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
-  swarm: {
-    what: "a few random fault kinds, each at its own rate",
-    faults: FAULT_KINDS,
-    share: 0.12,
-    network: "any",
-    leveldb: 0.5,
-  },
   network: {
     what: "partitions and unreliable links",
     faults: NETWORK_FAULTS,
@@ -153,7 +217,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     share: 0.4,
     network: "any",
     leveldb: 0.5,
-    tight: true,
+    tight: 1,
     withoutBackpressure: 0.3,
   },
   "key-index": {
@@ -250,20 +314,10 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     network: "any",
     leveldb: 0.3,
   },
-  "old-copy": {
-    what: "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  mismatch: {
-    what: "replicas compute wrong values, and their comparison must find and repair that",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.3,
-  },
+  "old-copy": scripted(
+    "a node is restored from a volume snapshot of its last run, with or without a node that knows better",
+  ),
+  mismatch: scripted("replicas compute wrong values, and their comparison must find and repair that", 0.3),
   "beyond-budget": {
     what: "corruption of any number of disks; safety is checked, but availability is not",
     faults: [...CORRUPTION, "crash", "crash all", "isolate", "shutdown"],
@@ -274,13 +328,10 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [200, 2_500],
     beyondBudget: true,
   },
-  "wrong-clocks": {
-    what: "a minority or a majority of the clocks is a day off, also at a start, and clients check when their keys expire",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.3,
-  },
+  "wrong-clocks": scripted(
+    "a minority or a majority of the clocks is a day off, also at a start, and clients check when their keys expire",
+    0.3,
+  ),
   "full-disks": {
     what: "all disks are nearly full at times, with crashes, retries and requests over several shards",
     faults: ["crash", "cut", "transfer leader"],
@@ -291,20 +342,13 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     retryingClients: { share: 0.7, count: 1 },
     transactions: 0.6,
   },
-  "throwing-requests": {
-    what: "planted mistakes make reads, argument checks and requests on the coordinator throw, while nodes crash",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "failed-commands": {
-    what: "a command throws or kills its process on some or all replicas, and the operator retries or skips it",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.3,
-  },
+  "throwing-requests": scripted(
+    "planted mistakes make reads, argument checks and requests on the coordinator throw, while nodes crash",
+  ),
+  "failed-commands": scripted(
+    "a command throws or kills its process on some or all replicas, and the operator retries or skips it",
+    0.3,
+  ),
   refusals: {
     what: "leaders that step down while they refuse a write in a client's session",
     // A crash, or a client that hangs up after a timeout, would hide a missing reply.
@@ -315,22 +359,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     targeted: { "deposed while refusing": 1 },
     transactions: 1,
   },
-  archive: {
-    what: "a continuous backup under all fault kinds, with moves of slots, and restores to many times and before flushes",
-    faults: FAULT_KINDS,
-    share: 0.4,
-    network: "any",
-    leveldb: 0.2,
-    everyMs: [500, 4_000],
-    targeted: {
-      "at a batch's step": 0.4,
-      "at a move's step": 0.3,
-      "flush during a move": 0.5,
-      "deposed unawares": 0.6,
-    },
-    moves: 0.6,
-    parts: 0.2,
-  },
+  archive: ARCHIVE,
   "archive-upgrade": {
     what: "a continuous backup during an upgrade from the last release, and restores to times before and after it",
     faults: ["disk slow", "crash", "cut", "slow link", "transfer leader"],
@@ -339,6 +368,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     leveldb: 0.1,
     everyMs: [1_000, 6_000],
     moves: 0.6,
+    archive: 1,
     upgradesFrom: LEVEL_NEWEST - 1,
   },
   eviction: {
@@ -350,140 +380,63 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [500, 4_000],
     targeted: { "at a batch's step": 0.4, "at a move's step": 0.3, "deposed unawares": 0.6, "restart to lead": 0.5 },
     moves: 0.6,
+    eviction: 1,
   },
-  machines: {
-    what: "nodes share machines, which crash, are cut off, are lost, are replaced or have a wrong clock as a whole",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.2,
-  },
-  "faulty-disks": {
-    what: "one kind of disk operation hangs or is slow, on one node or all, and clients check how soon they are served",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.3,
-  },
-  "leader-return": {
-    what: "a node restarts under load, and must take its leaderships back one at a time",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  growth: {
-    what: "many replicas move at once, to new nodes and then into copysets, while machines crash or are cut off",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.2,
-  },
-  "replica-count": {
-    what: "the number of replicas rises and falls, while machines crash or are cut off",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0.2,
-  },
-  "broken-links": {
-    what: "some links stay broken, and every node that reaches a quorum within one relay must serve meanwhile",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "cut-off": {
-    what: "a node loses its peers but not its clients, or only seems to",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  preset: {
-    what: "a cluster is created with a preset, and a node joins it, restarts and is cut off",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "poor-links": {
-    what: "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "sparse-links": {
-    what: "so many links among five nodes stay broken that no node reaches all others, and connected quorums must serve",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "script-churn": {
-    what: "a client loads new scripts without end, and nodes restart",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "lagging-replica": {
-    what: "a replica must become current with at most one copy, while clients write",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  resends: {
-    what: "clients offer more than the links carry, which must cause neither a resend nor an error",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  "idle-workers": {
-    what: "blocking pops probe their keys while elements arrive, move and expire",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
+  machines: scripted(
+    "nodes share machines, which crash, are cut off, are lost, are replaced or have a wrong clock as a whole",
+    0.2,
+  ),
+  "faulty-disks": scripted(
+    "one kind of disk operation hangs or is slow, on one node or all, and clients check how soon they are served",
+    0.3,
+  ),
+  "leader-return": scripted("a node restarts under load, and must take its leaderships back one at a time"),
+  growth: scripted(
+    "many replicas move at once, to new nodes and then into copysets, while machines crash or are cut off",
+    0.2,
+  ),
+  "replica-count": scripted("the number of replicas rises and falls, while machines crash or are cut off", 0.2),
+  "broken-links": scripted(
+    "some links stay broken, and every node that reaches a quorum within one relay must serve meanwhile",
+  ),
+  "cut-off": scripted("a node loses its peers but not its clients, or only seems to"),
+  preset: scripted("a cluster is created with a preset, and a node joins it, restarts and is cut off"),
+  "poor-links": scripted(
+    "links flap, lose packets or are slow, and only a node that is worse off than the others must stop leading",
+  ),
+  "sparse-links": scripted(
+    "so many links among five nodes stay broken that no node reaches all others, and connected quorums must serve",
+  ),
+  "script-churn": scripted("a client loads new scripts without end, and nodes restart"),
+  "lagging-replica": scripted("a replica must become current with at most one copy, while clients write"),
+  resends: scripted("clients offer more than the links carry, which must cause neither a resend nor an error"),
+  "idle-workers": scripted("blocking pops probe their keys while elements arrive, move and expire"),
   standby: {
+    ...ARCHIVE,
     what: "a standby follows a continuous backup under all fault kinds, with moves of slots, and sometimes loses its mirror",
-    faults: FAULT_KINDS,
-    share: 0.4,
-    network: "any",
-    leveldb: 0.2,
-    everyMs: [500, 4_000],
-    targeted: {
-      "at a batch's step": 0.4,
-      "at a move's step": 0.3,
-      "flush during a move": 0.5,
-      "deposed unawares": 0.6,
-    },
-    moves: 0.6,
-    parts: 0.2,
+    standby: 1,
   },
-  "standby-expiry": {
-    what: "keys and hash fields expire on a standby and are renewed, while nodes fail and slots move",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
-  fence: {
-    what: "the write fence is set and lifted while clients write, nodes fail and slots move",
-    faults: [],
-    share: 0,
-    network: "good",
-    leveldb: 0,
-  },
+  "standby-expiry": scripted(
+    "keys and hash fields expire on a standby and are renewed, while nodes fail and slots move",
+  ),
+  fence: scripted("the write fence is set and lifted while clients write, nodes fail and slots move"),
 };
 
-/** Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs. */
-export function profileOf(seed: bigint): string {
+/** Returns each profile in turn, from seed 1 on. */
+export function profileInTurn(seed: bigint): string {
   const names = Object.keys(PROFILES);
   const count = BigInt(names.length);
   return names[Number((seed + count - 1n) % count)] as string;
+}
+
+/**
+ * Returns the profile of a seed in a series. It depends only on the seed, so a part of a series repeats the same runs.
+ * In each block of seeds, `everything` alternates with each of the others. The blocks are rotated at random, because a
+ * driver selects its situation by a remainder of the seed, and must get all remainders.
+ */
+export function profileOf(seed: bigint): string {
+  const block = Object.keys(PROFILES).flatMap((name) => (name === EVERYTHING ? [] : [EVERYTHING, name]));
+  const length = BigInt(block.length);
+  const rotation = new Random(seed / length).below(block.length);
+  return block[Number((seed + BigInt(rotation)) % length)] as string;
 }

@@ -67,17 +67,21 @@ export class Recovery {
     throw new Violation(invariant, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
   }
 
-  /** Waits until every shard accepts a write through every healthy node. */
-  awaitService(): void {
+  /** Waits until every shard accepts a write through each of the hosts. */
+  awaitWrites(hosts: readonly SimHost[], invariant = "a quorum serves while one node keeps failing"): void {
     const since = this.#world.nowMs;
-    for (const host of this.#intactHosts()) {
+    for (const host of hosts) {
       for (const { group } of this.#plan.shards) {
         const key = this.#probeKey(group);
-        this.#until("the cluster recovers after the faults", since, `a write of shard ${group} at ${host.name}`, () =>
-          this.#ask(host, "set", key),
-        );
+        this.#until(invariant, since, `a write of shard ${group} at ${host.name}`, () => this.#ask(host, "set", key));
       }
     }
+  }
+
+  /** Waits until every healthy node serves writes, and all earlier requests have their replies. */
+  awaitService(): void {
+    const since = this.#world.nowMs;
+    this.awaitWrites(this.#intactHosts(), "the cluster recovers after the faults");
     this.#until(
       "every request gets a reply",
       since,
@@ -204,7 +208,11 @@ export class Recovery {
     if (host.node === undefined) return false;
     const operation = this.#recorder.begin(FINAL, history, { kind, keys: [key] });
     host.process?.run(() => {
-      call(host, operation, false, (reply) => this.#recorder.end(operation, interpretReply(operation, reply)));
+      call(host, operation, false, (reply) => {
+        // A workload may still be lifting its `max-data-size`.
+        const isFull = reply.type === "error" && reply.kind === "OOM";
+        this.#recorder.end(operation, isFull ? "refused" : interpretReply(operation, reply));
+      });
     });
     world.run(world.nowMs + LIVENESS_MS, () => operation.outcome !== "open");
     return operation.outcome === "done";

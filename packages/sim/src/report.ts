@@ -11,9 +11,11 @@ const TIMELINE_MAX = 160;
 
 /** Describes a violation: the invariant, the preceding faults and events, and the command that reproduces it. */
 export function failureReport(result: RunResult, command: string): string {
-  const { seed, violation, lastEvents, history, faults } = result;
+  const { seed, violation, lastEvents, history, faults, coverage } = result;
   const lines = [`Seed ${seed} violates an invariant: ${violation?.invariant}`, violation?.detail ?? ""];
   if (violation?.cause instanceof Error) lines.push(violation.cause.stack ?? "");
+  const drawn = coverage.entries().flatMap(([what]) => /^run with (.*)/.exec(what)?.[1] ?? []);
+  if (drawn.length > 0) lines.push("", `The run has ${drawn.join(", ")}.`);
   lines.push("", `The last faults (${faults.length} in total):`);
   for (const { ordinal, atMs, kind, parameters } of faults.slice(-FAULTS_SHOWN)) {
     lines.push(`  ${atMs.toFixed(3).padStart(11)} fault ${ordinal}: ${kind} ${JSON.stringify(parameters)}`);

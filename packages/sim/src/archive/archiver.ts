@@ -34,6 +34,7 @@ interface BaseInProgress {
 }
 
 const ROUND_PAUSE_MS = [1, 400] as const;
+const RECOVERY_SLOWDOWN = 15;
 /** Pauses between two groups let batches and moves pass between their reads or snapshots. */
 const GROUP_PAUSES_MS = [0, 0, 20, 150] as const;
 const READ_BYTES = [300, 4_000, 1_000_000] as const;
@@ -47,7 +48,9 @@ const NEW_BASE_PROBABILITY = 0.3;
 /** Does the I/O of `sherd backup --follow` for the production `Rounds`, with an object store in memory. */
 export class Archiver {
   readonly timelines: Timeline[] = [];
-  mayCrash = true;
+  /** The archiver crashes only during the faults. Its rounds are rare while the cluster recovers, when little is written. */
+  phase: "faults" | "recovery" | "checks" = "faults";
+  readonly #slowdown: number;
   readonly #world: World;
   readonly #random: Random;
   readonly #nodes: ArchivedNodes;
@@ -57,7 +60,9 @@ export class Archiver {
   #unstored: LogRun[] = [];
   #base: BaseInProgress | undefined;
 
-  constructor(world: World, nodes: ArchivedNodes) {
+  /** The pauses between rounds are `slowdown` times as long as usual. */
+  constructor(world: World, nodes: ArchivedNodes, slowdown = 1) {
+    this.#slowdown = slowdown;
     this.#world = world;
     this.#random = world.random.stream("archiver");
     this.#nodes = nodes;
@@ -79,7 +84,8 @@ export class Archiver {
     for (;;) {
       const positions = this.#timeline.segments.at(-1)?.state.positions ?? [];
       this.#nodes.renewLease(new Map(positions.map((at) => [at.group, index(at.index + 1)])), this.restorableToMs ?? 0);
-      yield* this.#sleep(this.#random.between(...ROUND_PAUSE_MS));
+      const slowdown = this.phase === "recovery" ? RECOVERY_SLOWDOWN : this.#slowdown;
+      yield* this.#sleep(slowdown * this.#random.between(...ROUND_PAUSE_MS));
       yield* this.#round();
       if (this.#rounds.broken === undefined) continue;
       this.#note(`new timeline, because ${this.#rounds.broken}`);
@@ -119,7 +125,7 @@ export class Archiver {
       const run = this.#rounds.accept(group, read);
       if (run !== undefined) this.#unstored.push(run);
       if (run !== undefined && random.chance(FULL_SEGMENT_PROBABILITY)) this.#store(map);
-      if (this.mayCrash && random.chance(CRASH_PROBABILITY)) {
+      if (this.phase === "faults" && random.chance(CRASH_PROBABILITY)) {
         this.#note("killed");
         this.#loadStoredState();
         yield* this.#sleep(random.between(...DOWN_MS));

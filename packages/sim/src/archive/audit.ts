@@ -15,6 +15,8 @@ export interface AuditDependencies {
 
 /** A replay from an older base takes longer. */
 const OLDER_BASE_PROBABILITY = 0.1;
+/** About this many markers of a timeline are restored, besides those of the ledger. */
+const OTHER_MARKERS = 15;
 
 const isMarkerOf = ({ command, database }: Flush, marker: Marker): boolean =>
   marker.command === command && marker.databases[0] === database;
@@ -38,7 +40,10 @@ export class Audit {
     }
     const markers = segments.flatMap((segment) => segment.markers);
     this.#checkListed(markers);
-    for (const marker of markers) this.#check({ before: marker }, marker.timeMs, (last) => this.#around(marker, last));
+    // Other workloads may flush hundreds of times.
+    const isOwn = (marker: Marker): boolean => this.#deps.ledger.flushes.some((flush) => isMarkerOf(flush, marker));
+    const chosen = markers.filter((marker) => isOwn(marker) || this.#random.chance(OTHER_MARKERS / markers.length));
+    for (const marker of chosen) this.#check({ before: marker }, marker.timeMs, (last) => this.#around(marker, last));
     for (const [at, next] of bases.slice(1).entries()) {
       const input = inputOf(this.#timeline, bases[at] as Base, next.lastSegment);
       this.#deps.restore(`the rehearsal up to ${next.fromMs}`).rehearse(input, next.rows);
@@ -61,9 +66,10 @@ export class Audit {
   #around(marker: Marker, { map, storedMs }: Segment): SideOf {
     const flush = this.#deps.ledger.flushes.find((one) => isMarkerOf(one, marker));
     if (flush !== undefined) return aroundFlush(flush);
-    if (marker.group === map.coordinator)
-      throw new Violation("the archive lists the flushes", `no client has sent ${JSON.stringify(marker)}`);
-    return aroundPeriod(this.#deps.clocks.periodOf(marker.timeMs, storedMs));
+    if (marker.group !== map.coordinator) return aroundPeriod(this.#deps.clocks.periodOf(marker.timeMs, storedMs));
+    // The ledger does not know when another workload has sent its flush.
+    if (marker.databases.some((database) => !this.#deps.ledger.databases.includes(database))) return () => undefined;
+    throw new Violation("the archive lists the flushes", `no client has sent ${JSON.stringify(marker)}`);
   }
 
   #checkListed(markers: readonly Marker[]): void {

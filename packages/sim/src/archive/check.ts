@@ -1,5 +1,5 @@
 import { Violation } from "../world/index.ts";
-import { ACCOUNTS, CHECKED_DATABASES, type Flush, type Ledger, type Transfer, type Write } from "./ledger.ts";
+import { ACCOUNTS, type Flush, type Ledger, type Transfer, type Write } from "./ledger.ts";
 
 /** The values of a restored state, by database and key. */
 export type Restored = ReadonlyMap<number, ReadonlyMap<string, number>>;
@@ -28,7 +28,7 @@ export const aroundFlush =
 
 /** Compares a restored state with what the clients have sent and heard. `name` describes the restore. */
 export function checkRestored(ledger: Ledger, restored: Restored, sideOf: SideOf, name: string): void {
-  for (const database of CHECKED_DATABASES) {
+  for (const database of ledger.databases) {
     const values = restored.get(database) ?? new Map<string, number>();
     const flushes = ledger.flushes.filter((flush) => (flush.database ?? database) === database && !flush.isRefused);
     for (const transfer of ledger.transfers) {

@@ -1,10 +1,10 @@
 /**
- * The profile `archive`. An archiver follows the cluster through its faults, and restores are compared with the clients'
+ * An archiver follows the cluster through its faults, and restores are compared with the clients'
  * writes. The decisions are those of `core/archive`. The object store and its layout (`transfer/archive`) are not simulated.
  */
 export { Archiver } from "./archiver.ts";
 export { inputOf } from "./audit.ts";
 export { ArchivedNodes } from "./nodes.ts";
 export { Restore } from "./restore.ts";
-export { ARCHIVE, ARCHIVE_UPGRADE, drawFastProfile, playArchive, STANDBY } from "./run.ts";
 export { EQUALS_MIRROR, EQUALS_SOURCE } from "./standby-target.ts";
+export { ArchiveWorkload } from "./workload.ts";

@@ -5,8 +5,10 @@ import type { Random, World } from "../world/index.ts";
 
 /** The hash tags spread the accounts over the shards. */
 export const ACCOUNTS: readonly string[] = ["{a}", "{b}", "{c}", "{d}", "{e}", "{f}"];
+/** Transfers use the first database. Each of the others is filled and emptied once. */
+export type Databases = readonly [number, ...number[]];
 /** The fault "flush during a move" clears the others in single shards. */
-export const CHECKED_DATABASES: readonly number[] = [0, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14];
+export const CHECKED_DATABASES: Databases = [0, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14];
 const PATIENCE_MS = 2_000;
 /** It declares only its first key. */
 const TRANSFER = `local replies = {}
@@ -45,19 +47,23 @@ export type Write = Transfer | Flush;
 export class Ledger {
   readonly transfers: Transfer[] = [];
   readonly flushes: Flush[] = [];
+  readonly databases: Databases;
   readonly #world: World;
   readonly #random: Random;
-  readonly #unusedDatabases: number[] = CHECKED_DATABASES.slice(1);
+  readonly #unusedDatabases: number[];
   #lastId = 0;
 
-  constructor(world: World) {
+  constructor(world: World, databases: Databases = CHECKED_DATABASES) {
+    this.databases = databases;
+    this.#unusedDatabases = databases.slice(1);
     this.#world = world;
     this.#random = world.random.stream("ledger");
   }
 
   /** Sends a pipeline of transfers, each with up to `accountsMax` accounts. */
   *transfer(accountsMax: number): Program {
-    yield* this.#send(0, this.#drawTransfers(0, accountsMax));
+    const [database] = this.databases;
+    yield* this.#send(database, this.#drawTransfers(database, accountsMax));
   }
 
   /** Fills an unused database, and empties it in the middle of a pipeline. */
@@ -75,12 +81,13 @@ export class Ledger {
   }
 
   *#sendFlush(command: Flush["command"], database: number | undefined, args: Argv): Program {
-    const before = this.#drawTransfers(database ?? 0, 4);
+    const selected = database ?? this.databases[0];
+    const before = this.#drawTransfers(selected, 4);
     // A transaction can reach the coordinator together with the transfers before it.
     const commands = this.#random.chance(0.6) ? multi([[command, ...args]]) : [[command, ...args]];
     const flush: Flush = { ...this.#unsent(), commands, command, database };
     this.flushes.push(flush);
-    yield* this.#send(database ?? 0, [...before, flush, ...this.#drawTransfers(database ?? 0, 2)]);
+    yield* this.#send(selected, [...before, flush, ...this.#drawTransfers(selected, 2)]);
   }
 
   #drawTransfers(database: number, accountsMax: number): Transfer[] {

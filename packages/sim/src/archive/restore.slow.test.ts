@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import { runSeed } from "../run.ts";
-import { ARCHIVE, STANDBY } from "./index.ts";
 
 test("restores from an archive have the writes of their time", { timeout: 240_000 }, () => {
   const { violation, coverage } = runSeed({
     seed: 9n,
-    profile: ARCHIVE,
+    profile: "archive",
     steps: 200,
     nodes: 3,
     shards: 2,
@@ -20,7 +19,7 @@ test("restores from an archive have the writes of their time", { timeout: 240_00
 test("a standby has whole transactions, and equals its source once it is drained", { timeout: 240_000 }, () => {
   const { violation, coverage } = runSeed({
     seed: 4n,
-    profile: STANDBY,
+    profile: "standby",
     steps: 400,
     nodes: 3,
     shards: 2,

@@ -2,7 +2,6 @@ import { Cut, Replay, type ReplayedGroup, Rounds, type StoreTask } from "sherd/c
 import { withDatabaseNumber } from "sherd/core/base";
 import { BatchContext } from "sherd/core/execution/cross-shard";
 import { compareBatchIds } from "sherd/core/execution/state-machine";
-import { ARCHIVE } from "../archive/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
@@ -69,7 +68,7 @@ const earlierBatchDropped: Sabotage = patched(Replay, ({ finish }) => ({
   },
 }));
 
-export const archiveBugs: readonly Bug[] = withProfile(ARCHIVE, [
+export const archiveBugs: readonly Bug[] = withProfile("archive", [
   {
     name: "base-lacks-copied-rows",
     what: "a base that is taken during a move lacks the keys that the destination does not own yet",

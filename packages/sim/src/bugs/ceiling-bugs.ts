@@ -1,4 +1,3 @@
-import { EVICTION } from "../eviction/index.ts";
 import type { Bug } from "./bug.ts";
 
 export const ceilingBugs: readonly Bug[] = [
@@ -11,7 +10,7 @@ export const ceilingBugs: readonly Bug[] = [
         return node;
       },
     }),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "the ceiling holds",
   },
 ];

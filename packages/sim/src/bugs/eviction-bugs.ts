@@ -1,5 +1,4 @@
 import { EvictionFeature } from "sherd/core/execution/state-machine";
-import { EVICTION } from "../eviction/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -11,14 +10,14 @@ export const evictionBugs: readonly Bug[] = [
       patched(EvictionFeature, ({ meets }) => ({
         meets: (row, condition) => meets(row, { ...condition, version: row.version }),
       })),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "a key that was written since its choice stays",
   },
   {
     name: "eviction-ignores-ttl",
     what: "a volatile policy evicts a key without a TTL if the leader asks for that",
     make: () => patched(EvictionFeature, () => ({ meets: (row, { version }) => row.version === version })),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "a volatile policy keeps keys without a TTL",
   },
   {
@@ -28,21 +27,21 @@ export const evictionBugs: readonly Bug[] = [
       patched(EvictionFeature, () => ({
         meets: (row, { version, needsTtl }) => row.version === version && (!needsTtl || row.expiresAtMs !== 0),
       })),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "a volatile policy keeps keys without a TTL",
   },
   {
     name: "eviction-ignores-ownership",
     what: "a shard evicts a key of a slot that it does not own",
     make: () => patched(EvictionFeature, () => ({ owns: () => true })),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "exactly one shard serves each slot",
   },
   {
     name: "eviction-ignores-locks",
     what: "a shard evicts a key that a cross-shard batch or a handover has locked",
     make: () => patched(EvictionFeature, () => ({ isLocked: () => false })),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "a locked key is not evicted",
   },
   {
@@ -54,7 +53,7 @@ export const evictionBugs: readonly Bug[] = [
         return node;
       },
     }),
-    profile: EVICTION,
+    profile: "eviction",
     breaks: "nothing is evicted unless the settings ask for it",
   },
 ];

@@ -1,11 +1,11 @@
 import { Mirror, MirrorChanges, RoundChanges } from "sherd/core/archive";
-import { EQUALS_MIRROR, EQUALS_SOURCE, STANDBY } from "../archive/index.ts";
+import { EQUALS_MIRROR, EQUALS_SOURCE } from "../archive/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 const LOSES_CHANGES = [EQUALS_MIRROR, EQUALS_SOURCE, "a rebuilt mirror equals the target"] as const;
 
-export const standbyBugs: readonly Bug[] = withProfile(STANDBY, [
+export const standbyBugs: readonly Bug[] = withProfile("standby", [
   {
     name: "round-splits-batch",
     what: "a mirror applies each shard's part of a batch at its own time, and may end a round between them",

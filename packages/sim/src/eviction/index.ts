@@ -1,2 +1,2 @@
-/** The profile `eviction`. Clients write more than `max-data-size` during the faults, and every eviction is checked. */
-export { EVICTION, playEviction } from "./run.ts";
+/** Clients write more than `max-data-size` during the faults, and every eviction is checked. */
+export { EvictionWorkload } from "./workload.ts";

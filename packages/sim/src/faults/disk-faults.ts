@@ -1,3 +1,4 @@
+import { DISK_OPERATION_KINDS, type DiskOperationKind } from "sherd/core/env";
 import type { SimHost } from "../node/index.ts";
 import { allowDataLoss, drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
@@ -40,6 +41,22 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
       context.after(forMs, () => {
         disk.slowFactor = 1;
       });
+      return true;
+    },
+  }),
+
+  /** Only one kind of operation is slow, so the node may still write its WAL or serve from its cache. */
+  "disk operation slow": fault<{ node: string; kind: DiskOperationKind; delayMs: number; forMs: number }>({
+    draw: (random, { nodes }) => ({
+      node: random.pick(nodes),
+      kind: random.pick(DISK_OPERATION_KINDS),
+      delayMs: random.pick([50, 400, 6_000]),
+      forMs: random.between(...SLOW_MS),
+    }),
+    inject(context, { node, kind, delayMs, forMs }) {
+      const { delays } = context.host(node).disk.operations;
+      delays.set(kind, () => delayMs);
+      context.after(forMs, () => delays.delete(kind));
       return true;
     },
   }),

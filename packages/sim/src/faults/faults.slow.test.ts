@@ -1,4 +1,4 @@
-import { groupId, type NodeId } from "sherd/core/base";
+import type { NodeId } from "sherd/core/base";
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.ts";
 import { makePlan } from "../plan.ts";
@@ -73,7 +73,8 @@ test("the budget is a minority of every group, and once spent stays spent", () =
   expect(budget.spend(nodes[0])).toBe(true);
   expect(budget.budgetExceeded).toBe(false);
   expect([...budget.nodesWithDataLoss]).toEqual(nodes.slice(0, 2));
-  expect([...budget.groupsWithDataLoss]).toEqual([0, 1, 2, 3].map(groupId));
+  const ofThreeReplicas = new Budget(makePlan(5, 1, 3), false);
+  expect(nodes.map((node) => ofThreeReplicas.spend(node))).toEqual([true, false, false, false, false]);
 });
 
 test("a run beyond the budget may corrupt any disk, but wipes at most a minority", () => {

@@ -5,6 +5,7 @@ import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { Budget } from "./budget.ts";
 import type { FaultContext, FaultPlan } from "./fault.ts";
+import { isDispensable, LASTING_FAULTS } from "./lasting-faults.ts";
 import { Launcher } from "./launcher.ts";
 import { drawSchedule, FAULTS, streamOf } from "./schedule.ts";
 import type { FaultStep } from "./step.ts";
@@ -70,6 +71,23 @@ export class Faults {
     network.heal();
     for (const host of hosts) host.heal();
     this.#context.launcher.endFaults();
+  }
+
+  /**
+   * Makes one of the hosts fail while `check` runs with the others, and heals it afterwards. Does nothing if the cluster
+   * needs that host. Call it after `stop`.
+   */
+  whileOneNodeFails(intactHosts: readonly SimHost[], check: (others: readonly SimHost[]) => void): void {
+    const [{ world }, random] = [this.#options, this.#random.stream("lasting")];
+    const [kind, inject] = random.pick(Object.entries(LASTING_FAULTS));
+    const victim = random.pick(intactHosts);
+    const others = intactHosts.filter((host) => host !== victim);
+    if (!isDispensable(victim, others)) return;
+    world.trace.event(`lasting fault: ${victim.name} ${kind}`);
+    world.coverage.count(`run with a node that ${kind}`);
+    inject(this.#context, victim);
+    check(others);
+    this.stop();
   }
 
   #inject(step: FaultStep): void {

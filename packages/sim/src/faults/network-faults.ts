@@ -1,4 +1,5 @@
 import type { NodeId } from "sherd/core/base";
+import type { SimHost } from "../node/index.ts";
 import type { Random } from "../world/index.ts";
 import { drawTwo, type Fault, type FaultContext, fault } from "./fault.ts";
 
@@ -9,7 +10,35 @@ const LONG_PARTITION_MS = [5_000, 15_000] as const;
 const drawPartitionMs = (random: Random): number =>
   random.chance(0.2) ? random.between(...LONG_PARTITION_MS) : random.between(...PARTITION_MS);
 
-/** Partitions in one or both directions, slow links and broken connections. */
+/** A path with too small an MTU drops larger writes. */
+export const PACKET_BYTES_MAX = 1_400;
+
+type PathChange = (network: FaultContext["network"], from: NodeId, to: NodeId) => void;
+
+/** Returns both directions of each link between the host and the others. */
+export const pathsOf = (host: SimHost, others: readonly SimHost[]): (readonly [NodeId, NodeId])[] =>
+  others
+    .filter((other) => other !== host)
+    .flatMap(({ info }) => [[host.info.id, info.id] as const, [info.id, host.info.id] as const]);
+
+/** Creates a fault of one path, or of all paths to and from a node. */
+const pathFault = (begin: PathChange, end: PathChange): Fault =>
+  fault<{ from: string; to: string; isWholeNode: boolean; forMs: number }>({
+    draw(random, inputs) {
+      const two = drawTwo(random, inputs);
+      return two && { ...two, isWholeNode: random.chance(0.5), forMs: drawPartitionMs(random) };
+    },
+    inject({ host, hosts, network, after }, { from, to, isWholeNode, forMs }) {
+      const paths = isWholeNode ? pathsOf(host(from), hosts) : [[host(from).info.id, host(to).info.id] as const];
+      for (const path of paths) {
+        begin(network, ...path);
+        after(forMs, () => end(network, ...path));
+      }
+      return true;
+    },
+  });
+
+/** Partitions in one or both directions, slow and lossy links, firewalls and broken connections. */
 export const networkFaults: Readonly<Record<string, Fault>> = {
   isolate: fault<{ node: string; forMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), forMs: drawPartitionMs(random) }),
@@ -62,6 +91,21 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
       return true;
     },
   }),
+
+  "packet loss": pathFault(
+    (network, ...path) => network.losePackets(...path, 0.2),
+    (network, ...path) => network.losePackets(...path, 0),
+  ),
+
+  "large packets dropped": pathFault(
+    (network, ...path) => network.limitPackets(...path, PACKET_BYTES_MAX),
+    (network, ...path) => network.limitPackets(...path, Number.POSITIVE_INFINITY),
+  ),
+
+  "dials filtered": pathFault(
+    (network, ...path) => network.filterDials(...path),
+    (network, ...path) => network.allowDials(...path),
+  ),
 
   /** Breaks the connections between two nodes, which may reconnect at once. */
   cut: fault<{ from: string; to: string }>({

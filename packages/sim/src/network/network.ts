@@ -123,6 +123,11 @@ export class SimNetwork {
     }
   }
 
+  /** The connections that the firewall has dropped stay dead. */
+  allowDials(from: NodeId, to: NodeId): void {
+    this.#filtered.delete(this.#link(from, to));
+  }
+
   /** Adds latency and limits the bandwidth in one direction. */
   slow(from: NodeId, to: NodeId, addedMs: number, bytesPerMs: number): void {
     this.#link(from, to).slow(addedMs, bytesPerMs);

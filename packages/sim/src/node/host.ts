@@ -138,6 +138,8 @@ export class SimHost {
   refusal: SherdError | undefined;
   /** Called after each exit of a process. */
   onEnded: (() => void) | undefined;
+  /** Each is called with the node of every new process, before that accepts clients. */
+  readonly onNode: ((node: Node, process: SimProcess) => void)[] = [];
   readonly #options: SimHostOptions;
   readonly #world: World;
   readonly #random: Random;
@@ -386,6 +388,7 @@ export class SimHost {
       serves: (node, store) => {
         this.#node = node;
         this.#store = store;
+        for (const listener of this.onNode) listener(node, process);
         const served = sabotage?.node?.(node, { world: this.#world, process }) ?? node;
         this.#connections = new Connections(observeReads(served, this.#options.watcher), {
           ...FACTS,

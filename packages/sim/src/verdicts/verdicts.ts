@@ -2,7 +2,7 @@ import type { CoverageProbe } from "sherd/core/base";
 import { bugByName, bugs, findBug, goalOfBug, withoutBug } from "../bugs/index.ts";
 import { commandOf, runJob, STEPS } from "../job.ts";
 import type { Job } from "../jobs.ts";
-import { profileOf } from "../profiles.ts";
+import { PROFILES, profileOf } from "../profiles.ts";
 import { goalOfRegression, regressionByName, regressions } from "../regressions/runs.ts";
 import { lineOf } from "../report.ts";
 import { search } from "../seeds/index.ts";
@@ -24,12 +24,14 @@ const BLOCK_SEEDS = 25;
 const BLOCKS_PER_LARGE_CLUSTER = 10;
 
 function jobOf(seed: number): Job {
-  const isLarge = Math.floor(seed / BLOCK_SEEDS) % BLOCKS_PER_LARGE_CLUSTER === 0;
+  const profile = profileOf(BigInt(seed));
+  const isLarge =
+    PROFILES[profile]?.drawsCluster !== true && Math.floor(seed / BLOCK_SEEDS) % BLOCKS_PER_LARGE_CLUSTER === 0;
   return {
     seed: String(seed),
-    ...(isLarge ? { nodes: 5, steps: STEPS / 3 } : { nodes: 3, steps: STEPS }),
-    shards: 2,
-    profile: profileOf(BigInt(seed)),
+    ...(isLarge ? { nodes: 5, steps: STEPS / 3 } : { nodes: undefined, steps: STEPS }),
+    shards: undefined,
+    profile,
     engine: undefined,
     bug: undefined,
     onlyFaults: undefined,
@@ -39,7 +41,7 @@ function jobOf(seed: number): Job {
 /** Returns the command line that repeats the run of `checkSeed`. */
 export const commandOfSeed = (seed: number): string => commandOf(jobOf(seed));
 
-/** Runs a seed with its profile. One seed in ten has five nodes. */
+/** Runs a seed with its profile. Unless that draws its cluster, one seed in ten has five nodes. */
 export function checkSeed(seed: number): Verdict {
   const outcome = runJob(jobOf(seed));
   const { failure, undecided } = outcome;

@@ -11,9 +11,9 @@ export interface ConnectionHandler {
   /** The node's process has exited. Replies in flight are lost. */
   onBroken(): void;
   /** The node has dropped the connection. */
-  onDestroyed?(): void;
+  readonly onDestroyed?: () => void;
   /** The node has closed its side, and all its replies have arrived. */
-  onClosed?(): void;
+  readonly onClosed?: () => void;
 }
 
 /**
@@ -58,7 +58,7 @@ export class ClientConnection {
     this.process = process;
     process.onEnd(() => world.after(random.between(...LATENCY_MS), () => this.#break()));
     this.#toServer(() => {
-      this.#served = host.connections?.open(this.#socket(), redirect);
+      this.#served = host.connections?.open(this.#socket(host), redirect);
     });
   }
 
@@ -93,7 +93,14 @@ export class ClientConnection {
     this.#world.after(this.#toServerMs - this.#world.nowMs, () => this.process.run(body));
   }
 
-  #socket(): ClientSocket {
+  #socket({ node }: SimHost): ClientSocket {
+    // With this setting, any client must expect the end of its connection. Otherwise it would miss a reply.
+    const onEnd = (): void => {
+      if (node?.map.settings?.closeWhenCutOff !== true || this.#broken) return;
+      this.#break();
+      this.close();
+    };
+    const { onClosed = onEnd, onDestroyed = (): void => this.#world.after(0, onEnd) } = this.#handler;
     return {
       remoteAddress: "client:1",
       localAddress: "node:1",
@@ -101,11 +108,10 @@ export class ClientConnection {
       pause: () => {},
       resume: () => {},
       close: () => {
-        if (this.#handler.onClosed === undefined) return;
         const delayMs = Math.max(0, this.#toClientMs - this.#world.nowMs) + LATENCY_MS[0];
-        this.#world.after(delayMs, () => this.#handler.onClosed?.());
+        this.#world.after(delayMs, onClosed);
       },
-      destroy: () => this.#handler.onDestroyed?.(),
+      destroy: onDestroyed,
       write: (bytes) => {
         const copy = bytes.slice();
         this.#toClientMs = Math.max(this.#toClientMs, this.#world.nowMs + this.#random.between(...LATENCY_MS));

@@ -1,15 +1,10 @@
-import { assert, latin1Bytes, withDatabaseNumber } from "sherd/core/base";
+import { assert, latin1Bytes, type Slot, withDatabaseNumber } from "sherd/core/base";
 import { EVICT_KEY, encodeEvictionCondition, InternalRequest } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { type ClusterSettings, clusterSettingsOf, type MaxmemoryPolicy } from "sherd/core/replication/cluster";
-import { ArchivedNodes, Archiver, drawFastProfile, inputOf, Restore } from "../archive/index.ts";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
-import { type FaultStep, Faults } from "../faults/index.ts";
-import type { Sabotage, Sabotaged, SimHost } from "../node/index.ts";
-import type { Profile } from "../profile.ts";
-import { Recovery } from "../recovery.ts";
-import { Resharding } from "../resharding.ts";
+import { ArchivedNodes, Archiver, inputOf, Restore } from "../archive/index.ts";
+import type { Sabotaged, SimHost } from "../node/index.ts";
+import type { Stage, Workload } from "../stage.ts";
 import type { Program } from "../transactions/index.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
@@ -18,12 +13,11 @@ import { Cache, TAGS } from "./cache.ts";
 import { EvictionChecker, HIGH_CEILING } from "./checker.ts";
 import { FILLER_REQUEST_BYTES, Filler } from "./filler.ts";
 
-export const EVICTION = "eviction";
-
 /** Faults are injected for this long per step, up to the maximum. */
 const MS_PER_STEP = 10;
 const FAULTS_MS_MAX = 15_000;
 const MAP_DELAY_MS = 200;
+const POLL_MS = 250;
 const LIVENESS_MS = 60_000;
 /** One request crosses the limit, and the next may begin at a node that the report has not reached yet. */
 const UNREPORTED_REQUESTS = 2;
@@ -36,28 +30,6 @@ const WAYS_TO_STOP: readonly Partial<ClusterSettings>[] = [
   { maxmemoryPolicy: "noeviction" },
 ];
 
-interface Options {
-  readonly seed: bigint;
-  readonly steps: number;
-  readonly nodes: number;
-  readonly shards: number;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-  readonly onlyFaults?: ReadonlySet<number> | undefined;
-}
-
-/** Returns the number of requests, and adds the faults to `injected`. Throws a `Violation` if an invariant is broken. */
-export function playEviction(world: World, options: Options, injected: FaultStep[]): number {
-  const run = new Run(world, options);
-  const stopObserving = run.checker.observeApplying();
-  try {
-    return run.play();
-  } finally {
-    stopObserving();
-    injected.push(...run.faults.injected);
-  }
-}
-
 /** Makes a node learn of some maps late, as if its replica of the meta group were behind. */
 function delayMaps({ id, components: { map } }: Node, { world, process }: Sabotaged): void {
   const update = map.update.bind(map);
@@ -69,90 +41,58 @@ function delayMaps({ id, components: { map } }: Node, { world, process }: Sabota
   };
 }
 
-class Run {
-  readonly faults: Faults;
-  readonly checker: EvictionChecker;
+/**
+ * Caches exceed `max-data-size` while an operator changes the settings and an archiver follows. Any key may vanish and any
+ * write may be refused, so no other workload can run beside this one.
+ */
+export class EvictionWorkload implements Workload {
+  readonly favouriteSlot: Slot = slotOf(TAGS[0]);
+  readonly close: () => void;
+  readonly #stage: Stage;
   readonly #world: World;
   readonly #random: Random;
-  readonly #profile: Profile;
-  readonly #cluster: Cluster;
   readonly #archiver: Archiver;
   readonly #caches: readonly Cache[];
+  readonly #clients: readonly ProgramRunner[];
   readonly #policies: readonly MaxmemoryPolicy[];
-  readonly #faultsMs: number;
 
-  constructor(world: World, { seed, steps, nodes, shards, engine, sabotage, onlyFaults }: Options) {
-    const profile = drawFastProfile(world.random.stream("profile"), EVICTION);
+  constructor(stage: Stage) {
+    const { world, cluster, hosts } = stage;
+    this.#stage = stage;
     this.#world = world;
-    this.#random = world.random.stream(EVICTION);
-    this.#profile = profile;
+    this.#random = world.random.stream("eviction");
     this.#policies = this.#random.chance(0.6) ? VOLATILE : ALL_KEYS;
-    this.#faultsMs = Math.min(steps * MS_PER_STEP, FAULTS_MS_MAX);
-    this.#cluster = new Cluster(world, {
-      ...profile,
-      sizes: { ...profile.sizes, evictionSampleKeys: this.#random.pick([4, 12, 100]) },
-      nodes,
-      shards,
-      engine: engine ?? profile.engine,
-      sabotage: {
-        ...sabotage,
-        node: (node, at) => {
-          this.checker.observeProposing(node);
-          if (seed % 3n === 1n) delayMaps(node, at);
-          return sabotage?.node?.(node, at) ?? node;
-        },
-      },
-    });
-    this.checker = new EvictionChecker(world, this.#cluster, this.#policies === VOLATILE);
+    const checker = new EvictionChecker(world, cluster, this.#policies === VOLATILE);
+    for (const host of hosts) {
+      host.setClockRate(1);
+      host.onNode.push((node, process) => {
+        checker.observeProposing(node);
+        if (world.seed % 3n === 1n) delayMaps(node, { world, process });
+      });
+    }
     const ttlShare = this.#random.pick([0.1, 0.5, 0.85, 0.85]);
-    this.#caches = [0, 5, 14].map((database) => new Cache(world, this.checker, database, ttlShare));
-    const { hosts, network, plan: map } = this.#cluster;
+    this.#caches = [0, 5, 14].map((database) => new Cache(world, checker, database, ttlShare));
+    this.#clients = this.#caches.map((cache) => this.#runnerOf("client", cache, () => cache.next()));
     this.#archiver = new Archiver(world, new ArchivedNodes(world, hosts));
-    this.faults = new Faults({
-      world,
-      hosts,
-      network,
-      map,
-      plan: profile.faults,
-      untilMs: this.#faultsMs,
-      only: onlyFaults,
-    });
+    this.close = checker.observeApplying();
   }
 
   get #intactHosts(): readonly SimHost[] {
-    return this.#cluster.hosts.filter(({ mayHaveLostData }) => !mayHaveLostData);
+    return this.#stage.intactHosts();
   }
 
-  play(): number {
-    const world = this.#world;
-    const recovery = new Recovery(world, this.#cluster, () => this.#intactHosts);
-    const moves = this.#runFaults();
-    recovery.awaitRebuilt();
-    recovery.awaitTime();
-    moves?.finish(this.#intactHosts);
-    recovery.awaitUnlocked();
-    this.#checkCeiling();
-    const readers = this.#caches.map((cache) => this.#runnerOf("reader", cache, () => cache.readAll()));
-    for (const reader of readers) reader.run(() => reader.disconnect());
-    awaitRunners(world, readers);
-    recovery.awaitEqualReplicas();
-    recovery.compareReplicas();
-    this.#checkArchive();
-    // Engine images are checked at a crash.
-    for (const { process } of this.#cluster.hosts) process?.crash("power");
-    return this.#caches.reduce((sum, { requests }) => sum + requests, 0);
+  get #isStopped(): boolean {
+    return this.#archiver.phase !== "faults";
   }
 
-  #runFaults(): Resharding | undefined {
-    const [world, random, { hosts, handovers }] = [this.#world, this.#random, this.#cluster];
-    for (const host of hosts) host.setClockRate(1);
-    this.#cluster.start();
+  get hasDoneEnough(): boolean {
+    return this.#world.nowMs >= Math.min(this.#stage.steps * MS_PER_STEP, FAULTS_MS_MAX);
+  }
+
+  start(): void {
+    const random = this.#random;
     this.#archiver.start();
-    this.faults.start();
-    const moves = this.#profile.moves ? new Resharding(world, handovers, () => hosts, slotOf(TAGS[0])) : undefined;
-    moves?.start([300, 2_000]);
-    const clients = this.#caches.map((cache) => this.#runnerOf("client", cache, () => cache.next()));
-    for (const client of clients) this.#repeat(60, (again) => client.run(again));
+    for (const client of this.#clients) this.#repeat(60, (again) => client.run(again));
     this.#repeat(500, (again) => {
       this.#change(random.chance(0.4) ? random.pick(WAYS_TO_STOP) : this.#drawSettings());
       again();
@@ -161,18 +101,34 @@ class Run {
       this.#proposeAnyKey();
       again();
     });
-    world.run(this.#faultsMs);
-    this.faults.stop();
-    this.#archiver.mayCrash = false;
-    moves?.end();
-    awaitRunners(world, clients);
-    return moves;
+  }
+
+  /** Lifts the ceiling until `finish`, because the checks of the cluster's recovery write too. */
+  stop(): void {
+    this.#archiver.phase = "recovery";
+    const lift = (): void => {
+      if (this.#archiver.phase !== "recovery") return;
+      this.#hasSettings({ maxDataSize: 0, maxmemoryPolicy: "noeviction" });
+      this.#world.after(POLL_MS, lift);
+    };
+    lift();
+  }
+
+  finish(): void {
+    const { world, recovery, cluster } = this.#stage;
+    awaitRunners(world, this.#clients);
+    cluster.recorder.countUnrecorded(this.#caches.reduce((sum, { requests }) => sum + requests, 0));
+    recovery.awaitUnlocked();
+    this.#archiver.phase = "checks";
+    this.#checkCeiling();
+    const readers = this.#caches.map((cache) => this.#runnerOf("reader", cache, () => cache.readAll()));
+    for (const reader of readers) reader.run(() => reader.disconnect());
+    awaitRunners(world, readers);
   }
 
   #repeat(pauseMsMax: number, step: (again: () => void) => void): void {
     const world = this.#world;
-    const again = (): void =>
-      world.after(this.#random.between(0, pauseMsMax), () => world.nowMs < this.#faultsMs && step(again));
+    const again = (): void => world.after(this.#random.between(0, pauseMsMax), () => this.#isStopped || step(again));
     again();
   }
 
@@ -185,7 +141,7 @@ class Run {
       ],
       next,
     };
-    return new ProgramRunner(this.#world, client, () => this.#cluster.hosts);
+    return new ProgramRunner(this.#world, client, () => (this.#isStopped ? this.#intactHosts : this.#stage.hosts));
   }
 
   #drawSettings(): Pick<ClusterSettings, "maxDataSize" | "maxmemoryPolicy"> {
@@ -203,7 +159,7 @@ class Run {
     const { database, keys } = this.#random.pick(this.#caches);
     const { name } = this.#random.pick(keys);
     const [slot, key] = [withDatabaseNumber(database, slotOf(name)), latin1Bytes(name)];
-    for (const { node, process } of this.#cluster.hosts) {
+    for (const { node, process } of this.#stage.hosts) {
       for (const replica of node?.replicas() ?? []) {
         const row = replica.leads ? replica.keyspace.metadata(slot, key) : undefined;
         if (!row) continue;
@@ -243,7 +199,9 @@ class Run {
     const runner = this.#runnerOf("filler", filler, () => filler.next());
     const size = (): number =>
       Math.max(...this.#intactHosts.map(({ node }) => node?.components.dataSize.status.bytes ?? 0));
-    const unreportedBytes = (this.#cluster.hosts.length * ceiling) / 256 + UNREPORTED_REQUESTS * FILLER_REQUEST_BYTES;
+    const unreportedBytes =
+      (this.#stage.hosts.filter(({ alive }) => alive).length * ceiling) / 256 +
+      UNREPORTED_REQUESTS * FILLER_REQUEST_BYTES;
     const bytesMax = Math.max(1.1 * ceiling, size() + 0.05 * ceiling) + unreportedBytes;
     while (!filler.isRefused && filler.sentBytes < ceiling) {
       runner.run(() => undefined);
@@ -266,14 +224,14 @@ class Run {
 
   #await(invariant: string, isReached: () => boolean, situation: () => unknown): void {
     const world = this.#world;
-    for (const endMs = world.nowMs + LIVENESS_MS; !isReached(); world.run(world.nowMs + 250))
+    for (const endMs = world.nowMs + LIVENESS_MS; !isReached(); world.run(world.nowMs + POLL_MS))
       if (world.nowMs > endMs) throw new Violation(invariant, JSON.stringify(situation()));
   }
 
   /** Replays each timeline from its first base. The last one must end with the keys that the clients have read. */
-  #checkArchive(): void {
+  check(): void {
     const [world, archiver] = [this.#world, this.#archiver];
-    const restore = (): Restore => new Restore(this.#cluster.scripts, this.#profile.sizes, "the restore");
+    const restore = (): Restore => new Restore(this.#stage.cluster.scripts, this.#stage.profile.sizes, "the restore");
     const sinceMs = Math.max(...this.#intactHosts.map(({ node }) => node?.timeMs ?? 0));
     const toMs = (): number => archiver.restorableToMs ?? 0;
     const isArchived = (): boolean => toMs() > sinceMs && toMs() <= world.age.wallStartMs + world.nowMs;

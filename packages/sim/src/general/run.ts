@@ -1,0 +1,161 @@
+import { LEVEL_NEWEST } from "sherd/core/base";
+import { ArchiveWorkload } from "../archive/index.ts";
+import type { Operation } from "../checkers/index.ts";
+import { Cluster } from "../cluster.ts";
+import { EvictionWorkload } from "../eviction/index.ts";
+import { type FaultStep, Faults } from "../faults/index.ts";
+import { LeaseOperator } from "../lease-operator.ts";
+import { Members } from "../members.ts";
+import { drawProfile } from "../profile.ts";
+import { Recovery } from "../recovery.ts";
+import { Resharding } from "../resharding.ts";
+import type { RunOptions } from "../run-options.ts";
+import type { Stage, Workload } from "../stage.ts";
+import { RollingUpgrade } from "../upgrade.ts";
+import type { Violation, World } from "../world/index.ts";
+import { CommandWorkload, hasMoves, hasTransactions } from "./commands.ts";
+import { configurationOf, describeConfiguration } from "./configuration.ts";
+
+/** Fault injection stops after this virtual time, even if fewer than `steps` commands were sent. */
+const FAULTS_MS_MAX = 45_000;
+/** After the faults, the clients go on for this time, or until they have sent this share of the steps once more. */
+const AFTER_FAULTS_MS = 3_000;
+const AFTER_FAULTS_STEPS = 0.25;
+/** The number of spare hosts that may join the cluster. */
+const SPARES = 3;
+/** Handovers take much CPU time, and each restore from an archive repeats them. */
+const ARCHIVED_MOVE_EVERY_MS = [300, 2_000] as const;
+
+/** See `RunResult`. */
+interface Findings {
+  readonly operations: number;
+  readonly undecided: number;
+  readonly faults: readonly FaultStep[];
+  readonly history: readonly Operation[];
+}
+
+export class GeneralRun {
+  readonly #stage: Stage;
+  readonly #faults: Faults;
+  readonly #workloads: readonly Workload[];
+  /** Each of these is undefined unless the run has drawn it. */
+  readonly #commands: CommandWorkload | undefined;
+  readonly #upgrade: RollingUpgrade | undefined;
+  readonly #members: Members | undefined;
+  readonly #resharding: Resharding | undefined;
+  readonly #leases: LeaseOperator | undefined;
+
+  constructor(world: World, options: RunOptions) {
+    const profile = drawProfile(world.random.stream("profile"), options.profile);
+    const { steps, sabotage, engine = profile.engine, onlyFaults: only } = options;
+    const moves = hasMoves(profile, options);
+    const needsNewest = hasTransactions(profile, options) || moves || profile.leases;
+    const configuration = configurationOf(world.random, profile, options, needsNewest);
+    const { plan, newDirectoryLevels, changesMembers } = configuration;
+    const cluster = new Cluster(world, {
+      ...profile,
+      plan,
+      nodes: plan.nodes.size,
+      shards: plan.shards.length,
+      spares: changesMembers ? SPARES : 0,
+      sabotage,
+      engine,
+      newDirectoryLevels,
+      ...(plan.settings !== undefined && { serverInfoOf: () => ({ respPortMode: undefined }) }),
+    });
+    const hosts = [...cluster.hosts, ...cluster.spares];
+    const intactHosts = () => (this.#members?.present ?? hosts).filter(({ mayHaveLostData }) => !mayHaveLostData);
+    const recovery = new Recovery(world, cluster, intactHosts);
+    const addShard = (): void => this.#resharding?.addShard();
+    const stage = { world, cluster, profile, recovery, steps, hosts, intactHosts, addShard };
+    const level = newDirectoryLevels.directoryLevel;
+    this.#stage = stage;
+
+    if (profile.commands) this.#commands = new CommandWorkload(stage, options, level);
+    this.#workloads = [
+      this.#commands ?? [],
+      profile.eviction ? new EvictionWorkload(stage) : [],
+      // It comes last, because its check ends with FLUSHALL.
+      profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],
+    ].flat();
+    if (changesMembers) this.#members = new Members(world, cluster.hosts, cluster.spares, profile.rivals);
+    if (moves)
+      this.#resharding = new Resharding(world, cluster.handovers, intactHosts, this.#workloads[0]?.favouriteSlot);
+    if (level < LEVEL_NEWEST) this.#upgrade = new RollingUpgrade(world, hosts, !profile.isFaultFree, level);
+    if (profile.leases) this.#leases = new LeaseOperator(world, hosts);
+    const { network } = cluster;
+    this.#faults = new Faults({ world, hosts, network, map: plan, plan: profile.faults, untilMs: FAULTS_MS_MAX, only });
+
+    const { commands, archive, standby, eviction, leases, sizes } = profile;
+    const parts = { commands, archive, standby, eviction, leases, moves, members: changesMembers };
+    const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
+    for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
+      world.coverage.count(`run with ${what}`);
+  }
+
+  /** Throws a `Violation` if an invariant is broken. */
+  play(): void {
+    try {
+      this.#injectFaults();
+      const mustRecover = !this.#faults.budget.budgetExceeded;
+      if (mustRecover) this.#recover();
+      for (const workload of this.#workloads) workload.check();
+      // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
+      if (mustRecover) for (const host of this.#stage.hosts) host.process?.crash("power");
+    } finally {
+      for (const workload of this.#workloads) workload.close?.();
+    }
+  }
+
+  findingsOf(violation: Violation | undefined): Findings {
+    return {
+      operations: this.#stage.cluster.recorder.operations,
+      undecided: this.#commands?.undecided ?? 0,
+      faults: this.#faults.injected,
+      history: (violation && this.#commands?.historyOf(violation)) ?? [],
+    };
+  }
+
+  #injectFaults(): void {
+    const { world, cluster, profile, steps } = this.#stage;
+    const operators = [this.#upgrade, this.#members, this.#leases];
+    cluster.start();
+    this.#faults.start();
+    for (const operator of operators) operator?.start();
+    this.#resharding?.start(profile.archive || profile.eviction ? ARCHIVED_MOVE_EVERY_MS : undefined);
+    for (const workload of this.#workloads) workload.start();
+    world.run(FAULTS_MS_MAX, () => this.#hasDoneEnough);
+    for (const operator of operators) operator?.end();
+    this.#faults.stop();
+    const endMs = world.nowMs + AFTER_FAULTS_MS;
+    const operationsMax = cluster.recorder.operations + steps * AFTER_FAULTS_STEPS;
+    world.run(endMs, () => cluster.recorder.operations >= operationsMax);
+    this.#resharding?.end();
+    for (const workload of this.#workloads) workload.stop();
+    world.run(endMs);
+  }
+
+  get #hasDoneEnough(): boolean {
+    const { world, profile } = this.#stage;
+    if (world.nowMs < profile.faultsMsMin || !this.#workloads.every(({ hasDoneEnough }) => hasDoneEnough)) return false;
+    return profile.upgradesFrom === undefined || this.#upgrade?.hasTakenEffect !== false;
+  }
+
+  #recover(): void {
+    const { recovery, profile, intactHosts } = this.#stage;
+    if (this.#members !== undefined) recovery.restartMembers(this.#members);
+    if (profile.hasLastingFault)
+      this.#faults.whileOneNodeFails(intactHosts(), (others) => recovery.awaitWrites(others));
+    recovery.awaitService();
+    recovery.awaitNewestLevel(this.#upgrade);
+    recovery.awaitRebuilt();
+    recovery.awaitTime();
+    this.#resharding?.finish(intactHosts());
+    if (profile.sizes.traffic !== undefined) recovery.attractLeader();
+    for (const workload of this.#workloads) workload.finish();
+    recovery.awaitUnlocked();
+    recovery.verify();
+    recovery.awaitEqualReplicas();
+    recovery.compareReplicas();
+  }
+}

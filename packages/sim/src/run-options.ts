@@ -1,0 +1,30 @@
+import type { EngineKind } from "./engine/index.ts";
+import type { ScenarioName } from "./lost-quorum/index.ts";
+import type { Sabotage } from "./node/index.ts";
+
+export interface RunOptions {
+  readonly seed: bigint;
+  /** The number of commands that clients send before fault injection stops. */
+  readonly steps: number;
+  /** The profile decides these two by default. */
+  readonly nodes?: number | undefined;
+  readonly shards?: number | undefined;
+  /** Drawn from the seed by default. */
+  readonly engine?: EngineKind | undefined;
+  readonly sabotage?: Sabotage;
+  /** A key of `PROFILES`. Defaults to "default". */
+  readonly profile?: string | undefined;
+  /** The names of the commands that the fuzzing clients send. Drawn from the seed by default. */
+  readonly commandNames?: readonly string[] | undefined;
+  /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
+  readonly startsNew?: boolean;
+  /** Whether counters and clocks start just below their boundaries. Drawn from the seed by default. */
+  readonly isOld?: boolean;
+  /** If false, a run with pipelines has no clients for the modes of `ordered-pipelines`. */
+  readonly hasOrderModes?: boolean;
+  /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
+  readonly scenario?: ScenarioName | undefined;
+  /** If set, only the faults with these ordinals are injected. */
+  readonly onlyFaults?: ReadonlySet<number> | undefined;
+  readonly print?: (line: string) => void;
+}
