@@ -6,11 +6,18 @@ import { ReadIndexQueue } from "sherd/core/replication/replica";
 import type { Sabotage } from "../node/index.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
+const demandWithout = (reason: "hasClearMajority" | "keepsAtCoordinator"): Sabotage =>
+  patched(Traffic, ({ demandOf }) => ({
+    demandOf(...args) {
+      return { ...demandOf.apply(this, args), [reason]: false };
+    },
+  }));
+
 /** The coordinator draws leaders away from the node that has all clients. */
-export const gatheringIgnoresClients: Sabotage = patched(Traffic, () => ({ hasClearMajority: () => false }));
+export const gatheringIgnoresClients: Sabotage = demandWithout("hasClearMajority");
 
 /** The coordinator's node returns the leaders that it has drawn to their preferred replicas. */
-export const gatheredLeadersReturn: Sabotage = patched(Traffic, () => ({ keepsAtCoordinator: () => false }));
+export const gatheredLeadersReturn: Sabotage = demandWithout("keepsAtCoordinator");
 
 /** Not even a batch that has met another writer locks its keys before it fetches them. */
 export const retryWithoutLocks: Sabotage = patched(BatchAttempt, () => ({ locksBeforeFetch: () => false }));

@@ -235,7 +235,6 @@ export class EventLoop {
     this.#deps.networkMonitor.tick(ticksSinceStart, nowMs);
     // A node that does not know the time should not lead. The leader hints tell the peers whether this node may lead.
     if (clock.tick(nowMs)) hints.send();
-    if (clock.isDisputed) leadership.transferAll();
     this.#deps.eviction.tick(nowMs);
     this.#tickReplicas(nowMs);
     leadership.tick(ticksSinceStart, nowMs);
@@ -268,7 +267,6 @@ export class EventLoop {
       this.#deps.stoppedReplicas.tick();
       this.#deps.skipDecider.tick();
       this.#deps.membership.tick();
-      if (eligibility.diskFull) leadership.transferAll();
       if (!eligibility.shuttingDown) mapChanges.retry();
     }
   }

@@ -10,7 +10,7 @@ import {
 import { type DiskOperation, type Env, type PeerLinks, recordEvent } from "../../env/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import { type CurrentMap, membersOf } from "../../replication/cluster/index.ts";
-import type { LeaderEligibility, LeaderHints, Leadership } from "../../replication/leadership/index.ts";
+import type { Candidate, LeaderEligibility, LeaderHints, Leadership } from "../../replication/leadership/index.ts";
 import { type DiskReport, type DiskState, encodeDiskReport, isDiskStall } from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
@@ -31,9 +31,6 @@ const SLOW_FACTOR = 5;
 const SLOW_CONFIRM_MS = 5_000;
 /** Reports come with the leader hints. A node that has nothing to report sends none. */
 const REPORT_AGE_MS_MAX = 3_000;
-/** The intervals between attempts to transfer. A failed attempt blocks writes, which matters only if they can succeed. */
-const STALLED_TRANSFER_MS = 250;
-const SLOW_TRANSFER_MS = 5_000;
 /** In an election, the candidate and then a voter each wait for the WAL write in flight and for their own. */
 const SYNCS_PER_ELECTION = 4;
 /** Even on idle disks, a transfer's target and then a voter must sync, and the leader waits only one election timeout. */
@@ -67,7 +64,7 @@ interface DiskMonitorDependencies {
   readonly diskReports: DiskReports;
   readonly hints: LeaderHints;
   readonly eligibility: LeaderEligibility;
-  readonly leadership: Pick<Leadership, "transferAll">;
+  readonly leadership: Pick<Leadership, "candidatesOf">;
 }
 
 /** Describes the state of a node's own disk, for the status and the event log. */
@@ -93,7 +90,6 @@ export class DiskMonitor {
   #state: DiskState = "ok";
   #recordedState: DiskState = "ok";
   #slowSinceMs: number | undefined;
-  #transferredMs = Number.NEGATIVE_INFINITY;
 
   /** `operations` is `NodeOptions.diskOperations`. */
   constructor(deps: DiskMonitorDependencies, operations: (() => readonly DiskOperation[]) | undefined) {
@@ -145,6 +141,7 @@ export class DiskMonitor {
     const before = this.#state;
     this.#state = this.#findState(nowMs);
     this.#backoff.tick(nowMs, this.#state !== "ok");
+    eligibility.diskFaulty = this.#state !== "ok";
     eligibility.diskUnhealthy = this.#backoff.remainingMs > 0;
     eligibility.electionsAreSlow = SYNCS_PER_TRANSFER_MIN * (this.#latency.ms ?? 0) >= ELECTION_TICKS * TICK_MS;
     eligibility.diskStalled = this.isStalled;
@@ -152,13 +149,12 @@ export class DiskMonitor {
       hints.send();
       this.#broadcast();
     }
-    const intervalMs = this.isStalled ? STALLED_TRANSFER_MS : SLOW_TRANSFER_MS;
-    if (this.#state !== "ok" && nowMs - this.#transferredMs >= intervalMs) {
-      this.#transferredMs = nowMs;
-      leadership.transferAll();
-    }
     if (this.isStalled) {
-      this.#guard.bar(nowMs, (replica) => this.#hasSuccessor(replica));
+      // Even a slow or full disk is better than a stuck one.
+      const acceptsIneligible = this.#state === "stuck" && this.#exchangesReports;
+      const isBetter = ({ node, health }: Candidate): boolean =>
+        health !== "ineligible" || (acceptsIneligible && !isDiskStall(this.#reports.get(node)?.state));
+      this.#guard.bar(nowMs, (replica) => leadership.candidatesOf(replica).some(isBetter));
       for (const { leads, requests } of this.#deps.replicas.values()) if (!leads) requests.rerouteReads();
     } else this.#guard.release();
     this.#recordState(nowMs);
@@ -216,19 +212,6 @@ export class DiskMonitor {
     const nodes = new Set<NodeId>();
     for (const group of replicas.keys()) for (const { node } of membersOf(map.current, group)) nodes.add(node);
     return upperMedian([...nodes].flatMap((node) => this.#reports.get(node)?.syncMs ?? []));
-  }
-
-  /** Whether another voter would be a better leader. Even a slow or full disk is better than a stuck one. */
-  #hasSuccessor({ group, id, stateMachine }: Replica): boolean {
-    const { map, hints } = this.#deps;
-    const acceptsIneligible = this.#state === "stuck" && this.#exchangesReports;
-    return membersOf(map.current, group).some(({ node, replica }) => {
-      if (replica === id || stateMachine.applied.confState.learners.includes(replica)) return false;
-      if (!hints.isUp(node) || hints.isVoteOnly(node, group)) return false;
-      const report = this.#reports.get(node);
-      if (!hints.isIneligible(node) || report?.isFallback === true) return true;
-      return acceptsIneligible && !isDiskStall(report?.state);
-    });
   }
 
   #recordState(nowMs: number): void {

@@ -87,6 +87,7 @@ export {
   placementsOf,
   preferredLeader,
   shardInfoOf,
+  stayingMembersOf,
 } from "./membership.ts";
 export { MembershipDraft } from "./membership-draft.ts";
 export { MAP_CONFLICT, MetaStateMachine, metaSystemRows, waitingMetaRows } from "./meta-state-machine.ts";

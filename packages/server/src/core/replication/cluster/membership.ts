@@ -107,9 +107,12 @@ export function nodeOf(map: ClusterMap, group: GroupId, replica: ReplicaId): Nod
 }
 
 /** The preferred leader of a group: its first replica that is not leaving. Undefined if all replicas are leaving. */
-export function preferredLeader(map: ClusterMap, group: GroupId): ReplicaInfo | undefined {
+export const preferredLeader = (map: ClusterMap, group: GroupId): ReplicaInfo | undefined =>
+  stayingMembersOf(map, group)[0];
+
+export function stayingMembersOf(map: ClusterMap, group: GroupId): ReplicaInfo[] {
   const leaving = map.membership?.leaving ?? [];
-  return membersOf(map, group).find(
+  return membersOf(map, group).filter(
     ({ node, leaves }) => leaves === undefined && !leaving.some((gone) => gone.node === node),
   );
 }

@@ -16,6 +16,7 @@ export { ClockVotes } from "./clock-votes.ts";
 export { type ClockState, ClusterClock } from "./cluster-clock.ts";
 export { ExecutionLoad } from "./execution-load.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
+export type { Candidate } from "./leader-choice.ts";
 export { LeaderEligibility } from "./leader-eligibility.ts";
 export { LeaderReturn } from "./leader-return.ts";
 export { Leadership } from "./leadership.ts";

@@ -1,8 +1,11 @@
-import type { NodeId } from "../../base/index.ts";
+import { ELECTION_TICKS, type NodeId } from "../../base/index.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
 const SLOW_DISK_MS = 10_000;
+/** The intervals between attempts to transfer. A failed attempt blocks writes, which matters only if they can succeed. */
+const STALLED_TRANSFER_MS = 250;
+const SLOW_TRANSFER_MS = 5_000;
 
 /** Tracks whether this node is eligible to lead groups. */
 export class LeaderEligibility {
@@ -10,7 +13,9 @@ export class LeaderEligibility {
   shuttingDown = false;
   /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
   diskFull = false;
-  /** True while the disk is stalled or much slower than the others, and during the backoff afterwards. */
+  /** True while the disk is stalled or much slower than the others. */
+  diskFaulty = false;
+  /** True then, and during the backoff afterwards. */
   diskUnhealthy = false;
   /** True while the links are unstable, much slower or fewer than those of other nodes, and during a backoff. */
   linksUnhealthy = false;
@@ -26,6 +31,7 @@ export class LeaderEligibility {
    */
   #slowDisk = false;
   #slowUntilMs = 0;
+  #transferredMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Pick<ClusterClock, "isDisputed">;
 
   constructor(clock: Pick<ClusterClock, "isDisputed">) {
@@ -39,6 +45,14 @@ export class LeaderEligibility {
 
   tick(nowMs: number): void {
     if (nowMs >= this.#slowUntilMs) this.#slowDisk = false;
+  }
+
+  /** Whether the node must try in this tick to give up all its leaderships. An attempt lasts an election timeout. */
+  takeUrgentTransfer(tick: number, nowMs: number): boolean {
+    const intervalMs = this.diskStalled ? STALLED_TRANSFER_MS : SLOW_TRANSFER_MS;
+    const isDue = this.diskFaulty && nowMs - this.#transferredMs >= intervalMs;
+    if (isDue) this.#transferredMs = nowMs;
+    return isDue || this.#clock.isDisputed || (this.diskFull && tick % ELECTION_TICKS === 0);
   }
 
   /** True if other nodes should lead instead of this one. */

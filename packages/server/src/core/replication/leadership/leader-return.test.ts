@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { groupId, LEVEL_NEWEST, type NodeId, nodeId, TICK_MS } from "../../base/index.ts";
 import { decodeMessage, encodeReturnNotice, MessageTag } from "../messages/index.ts";
+import { LeaderEligibility } from "./leader-eligibility.ts";
 import { LeaderReturn, type LeaderReturnDependencies } from "./leader-return.ts";
 import { Leadership, type LeadershipDependencies } from "./leadership.ts";
 
@@ -38,14 +39,11 @@ function play({ shards = 3, level = LEVEL_NEWEST, lags, hasClients, isPeerLeavin
     self,
     map: { current },
     replicas: new Map(groups.map((group) => [group, { ...state, group, id, leads: self === PEER }])),
-    hints: { isSteady: () => true, isOverloaded: () => false, isVoteOnly: () => false },
-    eligibility: {},
+    hints: { isUp: () => true, isSteady: () => true, isOverloaded: () => false, isVoteOnly: () => false },
+    eligibility: new LeaderEligibility({ isDisputed: false }),
     traffic: {
       tick: () => true,
-      keepsLeader: () => hasClients === self,
-      attractsToCoordinator: () => false,
-      keepsAtCoordinator: () => false,
-      sourceOf: () => hasClients,
+      demandOf: () => ({ keepsLeader: hasClients === self, source: hasClients }),
       forget() {},
     },
   });

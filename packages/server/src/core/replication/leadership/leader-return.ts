@@ -33,7 +33,7 @@ export interface LeaderReturnDependencies {
   readonly hints: Pick<LeaderHints, "isSteady">;
   readonly eligibility: Pick<LeaderEligibility, "isIneligible">;
   readonly catchUp: Pick<CatchUp, "isCaughtUp" | "entriesBehind">;
-  readonly traffic: Pick<Traffic, "keepsLeader">;
+  readonly traffic: Pick<Traffic, "demandOf">;
 }
 
 interface Turn {
@@ -123,7 +123,7 @@ export class LeaderReturn {
     if (!replica.serves || replica.leads || this.#turnsOf(replica) >= TURNS_MAX) return false;
     const { map, traffic } = this.#deps;
     if (this.#isPreferred(replica)) return true;
-    return traffic.keepsLeader(replica.group) && clusterSettingsOf(map.current).leadersFollowTraffic;
+    return traffic.demandOf(replica.group).keepsLeader && clusterSettingsOf(map.current).leadersFollowTraffic;
   }
 
   /** An unused turn delays all later ones, so the groups whose leaders are most likely to transfer come first. */

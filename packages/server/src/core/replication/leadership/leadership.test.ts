@@ -111,6 +111,7 @@ test("when a leader exits and no other node is eligible, they campaign one after
 interface Work {
   readonly hasFollower?: true;
   readonly linksUnhealthy?: true;
+  readonly diskUnhealthy?: true;
   readonly sendsSnapshot?: true;
   readonly needsThisLeader?: true;
   readonly isStaging?: true;
@@ -127,6 +128,9 @@ test.each<[string, Work, boolean]>([
   ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
   ["has a peer that catches up", { hasFollower: true }, false],
   ["has such a peer, but poor links", { hasFollower: true, linksUnhealthy: true }, true],
+  ["sends a snapshot over poor links", { sendsSnapshot: true, linksUnhealthy: true }, true],
+  ["stages a large write over poor links", { isStaging: true, linksUnhealthy: true }, true],
+  ["sends a snapshot after its disk has recovered", { sendsSnapshot: true, diskUnhealthy: true }, false],
   ["coordinates a move", { isResharding: true, isCoordinator: true }, false],
   ["takes no part in a move", { isResharding: true }, true],
   ["was the source of a move that has ended", { isExportingSlots: true }, true],
@@ -159,6 +163,7 @@ test.each<[string, Work, boolean]>([
     map: { current: map as unknown as ClusterMap },
     replicas: new Map([[G, leader as unknown as Replica]]),
     eligibility: Object.assign(new LeaderEligibility({ isDisputed: false }), {
+      diskUnhealthy: work.diskUnhealthy === true,
       linksUnhealthy: work.linksUnhealthy === true,
     }),
     diskReports: new Map(),

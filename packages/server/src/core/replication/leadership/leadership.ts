@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId, META_GROUP, type NodeId, type ReplicaId, TICK_MS } from "../../base/index.ts";
+import { coverageProbe, type GroupId, META_GROUP, type NodeId, TICK_MS } from "../../base/index.ts";
 import { type PeerProgress, type RaftCore, Role } from "../../raft/index.ts";
 import {
   type CurrentMap,
@@ -7,17 +7,19 @@ import {
   membersOf,
   preferredLeader,
   type ReplicaInfo,
+  stayingMembersOf,
 } from "../cluster/index.ts";
 import type { DiskReport, ReturnNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
+import { type Candidate, chooseSuccessor, type LeaderView } from "./leader-choice.ts";
 import type { LeaderEligibility } from "./leader-eligibility.ts";
 import type { LeaderReturn } from "./leader-return.ts";
 import type { Traffic } from "./traffic.ts";
 
 /** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
 const FAILOVER_RANK_DELAY_MS = 50;
-/** Interval at which a leader checks whether the preferred replica should lead instead. */
+/** Interval at which a leader checks whether another member should lead instead. */
 const LEADER_BALANCE_TICKS = 40;
 /** A restarted node's last notice may be lost, so the earlier ones expire. */
 const NOTICE_MS = 5_000;
@@ -54,14 +56,11 @@ interface Failover {
 }
 
 /**
- * Leader placement on top of Raft. It has three jobs:
+ * Leader placement on top of Raft. It has two jobs:
  * - It fails over at once when a leader's process has certainly exited, which is when its address refuses connections.
  *   All other failures are left to Raft's election timeout, because campaigning against a live leader only disrupts it.
- * - It moves a leadership to the node that receives most of the shard's requests (see `Traffic`), or else to the
- *   coordinator's node if the shard has cross-shard requests, or else to the replica that the cluster map prefers.
- *   A restarted node gets only the one that it invites (see `LeaderReturn`).
- *   None of this moves a healthy leader of the meta group.
- * - It transfers leaderships away before a shutdown, or when the disk or the links are unhealthy.
+ * - It transfers each leadership to the member that `chooseSuccessor` names. A restarted node gets only the one that it
+ *   invites (see `LeaderReturn`).
  */
 export class Leadership {
   readonly #deps: LeadershipDependencies;
@@ -138,22 +137,23 @@ export class Leadership {
 
   /** `count` is the running number of the tick. */
   tick(count: number, nowMs: number): void {
-    for (const replica of this.#deps.replicas.values()) {
+    const { map, replicas, eligibility, traffic } = this.#deps;
+    const isFailing = eligibility.takeUrgentTransfer(count, nowMs);
+    for (const replica of replicas.values()) {
       this.#tickFailover(replica);
-      // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
-      if (replica.role === Role.leader && !replica.serves) this.#transferToAnyMember(replica);
+      // A leader that does not serve would step down after an election timeout. A transfer avoids that wait.
+      if (replica.role === Role.leader && (isFailing || !replica.serves)) this.#transfer(replica, "failing");
     }
-    const hasWindowEnded = this.#deps.traffic.tick(nowMs, this.#leads, coordinatorOf(this.#deps.map.current));
+    const hasWindowEnded = traffic.tick(nowMs, this.#leads, coordinatorOf(map.current));
     this.#countWindowsLed(hasWindowEnded);
     this.#deps.leaderReturn?.tick(nowMs);
     for (const [node, returning] of this.#returning) {
       if (nowMs >= returning.expiresMs) this.#returning.delete(node);
       else this.#answerInvitation(node, returning);
     }
-    if (this.#deps.eligibility.electionsAreSlow) return;
-    const { replicas } = this.#deps;
-    if (hasWindowEnded) for (const replica of replicas.values()) this.#followTraffic(replica);
-    if (count % LEADER_BALANCE_TICKS === 0) for (const replica of replicas.values()) this.#balance(replica);
+    const checksAll = count % LEADER_BALANCE_TICKS === 0;
+    if (isFailing || !(checksAll || hasWindowEnded)) return;
+    for (const replica of replicas.values()) if (checksAll || this.#isDrawn(replica.group)) this.#balance(replica);
   }
 
   #countWindowsLed(hasWindowEnded: boolean): void {
@@ -175,11 +175,8 @@ export class Leadership {
 
   /** Under load a follower has all entries only at times, so this is tried again on every tick. */
   #answerInvitation(from: NodeId, { invited }: ReturningNode): void {
-    const { replicas, eligibility, map } = this.#deps;
-    const replica = invited === undefined ? undefined : replicas.get(invited);
-    if (replica === undefined || eligibility.electionsAreSlow) return;
-    if (this.#destinationOf(replica)?.node === from) this.#followTraffic(replica);
-    else if (preferredLeader(map.current, replica.group)?.node === from) this.#balance(replica);
+    const replica = invited === undefined ? undefined : this.#deps.replicas.get(invited);
+    if (replica !== undefined) this.#balance(replica, from);
   }
 
   readonly #leads = (group: GroupId): boolean => this.#deps.replicas.get(group)?.leads === true;
@@ -199,109 +196,36 @@ export class Leadership {
     this.#deps.raft.campaign(replica.group);
   }
 
-  /** Returns the group's member on that node, unless the node's traffic must not decide where the leader runs. */
-  #eligibleMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
-    const { map, hints } = this.#deps;
-    if (!clusterSettingsOf(map.current).leadersFollowTraffic || hints.isOverloaded(node)) return undefined;
-    return this.#stayingMemberOn(node, group);
+  /** Gives up the leaderships without waiting for a tick. Returns the number of groups that have a successor. */
+  transferAll(keeps?: (replica: Replica) => boolean): number {
+    const leaders = [...this.#deps.replicas.values()].filter((replica) => replica.leads && keeps?.(replica) !== true);
+    return leaders.filter((leader) => this.#transfer(leader, "failing")).length;
   }
 
-  #stayingMemberOn(node: NodeId, group: GroupId): ReplicaInfo | undefined {
-    const { map } = this.#deps;
-    if (map.current.membership?.leaving.some((leaving) => leaving.node === node) === true) return undefined;
-    return membersOf(map.current, group).find((member) => member.node === node && member.leaves === undefined);
+  /** Starts a transfer that is not urgent. It waits for long work, unless poor links would prolong that work. */
+  #balance(replica: Replica, onlyTo?: NodeId): void {
+    const { eligibility, traffic } = this.#deps;
+    if (!replica.leads || eligibility.electionsAreSlow) return;
+    if (!eligibility.linksUnhealthy && this.#hasLongWork(replica)) return;
+    if (!this.#transfer(replica, eligibility.isIneligible ? "ineligible" : "eligible", onlyTo)) return;
+    if (this.#isDrawn(replica.group)) coverageProbe("leadership: given to the node with the traffic");
+    else coverageProbe("leadership: given to the preferred replica");
+    traffic.forget(replica.group);
   }
 
-  /** Whether this node goes on leading the group for the sake of its own clients. */
-  #keepsForOwnClients({ group }: Replica): boolean {
-    const { self, traffic, eligibility } = this.#deps;
-    return traffic.keepsLeader(group) && !eligibility.isIneligible && this.#eligibleMemberOn(self, group) !== undefined;
-  }
-
-  /** The member on the other node that has most of the group's traffic, if it may lead. */
-  #memberWithTraffic({ group }: Replica): ReplicaInfo | undefined {
-    const source = this.#deps.traffic.sourceOf(group);
-    return source === undefined || !this.#deps.hints.isSteady(source)
-      ? undefined
-      : this.#eligibleMemberOn(source, group);
-  }
-
-  /** The shard's member on the coordinator's node, if it may lead and both groups are on the same nodes. */
-  #memberAtCoordinator(group: GroupId): ReplicaInfo | undefined {
-    const { self, map, replicas, hints, eligibility } = this.#deps;
-    const coordinator = coordinatorOf(map.current);
-    if (coordinator === undefined || group === coordinator || group === META_GROUP) return undefined;
-    const [members, voters] = [membersOf(map.current, group), membersOf(map.current, coordinator)];
-    const node = voters.find(({ replica }) => replica === replicas.get(coordinator)?.leader)?.node;
-    if (node === undefined || (node === self ? eligibility.isIneligible : !hints.isSteady(node))) return undefined;
-    const hasSameNodes = members.every((member) => voters.some((voter) => voter.node === member.node));
-    return hasSameNodes ? this.#eligibleMemberOn(node, group) : undefined;
-  }
-
-  /** Whether this node goes on leading the shard because it is the coordinator. */
-  #keepsForCoordinator({ group }: Replica): boolean {
-    const { self, traffic } = this.#deps;
-    // A new leader knows the other nodes' requests only after a whole window. A restarted node does not wait for that.
-    const isUnknown = (this.#windowsLed.get(group) ?? 0) < 2 && this.#returning.size === 0;
-    return (isUnknown || traffic.keepsAtCoordinator(group)) && this.#memberAtCoordinator(group)?.node === self;
-  }
-
-  /** The other member to which the traffic draws the leadership. A node with most of the clients comes first. */
-  #destinationOf(replica: Replica): ReplicaInfo | undefined {
-    const { self, traffic } = this.#deps;
-    const { group } = replica;
-    const keeps = this.#keepsForOwnClients(replica);
-    const gathers = traffic.attractsToCoordinator(group) && !(keeps && traffic.hasClearMajority(group));
-    const member = gathers ? this.#memberAtCoordinator(group) : undefined;
-    if (member !== undefined && member.node !== self) return this.#memberWithTraffic(replica) ?? member;
-    return keeps ? undefined : this.#memberWithTraffic(replica);
-  }
-
-  /** Whether a change of the group's leader could restart the copy of a replica, a large write or a move of slots. */
-  #hasLongWork({ group, transfers, requests }: Replica): boolean {
-    if (transfers.running || requests.isStaging) return true;
-    const map = this.#deps.map.current;
-    return map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
-  }
-
-  /** Whether a peer needs a snapshot or entries that only this leader may have. */
-  #hasLaggingPeer({ transfers }: Replica): boolean {
-    return transfers.outgoing.needsThisLeader || transfers.pins.following.length > 0;
-  }
-
-  #followTraffic(replica: Replica): void {
-    if (!replica.leads || this.#hasLongWork(replica) || this.#hasLaggingPeer(replica)) return;
-    const member = this.#destinationOf(replica);
-    if (member === undefined || !this.#tryTransfer(replica, member)) return;
-    coverageProbe("leadership: given to the node with the traffic");
-    this.#deps.traffic.forget(replica.group);
-  }
-
-  /** Transfers the leadership to the group's preferred replica, unless the traffic decides its place. */
-  #balance(replica: Replica): void {
-    const { self, map } = this.#deps;
-    if (!replica.leads || this.#hasLongWork(replica)) return;
-    if (this.#deps.eligibility.linksUnhealthy) return this.#giveWay(replica);
-    if (this.#hasLaggingPeer(replica)) return;
-    if (this.#keepsForOwnClients(replica) || this.#keepsForCoordinator(replica)) return;
-    if (this.#destinationOf(replica) !== undefined) return;
-    const preferred = preferredLeader(map.current, replica.group);
-    if (preferred === undefined || preferred.node === self || !this.#tryTransfer(replica, preferred)) return;
-    coverageProbe("leadership: given to the preferred replica");
-  }
-
-  /** A fallback must have more links than this node, or two nodes with unhealthy links would take turns. */
-  #giveWay(leader: Replica): void {
-    const { self, map, raft, eligibility, diskReports } = this.#deps;
-    for (const { node } of membersOf(map.current, leader.group)) {
-      const member = node === self ? undefined : this.#stayingMemberOn(node, leader.group);
-      if (member !== undefined && this.#tryTransfer(leader, member)) return;
-    }
-    const fallback = this.#transferTarget(
-      leader,
-      (node) => eligibility.peersWithMoreLinks.includes(node) && diskReports.get(node)?.isFallback === true,
-    );
-    if (fallback !== undefined) raft.transferLeader(leader.group, fallback);
+  /** Returns true if a transfer has started. A leader that must go does not wait for an invitation. */
+  #transfer(leader: Replica, health: LeaderView["health"], onlyTo?: NodeId): boolean {
+    const view = this.#viewOf(leader, health);
+    const successor = chooseSuccessor(view);
+    if (successor === undefined || (onlyTo !== undefined && successor.node !== onlyTo)) return false;
+    const mayStay = health === "eligible" && view.staying.includes(view.self);
+    if (mayStay && this.staysWhileHealthy(leader.group)) return false;
+    const returning = this.#returning.get(successor.node);
+    // A failed transfer blocks writes for a while, so an invitation is good for only one attempt.
+    if (returning?.invited === leader.group) returning.invited = undefined;
+    else if (returning !== undefined && mayStay) return false;
+    this.#deps.raft.transferLeader(leader.group, successor.replica);
+    return true;
   }
 
   /** The meta group's leader is the Sentinel master, and clients close their connections whenever that changes. */
@@ -309,67 +233,56 @@ export class Leadership {
     return group === META_GROUP;
   }
 
-  /** Starts a transfer if the member is ready for it. A leader that must go does not wait for an invitation. */
-  #tryTransfer(leader: Replica, member: ReplicaInfo): boolean {
-    const { self, raft, eligibility } = this.#deps;
-    if (!this.#canTakeOver(member, leader)) return false;
-    const returning = this.#returning.get(member.node);
-    const mayStay = !eligibility.isIneligible && this.#stayingMemberOn(self, leader.group) !== undefined;
-    if (mayStay && this.staysWhileHealthy(leader.group)) return false;
-    // A failed transfer blocks writes for a while, so an invitation is good for only one attempt.
-    if (returning?.invited === leader.group) returning.invited = undefined;
-    else if (returning !== undefined && mayStay) return false;
-    raft.transferLeader(leader.group, member.replica);
-    return true;
+  #isDrawn(group: GroupId): boolean {
+    const { source, attractsToCoordinator } = this.#deps.traffic.demandOf(group);
+    return source !== undefined || attractsToCoordinator;
   }
 
-  /** Whether the member has rows and a vote. The Raft core ignores a transfer to a learner. */
-  #isElectable({ node, replica }: ReplicaInfo, { group, stateMachine }: Replica): boolean {
-    return stateMachine.applied.confState.voters.includes(replica) && !this.#deps.hints.isVoteOnly(node, group);
+  /** Whether a change of the group's leader could restart the copy of a replica, a large write or a move of slots. */
+  #hasLongWork({ group, transfers, requests }: Replica): boolean {
+    if (transfers.running || transfers.outgoing.needsThisLeader || transfers.pins.following.length > 0) return true;
+    const map = this.#deps.map.current;
+    const movesSlots = map.reshard !== undefined && (group === coordinatorOf(map) || requests.isExportingSlots);
+    return movesSlots || requests.isStaging;
   }
 
-  /** Whether the member is up, eligible and caught up with the leader. */
-  #canTakeOver(member: ReplicaInfo, leader: Replica): boolean {
-    const { hints, raft } = this.#deps;
-    if (!hints.isSteady(member.node) || !this.#isElectable(member, leader)) return false;
-    const progress = raft.progress(leader.group).find((peer) => peer.peer === member.replica);
-    return progress?.recentActive === true && progress.matched >= leader.applied;
+  #viewOf(leader: Replica, health: LeaderView["health"]): LeaderView {
+    const { self, raft, hints, traffic } = this.#deps;
+    const { group, applied } = leader;
+    const map = this.#deps.map.current;
+    const staying = stayingMembersOf(map, group).map(({ node }) => node);
+    const attracting = staying.filter((one) => clusterSettingsOf(map).leadersFollowTraffic && !hints.isOverloaded(one));
+    // A new leader knows the other nodes' requests only after a whole window. A restarted node does not wait for that.
+    const demand = traffic.demandOf(group, (this.#windowsLed.get(group) ?? 0) < 2 && this.#returning.size === 0);
+    const candidates = this.candidatesOf(leader, raft.progress(group));
+    return { self, health, applied, candidates, staying, attracting, demand, coordinator: this.#coordinatorFor(group) };
   }
 
-  /**
-   * Starts a leadership transfer to the most up-to-date eligible member of each group that this node leads. Returns the
-   * number of transfers started, which excludes groups without an eligible member.
-   */
-  transferAll(keeps?: (replica: Replica) => boolean): number {
-    let started = 0;
-    for (const replica of this.#deps.replicas.values()) {
-      if (replica.leads && keeps?.(replica) !== true && this.#transferToAnyMember(replica)) started += 1;
-    }
-    return started;
+  /** Returns the other members that could be elected. The Raft core ignores a transfer to a learner. */
+  candidatesOf({ group, id, stateMachine }: Replica, progress: readonly PeerProgress[] = []): Candidate[] {
+    const { map, hints, eligibility } = this.#deps;
+    const { voters } = stateMachine.applied.confState;
+    return membersOf(map.current, group).flatMap(({ node, replica }) => {
+      if (replica === id || !voters.includes(replica) || !hints.isUp(node) || hints.isVoteOnly(node, group)) return [];
+      const matched = progress.find(({ peer, recentActive }) => peer === replica && recentActive)?.matched;
+      const hasMoreLinks = eligibility.peersWithMoreLinks.includes(node);
+      return { node, replica, health: this.#healthOf(node), hasMoreLinks, matched };
+    });
   }
 
-  /** Returns false if no member can take over. */
-  #transferToAnyMember(replica: Replica): boolean {
-    const { hints, diskReports } = this.#deps;
-    const transferTarget =
-      this.#transferTarget(replica, (node) => !hints.isIneligible(node)) ??
-      this.#transferTarget(replica, (node) => diskReports.get(node)?.isFallback === true);
-    if (transferTarget === undefined) return false;
-    this.#deps.raft.transferLeader(replica.group, transferTarget);
-    return true;
+  #healthOf(node: NodeId): Candidate["health"] {
+    if (this.#deps.hints.isSteady(node)) return "steady";
+    if (!this.#deps.hints.isIneligible(node)) return "eligible";
+    return this.#deps.diskReports.get(node)?.isFallback === true ? "fallback" : "ineligible";
   }
 
-  #transferTarget(replica: Replica, mayLead: (node: NodeId) => boolean): ReplicaId | undefined {
-    let best: PeerProgress | undefined;
-    for (const peer of this.#deps.raft.progress(replica.group)) {
-      if (peer.peer === replica.id || !peer.recentActive) continue;
-      const member = membersOf(this.#deps.map.current, replica.group).find(
-        (candidate) => candidate.replica === peer.peer,
-      );
-      if (member === undefined || !this.#deps.hints.isUp(member.node) || !mayLead(member.node)) continue;
-      if (!this.#isElectable(member, replica)) continue;
-      if (best === undefined || peer.matched > best.matched) best = peer;
-    }
-    return best?.peer;
+  /** The coordinator's node, if the group is a shard on the same nodes as the coordinator's group. */
+  #coordinatorFor(group: GroupId): NodeId | undefined {
+    const { map, replicas } = this.#deps;
+    const coordinator = coordinatorOf(map.current);
+    if (coordinator === undefined || group === coordinator || group === META_GROUP) return undefined;
+    const voters = membersOf(map.current, coordinator);
+    const hasSameNodes = membersOf(map.current, group).every(({ node }) => voters.some((voter) => voter.node === node));
+    return hasSameNodes ? voters.find(({ replica }) => replica === replicas.get(coordinator)?.leader)?.node : undefined;
   }
 }

@@ -20,6 +20,6 @@ test.each([
       for (let count = 0; count < batches; count += 1) traffic.countLocal(GROUP, false, "batch");
       for (let count = 0; count < plain + redirected; count += 1) traffic.countLocal(GROUP, count >= plain, "single");
     }
-    expect([traffic.attractsToCoordinator(GROUP), traffic.keepsAtCoordinator(GROUP)]).toEqual([attracts, keeps]);
+    expect(traffic.demandOf(GROUP)).toMatchObject({ attractsToCoordinator: attracts, keepsAtCoordinator: keeps });
   },
 );

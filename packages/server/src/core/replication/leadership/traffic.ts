@@ -50,6 +50,18 @@ const FOLLOWER_KEEPING_WINDOWS = 2;
 const windowsLeft = (isRenewed: boolean, left: number, windowsMax: number): number =>
   isRenewed ? windowsMax : Math.min(windowsMax, Math.max(0, left - 1));
 
+/** Where a group's requests draw its leader, as one node sees them. */
+export interface Demand {
+  /** This node's own clients are reason enough for it to go on leading. */
+  readonly keepsLeader: boolean;
+  /** They send so many of the requests that they might attract the leader back. */
+  readonly hasClearMajority: boolean;
+  /** The other node through which most of the requests have been coming for a while. */
+  readonly source: NodeId | undefined;
+  readonly attractsToCoordinator: boolean;
+  readonly keepsAtCoordinator: boolean;
+}
+
 class GroupTraffic {
   /** The requests of the current window. */
   total = 0;
@@ -163,30 +175,16 @@ export class Traffic {
     traffic.majorityWindowsLeft = windowsLeft(hasMajority, traffic.majorityWindowsLeft, windowsMax);
   }
 
-  /** Whether this node's own clients send so many of the requests that they might attract the leader back. */
-  hasClearMajority(group: GroupId): boolean {
-    return (this.#groups.get(group)?.majorityWindowsLeft ?? 0) > 0;
-  }
-
-  attractsToCoordinator(group: GroupId): boolean {
-    return (this.#groups.get(group)?.crossShardWindows ?? 0) >= this.#limits.attractingWindows;
-  }
-
-  keepsAtCoordinator(group: GroupId): boolean {
-    return (this.#groups.get(group)?.crossShardWindowsLeft ?? 0) > 0;
-  }
-
-  /** Whether this node's own clients are reason enough for it to go on leading the group. */
-  keepsLeader(group: GroupId): boolean {
-    return (this.#groups.get(group)?.keepingWindowsLeft ?? 0) > 0;
-  }
-
-  /** The other node through which most of the group's requests have been coming for a while. */
-  sourceOf(group: GroupId): NodeId | undefined {
+  /** While the counts are incomplete, a leader on the coordinator's node stays there. */
+  demandOf(group: GroupId, isIncomplete = false): Demand {
     const traffic = this.#groups.get(group);
-    return traffic !== undefined && traffic.sourceWindows >= this.#limits.attractingWindows
-      ? traffic.source
-      : undefined;
+    return {
+      keepsLeader: (traffic?.keepingWindowsLeft ?? 0) > 0,
+      hasClearMajority: (traffic?.majorityWindowsLeft ?? 0) > 0,
+      source: (traffic?.sourceWindows ?? 0) >= this.#limits.attractingWindows ? traffic?.source : undefined,
+      attractsToCoordinator: (traffic?.crossShardWindows ?? 0) >= this.#limits.attractingWindows,
+      keepsAtCoordinator: isIncomplete || (traffic?.crossShardWindowsLeft ?? 0) > 0,
+    };
   }
 
   /**

@@ -1,0 +1,61 @@
+import type { NodeId, ReplicaId } from "../../base/index.ts";
+import type { Demand } from "./traffic.ts";
+
+/** A voter on another connected node that has the group's rows. */
+export interface Candidate {
+  readonly node: NodeId;
+  readonly replica: ReplicaId;
+  /** A steady node is eligible, and has been connected for a while. A fallback is ineligible, but works. */
+  readonly health: "steady" | "eligible" | "fallback" | "ineligible";
+  readonly hasMoreLinks: boolean;
+  /** Undefined if the member has not answered the leader recently. */
+  readonly matched: number | undefined;
+}
+
+/** What a leader knows about its group. */
+export interface LeaderView {
+  readonly self: NodeId;
+  /** A failing leader must go at once. An ineligible one can wait until its successor has caught up. */
+  readonly health: "eligible" | "ineligible" | "failing";
+  readonly applied: number;
+  readonly candidates: readonly Candidate[];
+  /** The members' nodes that are not leaving. The first is the preferred one. */
+  readonly staying: readonly NodeId[];
+  /** Those of them to which traffic may draw the leader. */
+  readonly attracting: readonly NodeId[];
+  /** The coordinator's node, if the group may gather there. */
+  readonly coordinator: NodeId | undefined;
+  readonly demand: Demand;
+}
+
+/**
+ * Returns the member that should take over now, if any. Members rank by health, then traffic, then preference.
+ *
+ * Leaders come to rest, because an unhealthy leader gives way only to better health or more links, a healthy one only to
+ * a healthy member, and the traffic that draws a leader to a node also keeps it there.
+ */
+export function chooseSuccessor(view: LeaderView): Candidate | undefined {
+  const { self, health, applied, candidates, staying } = view;
+  const active = candidates.filter(({ matched }) => matched !== undefined);
+  active.sort((a, b) => (b.matched ?? 0) - (a.matched ?? 0));
+  const fallbacks = active.filter((one) => one.health === "fallback");
+  if (health === "failing")
+    return active.find((one) => one.health === "steady" || one.health === "eligible") ?? fallbacks[0];
+  const steady = candidates.filter((one) => one.health === "steady" && staying.includes(one.node));
+  const ready = steady.filter(({ matched }) => matched !== undefined && matched >= applied);
+  // A healthy leader waits for the best member to catch up, so that the leadership moves only once.
+  const nodes = health === "eligible" ? [self, ...steady.map(({ node }) => node)] : ready.map(({ node }) => node);
+  const best = bestOf(nodes, view);
+  if (best === undefined) return fallbacks.find(({ hasMoreLinks }) => hasMoreLinks);
+  return ready.find(({ node }) => node === best);
+}
+
+/** Ranks equally healthy nodes. Without a reason for another node, the first one is best. */
+function bestOf(nodes: NodeId[], { self, staying, attracting, coordinator, demand }: LeaderView): NodeId | undefined {
+  const attracts = (node: NodeId | undefined): boolean => nodes.some((one) => one === node && attracting.includes(one));
+  const gathers = demand.attractsToCoordinator && coordinator !== self && attracts(coordinator);
+  if (demand.keepsLeader && attracts(self) && (demand.hasClearMajority || !gathers)) return self;
+  if (attracts(demand.source)) return demand.source;
+  if (gathers || (demand.keepsAtCoordinator && coordinator === self && attracts(self))) return coordinator;
+  return nodes.find((node) => node === staying[0]) ?? nodes[0];
+}
