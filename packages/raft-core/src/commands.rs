@@ -23,4 +23,3 @@ pub const SET_VOTE_ONLY: u8 = 20;
 pub const PROPOSE_EXTERNAL: u8 = 21;
 pub const STEP_EXTERNAL: u8 = 22;
 pub const PAYLOADS_ADDED: u8 = 23;
-pub const DELAY_QUORUM_CHECK: u8 = 24;

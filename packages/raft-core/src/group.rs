@@ -160,15 +160,6 @@ impl Group {
         is_recent && self.active_at_check.contains(&peer)
     }
 
-    /// Delays a leader's next quorum check by one tick. raft-rs times a leadership transfer with the same counter, and
-    /// drops proposals during it, so nothing is delayed then.
-    pub fn delay_quorum_check(&mut self) {
-        let raft = &mut self.raw_node.raft;
-        if guards::is_leader(raft) && raft.lead_transferee.is_none() {
-            raft.election_elapsed = raft.election_elapsed.saturating_sub(1);
-        }
-    }
-
     /// Enters vote-only mode with `Some(ticks)`, and leaves it with `None`. A leader steps down after that many ticks.
     pub fn set_vote_only(&mut self, step_down_ticks: Option<usize>) {
         self.vote_only = step_down_ticks;

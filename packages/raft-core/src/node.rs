@@ -116,7 +116,6 @@ impl Node {
                 }
             }
             commands::TICK => self.with_group(id, events, |group, _| group.tick()),
-            commands::DELAY_QUORUM_CHECK => self.with_group(id, events, |group, _| group.delay_quorum_check()),
             commands::PERSISTED => {
                 let number = reader.u64();
                 self.with_group(id, events, |group, _| group.persisted(number));

@@ -1,3 +1,4 @@
+import { BusyNodes } from "sherd/core/replication/leadership";
 import { FullLinks } from "sherd/core/replication/routing";
 import { RESENDS } from "../resends/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -28,7 +29,7 @@ export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
   {
     name: "late-heartbeat-starts-election",
     what: "a follower's election timer runs while the heartbeats are behind the data in flight",
-    make: () => patched(FullLinks, () => ({ affectsLeaderOf: () => false })),
+    make: () => patched(BusyNodes, () => ({ onFullLink() {} })),
     breaks: "a full link causes no election",
   },
 ]);

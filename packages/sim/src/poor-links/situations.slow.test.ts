@@ -1,10 +1,11 @@
 import { META_GROUP } from "sherd/core/base";
 import { admitNode, drainNode, emptyMap } from "sherd/core/replication/cluster";
-import { FullLinks } from "sherd/core/replication/routing";
+import { BusyNodes } from "sherd/core/replication/leadership";
+import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import { RouteTable } from "sherd/core/transport";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { patched } from "../bugs/cross-shard-bugs.ts";
-import type { SimHost } from "../node/index.ts";
+import { replaceMethods, type SimHost } from "../node/index.ts";
 import { runSeed } from "../run.ts";
 import { ask } from "../testing/ask.ts";
 import { Scenario } from "../testing/scenario.ts";
@@ -56,8 +57,41 @@ test("a leader stays although the responses to its heartbeats wait behind bulk d
 });
 
 test("a deliberate bug is found: the quorum check ignores the peers' full links", () => {
-  onTestFinished(patched(FullLinks, () => ({ affectsAnyPeer: () => false })).patch!());
+  onTestFinished(patched(BusyNodes, () => ({ onFullLink() {} })).patch!());
   expect(electionsWithLateResponses()).toBeGreaterThan(0);
+});
+
+/** Whether a leader that gets no Raft messages is replaced in 6 s, while all nodes keep reporting full links. */
+function replacesDeafLeader(): boolean {
+  let deaf: SimHost | undefined;
+  const scenario = new Scenario(2_000n, {
+    links: (links) =>
+      replaceMethods(links, {
+        hasSent: (to, mark) => deaf === undefined && links.hasSent(to, mark),
+        send(to, message, ...rest) {
+          if (to !== deaf?.info.id || decodeMessage(message).tag !== MessageTag.raft) links.send(to, message, ...rest);
+        },
+      }),
+  });
+  deaf = scenario.leader();
+  scenario.send(deaf, "set", "key");
+  scenario.runFor(6_000);
+  return scenario.leaders().length === 1 && scenario.leader() !== deaf;
+}
+
+test("full links do not keep a deaf leader in office", () => {
+  expect(replacesDeafLeader()).toBe(true);
+});
+
+test("a deliberate bug is found: arriving bytes alone count as heartbeats", () => {
+  const bug = patched(BusyNodes, (original) => ({
+    substituteLateHeartbeats(replica, nowMs) {
+      for (const last of replica.lastMessages.values()) last.ageTicks %= 5;
+      original.substituteLateHeartbeats.call(this, replica, nowMs);
+    },
+  }));
+  onTestFinished(bug.patch!());
+  expect(replacesDeafLeader()).toBe(false);
 });
 
 test("all sentinels of an idle cluster stop naming a distant node", () => {

@@ -46,8 +46,6 @@ const HINT_TICKS = 10;
  * that the process can read its sockets in between.
  */
 const RAFT_CALLS_PER_ITERATION_MAX = 64;
-/** While a peer has a full link, a leader waits this many times as long for a quorum before it steps down. */
-const QUORUM_CHECK_SLOWDOWN = 4;
 
 interface EventLoopDependencies {
   readonly coordinatorSetup: CoordinatorSetup;
@@ -278,7 +276,6 @@ export class EventLoop {
   #tickReplicas(nowMs: number): void {
     const { raft, replicas, routing, quiescence, busyNodes, fullLinks } = this.#deps;
     let slowdown: number | undefined;
-    const delaysQuorumChecks = fullLinks.affectsAnyPeer() && this.#ticks.processed % QUORUM_CHECK_SLOWDOWN !== 0;
     let isQuiescent =
       routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
     if (this.#deps.admission.replies.hasWaiters) isQuiescent = false;
@@ -288,10 +285,8 @@ export class EventLoop {
       const isLeaderless = replica.leader === NO_REPLICA;
       if (isLeaderless) slowdown ??= this.#deps.diskMonitor.electionSlowdown;
       const skipsTick = isLeaderless && this.#ticks.processed % (slowdown ?? 1) !== 0;
-      const hasLateHeartbeats = fullLinks.affectsLeaderOf(replica.group);
-      const idleTicks = quiescence.quiesceAfterTicks(replica, nowMs, hasLateHeartbeats);
-      const isActive = skipsTick || raft.tick(replica.group, idleTicks) || hasLateHeartbeats;
-      if (isActive && delaysQuorumChecks && replica.leads) raft.delayQuorumCheck(replica.group);
+      const isActive = skipsTick || raft.tick(replica.group, quiescence.quiesceAfterTicks(replica, nowMs));
+      if (isActive) busyNodes.substituteLateHeartbeats(replica, nowMs);
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
       if (isActive || this.#ticks.isTurnOf(replica.group))

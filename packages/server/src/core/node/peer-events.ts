@@ -1,5 +1,6 @@
 import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../base/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
+import { termOf } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
@@ -85,7 +86,7 @@ export class PeerEvents implements PeerLinksHandler {
   /** A link is loaded long before a large message is complete. */
   onFragment(from: NodeId, bytes: number): void {
     this.#deps.networkMonitor.countBytes(from, bytes);
-    this.#deps.fullLinks.onFragment(from);
+    this.#deps.busyNodes.onFullLink(from);
   }
 
   #receive(from: NodeId, bytes: Uint8Array): void {
@@ -153,6 +154,7 @@ export class PeerEvents implements PeerLinksHandler {
     const replica = replicas.get(group);
     if (replica === undefined || replica.stopped !== undefined || stoppedReplicas.ignores(replica, from)) return;
     replica.messagesReceived += 1;
+    replica.lastMessages.set(from, { term: termOf(message), ageTicks: 0 });
     deferredAppends.step(replica, message);
   }
 
@@ -180,6 +182,7 @@ export class PeerEvents implements PeerLinksHandler {
       case MessageTag.replyDropped:
         return deps.routing.onReplyDropped(message.id);
       case MessageTag.linkFull:
+        deps.busyNodes.onFullLink(from);
         return deps.fullLinks.onReport(from);
       case MessageTag.replyPull:
         return deps.routing.replySender.onPull(from, message.pull);

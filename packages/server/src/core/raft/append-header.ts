@@ -3,25 +3,27 @@ import type { OutMessage } from "./types.ts";
 
 /** `MessageType::MsgAppend` in eraftpb.proto. */
 const MSG_APPEND = 3;
-/** The fields 1 to 6 of `Message` are varints, and are encoded first. Field 5 is `log_term`, and 6 is `index`. */
+/** The fields 1 to 6 of `Message` are varints, and are encoded first. The last are `term`, `log_term` and `index`. */
+const TERM_KEY = 4 << 3;
 const LOG_TERM_KEY = 5 << 3;
 const INDEX_KEY = 6 << 3;
 
 /** Returns the term of the entry that precedes the entries of an append, or undefined for any other message. */
 export function previousTermOf(message: OutMessage): Term | undefined {
-  return message.type === MSG_APPEND ? term(fieldOf(message, LOG_TERM_KEY)) : undefined;
+  return message.type === MSG_APPEND ? term(fieldOf(message.parts?.[0] ?? message.bytes, LOG_TERM_KEY)) : undefined;
 }
 
 /** Returns the index of the entry that precedes the entries of an append, or undefined for any other message. */
 export function previousIndexOf(message: OutMessage): Index | undefined {
-  return message.type === MSG_APPEND ? index(fieldOf(message, INDEX_KEY)) : undefined;
+  return message.type === MSG_APPEND ? index(fieldOf(message.parts?.[0] ?? message.bytes, INDEX_KEY)) : undefined;
 }
 
 /** Whether an encoded message is an append. Its type is field 1. */
 export const isAppend = (bytes: Uint8Array): boolean => bytes[0] === 1 << 3 && bytes[1] === MSG_APPEND;
 
-function fieldOf(message: OutMessage, wantedKey: number): number {
-  const bytes = message.parts?.[0] ?? message.bytes;
+export const termOf = (bytes: Uint8Array): number => fieldOf(bytes, TERM_KEY);
+
+function fieldOf(bytes: Uint8Array, wantedKey: number): number {
   for (let at = 0; at < bytes.length && (bytes[at] as number) <= wantedKey; at += 1) {
     const key = bytes[at];
     let value = 0;

@@ -47,7 +47,6 @@ const Command = {
   proposeExternal: 21,
   stepExternal: 22,
   payloadsAdded: 23,
-  delayQuorumCheck: 24,
 } as const;
 
 /**
@@ -66,7 +65,6 @@ const NO_PAYLOAD = 0;
  */
 const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
   Command.tick,
-  Command.delayQuorumCheck,
   Command.persisted,
   Command.applied,
   Command.truncated,
@@ -147,10 +145,6 @@ export class WasmRaftCore implements RaftCore {
     if (idle > quiesceAfterTicks) return false;
     this.#queueCommand(Command.tick, group);
     return true;
-  }
-
-  delayQuorumCheck(group: GroupId): void {
-    this.#queueCommand(Command.delayQuorumCheck, group);
   }
 
   wake(group: GroupId): void {

@@ -244,11 +244,6 @@ export interface RaftCore {
    * the count. Returns false if the group is quiescent.
    */
   tick(group: GroupId, quiesceAfterTicks?: number): boolean;
-  /**
-   * Delays a leader's next quorum check by one tick, but not its heartbeats or a leadership transfer. The caller must
-   * not do so on every tick, or a leader without a quorum would never step down.
-   */
-  delayQuorumCheck(group: GroupId): void;
   /** Resets the count of idle ticks, which wakes a quiescent group. */
   wake(group: GroupId): void;
   /**

@@ -88,7 +88,6 @@ class Run {
     tick: this.#with((replica, [count]) => {
       for (let i = 0; i < Number(count ?? 1); i += 1) replica.core.tick(GROUP);
     }),
-    "delay-check": this.#with((replica) => replica.core.delayQuorumCheck(GROUP)),
     campaign: this.#with((replica) => replica.core.campaign(GROUP)),
     // vote-only 1 [off]
     "vote-only": this.#with((replica, [off]) => replica.core.setVoteOnly(GROUP, off === undefined)),

@@ -2,9 +2,10 @@ import { coverageProbe, type GroupId, type NodeId, TICK_MS } from "../../base/in
 import type { Env, PeerLinks } from "../../env/index.ts";
 import { WorkMeter } from "../../execution/admission/index.ts";
 import { encodeEmptyHeartbeat, type RaftCore, Role } from "../../raft/index.ts";
-import { type CurrentMap, membersOf, nodeOf } from "../cluster/index.ts";
+import { type CurrentMap, membersOf } from "../cluster/index.ts";
 import { type BusyNotice, encodeBusyNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
+import { HINT_TIMEOUT_MS } from "./quiescence.ts";
 import { TimeoutExtension } from "./timeout-extension.ts";
 
 export interface BusyLimits {
@@ -20,16 +21,15 @@ const BUSY_LIMITS: BusyLimits = { noticeMs: 100, clockCheckBytes: 1024 * 1024 };
 
 /** Work that is about to begin is assumed to proceed at this speed. */
 const WORK_BYTES_PER_MS = 500_000;
-/**
- * Between two notices of a blocked peer, its heartbeats are substituted at this interval, well within an election
- * timeout.
- */
+/** Heartbeats are substituted at this interval, well within an election timeout. */
 const SUBSTITUTE_TICKS = 4;
 /**
  * Heartbeats are still substituted for this long after a peer is back. A long command is often followed by a pause that
  * no notice can announce, such as a garbage collection.
  */
 export const RECOVERY_TICKS: number = 3_000 / TICK_MS;
+/** A sign of a full link holds for this long, which allows for a delay of the next one. */
+export const FULL_LINK_VALID_MS = 1_000;
 
 export interface BusyNodesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
@@ -40,13 +40,13 @@ export interface BusyNodesDependencies {
 }
 
 /**
- * Keeps a long command from looking like a failure. The Raft core cannot run in the middle of a command, so the busy
- * node sends busy notices instead of heartbeats. A node that receives a notice feeds its own Raft core with heartbeats
- * and heartbeat responses on the busy node's behalf. So no follower starts an election, and no leader steps down for
- * lack of a quorum.
+ * The failure detector, which tells a busy peer from a failed one. This node feeds its own Raft core with heartbeats and
+ * heartbeat responses on a busy peer's behalf, so that no follower campaigns and no leader steps down. A peer is busy:
+ * - during a pause that it has announced. The Raft core cannot run in the middle of a long command, so the node sends
+ *   busy notices instead. The pause ends shortly after the node says that it is back, or when its link goes down.
+ * - while it has a full link, where heartbeats wait behind the data in flight.
  *
- * The substitution ends shortly after the busy node says that it is back, or when its link goes down. Substituted
- * heartbeats commit nothing and confirm no read, so a wrong notice can only delay a failover.
+ * Substituted heartbeats commit nothing and confirm no read, so a wrong verdict can only delay a failover.
  */
 export class BusyNodes {
   /** Everything on this node that may run for long adds its work here. */
@@ -57,6 +57,7 @@ export class BusyNodes {
   readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
   /** The last notice of each peer that is no longer blocked, and the tick until which it counts. */
   readonly #recoveringPeers: Map<NodeId, { readonly notice: BusyNotice; readonly untilTick: number }> = new Map();
+  readonly #fullLinkUntilMs: Map<NodeId, number> = new Map();
   /** The time of the next notice, if the meter has reported work since the last iteration ended. */
   #noticeAtMs: number | undefined;
   #isBlocked = false;
@@ -112,7 +113,13 @@ export class BusyNodes {
     this.#substituteHeartbeats(from, notice);
   }
 
+  /** Call for a peer's report of a full link, and for a fragment, which shows it before a report can get through. */
+  onFullLink(node: NodeId): void {
+    this.#fullLinkUntilMs.set(node, this.#deps.env.monotonicMs() + FULL_LINK_VALID_MS);
+  }
+
   linkDown(node: NodeId): void {
+    this.#fullLinkUntilMs.delete(node);
     this.#blockedPeers.delete(node);
     this.#recoveringPeers.delete(node);
   }
@@ -138,19 +145,34 @@ export class BusyNodes {
     }
   }
 
+  /**
+   * Call after each tick of a group that is not quiescent. Arriving bytes do not show that their sender hears this node,
+   * so it must also have sent a recent Raft message in the group's term. A follower sends those only in response, and a
+   * leader only while a quorum responds.
+   */
+  substituteLateHeartbeats(replica: Replica, nowMs: number): void {
+    for (const [node, last] of replica.lastMessages) {
+      const isDue = last.ageTicks > 0 && last.ageTicks % SUBSTITUTE_TICKS === 0 && last.term === replica.term;
+      if (isDue && nowMs < (this.#fullLinkUntilMs.get(node) ?? nowMs)) this.#substitute(node, replica);
+      last.ageTicks += 1;
+      if (last.ageTicks * TICK_MS > HINT_TIMEOUT_MS) replica.lastMessages.delete(node);
+    }
+  }
+
   #substituteHeartbeats(node: NodeId, { leads }: BusyNotice): void {
-    const { raft, map, replicas } = this.#deps;
-    coverageProbe("leadership: heartbeats of a busy node substituted");
+    const { replicas } = this.#deps;
     for (const { group, term } of leads) {
       const replica = replicas.get(group);
-      if (replica === undefined || replica.stopped !== undefined || replica.term !== term) continue;
-      if (nodeOf(map.current, group, replica.leader) !== node) continue;
-      raft.step(group, encodeEmptyHeartbeat("heartbeat", replica.leader, replica.id, term));
+      if (replica?.term === term) this.#substitute(node, replica);
     }
-    for (const { group, id, term, role, stopped } of replicas.values()) {
-      if (role !== Role.leader || stopped !== undefined) continue;
-      const member = membersOf(map.current, group).find((each) => each.node === node);
-      if (member !== undefined) raft.step(group, encodeEmptyHeartbeat("response", member.replica, id, term));
-    }
+    for (const replica of replicas.values()) if (replica.role === Role.leader) this.#substitute(node, replica);
+  }
+
+  #substitute(node: NodeId, { group, id, term, role, leader, stopped }: Replica): void {
+    const { raft, map } = this.#deps;
+    const from = membersOf(map.current, group).find((member) => member.node === node)?.replica;
+    if (from === undefined || stopped !== undefined || (role !== Role.leader && from !== leader)) return;
+    coverageProbe("leadership: heartbeats of a busy node substituted");
+    raft.step(group, encodeEmptyHeartbeat(from === leader ? "heartbeat" : "response", from, id, term));
   }
 }

@@ -10,7 +10,7 @@
  * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).
  */
 
-export { type BusyLimits, BusyNodes } from "./busy-nodes.ts";
+export { type BusyLimits, BusyNodes, FULL_LINK_VALID_MS } from "./busy-nodes.ts";
 export { CatchUp } from "./catch-up.ts";
 export { ClockVotes } from "./clock-votes.ts";
 export { type ClockState, ClusterClock } from "./cluster-clock.ts";

@@ -69,9 +69,3 @@ test("a broken link wakes only the groups with a member on that node", () => {
   expect(rests(quiescence, leader, 10_000)).toBe(false);
   expect(rests(quiescence, { ...leader, group: groupId(1) }, 10_000)).toBe(true);
 });
-
-test("a follower behind a full link stops its election timer at once, but only while its leader sends hints", () => {
-  const [quiescence, follower] = [new Quiescence(), { ...leader, leads: false, leaderHeardMs: 0 }];
-  expect(quiescence.quiesceAfterTicks(follower, HINT_TIMEOUT_MS, true)).toBe(0);
-  expect(quiescence.quiesceAfterTicks(follower, HINT_TIMEOUT_MS + 1, true)).toBe(Number.POSITIVE_INFINITY);
-});

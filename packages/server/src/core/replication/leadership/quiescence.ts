@@ -65,16 +65,10 @@ export class Quiescence {
     }
   }
 
-  /**
-   * Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. On a full link, the
-   * data in flight can delay a heartbeat beyond the election timeout, so a follower then relies on the hints at once.
-   */
-  quiesceAfterTicks(replica: QuiescenceState, nowMs: number, hasLateHeartbeats = false): number {
+  /** Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. */
+  quiesceAfterTicks(replica: QuiescenceState, nowMs: number): number {
     if (replica.transfers.running) return NEVER;
-    if (!replica.leads) {
-      if (nowMs - replica.leaderHeardMs > HINT_TIMEOUT_MS) return NEVER;
-      return hasLateHeartbeats ? 0 : FOLLOWER_IDLE_TICKS;
-    }
+    if (!replica.leads) return nowMs - replica.leaderHeardMs > HINT_TIMEOUT_MS ? NEVER : FOLLOWER_IDLE_TICKS;
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
     // That includes uncommitted entries, whose messages may all have been lost.
     if (replica.minMatchIndex < replica.lastIndex) return NEVER;

@@ -4,6 +4,7 @@ import {
   type Index,
   META_GROUP,
   NO_REPLICA,
+  type NodeId,
   type ReplicaId,
   SherdError,
   type Term,
@@ -74,6 +75,8 @@ export class Replica implements ReplicaView, StateEvents {
   configurations = 0;
   /** The last time that the leader's node reported that it leads this group. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
+  /** Each node's last Raft message, while it is recent. It does not age while the group is quiescent. */
+  readonly lastMessages: Map<NodeId, { readonly term: number; ageTicks: number }> = new Map();
   /** When this replica last lost its leadership. */
   steppedDownMs: number = Number.NEGATIVE_INFINITY;
   readonly removals: RemovalBarrier;

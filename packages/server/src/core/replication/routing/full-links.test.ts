@@ -30,10 +30,4 @@ test("full links delay timers and timeouts, but not for an old node, without a l
   isFull = false;
   runUntil(7_000 + REQUEST_MS_MAX);
   expect([fullLinks.queuedUntilMs(NEW), fullLinks.timeoutExtensionMs(LED)]).toEqual([5_000, 0]);
-  for (const sign of ["onReport", "onFragment"] as const) {
-    fullLinks[sign](NEW);
-    expect([LED, LEADERLESS].map((group) => fullLinks.affectsLeaderOf(group))).toEqual([true, false]);
-    runUntil(nowMs + 1_000);
-    expect(fullLinks.affectsLeaderOf(LED)).toBe(false);
-  }
 });

@@ -7,7 +7,7 @@ import {
   rulesAt,
 } from "../../base/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
-import { TimeoutExtension } from "../leadership/index.ts";
+import { FULL_LINK_VALID_MS, TimeoutExtension } from "../leadership/index.ts";
 import { MessageTag } from "../messages/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 
@@ -15,8 +15,6 @@ import type { RoutingDependencies } from "./dependencies.ts";
 const FULL_WAIT_MS = 100;
 /** A node with a full link reports it this often, which is well within the shortest timer that resends. */
 const REPORT_PERIOD_MS = 250;
-/** A report holds for this long, which allows for a delay of the next one. */
-const REPORT_VALID_MS = 1_000;
 const REPORT = Uint8Array.of(MessageTag.linkFull);
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -33,8 +31,6 @@ export class FullLinks {
   readonly #fullMs: Map<NodeId, number> = new Map();
   /** For each link with queued messages, a position in its queue whose wait is being measured. */
   readonly #samples: Map<NodeId, { readonly mark: number; readonly takenMs: number }> = new Map();
-  /** The time of each peer's last report or fragment, for REPORT_VALID_MS. */
-  readonly #heardMs: Map<NodeId, number> = new Map();
   readonly #leaderlessSinceMs: Map<GroupId, number> = new Map();
   #anyFullMs = NEVER;
   #reportedMs = NEVER;
@@ -72,31 +68,12 @@ export class FullLinks {
     return this.#tickMs - sinceMs < LEADER_WAIT_MS ? ms : 0;
   }
 
-  /** Whether the group's leader is on another node, which has just had a full link. */
-  affectsLeaderOf(group: GroupId): boolean {
-    const leader = this.#heardMs.size === 0 ? undefined : this.#deps.hints.reachableLeader(group);
-    return leader !== undefined && this.#heardMs.has(leader);
-  }
-
-  /** Whether another node has just had a full link, so that its responses to heartbeats may be late. */
-  affectsAnyPeer(): boolean {
-    return this.#heardMs.size > 0;
-  }
-
   onReport(from: NodeId): void {
-    const nowMs = this.#deps.env.monotonicMs();
-    this.#heardMs.set(from, nowMs);
-    this.#noteFull(from, nowMs);
-  }
-
-  /** A fragment shows that its sender's window is full, before a report can get through that window. */
-  onFragment(from: NodeId): void {
-    this.#heardMs.set(from, this.#tickMs);
+    this.#noteFull(from, this.#deps.env.monotonicMs());
   }
 
   onLinkDown(node: NodeId): void {
     this.#fullMs.delete(node);
-    this.#heardMs.delete(node);
     this.#samples.delete(node);
   }
 
@@ -108,9 +85,8 @@ export class FullLinks {
       this.#noteFull(self, nowMs);
       if (nowMs - this.#reportedMs >= REPORT_PERIOD_MS) this.#report(nowMs);
     }
-    this.#extension.advance(nowMs - this.#tickMs, nowMs - this.#anyFullMs < REPORT_VALID_MS);
+    this.#extension.advance(nowMs - this.#tickMs, nowMs - this.#anyFullMs < FULL_LINK_VALID_MS);
     this.#tickMs = nowMs;
-    for (const [node, heardMs] of this.#heardMs) if (nowMs - heardMs >= REPORT_VALID_MS) this.#heardMs.delete(node);
     for (const group of this.#leaderlessSinceMs.keys())
       if (this.#extension.ms === 0 || hints.reachableLeader(group) !== undefined) this.#leaderlessSinceMs.delete(group);
   }
