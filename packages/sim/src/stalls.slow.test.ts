@@ -1,7 +1,11 @@
 import { encodeCommand } from "@sherd/client/protocol";
+import { REQUEST_MS_MAX } from "sherd/core/base";
 import type { NewEvent } from "sherd/core/env";
 import { coordinatorOf } from "sherd/core/replication/cluster";
-import { expect, test } from "vitest";
+import { MessageTag } from "sherd/core/replication/messages";
+import { FullLinks } from "sherd/core/replication/routing";
+import { expect, onTestFinished, test } from "vitest";
+import { patched } from "./bugs/cross-shard-bugs.ts";
 import { replaceMethods, type SimHost } from "./node/index.ts";
 import { ask } from "./testing/ask.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -139,6 +143,39 @@ test("a leader whose reads are never confirmed reports the shard", () => {
   scenario.expectStall(scenario.leader(), () => {
     scenario.faults.dropsReadRounds = false;
   });
+});
+
+/** Returns the time after which a lost write fails, while the picked node keeps reporting a full link. */
+function timeoutMsBesideFullLink(at: "leader" | "bystander"): number {
+  const scenario = new StallScenario();
+  const [entry, bystander] = scenario.others(scenario.leader()) as [SimHost, SimHost];
+  const reporter = at === "leader" ? scenario.leader() : bystander;
+  scenario.faults.dropsForwards = true;
+  const write = scenario.send(entry, "set", "b");
+  const pending = write.outcome;
+  let waitedMs = 0;
+  for (; write.outcome === pending && waitedMs < 100_000; waitedMs += 250) {
+    entry.process?.run(() =>
+      entry.node?.components.peerEvents.onMessage(reporter.info.id, Uint8Array.of(MessageTag.linkFull)),
+    );
+    scenario.runFor(250);
+  }
+  return waitedMs;
+}
+
+test("a stuck request fails on time beside another node's full link, and a minute later behind its leader's", () => {
+  expect(timeoutMsBesideFullLink("bystander")).toBeCloseTo(REQUEST_MS_MAX, -3);
+  expect(timeoutMsBesideFullLink("leader")).toBeCloseTo(REQUEST_MS_MAX + 60_000, -3);
+});
+
+test("a deliberate bug is found: one full link pauses the timeouts of all shards", () => {
+  const bug = patched(FullLinks, (original) => ({
+    delays() {
+      return original.delays.call(this);
+    },
+  }));
+  onTestFinished(bug.patch!());
+  expect(timeoutMsBesideFullLink("bystander")).toBeGreaterThan(2 * REQUEST_MS_MAX);
 });
 
 test("the coordinator reports itself and the shard that it waits for", () => {

@@ -23,7 +23,7 @@ export const resendBugs: readonly Bug[] = withProfile(RESENDS, [
   {
     name: "full-link-times-out",
     what: "the wait for a full link counts against a request's timeout",
-    make: () => patched(FullLinks, () => ({ timeoutExtensionMs: () => 0 })),
+    make: () => patched(FullLinks, () => ({ delays: () => false })),
     breaks: NO_ERROR,
   },
   {

@@ -2,6 +2,7 @@ import { DurationHistogram, type GroupId, NO_REPLICA } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { AdmissionControl } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
+import type { CurrentMap } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import { type Coordinator } from "../replication/coordinator/index.ts";
 import type {
@@ -14,7 +15,7 @@ import type {
   Quiescence,
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import type { FullLinks, Routing } from "../replication/routing/index.ts";
+import type { FullLinks, Routing, Timeouts } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
@@ -63,6 +64,8 @@ interface EventLoopDependencies {
   readonly store: Store;
   readonly links: PeerLinks;
   readonly fullLinks: FullLinks;
+  readonly timeouts: Timeouts;
+  readonly map: CurrentMap;
   readonly admission: AdmissionControl;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly scheduler: ReplicaScheduler;
@@ -226,8 +229,9 @@ export class EventLoop {
     // once, without waiting for an election timeout.
     if (this.#ticks.processed === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
-    this.#deps.busyNodes.tick(nowMs);
+    const wasBusy = this.#deps.busyNodes.tick();
     this.#deps.fullLinks.tick(nowMs);
+    this.#deps.timeouts.tick(nowMs, wasBusy, this.#deps.map, this.#deps.fullLinks);
     hints.tick(nowMs);
     this.#deps.diskMonitor.tick(nowMs, this.iterations);
     this.#deps.networkMonitor.tick(ticksSinceStart, nowMs);
@@ -250,7 +254,7 @@ export class EventLoop {
     this.#deps.writeLimiter.tick(nowMs);
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
-    routing.tick(this.#deps.busyNodes.timeoutExtensionMs);
+    routing.tick();
     this.#deps.coordinator.tick();
     this.#deps.movedSlots.tick();
     this.#deps.listingScope.tick(nowMs);
@@ -274,7 +278,7 @@ export class EventLoop {
    * election timers. If all groups are quiescent and no request is waiting, the node sleeps through most ticks.
    */
   #tickReplicas(nowMs: number): void {
-    const { raft, replicas, routing, quiescence, busyNodes, fullLinks } = this.#deps;
+    const { raft, replicas, routing, quiescence, busyNodes, timeouts } = this.#deps;
     let slowdown: number | undefined;
     let isQuiescent =
       routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
@@ -289,8 +293,7 @@ export class EventLoop {
       if (isActive) busyNodes.substituteLateHeartbeats(replica, nowMs);
       if (isActive) isQuiescent = false;
       // A quiescent replica still checks its timeouts and runs its background jobs, but only on every tenth tick.
-      if (isActive || this.#ticks.isTurnOf(replica.group))
-        replica.tick(nowMs, busyNodes.timeoutExtensionMs + fullLinks.timeoutExtensionMs(replica.group));
+      if (isActive || this.#ticks.isTurnOf(replica.group)) replica.tick(nowMs, timeouts.pausedMs(replica.group));
     }
     if (isQuiescent) this.#ticks.quiesce();
   }

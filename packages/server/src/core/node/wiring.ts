@@ -28,7 +28,7 @@ import {
   Traffic,
 } from "../replication/leadership/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
-import { FullLinks, Routing } from "../replication/routing/index.ts";
+import { FullLinks, Routing, Timeouts } from "../replication/routing/index.ts";
 import { Upgrade } from "../replication/upgrade/index.ts";
 import { ArchiveLeases } from "./archive/leases.ts";
 import { LoadGuard } from "./archive/load-guard.ts";
@@ -183,6 +183,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     quiescence: new Quiescence(),
     traffic: new Traffic(options.trafficLimits),
     busyNodes: new BusyNodes({ env, links, raft, map, replicas }, options.busyLimits),
+    timeouts: new Timeouts(),
     largeRequests: options.largeRequests ?? LARGE_REQUEST_LIMITS,
     sessionIdleMs: options.shardLimits?.sessions?.idleMs ?? SESSION_IDLE_MS,
   };
@@ -212,12 +213,6 @@ const wireHealthMonitors = (
  */
 const wireBootstrapBarrier = ({ self, env, levels }: NodeOptions, map: LocalMap): BootstrapBarrier =>
   new BootstrapBarrier(self.id, map, env, (excluded) => levels.raise(levels.minPeerLevel, excluded));
-
-const combineExtensions = (busyNodes: BusyNodes, fullLinks: FullLinks): { readonly timeoutExtensionMs: number } => ({
-  get timeoutExtensionMs() {
-    return busyNodes.timeoutExtensionMs + fullLinks.timeoutExtensionMs();
-  },
-});
 
 const coordinatorOptionsOf = (options: NodeOptions) => ({
   commandLimits: options.shardLimits?.command ?? COMMAND_LIMITS,
@@ -267,7 +262,6 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...base,
     upgrade,
     saturation,
-    busyNodes: combineExtensions(base.busyNodes, fullLinks),
     requests: () => routing,
     scripts: () => host.scripts,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),

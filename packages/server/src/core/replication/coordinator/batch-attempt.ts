@@ -90,8 +90,7 @@ export interface AttemptOptions {
   readonly validator: ReadValidator | undefined;
   /** The batch takes no further request once a pass has lasted this long. */
   readonly passMs: number;
-  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy or a link was full. */
-  readonly busyNodes: { readonly timeoutExtensionMs: number } | undefined;
+  readonly timeouts: { pausedMs(clock: "any"): number };
 }
 
 /**
@@ -216,7 +215,7 @@ export class BatchAttempt {
     const msMax = smallRounds >= ROUNDS_BEFORE_TIMEOUT ? SMALL_ROUNDS_MS_MAX : LARGE_ROUNDS_MS_MAX;
     return (
       this.rounds >= ROUNDS_BEFORE_TIMEOUT &&
-      this.#elapsedMs >= msMax + this.#cooldownsMs + (this.#options.busyNodes?.timeoutExtensionMs ?? 0)
+      this.#elapsedMs >= msMax + this.#cooldownsMs + this.#options.timeouts.pausedMs("any")
     );
   }
 

@@ -182,8 +182,8 @@ export class BatchLoop {
   /** Returns whether a batch has committed after a short pass. */
   *#runNextBatch(): Task<boolean> {
     yield* this.#shards.refresh(this.#fetchPolicy.beginsEarly);
-    const { env, busyNodes } = this.#deps;
-    const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - (busyNodes?.timeoutExtensionMs ?? 0));
+    const { env, timeouts } = this.#deps;
+    const selected = this.#queue.select(this.#requestsMax, env.monotonicMs() - timeouts.pausedMs("any"));
     const queued = this.#queue.length;
     const attempt = selected.length > 0 ? yield* this.#runBatch(selected) : undefined;
     this.#deps.saturation?.onBatch(queued, attempt?.runningMs ?? 0);
@@ -192,7 +192,7 @@ export class BatchLoop {
   }
 
   *#runBatch(selected: readonly QueuedRequest[]): Task<BatchAttempt> {
-    const { env, busyNodes } = this.#deps;
+    const { env, timeouts } = this.#deps;
     const startedMs = env.monotonicMs();
     const id = this.#nextId();
     if (this.#deps.clock.isFarAhead(this.#timeMs)) this.#timeMs = 0;
@@ -205,7 +205,7 @@ export class BatchLoop {
       fetchPolicy,
       validator: this.#lastOutcome !== "conflict" && this.#validator.accepts(selected) ? this.#validator : undefined,
       passMs: this.#passMs,
-      busyNodes,
+      timeouts,
     };
     const attempt = new BatchAttempt(this.#batchDeps, this.#shards, selected, options);
     this.#lastOutcome = yield* attempt.run();

@@ -71,7 +71,7 @@ test("many small rounds fail after 5 s, not counting the time in which a node wa
   const [cluster, job] = chain(40, 1);
   expect(runSlowly(cluster, job, 200)).toContain("kept finding further keys");
   const [busy] = chain(40, 1);
-  busy.busyNodes.timeoutExtensionMs = 10_000;
+  busy.pausedMs = 10_000;
   expect(runSlowly(busy, job, 200)).toBe('"k40"');
 });
 

@@ -25,8 +25,8 @@ export interface CoordinatorDependencies {
   scripts(): ScriptDependencies;
   /** Asks the meta group to change the map. */
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
-  /** Timeouts are extended by `timeoutExtensionMs`, the time for which a node was busy or a link was full. */
-  readonly busyNodes?: { readonly timeoutExtensionMs: number };
+  /** See `Timeouts`. The coordinator may wait for any group. */
+  readonly timeouts: { pausedMs(clock: "any"): number };
   readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };

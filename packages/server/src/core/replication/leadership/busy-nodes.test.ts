@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type NodeId, REQUEST_MS_MAX, TICK_MS } from "../../base/index.ts";
+import { type NodeId, TICK_MS } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
 import { Cluster } from "../../raft/testing/cluster.ts";
 import { GROUP } from "../../raft/testing/replica.ts";
@@ -7,7 +7,6 @@ import type { CurrentMap } from "../cluster/index.ts";
 import { decodeMessage, MessageTag } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { BusyNodes, RECOVERY_TICKS } from "./busy-nodes.ts";
-import { TIMEOUT_EXTENSION_MS_MAX, TimeoutExtension } from "./timeout-extension.ts";
 
 const IDS = [1, 2, 3];
 const nodeOf = (id: number): NodeId => `node ${id}` as NodeId;
@@ -17,6 +16,8 @@ class Nodes {
   readonly raft = new Cluster(1);
   readonly busy = new Map<number, BusyNodes>();
   readonly blocked = new Set<number>();
+  readonly busyMs: number[] = [];
+  readonly #tickMs: number[] = [];
   areNoticesLost = false;
   nowMs = 0;
 
@@ -60,7 +61,8 @@ class Nodes {
 
   #iterate(id: number, busy: BusyNodes): void {
     this.raft.deliver(this.raft.take(({ to }) => to === id));
-    busy.tick(this.nowMs);
+    if (busy.tick()) this.busyMs[id] = (this.busyMs[id] ?? 0) + this.nowMs - (this.#tickMs[id] ?? 0);
+    this.#tickMs[id] = this.nowMs;
     this.raft.get(id).core.tick(GROUP, Number.POSITIVE_INFINITY);
     this.raft.get(id).run();
     busy.endIteration();
@@ -85,7 +87,7 @@ test.each([
     nodes.blocked.clear();
     nodes.pass(2_000);
     expect(nodes.leaders).toEqual([1, 1, 1]);
-    for (const busy of nodes.busy.values()) expect(Math.abs(busy.timeoutExtensionMs - 3_000)).toBeLessThanOrEqual(200);
+    for (const id of IDS) expect(Math.abs(nodes.busyMs[id]! - 3_000)).toBeLessThanOrEqual(200);
   }
 });
 
@@ -111,18 +113,4 @@ test("a blocked leader whose link goes down is replaced", () => {
   for (const busy of nodes.busy.values()) busy.linkDown(nodeOf(1));
   nodes.pass(3_000);
   expect([2, 3]).toContain(nodes.leaders[1]);
-});
-
-test("the extension covers the busy time that a waiting request can have seen, up to a limit", () => {
-  const extension = new TimeoutExtension();
-  extension.advance(4_000, true);
-  extension.advance(REQUEST_MS_MAX - 1_000, false);
-  extension.advance(500, true);
-  expect(extension.ms).toBe(4_500);
-  extension.advance(2_000, false);
-  expect(extension.ms).toBe(500);
-  extension.advance(10 * TIMEOUT_EXTENSION_MS_MAX, true);
-  expect(extension.ms).toBe(TIMEOUT_EXTENSION_MS_MAX);
-  extension.advance(REQUEST_MS_MAX + 1, false);
-  expect(extension.ms).toBe(0);
 });

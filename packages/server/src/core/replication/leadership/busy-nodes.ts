@@ -6,7 +6,6 @@ import { type CurrentMap, membersOf } from "../cluster/index.ts";
 import { type BusyNotice, encodeBusyNotice } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { HINT_TIMEOUT_MS } from "./quiescence.ts";
-import { TimeoutExtension } from "./timeout-extension.ts";
 
 export interface BusyLimits {
   /**
@@ -53,7 +52,6 @@ export class BusyNodes {
   readonly meter: WorkMeter;
   readonly #deps: BusyNodesDependencies;
   readonly #noticeMs: number;
-  readonly #timeoutExtension: TimeoutExtension = new TimeoutExtension();
   readonly #blockedPeers: Map<NodeId, BusyNotice> = new Map();
   /** The last notice of each peer that is no longer blocked, and the tick until which it counts. */
   readonly #recoveringPeers: Map<NodeId, { readonly notice: BusyNotice; readonly untilTick: number }> = new Map();
@@ -63,19 +61,12 @@ export class BusyNodes {
   #isBlocked = false;
   /** This node or a peer has been busy since the last tick. */
   #wasBusy = false;
-  #tickMs: number;
   #ticks = 0;
 
   constructor(deps: BusyNodesDependencies, { noticeMs, clockCheckBytes }: BusyLimits = BUSY_LIMITS) {
     this.#deps = deps;
     this.#noticeMs = noticeMs;
-    this.#tickMs = deps.env.monotonicMs();
     this.meter = new WorkMeter((comingBytes) => this.#onWork(comingBytes), clockCheckBytes);
-  }
-
-  /** By how much the timeouts of requests are extended at present. */
-  get timeoutExtensionMs(): number {
-    return this.#timeoutExtension.ms;
   }
 
   #onWork(comingBytes: number): void {
@@ -124,25 +115,25 @@ export class BusyNodes {
     this.#recoveringPeers.delete(node);
   }
 
-  /** Call this before the Raft core and the requests are ticked. */
-  tick(nowMs: number): void {
-    // A command that takes many iterations blocks no heartbeats. The notice is sent so that peers extend the timeouts
+  /** Call this before the Raft core and the requests are ticked. Returns whether a long command ran on any node. */
+  tick(): boolean {
+    // A command that takes many iterations blocks no heartbeats. The notice is sent so that peers pause the timeouts
     // of the requests that wait behind it.
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.leadsLongCommand) continue;
       this.#notify(false);
       break;
     }
-    this.#timeoutExtension.advance(nowMs - this.#tickMs, this.#wasBusy || this.#blockedPeers.size > 0);
-    this.#tickMs = nowMs;
+    const wasBusy = this.#wasBusy || this.#blockedPeers.size > 0;
     this.#wasBusy = false;
     this.#ticks += 1;
-    if (this.#ticks % SUBSTITUTE_TICKS > 0) return;
+    if (this.#ticks % SUBSTITUTE_TICKS > 0) return wasBusy;
     for (const [node, notice] of this.#blockedPeers) this.#substituteHeartbeats(node, notice);
     for (const [node, { notice, untilTick }] of this.#recoveringPeers) {
       if (this.#ticks >= untilTick) this.#recoveringPeers.delete(node);
       else this.#substituteHeartbeats(node, notice);
     }
+    return wasBusy;
   }
 
   /**

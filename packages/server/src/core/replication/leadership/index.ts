@@ -21,5 +21,4 @@ export { LeaderEligibility } from "./leader-eligibility.ts";
 export { LeaderReturn } from "./leader-return.ts";
 export { Leadership } from "./leadership.ts";
 export { Quiescence } from "./quiescence.ts";
-export { TimeoutExtension } from "./timeout-extension.ts";
 export { Traffic, type TrafficKind, type TrafficLimits } from "./traffic.ts";

@@ -219,9 +219,9 @@ test("forwarded reads are returned together before their node considers them los
   const returnToSender = (): void => expect.fail("its way is right");
   const forwarded = { returnToSender, postpone: (bytes: number) => void postponed.push(bytes) };
   world.serve(...world.of(1, ["bitcount a", "bitcount a"], forwarded), ...world.of(2, ["bitcount a"]));
-  world.serving.tick(FORWARD_RETRY_MS / 2);
+  world.serving.tick(FORWARD_RETRY_MS / 2, Number.NEGATIVE_INFINITY);
   expect(postponed).toEqual([]);
-  world.serving.tick(FORWARD_RETRY_MS - 1);
+  world.serving.tick(FORWARD_RETRY_MS - 1, Number.NEGATIVE_INFINITY);
   expect(postponed).toHaveLength(2);
   expect(CONNECTION_OUTPUT_BYTES_MAX / (postponed[0] as number)).toBeGreaterThan(100);
   expect(world.serving.size).toBe(1);

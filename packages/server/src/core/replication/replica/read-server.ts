@@ -1,4 +1,4 @@
-import { CONNECTION_OUTPUT_BYTES_MAX, coverageProbe, type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
+import { CONNECTION_OUTPUT_BYTES_MAX, coverageProbe, type GroupId } from "../../base/index.ts";
 import {
   ABORTED,
   isExec,
@@ -181,14 +181,12 @@ export class ReadServer {
    * Fails the reads that have waited too long for locks. Postpones the forwarded reads that have waited long for
    * admission, because their clients may have gone. The sender repeats those that are still wanted.
    */
-  tick(nowMs: number, timeoutExtensionMs = 0): void {
+  tick(nowMs: number, arrivedBeforeMs: number): void {
     this.#keyReads.blockedClients.tick(nowMs, this.#nowMs());
     this.#keyReads.exports.tick(nowMs);
     // Recreate the Set, because V8 would otherwise keep its abandoned hash tables alive (docs/inside/speed.md).
     if (this.#awaitingCallback.size > 0) this.#awaitingCallback = new Set(this.#awaitingCallback);
-    for (const pending of this.#takeLocked(
-      ({ read }) => nowMs - read.arrivedMs >= REQUEST_MS_MAX + timeoutExtensionMs,
-    )) {
+    for (const pending of this.#takeLocked(({ read }) => read.arrivedMs <= arrivedBeforeMs)) {
       unpin(pending).request.complete(STILL_LOCKED);
     }
     if (this.#awaitingAdmission === 0) return;

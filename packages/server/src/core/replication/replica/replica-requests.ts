@@ -1,4 +1,4 @@
-import { coverageProbe, type Index, META_GROUP, REQUEST_MS_MAX, type Term } from "../../base/index.ts";
+import { coverageProbe, type Index, META_GROUP, type Term } from "../../base/index.ts";
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
 import { confirmsLeader } from "./confirmation.ts";
@@ -273,13 +273,9 @@ export class ReplicaRequests {
     this.#isPausedUntilTick = false;
   }
 
-  /**
-   * Fails the requests that have waited too long. `timeoutExtensionMs` is added to their timeouts, because a long
-   * command has blocked this node or a peer.
-   */
-  tick(nowMs: number, timeoutExtensionMs: number): void {
-    this.#readServer.tick(nowMs, timeoutExtensionMs);
-    const arrivedBeforeMs = nowMs - timeoutExtensionMs - REQUEST_MS_MAX;
+  /** Fails the requests that have waited too long. */
+  tick(nowMs: number, arrivedBeforeMs: number): void {
+    this.#readServer.tick(nowMs, arrivedBeforeMs);
     this.proposals.expire(arrivedBeforeMs, this.leads ? this.#replica.term : undefined);
     this.#waitedTicks = this.proposals.empty ? 0 : this.#waitedTicks + 1;
     for (const read of this.#readQueue.takeOlder(arrivedBeforeMs)) read.request.complete(READ_TIMEOUT);

@@ -5,6 +5,7 @@ import {
   META_GROUP,
   NO_REPLICA,
   type NodeId,
+  REQUEST_MS_MAX,
   type ReplicaId,
   SherdError,
   type Term,
@@ -237,8 +238,8 @@ export class Replica implements ReplicaView, StateEvents {
     return isOutOfTime;
   }
 
-  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
-  tick(nowMs: number, timeoutExtensionMs = 0): void {
+  /** `pausedMs` is the time that does not count against the timeouts of requests (see `Timeouts`). */
+  tick(nowMs: number, pausedMs = 0): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
     this.failures.forgetThrough(this.applied);
@@ -247,7 +248,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.#state.tickJobs(nowMs);
     if (this.leads) this.removals.tick();
     this.lease.tick(this.requests);
-    this.requests.tick(nowMs, timeoutExtensionMs);
+    this.requests.tick(nowMs, nowMs - pausedMs - REQUEST_MS_MAX);
     // This replica may be waiting for room in the memtable. A flush wakes only the replicas whose rows it wrote, so
     // every replica with pending work also wakes on each tick.
     if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();

@@ -6,6 +6,7 @@ import type { CurrentMap } from "../cluster/index.ts";
 import type { ClusterClock, LeaderEligibility, LeaderHints, Traffic } from "../leadership/index.ts";
 import type { Forward, ForwardReply } from "../messages/index.ts";
 import { type Replica, type Request } from "../replica/index.ts";
+import type { Timeouts } from "./timeouts.ts";
 
 /** What routing needs of its node. */
 export interface RoutingDependencies {
@@ -57,8 +58,8 @@ export interface RoutingDependencies {
   readonly fullLinks: {
     exchangesReports(node: NodeId): boolean;
     queuedUntilMs(node: NodeId, group?: GroupId): number;
-    timeoutExtensionMs(group?: GroupId): number;
   };
+  readonly timeouts: Pick<Timeouts, "pausedMs">;
   /** The source of request ids. It never returns the same number twice. */
   readonly numbers: { next(): number };
 }
@@ -75,6 +76,7 @@ export type ForwardDependencies = Pick<
   | "busyNodes"
   | "replicas"
   | "fullLinks"
+  | "timeouts"
 >;
 
 /** Sends a command to a node, which may be this one. */

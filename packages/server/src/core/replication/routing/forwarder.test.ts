@@ -114,7 +114,8 @@ beforeEach(() => {
     busyNodes: { meter: { add: () => {} } },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader },
-    fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs, timeoutExtensionMs: () => 0 },
+    fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs },
+    timeouts: { pausedMs: () => 0 },
   };
   // No reply in these tests is large, so the receiver never uses the links.
   const receiver = new ReplyReceiver({ ...dependencies, links: undefined as never }, new ReplyMemory(), () => {});

@@ -98,8 +98,8 @@ export class Forwarder {
     return [...this.#sessions.overdueGroups(check), ...this.#idempotent.overdueGroups(check)];
   }
 
-  tick(timeoutExtensionMs = 0): void {
-    this.#sessions.tick(timeoutExtensionMs);
-    this.#idempotent.tick(timeoutExtensionMs);
+  tick(): void {
+    this.#sessions.tick();
+    this.#idempotent.tick();
   }
 }

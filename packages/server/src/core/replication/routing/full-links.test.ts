@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId, type NodeId, nodeId, REQUEST_MS_MAX, TICK_MS } from "../../base/index.ts";
+import { groupId, type NodeId, nodeId, TICK_MS } from "../../base/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 import { FullLinks } from "./full-links.ts";
 
@@ -20,14 +20,13 @@ test("full links delay timers and timeouts, but not for an old node, without a l
   const runUntil = (untilMs: number): void => {
     for (; nowMs <= untilMs; nowMs += TICK_MS) fullLinks.tick(nowMs);
   };
-  runUntil(1_000);
-  expect(fullLinks.timeoutExtensionMs(LEADERLESS)).toBeGreaterThan(0);
   runUntil(5_000);
   expect([...told]).toEqual([NEW]);
   expect(fullLinks.queuedUntilMs(OLD)).toBeLessThan(0);
-  expect(fullLinks.timeoutExtensionMs(LED)).toBeGreaterThan(4_500);
-  expect(fullLinks.timeoutExtensionMs(LEADERLESS)).toBe(0);
+  expect([fullLinks.delays(LED), fullLinks.delays(LEADERLESS)]).toEqual([true, false]);
   isFull = false;
-  runUntil(7_000 + REQUEST_MS_MAX);
-  expect([fullLinks.queuedUntilMs(NEW), fullLinks.timeoutExtensionMs(LED)]).toEqual([5_000, 0]);
+  runUntil(7_000);
+  expect([fullLinks.queuedUntilMs(NEW), fullLinks.delays(LED)]).toEqual([5_000, false]);
+  fullLinks.onReport(OLD);
+  expect([fullLinks.delays(), fullLinks.delays(LED)]).toEqual([true, false]);
 });

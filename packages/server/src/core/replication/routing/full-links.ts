@@ -1,13 +1,6 @@
-import {
-  type GroupId,
-  LEADER_WAIT_MS,
-  LEVEL_1,
-  type NodeId,
-  ROUTING_QUEUE_BYTES_MAX,
-  rulesAt,
-} from "../../base/index.ts";
+import { type GroupId, LEVEL_1, type NodeId, ROUTING_QUEUE_BYTES_MAX, rulesAt } from "../../base/index.ts";
 import { coordinatorOf } from "../cluster/index.ts";
-import { FULL_LINK_VALID_MS, TimeoutExtension } from "../leadership/index.ts";
+import { FULL_LINK_VALID_MS } from "../leadership/index.ts";
 import { MessageTag } from "../messages/index.ts";
 import type { RoutingDependencies } from "./dependencies.ts";
 
@@ -31,15 +24,12 @@ export class FullLinks {
   readonly #fullMs: Map<NodeId, number> = new Map();
   /** For each link with queued messages, a position in its queue whose wait is being measured. */
   readonly #samples: Map<NodeId, { readonly mark: number; readonly takenMs: number }> = new Map();
-  readonly #leaderlessSinceMs: Map<GroupId, number> = new Map();
   #anyFullMs = NEVER;
   #reportedMs = NEVER;
-  #tickMs: number;
-  readonly #extension: TimeoutExtension = new TimeoutExtension();
+  #tickMs = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#tickMs = deps.env.monotonicMs();
   }
 
   /** Whether the node sends and reads the reports of full links and of dropped replies. */
@@ -52,20 +42,20 @@ export class FullLinks {
    * resend count from then. An older release drops replies silently when its link is full, so its timers never wait.
    */
   queuedUntilMs(node: NodeId, group?: GroupId): number {
-    if (!this.exchangesReports(node)) return NEVER;
+    return this.exchangesReports(node) ? this.#lastFullMs(node, group) : NEVER;
+  }
+
+  #lastFullMs(node: NodeId, group: GroupId | undefined): number {
     // The coordinator in turn waits for the leaders of the shards.
     const isCoordinator = group !== undefined && group === coordinatorOf(this.#deps.map.current);
     return isCoordinator ? this.#anyFullMs : (this.#fullMs.get(node) ?? NEVER);
   }
 
-  /** Returns the time that is added to timeouts. A request to a group without a leader does not wait for a link. */
-  timeoutExtensionMs(group?: GroupId): number {
-    const { ms } = this.#extension;
-    if (ms === 0 || group === undefined || this.#deps.hints.reachableLeader(group) !== undefined) return ms;
-    // A change of leader must not fail the requests that have already waited for a link.
-    const sinceMs = this.#leaderlessSinceMs.get(group) ?? this.#tickMs;
-    this.#leaderlessSinceMs.set(group, sinceMs);
-    return this.#tickMs - sinceMs < LEADER_WAIT_MS ? ms : 0;
+  /** Whether requests to the group, or to any group, may be waiting for a link. Without a leader they are not. */
+  delays(group?: GroupId): boolean {
+    if (group === undefined) return this.#tickMs - this.#anyFullMs < FULL_LINK_VALID_MS;
+    const leader = this.#deps.hints.reachableLeader(group);
+    return leader !== undefined && this.#tickMs - this.#lastFullMs(leader, group) < FULL_LINK_VALID_MS;
   }
 
   onReport(from: NodeId): void {
@@ -78,17 +68,14 @@ export class FullLinks {
   }
 
   tick(nowMs: number): void {
-    const { self, map, hints } = this.#deps;
+    const { self, map } = this.#deps;
     for (const node of map.current.nodes.keys()) {
       if (node === self || !this.#isFull(node, nowMs)) continue;
       this.#noteFull(node, nowMs);
       this.#noteFull(self, nowMs);
       if (nowMs - this.#reportedMs >= REPORT_PERIOD_MS) this.#report(nowMs);
     }
-    this.#extension.advance(nowMs - this.#tickMs, nowMs - this.#anyFullMs < FULL_LINK_VALID_MS);
     this.#tickMs = nowMs;
-    for (const group of this.#leaderlessSinceMs.keys())
-      if (this.#extension.ms === 0 || hints.reachableLeader(group) !== undefined) this.#leaderlessSinceMs.delete(group);
   }
 
   /** A link whose peer has vanished also counts as full, until the transport closes it for its silence. */

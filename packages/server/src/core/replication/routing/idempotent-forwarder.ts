@@ -243,18 +243,17 @@ export class IdempotentForwarder {
     for (const [group, inGroup] of this.#groups) this.#takeBack(group, inGroup, (item) => item.target === node);
   }
 
-  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
-  tick(timeoutExtensionMs = 0): void {
-    const { fullLinks } = this.#dependencies;
-    // Setting the clock back extends all the timeouts below.
-    const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
+  tick(): void {
+    const { env, fullLinks, timeouts } = this.#dependencies;
+    const nowMs = env.monotonicMs();
+    const delayedNowMs = nowMs - timeouts.pausedMs("busy");
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
     for (const [group, inGroup] of this.#groups) {
       inGroup.items = new Set(inGroup.items);
-      const extraMs = fullLinks.timeoutExtensionMs() + (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0);
-      this.#expire(inGroup, delayedNowMs - REQUEST_MS_MAX - extraMs);
+      const extraMs = timeouts.pausedMs(group) + (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0);
+      this.#expire(inGroup, nowMs - REQUEST_MS_MAX - extraMs);
       this.retarget(group);
       // All remaining requests have the same target.
       let queuedUntilMs: number | undefined;

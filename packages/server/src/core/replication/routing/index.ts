@@ -25,3 +25,4 @@ export { FullLinks } from "./full-links.ts";
 export { type LocalReadCompletion, LocalReads, type ReadPart } from "./local-read.ts";
 export { Routing, type RoutingCounts } from "./routing.ts";
 export { TimeGuard } from "./time-guard.ts";
+export { Timeouts } from "./timeouts.ts";

@@ -95,9 +95,9 @@ export class LargeMessages {
   }
 
   /** Frees the messages whose remaining parts were lost. */
-  tick(timeoutExtensionMs = 0): void {
+  tick(pausedMs = 0): void {
     if (this.#incoming.size === 0) return;
-    const nowMs = this.#deps.env.monotonicMs() - timeoutExtensionMs;
+    const nowMs = this.#deps.env.monotonicMs() - pausedMs;
     for (const [from, { heardMs }] of this.#incoming) if (nowMs - heardMs > REQUEST_MS_MAX) this.#incoming.delete(from);
   }
 }

@@ -108,9 +108,9 @@ export class ReplyReceiver {
     for (const transfer of this.#transfers.values()) if (transfer.from === node) this.#end(transfer, undefined);
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, pausedMs: number): void {
     const { fullLinks } = this.#dependencies;
-    const silenceMsMax = REPLY_TRANSFER_SILENCE_MS + fullLinks.timeoutExtensionMs();
+    const silenceMsMax = REPLY_TRANSFER_SILENCE_MS + pausedMs;
     for (const transfer of this.#transfers.values()) {
       const isWaiting = transfer.assembler === undefined;
       if (isWaiting && this.#memory.isStuck && transfer.owner === "read") this.#end(transfer, REPLY_MEMORY_FULL);

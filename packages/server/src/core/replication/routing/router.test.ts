@@ -112,7 +112,7 @@ beforeEach(() => {
     map,
     replicas,
     hints,
-    fullLinks: { timeoutExtensionMs: () => 0 },
+    timeouts: { pausedMs: () => 0 },
     eligibility,
     clock: { isKnown: true, noteLowerings() {}, mayStepAhead: () => false, isFarAhead: () => false },
     coordinator: { handles: () => false },

@@ -185,12 +185,9 @@ export class Router {
     else if (dispatched > 0) this.#queues.set(group, queue.slice(dispatched));
   }
 
-  /**
-   * Tries all waiting requests again, and fails those that have waited too long. `timeoutExtensionMs` is added to their
-   * timeouts. It makes up for the time for which long commands have blocked this node or a peer.
-   */
-  tick(timeoutExtensionMs = 0): void {
-    const { hints, map, fullLinks } = this.#dependencies;
+  /** Tries all waiting requests again, and fails those that have waited too long. */
+  tick(): void {
+    const { hints, map, timeouts } = this.#dependencies;
     for (const group of this.#requeuedMs.keys()) if (!this.#queues.has(group)) this.#requeuedMs.delete(group);
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
@@ -198,8 +195,9 @@ export class Router {
       if (this.#awaitsElection(group, hasLeader)) continue;
       const queue = this.#queues.get(group) ?? [];
       const waitMsMax = hasLeader && !this.#ownsKeys(group) ? COORDINATED_MS_MAX : LEADER_WAIT_MS;
-      const arrivedBeforeMs =
-        this.#arrivals.nowMs() - timeoutExtensionMs - fullLinks.timeoutExtensionMs(group) - waitMsMax;
+      // With a leader, a request waits for the limit on forwarded requests, which all groups share.
+      const pausedMs = hasLeader ? timeouts.pausedMs("any") : timeouts.pausedMs(group, waitMsMax);
+      const arrivedBeforeMs = this.#arrivals.nowMs() - pausedMs - waitMsMax;
       const timedOut = queue.filter((item) => item.arrivedMs <= arrivedBeforeMs);
       if (timedOut.length === 0) continue;
       const kept = queue.filter((item) => item.arrivedMs > arrivedBeforeMs);

@@ -265,17 +265,16 @@ export class Routing {
     this.largeMessages.pump();
   }
 
-  /** Requests get `timeoutExtensionMs` of extra time, because a long command has blocked this node or a peer. */
-  tick(timeoutExtensionMs: number): void {
+  tick(): void {
     const untilMs = this.#tracingUntilMs;
     if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
-    this.#router.tick(timeoutExtensionMs);
-    this.#forwarder.tick(timeoutExtensionMs);
+    this.#router.tick();
+    this.#forwarder.tick();
     const nowMs = this.#dependencies.env.monotonicMs();
-    const fullLinksMs = this.#dependencies.fullLinks.timeoutExtensionMs();
-    this.replySender.tick(nowMs - fullLinksMs);
-    this.replyReceiver.tick(nowMs);
-    this.largeMessages.tick(fullLinksMs);
+    const pausedMs = this.#dependencies.timeouts.pausedMs("any");
+    this.replySender.tick(nowMs - pausedMs);
+    this.replyReceiver.tick(nowMs, pausedMs);
+    this.largeMessages.tick(pausedMs);
   }
 
   #deliver(to: NodeId, forward: Forward): void {

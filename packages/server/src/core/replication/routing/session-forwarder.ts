@@ -183,16 +183,13 @@ export class SessionForwarder {
     for (const session of this.#allSessions()) if (session.target === node) this.#rewind(session);
   }
 
-  /**
-   * Fails the writes that have waited too long, and resends those that seem lost. All timeouts are extended by
-   * `timeoutExtensionMs`, because a long command has blocked this node or a peer.
-   */
-  tick(timeoutExtensionMs: number): void {
-    // The timeouts below are checked against this earlier time, which extends them all.
-    const delayedNowMs = this.#dependencies.env.monotonicMs() - timeoutExtensionMs;
-    const { fullLinks } = this.#dependencies;
+  /** Fails the writes that have waited too long, and resends those that seem lost. */
+  tick(): void {
+    const { env, fullLinks, timeouts } = this.#dependencies;
+    const nowMs = env.monotonicMs();
+    const delayedNowMs = nowMs - timeouts.pausedMs("busy");
     for (const session of this.#allSessions()) {
-      if (session.writes.length > 0) this.#failTimedOutWrites(session, delayedNowMs);
+      if (session.writes.length > 0) this.#failTimedOutWrites(session, nowMs);
       // The shard expires a session that has been idle for `sessionIdleMs`, and a write that is retried in an expired
       // session has an unknown outcome. This node therefore drops an idle session after half that time.
       if (session.writes.length === 0 && delayedNowMs - session.activeMs > this.#dependencies.sessionIdleMs / 2)
@@ -410,23 +407,20 @@ export class SessionForwarder {
   }
 
   /** Fails writes that have waited too long. The oldest write decides, because later ones cannot run before it. */
-  #failTimedOutWrites(session: ForwardSession, delayedNowMs: number): void {
+  #failTimedOutWrites(session: ForwardSession, nowMs: number): void {
     const oldest = session.writes.find((write) => !write.isCompleted);
     if (oldest === undefined) return;
     const leaderless = this.#dependencies.hints.reachableLeader(session.group) === undefined;
-    if (!leaderless) session.leaderSeenMs = delayedNowMs;
+    if (!leaderless) session.leaderSeenMs = nowMs;
     const map = this.#dependencies.map.current;
-    const fullLinksMs = this.#dependencies.fullLinks.timeoutExtensionMs(session.group);
-    const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map)) + fullLinksMs;
-    if (oldest.mayHaveTakenEffect) {
-      if (delayedNowMs - oldest.arrivedMs >= REQUEST_MS_MAX + extraMs) this.#abandon(session);
-      return;
-    }
+    const timeoutMs = leaderless && !oldest.mayHaveTakenEffect ? LEADER_WAIT_MS : REQUEST_MS_MAX;
+    const extraMs = extraTimeOf(oldest, session, session.group === coordinatorOf(map));
+    const deadlineMs = nowMs - timeoutMs - extraMs - this.#dependencies.timeouts.pausedMs(session.group, timeoutMs);
+    if (oldest.arrivedMs > deadlineMs) return;
+    if (oldest.mayHaveTakenEffect) return this.#abandon(session);
     // After the leader is lost, timeouts are suspended for LEADER_CHANGE_MS. Otherwise an ordinary election would fail
     // a write that had already waited a long time behind other writes.
-    if (leaderless && delayedNowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
-    const deadlineMs = delayedNowMs - extraMs - (leaderless ? LEADER_WAIT_MS : REQUEST_MS_MAX);
-    if (oldest.arrivedMs > deadlineMs) return;
+    if (leaderless && nowMs - session.leaderSeenMs < LEADER_CHANGE_MS) return;
     coverageProbe("forward: write timed out before it was sent");
     const timedOut = session.writes.filter(
       (write) => !write.isCompleted && !write.mayHaveTakenEffect && write.arrivedMs <= deadlineMs,

@@ -77,7 +77,7 @@ export class TestCluster {
   readonly clock: { nowMs: number } = { nowMs: 1_000_000 };
   readonly shards: TestShard[];
   /** The time by which the node extends timeouts. */
-  readonly busyNodes: { timeoutExtensionMs: number } = { timeoutExtensionMs: 0 };
+  pausedMs = 0;
   /** The coordinator's own group. */
   readonly own: TestShard;
   readonly coordinator: Coordinator;
@@ -153,7 +153,7 @@ export class TestCluster {
         this.map = editMap(this.map, edit, this.map.version + 1);
         complete();
       },
-      busyNodes: this.busyNodes,
+      timeouts: { pausedMs: () => this.pausedMs },
       upgrade: {
         isBehindCoordinator: (group: GroupId) => (this.shards[group - 1] ?? own).machine.level < own.machine.level,
       },
