@@ -405,3 +405,17 @@ test("pauses stay short while they gain on the writers, and grow until the move 
   expect(Math.max(...pausesWithWriter(8))).toBe(100);
   expect(Math.max(...pausesWithWriter(50))).toBeGreaterThan(100);
 });
+
+test("slots move to a shard that was added while a new coordinator waited for the other shards", () => {
+  const cluster = new TestCluster(2, (shard) => shard);
+  cluster.reshard([{ from: 0, to: SLOT_COUNT - 1, group: groupId(1) }]);
+  cluster.finishMoves();
+  const withEmptyShard = cluster.map;
+  cluster.map = { ...withEmptyShard, slotlessShards: [] };
+  cluster.failOver();
+  cluster.work();
+  cluster.map = withEmptyShard;
+  cluster.reshard([{ from: SLOT_OF_A, to: SLOT_OF_A, group: groupId(2) }]);
+  cluster.finishMoves();
+  expect(cluster.shardOf(SLOT_OF_A).group).toBe(2);
+});

@@ -33,8 +33,10 @@ export class SlotMover {
     const changes = new ChangeDetector(this.#services);
     for (;;) {
       yield () => changes.hasChanged;
+      const map = deps.map.current;
       yield* mutex.run(shards.refresh());
-      changes.markSeen();
+      // A map that has arrived during the wait may have a new shard, which only another `refresh` contacts.
+      if (map === deps.map.current) changes.markSeen();
       this.#mapUpdater.update();
       const job = this.#nextJob();
       if (job === undefined) continue;
