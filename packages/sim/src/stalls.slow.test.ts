@@ -178,6 +178,30 @@ test("a deliberate bug is found: one full link pauses the timeouts of all shards
   expect(timeoutMsBesideFullLink("bystander")).toBeGreaterThan(2 * REQUEST_MS_MAX);
 });
 
+test("reads of a locked key wait with their batch beside another node's full link", () => {
+  const scenario = new StallScenario();
+  const [entry, bystander] = scenario.others(scenario.leader()) as [SimHost, SimHost];
+  const hosts = [scenario.leader(), entry];
+  ask(scenario, 0, "SET b 1");
+  // The commit record is held back, as if it waited for that link.
+  for (const { node } of scenario.cluster.hosts) {
+    const { requests } = node!.replicaOf(coordinatorOf(node!.map)!)!;
+    const submit = requests.submitWrite.bind(requests);
+    requests.submitWrite = (request, ...rest) => {
+      if (request.isRetriedForever !== true) submit(request, ...rest);
+    };
+  }
+  scenario.repeat(entry, "RENAME b a");
+  scenario.waitUntil("the lock", () => entry.node?.replicaOf(scenario.group)?.stateMachine.lockingBatch !== undefined);
+  const reads = hosts.map((host) => scenario.send(host, "get", "b"));
+  for (let waitedMs = 0; waitedMs < 2 * REQUEST_MS_MAX; waitedMs += 250) {
+    for (const { process, node } of hosts)
+      process?.run(() => node?.components.peerEvents.onMessage(bystander.info.id, Uint8Array.of(MessageTag.linkFull)));
+    scenario.runFor(250);
+  }
+  expect(reads.map(({ outcome }) => outcome)).toEqual(["open", "open"]);
+});
+
 test("the coordinator reports itself and the shard that it waits for", () => {
   const scenario = new StallScenario();
   scenario.writeColdKey();

@@ -86,6 +86,7 @@ class Shard {
 
 let now: number;
 let queuedUntilMs: number;
+let anyPausedMs: number;
 let leader: NodeId | undefined;
 let sent: { to: NodeId; forward: Forward }[];
 let replies: Map<string, Reply>;
@@ -97,6 +98,7 @@ let map: { coordinator?: GroupId };
 beforeEach(() => {
   now = 0;
   queuedUntilMs = Number.NEGATIVE_INFINITY;
+  anyPausedMs = 0;
   leader = A;
   sent = [];
   replies = new Map();
@@ -115,7 +117,7 @@ beforeEach(() => {
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader },
     fullLinks: { exchangesReports: () => true, queuedUntilMs: () => queuedUntilMs },
-    timeouts: { pausedMs: () => 0 },
+    timeouts: { pausedMs: (clock: unknown) => (clock === "any" ? anyPausedMs : 0) },
   };
   // No reply in these tests is large, so the receiver never uses the links.
   const receiver = new ReplyReceiver({ ...dependencies, links: undefined as never }, new ReplyMemory(), () => {});
@@ -392,6 +394,17 @@ test("a write to the meta group that gets no reply has an unknown outcome", () =
   now += REQUEST_MS_MAX;
   out.tick();
   expect(replies).toMatchObject([{ kind: "INDETERMINATE" }]);
+});
+
+test("on a node that cannot see the shard's locks, a read waits for any full link", () => {
+  read("r1");
+  anyPausedMs = 5_000;
+  now = REQUEST_MS_MAX;
+  out.tick();
+  expect(kinds()).toEqual([]);
+  now += anyPausedMs;
+  out.tick();
+  expect(kinds()).toEqual(["CLUSTERDOWN"]);
 });
 
 test("a read that is lost on a link is sent again soon, but not for ever", () => {

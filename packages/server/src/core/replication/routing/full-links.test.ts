@@ -14,6 +14,7 @@ test("full links delay timers and timeouts, but not for an old node, without a l
     env: { monotonicMs: () => nowMs },
     links: { sendMark: () => 1, hasSent: () => !isFull, send: (to: NodeId) => told.add(to) },
     map: { current: { nodes: new Set([SELF, NEW, OLD]) } },
+    replicas: new Map(),
     hints: { reachableLeader: (group: number) => (group === LED ? NEW : undefined) },
     upgrade: { levelOf: (node: NodeId) => (node === OLD ? 5 : 6) },
   } as unknown as RoutingDependencies);

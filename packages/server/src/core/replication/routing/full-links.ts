@@ -11,7 +11,7 @@ const REPORT_PERIOD_MS = 250;
 const REPORT = Uint8Array.of(MessageTag.linkFull);
 const NEVER = Number.NEGATIVE_INFINITY;
 
-type Dependencies = Pick<RoutingDependencies, "self" | "env" | "links" | "map" | "hints" | "upgrade">;
+type Dependencies = Pick<RoutingDependencies, "self" | "env" | "links" | "map" | "hints" | "upgrade" | "replicas">;
 
 /**
  * Tells a message that waits for a full link from one that is lost. A forwarded request can wait in three queues: on
@@ -55,7 +55,10 @@ export class FullLinks {
   delays(group?: GroupId): boolean {
     if (group === undefined) return this.#tickMs - this.#anyFullMs < FULL_LINK_VALID_MS;
     const leader = this.#deps.hints.reachableLeader(group);
-    return leader !== undefined && this.#tickMs - this.#lastFullMs(leader, group) < FULL_LINK_VALID_MS;
+    if (leader === undefined) return false;
+    // Reads of locked keys wait for the coordinator.
+    if (this.#deps.replicas.get(group)?.stateMachine.lockingBatch !== undefined) return this.delays();
+    return this.#tickMs - this.#lastFullMs(leader, group) < FULL_LINK_VALID_MS;
   }
 
   onReport(from: NodeId): void {

@@ -244,7 +244,7 @@ export class IdempotentForwarder {
   }
 
   tick(): void {
-    const { env, fullLinks, timeouts } = this.#dependencies;
+    const { env, fullLinks, timeouts, replicas } = this.#dependencies;
     const nowMs = env.monotonicMs();
     const delayedNowMs = nowMs - timeouts.pausedMs("busy");
     // Recreate the Maps, because V8 would otherwise keep their abandoned hash tables alive (docs/inside/speed.md).
@@ -252,7 +252,9 @@ export class IdempotentForwarder {
     this.#groups = new Map(this.#groups);
     for (const [group, inGroup] of this.#groups) {
       inGroup.items = new Set(inGroup.items);
-      const extraMs = timeouts.pausedMs(group) + (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0);
+      // Without a replica, this node cannot tell whether a read waits for a lock.
+      const pausedMs = timeouts.pausedMs(replicas.has(group) ? group : "any");
+      const extraMs = pausedMs + (this.#isCoordinator(group) ? COORDINATOR_QUEUE_MS : 0);
       this.#expire(inGroup, nowMs - REQUEST_MS_MAX - extraMs);
       this.retarget(group);
       // All remaining requests have the same target.
