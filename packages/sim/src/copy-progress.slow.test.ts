@@ -12,16 +12,16 @@ const GROUP = groupId(1);
 const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 const SMALL = { keys: 100, valueBytes: 4 * KIB, chunkBytes: 8 * KIB, latencyMs: 1, rate: 16 * KIB };
 
-/** Three nodes, one of which has just begun to receive a copy. */
+/** A cluster in which one node has just begun to receive a copy. */
 class Copying {
   readonly world = new World(1n);
   readonly cluster: Cluster;
   readonly receiver: SimHost;
 
-  constructor({ keys, valueBytes, chunkBytes, latencyMs, rate } = SMALL) {
+  constructor({ keys, valueBytes, chunkBytes, latencyMs, rate } = SMALL, nodes = 3) {
     const segmentBytes = 16 * valueBytes;
     this.cluster = new Cluster(this.world, {
-      nodes: 3,
+      nodes,
       shards: 1,
       network: { latencyMs: [latencyMs, latencyMs], ...QUIET },
       sizes: {
@@ -116,6 +116,23 @@ test("a copy that the quorum depends on ignores the limit", () => {
   const run = new Copying({ ...SMALL, rate: 100 });
   run.cluster.hosts.find((host) => host !== run.leader && host !== run.receiver)?.process?.crash("process");
   run.until(() => run.copy === undefined && run.receiver.node?.status().ready === true);
+});
+
+test("a copy that fills the uplink of any leader does not move the leadership", () => {
+  const run = new Copying({ ...SMALL, valueBytes: 32 * KIB, chunkBytes: 32 * KIB, rate: 160 * KIB }, 4);
+  const { hosts, network } = run.cluster;
+  const verdicts = new Set<string>();
+  for (let round = 0; round < 100; round += 1) {
+    // The copy's data queues in front of its sender's messages to all nodes.
+    for (const { info, node } of hosts) {
+      const addedMs = node!.replicaOf(GROUP)!.transfers.outgoing.needsThisLeader ? 60 : 0;
+      for (const to of hosts) network.slow(info.id, to.info.id, addedMs, Number.POSITIVE_INFINITY);
+      verdicts.add(node!.components.networkMonitor.health.state);
+    }
+    run.pass(500);
+  }
+  expect(verdicts).toContain("slow");
+  expect([run.restarts, run.copy]).toEqual([[], undefined]);
 });
 
 function restart(...hosts: readonly SimHost[]): void {

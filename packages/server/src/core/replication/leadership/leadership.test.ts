@@ -111,6 +111,8 @@ test("when a leader exits and no other node is eligible, they campaign one after
 interface Work {
   readonly hasFollower?: true;
   readonly linksUnhealthy?: true;
+  readonly isAdvancing?: true;
+  readonly lacksLinks?: true;
   readonly diskUnhealthy?: true;
   readonly sendsSnapshot?: true;
   readonly needsThisLeader?: true;
@@ -128,7 +130,9 @@ test.each<[string, Work, boolean]>([
   ["is the source of a move", { isResharding: true, isExportingSlots: true }, false],
   ["has a peer that catches up", { hasFollower: true }, false],
   ["has such a peer, but poor links", { hasFollower: true, linksUnhealthy: true }, true],
-  ["sends a snapshot over poor links", { sendsSnapshot: true, linksUnhealthy: true }, true],
+  ["has a stalled snapshot and poor links", { sendsSnapshot: true, linksUnhealthy: true }, true],
+  ["sends a copy over poor links", { isAdvancing: true, linksUnhealthy: true }, false],
+  ["sends a copy, but lacks links", { isAdvancing: true, linksUnhealthy: true, lacksLinks: true }, true],
   ["stages a large write over poor links", { isStaging: true, linksUnhealthy: true }, true],
   ["sends a snapshot after its disk has recovered", { sendsSnapshot: true, diskUnhealthy: true }, false],
   ["coordinates a move", { isResharding: true, isCoordinator: true }, false],
@@ -165,6 +169,7 @@ test.each<[string, Work, boolean]>([
     eligibility: Object.assign(new LeaderEligibility({ isDisputed: false }), {
       diskUnhealthy: work.diskUnhealthy === true,
       linksUnhealthy: work.linksUnhealthy === true,
+      peersWithMoreLinks: work.lacksLinks ? [nodes[0]] : [],
     }),
     diskReports: new Map(),
     hints: steadyHints(() => true),

@@ -207,6 +207,8 @@ export class Leadership {
     const { eligibility, traffic } = this.#deps;
     if (!replica.leads || eligibility.electionsAreSlow) return;
     if (!eligibility.linksUnhealthy && this.#hasLongWork(replica)) return;
+    // A copy can make the links of any sender look slow or unstable, and would then restart at one after the other.
+    if (replica.transfers.outgoing.isAdvancing && eligibility.peersWithMoreLinks.length === 0) return;
     if (!this.#transfer(replica, eligibility.isIneligible ? "ineligible" : "eligible", onlyTo)) return;
     if (this.#isDrawn(replica.group)) coverageProbe("leadership: given to the node with the traffic");
     else coverageProbe("leadership: given to the preferred replica");

@@ -80,6 +80,10 @@ export class OutgoingCopies {
     );
   }
 
+  get isAdvancing(): boolean {
+    return [...this.#copies.values()].some((copy) => copy.bytes > 0 && this.#advances(copy));
+  }
+
   /** A copy is advancing, and has done too much work to repeat it without need. */
   get isCostlyToRepeat(): boolean {
     return [...this.#copies.values()].some(
