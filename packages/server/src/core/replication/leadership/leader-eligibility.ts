@@ -3,8 +3,7 @@ import type { ClusterClock } from "./cluster-clock.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
 const SLOW_DISK_MS = 10_000;
-/** The intervals between attempts to transfer. A failed attempt blocks writes, which matters only if they can succeed. */
-const STALLED_TRANSFER_MS = 250;
+/** A node with a slow disk tries to transfer at this interval, because a failed attempt blocks writes that could succeed. */
 const SLOW_TRANSFER_MS = 5_000;
 
 /** Tracks whether this node is eligible to lead groups. */
@@ -49,10 +48,11 @@ export class LeaderEligibility {
 
   /** Whether the node must try in this tick to give up all its leaderships. An attempt lasts an election timeout. */
   takeUrgentTransfer(tick: number, nowMs: number): boolean {
-    const intervalMs = this.diskStalled ? STALLED_TRANSFER_MS : SLOW_TRANSFER_MS;
-    const isDue = this.diskFaulty && nowMs - this.#transferredMs >= intervalMs;
+    // Writes wait on such a node anyway, so it tries in every tick, like a leader that does not serve.
+    if (this.diskStalled || this.#clock.isDisputed) return true;
+    const isDue = this.diskFaulty && nowMs - this.#transferredMs >= SLOW_TRANSFER_MS;
     if (isDue) this.#transferredMs = nowMs;
-    return isDue || this.#clock.isDisputed || (this.diskFull && tick % ELECTION_TICKS === 0);
+    return isDue || (this.diskFull && tick % ELECTION_TICKS === 0);
   }
 
   /** True if other nodes should lead instead of this one. */

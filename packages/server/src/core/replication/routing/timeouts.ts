@@ -10,8 +10,8 @@ type Pauses = { pausedMs: number; runMs: number }[];
 type Clock = GroupId | "busy" | "any";
 
 /**
- * Requests time out only without progress. Each group has a clock for its timeouts, which pauses while some node runs a
- * long command, or while a full link is in the way of the group's requests.
+ * Keeps requests from timing out behind work that makes progress. Each group has a clock for its timeouts, which pauses
+ * while some node runs a long command, or while a full link is in the way of the group's requests.
  */
 export class Timeouts {
   readonly #pauses: Map<Clock, Pauses> = new Map();
