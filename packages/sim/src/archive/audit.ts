@@ -9,6 +9,8 @@ import type { Restore, RestoreInput } from "./restore.ts";
 export interface AuditDependencies {
   readonly world: World;
   readonly ledger: Ledger;
+  /** The run has no other workload. */
+  readonly isAlone: boolean;
   readonly clocks: ClockReadings;
   restore(name: string): Restore;
 }
@@ -41,7 +43,8 @@ export class Audit {
     const markers = segments.flatMap((segment) => segment.markers);
     this.#checkListed(markers);
     // Other workloads may flush hundreds of times.
-    const isOwn = (marker: Marker): boolean => this.#deps.ledger.flushes.some((flush) => isMarkerOf(flush, marker));
+    const isOwn = (marker: Marker): boolean =>
+      this.#deps.isAlone || this.#deps.ledger.flushes.some((flush) => isMarkerOf(flush, marker));
     const chosen = markers.filter((marker) => isOwn(marker) || this.#random.chance(OTHER_MARKERS / markers.length));
     for (const marker of chosen) this.#check({ before: marker }, marker.timeMs, (last) => this.#around(marker, last));
     for (const [at, next] of bases.slice(1).entries()) {
@@ -68,7 +71,8 @@ export class Audit {
     if (flush !== undefined) return aroundFlush(flush);
     if (marker.group !== map.coordinator) return aroundPeriod(this.#deps.clocks.periodOf(marker.timeMs, storedMs));
     // The ledger does not know when another workload has sent its flush.
-    if (marker.databases.some((database) => !this.#deps.ledger.databases.includes(database))) return () => undefined;
+    const { isAlone, ledger } = this.#deps;
+    if (!isAlone && marker.databases.some((database) => !ledger.databases.includes(database))) return () => undefined;
     throw new Violation("the archive lists the flushes", `no client has sent ${JSON.stringify(marker)}`);
   }
 

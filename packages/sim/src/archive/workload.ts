@@ -93,7 +93,7 @@ export class ArchiveWorkload implements Workload {
     this.#awaitArchived();
     if (profile.standby) this.#awaitDrain();
     const restore = (name: string): Restore => new Restore(cluster.scripts, profile.sizes, name);
-    const deps = { world, ledger, clocks: this.#clocks, restore };
+    const deps = { world, ledger, isAlone: this.#isAlone, clocks: this.#clocks, restore };
     for (const timeline of this.#archiver.timelines) {
       if (!profile.standby) new Audit(deps, timeline, this.#random).run();
       else if (timeline.bases.length > 0) new Standby(deps, timeline, this.#random).run(this.#drains);
