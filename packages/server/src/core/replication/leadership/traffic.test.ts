@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { groupId } from "../../base/index.ts";
+import { groupId, nodeId } from "../../base/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const GROUP = groupId(1);
@@ -23,3 +23,13 @@ test.each([
     expect(traffic.demandOf(GROUP)).toMatchObject({ attractsToCoordinator: attracts, keepsAtCoordinator: keeps });
   },
 );
+
+test("forwarded requests attract a new leader only once its counts are complete", () => {
+  const [traffic, from] = [new Traffic(), nodeId("1".repeat(40))];
+  for (let second = 0; second <= 4; second += 1) {
+    traffic.tick(second * 1_000, () => true, undefined);
+    for (let count = 0; count < 100; count += 1) traffic.countForwarded(GROUP, from, "single");
+  }
+  expect(traffic.demandOf(GROUP, true).source).toBeUndefined();
+  expect(traffic.demandOf(GROUP, false).source).toBe(from);
+});

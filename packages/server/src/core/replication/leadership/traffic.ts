@@ -175,13 +175,17 @@ export class Traffic {
     traffic.majorityWindowsLeft = windowsLeft(hasMajority, traffic.majorityWindowsLeft, windowsMax);
   }
 
-  /** While the counts are incomplete, a leader on the coordinator's node stays there. */
+  /**
+   * While a new leader's counts are incomplete, it stays on the coordinator's node, and no other node attracts it. Those
+   * counts have the requests that were sent again because of the change, which would cause the next change.
+   */
   demandOf(group: GroupId, isIncomplete = false): Demand {
     const traffic = this.#groups.get(group);
+    const hasSource = !isIncomplete && (traffic?.sourceWindows ?? 0) >= this.#limits.attractingWindows;
     return {
       keepsLeader: (traffic?.keepingWindowsLeft ?? 0) > 0,
       hasClearMajority: (traffic?.majorityWindowsLeft ?? 0) > 0,
-      source: (traffic?.sourceWindows ?? 0) >= this.#limits.attractingWindows ? traffic?.source : undefined,
+      source: hasSource ? traffic?.source : undefined,
       attractsToCoordinator: (traffic?.crossShardWindows ?? 0) >= this.#limits.attractingWindows,
       keepsAtCoordinator: isIncomplete || (traffic?.crossShardWindowsLeft ?? 0) > 0,
     };
