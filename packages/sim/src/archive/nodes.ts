@@ -16,6 +16,10 @@ const PATIENCE_MS = 500;
 const EXPECTED_ERRORS: ReadonlySet<string> = new Set([...UNAVAILABLE, LOG_DROPPED, NO_REPLICA_HERE, SNAPSHOT_LOST]);
 const NO_REPLY = new Failure("TRYAGAIN", "no reply");
 
+/** A new cluster has no archive while it waits for a node that it has never seen, which may run an older release. */
+const isExpected = ({ kind, message }: Failure, isBootstrapping: boolean): boolean =>
+  EXPECTED_ERRORS.has(kind) || (isBootstrapping && message.includes("SHERD_LEVEL_NOT_YET"));
+
 type Args = readonly (string | number)[];
 
 /** Sends SHERD.ARCHIVE to the nodes, as `transfer/archive/cluster.ts` does. A result is undefined if no node has provided it. */
@@ -93,13 +97,14 @@ export class ArchivedNodes {
   }
 
   #send(host: SimHost, args: Args, done: (reply: Seen) => void): void {
+    const isBootstrapping = host.node?.map.coordinator === undefined;
     let isOver = false;
     const end = (reply: Seen): void => {
       if (isOver) return;
       isOver = true;
       connection?.close();
       const what = `SHERD.ARCHIVE ${args.join(" ")} at ${host.name}`;
-      if (reply instanceof Failure && !EXPECTED_ERRORS.has(reply.kind))
+      if (reply instanceof Failure && !isExpected(reply, isBootstrapping))
         throw new Violation("only expected errors are returned", `${what}: ${showReply(reply)}`);
       this.#world.trace.event(`${what}: ${reply instanceof Failure ? showReply(reply) : "done"}`);
       done(reply);
