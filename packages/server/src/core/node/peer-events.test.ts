@@ -25,7 +25,13 @@ beforeEach(() => {
     if (fails !== undefined) throw fails;
     taken.push(what);
   };
-  const replica = { group: GROUP, id: replicaId(7), stopped: undefined, transfers: { receive: take } };
+  const replica = {
+    group: GROUP,
+    id: replicaId(7),
+    stopped: undefined,
+    lastMessages: new Map(),
+    transfers: { receive: take },
+  };
   const deps = {
     env: { requestIteration: () => {}, monotonicMs: () => 0 },
     warnings: { log: () => (warned += 1) },
