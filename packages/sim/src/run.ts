@@ -1,5 +1,5 @@
 import { observeCoverage, setCounterSource } from "sherd/core/base";
-import { ReplyWriter } from "sherd/core/execution/resp";
+import { packer } from "sherd/core/execution/commands";
 import { checkNarrowFields, type Operation } from "./checkers/index.ts";
 import { DRIVERS } from "./drivers.ts";
 import type { FaultStep } from "./faults/index.ts";
@@ -31,7 +31,7 @@ export const PROBE_PREFIX = "probe: ";
 
 /** Runs one seed, from the bootstrap of an empty cluster to the last check. */
 export function runSeed(options: RunOptions): RunResult {
-  ReplyWriter.clearPool();
+  packer.startBuffer();
   const restore = options.sabotage?.patch?.();
   const endFieldCheck = checkNarrowFields();
   try {

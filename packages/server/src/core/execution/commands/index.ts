@@ -26,7 +26,7 @@
  */
 
 export { abortCommand } from "../../storage/btree/index.ts";
-export { Packer } from "./families/collections/packer.ts";
+export { Packer, packer } from "./families/collections/packer.ts";
 export { closeSession, once, openSession } from "./families/connection/sessions.ts";
 export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/hash-field-ttl.ts";
 export { databaseNamed } from "./families/keys/databases.ts";

@@ -110,11 +110,6 @@ export class ReplyWriter {
     });
   }
 
-  /** The sizes of pooled buffers decide how output is split into writes, so each simulated run must start without any. */
-  static clearPool(): void {
-    bufferPool.length = 0;
-  }
-
   /** Switches to a buffer from the pool, if that avoids growing the current buffer for `bytes` more bytes. */
   #takePooledBuffer(bytes: number): void {
     const needed = this.#buffer.length + bytes;

@@ -81,6 +81,11 @@ export class Packer {
   #reserve(bytes: number): Uint8Array {
     if (this.#at + bytes <= this.#raw.length) return this.#raw;
     this.#finishPart();
+    return this.startBuffer();
+  }
+
+  /** A reply is split where a buffer ends, so the simulator also calls this before each run. */
+  startBuffer(): Uint8Array {
     this.#raw = new Uint8Array(BUFFER_BYTES);
     this.#from = 0;
     this.#at = 0;
