@@ -94,9 +94,10 @@ export class ClientConnection {
   }
 
   #socket({ node }: SimHost): ClientSocket {
-    // With this setting, any client must expect the end of its connection. Otherwise it would miss a reply.
+    // With this setting or after a demotion, any client must expect the end of its connection. Otherwise it would miss a reply.
     const onEnd = (): void => {
-      if (node?.map.settings?.closeWhenCutOff !== true || this.#broken) return;
+      const mayClose = node?.map.settings?.closeWhenCutOff === true || node?.map.demotedAt !== undefined;
+      if (!mayClose || this.#broken) return;
       this.#break();
       this.close();
     };
