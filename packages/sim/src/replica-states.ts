@@ -10,15 +10,18 @@ export function compareReplicas(hosts: readonly SimHost[], wait: Wait): void {
   const states: ReplicaState[] = [];
   for (const host of hosts) {
     for (const keyspace of host.store?.keyspaces ?? []) {
-      // Time passes while a replica is read, so the next replica may have been removed meanwhile.
-      if (host.store?.keyspaces.includes(keyspace) === true) states.push(stateOf(host, keyspace, wait));
+      const state = stateOf(host, keyspace, wait);
+      if (state !== undefined) states.push(state);
     }
   }
   compareStates(states);
 }
 
 /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts, and checks its size. */
-function stateOf(host: SimHost, keyspace: Keyspace, wait: Wait): ReplicaState {
+function stateOf(host: SimHost, keyspace: Keyspace, wait: Wait): ReplicaState | undefined {
+  // Time passes during these reads. A keyspace that is removed or replaced by a snapshot gets no more callbacks.
+  const isDropped = (): boolean => host.store?.keyspaces.includes(keyspace) === false;
+  if (host.store === undefined || isDropped()) return undefined;
   let state: ReplicaState | undefined;
   let bytesInMemory: number | undefined;
   const rows = new SnapshotRows();
@@ -39,7 +42,7 @@ function stateOf(host: SimHost, keyspace: Keyspace, wait: Wait): ReplicaState {
     read(reader);
   };
   host.process?.run(() => host.store?.openSnapshot(keyspace, onOpen));
-  wait(`the rows of group ${keyspace.group}`, () => state !== undefined);
-  rows.checkSizes(`group ${keyspace.group} on ${host.name}`, bytesInMemory);
-  return state as unknown as ReplicaState;
+  wait(`the rows of group ${keyspace.group}`, () => state !== undefined || isDropped());
+  if (state !== undefined) rows.checkSizes(`group ${keyspace.group} on ${host.name}`, bytesInMemory);
+  return state;
 }
