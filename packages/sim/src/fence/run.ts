@@ -63,7 +63,7 @@ class Run {
   readonly #random: Random;
   readonly #cluster: Cluster;
   /** Each shard's number of keys after each entry, by index. */
-  readonly #keyCounts: Map<GroupId, number[]> = new Map();
+  readonly #keyCounts: Map<GroupId, Map<number, number>> = new Map();
   /** Each change of the phase creates a new object. */
   #phase: { readonly name: "open" | "changing" | "fenced" | "over" } = { name: "open" };
   #writes = 0;
@@ -97,8 +97,8 @@ class Run {
     const replicas = this.#cluster.hosts.flatMap(({ node }) => [...(node?.replicas() ?? [])]);
     const group = replicas.find(({ stateMachine }) => stateMachine === machine)?.group;
     if (group === undefined || machine.applied.commandsApplied > 0) return;
-    const counts = this.#keyCounts.get(group) ?? [];
-    counts[machine.applied.index] = machine.keyspace.keys;
+    const counts = this.#keyCounts.get(group) ?? new Map<number, number>();
+    counts.set(machine.applied.index, machine.keyspace.keys);
     this.#keyCounts.set(group, counts);
   }
 
@@ -232,7 +232,8 @@ class Run {
     let keys = 0;
     for (let at = 0; at < positions.length; at += 2) {
       const [group, index] = positions.slice(at) as [GroupId, number];
-      keys += this.#keyCounts.get(group)?.findLast((count, applied) => applied <= index && count !== undefined) ?? 0;
+      const counts = [...(this.#keyCounts.get(group) ?? [])].sort(([one], [other]) => one - other);
+      keys += counts.findLast(([applied]) => applied <= index)?.[1] ?? 0;
     }
     return keys;
   }
