@@ -204,6 +204,7 @@ test("during an upgrade, each obstacle is reported in order", () => {
   talk(a, b, c);
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^the cluster's upgrade is not finished/);
   expect(a.finish()).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
   talk(a, b, c);
   talk(a, b, c);
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();

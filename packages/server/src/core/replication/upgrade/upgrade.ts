@@ -218,6 +218,8 @@ export class Upgrade {
       const { name } = missing;
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
+    // The operator has finished the upgrade. The other nodes mark their directories as soon as they hear of that.
+    if (this.#directory.recorded.minPeerLevel >= level) return undefined;
     const isMarked = (id: NodeId): boolean =>
       !this.#reported.has(id) || (this.#reported.get(id)?.directoryLevel ?? LEVEL_1) >= level;
     if (this.#directory.recorded.directoryLevel >= level && others.every(({ id }) => isMarked(id))) return undefined;
