@@ -21,3 +21,11 @@ test("only a copy of an append is left out, and only while the original is queue
   hasSent = true;
   expect(isLeftOut(probe)).toBe(false);
 });
+
+test("a probe that has grown by new entries is left out too", () => {
+  const appends = new RepeatedAppends({ sendMark: () => 1, hasSent: () => false });
+  const entry = [58, 2, 16, 1];
+  appends.onSent(PEER, GROUP, term(1), message(3, 7, ...entry));
+  expect(appends.isStillQueued(PEER, GROUP, term(1), message(3, 7, ...entry, ...entry))).toBe(true);
+  expect(appends.isStillQueued(PEER, GROUP, term(1), message(3, 8, ...entry))).toBe(false);
+});

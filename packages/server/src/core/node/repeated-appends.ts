@@ -1,11 +1,12 @@
 import { type GroupId, type Index, type NodeId, type Term } from "../base/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { type OutMessage, previousIndexOf } from "../raft/index.ts";
+import { hasEntries, type OutMessage, previousIndexOf } from "../raft/index.ts";
 
 interface SentAppend {
   readonly term: Term;
   readonly previous: Index;
   readonly bytes: number;
+  readonly hasEntries: boolean;
   readonly mark: number;
 }
 
@@ -26,7 +27,8 @@ export class RepeatedAppends {
   isStillQueued(to: NodeId, group: GroupId, term: Term, message: OutMessage): boolean {
     const last = this.#last.get(to)?.get(group);
     if (last?.term !== term || last.previous !== previousIndexOf(message)) return false;
-    return last.bytes === bytesOf(message) && !this.#links.hasSent(to, last.mark);
+    // Under load each copy has more entries. After an append without entries, however, a longer one is no copy.
+    return (last.hasEntries || last.bytes === bytesOf(message)) && !this.#links.hasSent(to, last.mark);
   }
 
   /** Call this after a Raft message has been given to its link. */
@@ -36,7 +38,7 @@ export class RepeatedAppends {
     const mark = this.#links.sendMark(to);
     const groups = this.#last.get(to);
     if (this.#links.hasSent(to, mark)) return void groups?.delete(group);
-    const append = { term, previous, bytes: bytesOf(message), mark };
+    const append = { term, previous, bytes: bytesOf(message), hasEntries: hasEntries(message), mark };
     this.#last.set(to, (groups ?? new Map<GroupId, SentAppend>()).set(group, append));
   }
 

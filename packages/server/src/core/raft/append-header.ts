@@ -7,6 +7,8 @@ const MSG_APPEND = 3;
 const TERM_KEY = 4 << 3;
 const LOG_TERM_KEY = 5 << 3;
 const INDEX_KEY = 6 << 3;
+/** Each entry follows as field 7, which begins with its length. */
+const ENTRY_KEY = (7 << 3) | 2;
 
 /** Returns the term of the entry that precedes the entries of an append, or undefined for any other message. */
 export function previousTermOf(message: OutMessage): Term | undefined {
@@ -17,6 +19,9 @@ export function previousTermOf(message: OutMessage): Term | undefined {
 export function previousIndexOf(message: OutMessage): Index | undefined {
   return message.type === MSG_APPEND ? index(fieldOf(message.parts?.[0] ?? message.bytes, INDEX_KEY)) : undefined;
 }
+
+export const hasEntries = (append: OutMessage): boolean =>
+  append.parts !== undefined || fieldOf(append.bytes, ENTRY_KEY) > 0;
 
 /** Whether an encoded message is an append. Its type is field 1. */
 export const isAppend = (bytes: Uint8Array): boolean => bytes[0] === 1 << 3 && bytes[1] === MSG_APPEND;
