@@ -10,14 +10,28 @@ const CAUSE_CHARACTERS_MAX = 120;
 
 const run = (bug: Bug, seed: bigint): RunResult => runSeed({ ...RUN, seed, ...settingOf(bug), sabotage: hooksOf(bug) });
 
-/** The runs that have already passed without a bug. They are cached because many bugs are found by the same run. */
-const passedControls = new Set<string>();
+interface Control {
+  readonly problem: string | undefined;
+  readonly coverage: RunResult["coverage"];
+}
 
-/** Runs the seed without the bug, and returns what is wrong with that run, if anything. */
-function controlFailureOf(bug: Bug, seed: bigint): string | undefined {
+/** The runs without a bug are cached, because many bugs are found by the same run. */
+const controls = new Map<string, Control>();
+
+/** Runs the seed without the bug. */
+export function controlOf(bug: Bug, seed: bigint): Control {
   const key = JSON.stringify([settingOf(bug), bug.timing && bug.name, String(seed)]);
-  const problem = passedControls.has(key) ? undefined : problemOf(run(withoutBug(bug), seed));
-  if (problem === undefined) passedControls.add(key);
+  const known = controls.get(key);
+  if (known !== undefined) return known;
+  const result = run(withoutBug(bug), seed);
+  const control = { problem: problemOf(result), coverage: result.coverage };
+  if (control.problem === undefined) controls.set(key, control);
+  return control;
+}
+
+/** Returns what is wrong with the seed's run without the bug, if anything. */
+function controlFailureOf(bug: Bug, seed: bigint): string | undefined {
+  const { problem } = controlOf(bug, seed);
   return (
     problem && `without the bug, ${problem}\nRepeat: npm run sim -- --bug ${bug.name} --without-bug --seed ${seed}`
   );

@@ -7,4 +7,4 @@
  */
 export { type Bug, hooksOf, settingOf, withoutBug } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
-export { BUG_STEPS, findBug, goalOfBug } from "./find.ts";
+export { BUG_STEPS, controlOf, findBug, goalOfBug } from "./find.ts";

@@ -1,5 +1,5 @@
 import type { CoverageProbe } from "sherd/core/base";
-import { bugByName, bugs, findBug, goalOfBug, withoutBug } from "../bugs/index.ts";
+import { bugByName, bugs, controlOf, findBug } from "../bugs/index.ts";
 import { commandOf, runJob, STEPS } from "../job.ts";
 import type { Job } from "../jobs.ts";
 import { PROFILES, profileOf } from "../profiles.ts";
@@ -56,9 +56,7 @@ export function checkBug(name: string): Verdict {
   if (bug === undefined) throw new RangeError(`Unknown bug "${name}".`);
   const { result: found, failure } = findBug(bug);
   if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}`, probes: [] };
-  // A timing leads to a rare case, so its probes are worth another run.
-  const control = bug.timing && goalOfBug(withoutBug(bug)).run(found.seed);
-  const probes = probesOf(control?.coverage.entries() ?? []);
+  const probes = probesOf(controlOf(bug, found.seed).coverage.entries());
   return { failure: undefined, report: `${name}: seed ${found.seed}: ${found.violation?.invariant}`, probes };
 }
 
