@@ -84,7 +84,10 @@ function wrongSum(run: MismatchRun, wrong: SimHost): void {
   expectListed(run, "rebuilt", [wrong], [SUM]);
   const acknowledge = acknowledgeMismatches(run.mismatches.map(({ id }) => id));
   run.ask((node, complete) => node.changeComparison(acknowledge, complete));
-  expectEqual("an acknowledged mismatch is gone", run.leader.node?.status().problems, []);
+  // A follower of the meta group has the new map at once, but applies its entry only after the next heartbeat.
+  const problems = run.leader.node?.status().problems.filter(({ kind }) => kind !== "behind");
+  expectEqual("an acknowledged mismatch is gone", problems, []);
+  run.awaitHealthy();
 }
 
 function expectUndecided(run: MismatchRun): void {
