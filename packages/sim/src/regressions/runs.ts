@@ -2,9 +2,16 @@ import type { CoverageProbe } from "sherd/core/base";
 import type { Sabotage } from "../node/index.ts";
 import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
 import { type Goal, problemOf } from "../seeds/index.ts";
-import { frequentTransfers, lateCoordinator, lateReplica, upgradeDuringSnapshot } from "./timings.ts";
+import {
+  crashAfterInstall,
+  frequentTransfers,
+  lateCoordinator,
+  lateReplica,
+  lostChunks,
+  upgradeDuringSnapshot,
+} from "./timings.ts";
 
-/** A case in which sherd or a checker was once wrong. Its seed is searched for. */
+/** A case in which sherd or a checker was once wrong, or that drawn runs hardly ever reach. Its seed is searched for. */
 export interface Regression {
   readonly name: string;
   readonly what: string;
@@ -82,6 +89,32 @@ export const regressions: readonly Regression[] = [
     what: "a disk loses rows after a node has joined",
     run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
     reaches: ["members: corruption after a join"],
+  },
+  {
+    name: "crash-after-install",
+    what: "a node restarts with a snapshot that its WAL does not know",
+    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    timing: crashAfterInstall,
+    reaches: [probe("restart: log reset to the store's applied index")],
+  },
+  {
+    name: "last-chunk-lost",
+    what: "a snapshot ends without its last chunk",
+    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    timing: lostChunks,
+    reaches: [probe("snapshot: chunk missing")],
+  },
+  {
+    name: "command-skipped",
+    what: "an operator skips a failed command",
+    run: { profile: "failed-commands" },
+    reaches: [probe("failed command: skipped")],
+  },
+  {
+    name: "wal-write-hangs",
+    what: "a node gives up on a write to its WAL",
+    run: { profile: "faulty-disks" },
+    reaches: [probe("log: write hangs")],
   },
 ];
 

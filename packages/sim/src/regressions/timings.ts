@@ -1,6 +1,7 @@
 // Delays and operator actions that lead a run to a rare case.
 
 import { LEVEL_NEWEST, NO_REPLICA } from "sherd/core/base";
+import { decodeTransfer } from "sherd/core/replication/replica";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
 import { isAboutSnapshotLease, replaceMethods, type Sabotage } from "../node/index.ts";
 
@@ -8,6 +9,7 @@ import { isAboutSnapshotLease, replaceMethods, type Sabotage } from "../node/ind
 const CREATION_WAIT_MS = 5_000;
 const LATE_NODE = "n2";
 const TRANSFER_EVERY_MS = 400;
+const LOST_CHUNKS = 3;
 const TRANSFERS = 10;
 /** If no client has closed a snapshot by this time, the upgrade goes on without one. */
 const UPGRADE_WAIT_MS = 30_000;
@@ -97,6 +99,48 @@ export function upgradeDuringSnapshot(): Sabotage {
           else world.after(0.5, () => process.run(poll));
         };
         poll();
+      };
+      return node;
+    },
+  };
+}
+
+/** A host loses power once, after its store has installed a snapshot and before its WAL has recorded that. */
+export function crashAfterInstall(): Sabotage {
+  let hasCrashed = false;
+  return {
+    node(node, { process }) {
+      const { store } = node.components.host;
+      const receive = store.receiveSnapshot.bind(store);
+      const crash = (): void => {
+        if (!hasCrashed) process.crashAtRequest(1, "power", "disk write");
+        hasCrashed = true;
+      };
+      store.receiveSnapshot = (old, id, done) =>
+        receive(old, id, (incoming) => {
+          const commit = incoming.commit.bind(incoming);
+          incoming.commit = (committed) =>
+            commit(() => {
+              crash();
+              committed();
+            });
+          done(incoming);
+        });
+      return node;
+    },
+  };
+}
+
+/** The first chunks of snapshots are lost. A small snapshot has only one, so its end is the next to arrive. */
+export function lostChunks(): Sabotage {
+  let left = LOST_CHUNKS;
+  return {
+    node(node) {
+      const { host } = node.components;
+      const send = host.sendTransfer.bind(host);
+      host.sendTransfer = (group, to, bytes) => {
+        if (left > 0 && decodeTransfer(bytes).type === "chunk") left -= 1;
+        else send(group, to, bytes);
       };
       return node;
     },

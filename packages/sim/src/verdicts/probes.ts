@@ -18,6 +18,14 @@ const EXEMPT_PROBES: Partial<Record<CoverageProbe, Exemption>> = {
     reason: "A request would have to wait for 60 s, and the faults end after 45 s.",
     testedIn: "core/replication/coordinator/overload.test.ts",
   },
+  "client session: reply not kept": {
+    reason: "The sessions of a shard would have to hold 64 MiB of unacknowledged replies.",
+    testedIn: "core/execution/state-machine/client-sessions.test.ts",
+  },
+  "tracking: too many changes": {
+    reason: "One iteration would have to change 8 MiB of key names.",
+    testedIn: "core/node/key-changes/change-sender.test.ts",
+  },
   "store: duplicate chunk": {
     reason: "A chunk is resent only if it was being written when the transfer was interrupted.",
     testedIn: "core/storage/store/snapshot.slow.test.ts",

@@ -65,7 +65,7 @@ export { SlotExport } from "./slot-export.ts";
 export { SlotLoad } from "./slot-load.ts";
 export { COPY_FAILURES, type CopyFailure, RecentRate } from "./snapshot-progress.ts";
 export { SnapshotTransfers } from "./snapshot-transfers.ts";
-export { offersSnapshot } from "./transfer-codec.ts";
+export { decodeTransfer, offersSnapshot } from "./transfer-codec.ts";
 export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";
 export { type ReplicaView } from "./types.ts";
 export { type PinnedPeer, WalPins } from "./wal-pins.ts";
