@@ -43,7 +43,7 @@ const RETRY_MS = 1_000;
 const CHECK_MS = 1_000;
 /** A stop waits this long for the current round, so that it leaves a target that can be promoted at once. */
 const STOP_MS_MAX = 3_000;
-/** Whoever has deleted the checkpoint edits the map next, which takes less than this unless it was interrupted. */
+/** The command that has deleted the checkpoint edits the map next, which takes less than this unless it was interrupted. */
 const MAP_EDIT_MS_MAX = 5_000;
 const FOLLOW = essential("update the target");
 const OUTAGES: readonly string[] = ["SHERD_UNREACHABLE", "SHERD_STORAGE_UNAVAILABLE"];
