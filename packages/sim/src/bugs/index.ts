@@ -7,4 +7,5 @@
  */
 export { type Bug, hooksOf, settingOf, withoutBug } from "./bug.ts";
 export { bugByName, bugs } from "./bugs.ts";
+export { patched } from "./cross-shard-bugs.ts";
 export { BUG_STEPS, controlOf, findBug, goalOfBug } from "./find.ts";

@@ -8,6 +8,8 @@ import {
   lateCoordinator,
   lateReplica,
   lostChunks,
+  lostRepairReplies,
+  sessionsExpiredAtSource,
   upgradeDuringSnapshot,
 } from "./timings.ts";
 
@@ -103,6 +105,20 @@ export const regressions: readonly Regression[] = [
     run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
     timing: lostChunks,
     reaches: [probe("snapshot: chunk missing")],
+  },
+  {
+    name: "repair-repeated",
+    what: "the repair after a lost quorum starts again, because replies are lost",
+    run: { profile: "lost-quorum" },
+    timing: lostRepairReplies,
+    reaches: [probe("recovery: repair attempted again")],
+  },
+  {
+    name: "session-expired-at-source",
+    what: "a slot moves to a shard that has a client's session, from one in which it has expired",
+    run: { profile: "moves", commandNames: ["hvals"], engine: "memory" },
+    timing: sessionsExpiredAtSource,
+    reaches: [probe("client session: unknown for a moved slot")],
   },
   {
     name: "command-skipped",

@@ -1,7 +1,15 @@
 // Delays and operator actions that lead a run to a rare case.
 
 import { LEVEL_NEWEST, NO_REPLICA } from "sherd/core/base";
+import { errorReply } from "sherd/core/execution/commands";
+import {
+  DESCRIBE_SHARD,
+  encodeSessionNumber,
+  REASSIGN_SLOTS,
+  SlotMoveFeature,
+} from "sherd/core/execution/state-machine";
 import { decodeTransfer } from "sherd/core/replication/replica";
+import { patched } from "../bugs/index.ts";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
 import { isAboutSnapshotLease, replaceMethods, type Sabotage } from "../node/index.ts";
 
@@ -10,6 +18,7 @@ const CREATION_WAIT_MS = 5_000;
 const LATE_NODE = "n2";
 const TRANSFER_EVERY_MS = 400;
 const LOST_CHUNKS = 3;
+const LOST_REPAIR_REPLIES = 4;
 const TRANSFERS = 10;
 /** If no client has closed a snapshot by this time, the upgrade goes on without one. */
 const UPGRADE_WAIT_MS = 30_000;
@@ -146,3 +155,36 @@ export function lostChunks(): Sabotage {
     },
   };
 }
+
+/** Some requests of a recovery's repair take effect, but the coordinator does not learn their outcome. */
+export function lostRepairReplies(): Sabotage {
+  let left = LOST_REPAIR_REPLIES;
+  return {
+    node(node, { world, process }) {
+      const { routing } = node.components;
+      const route = routing.route.bind(routing);
+      const random = world.random.stream(`repair replies ${process.name}`);
+      routing.route = (group, request, args) => {
+        const isOfRepair = request.spec === DESCRIBE_SHARD || request.spec === REASSIGN_SLOTS;
+        if (!isOfRepair || left === 0 || random.chance(0.7)) return route(group, request, args);
+        left -= 1;
+        const complete = (): void => request.complete(errorReply("INDETERMINATE", "the reply was lost"));
+        route(group, replaceMethods(request, { complete }), args);
+      };
+      return node;
+    },
+  };
+}
+
+/** Every second handover arrives as if all client sessions had expired in its source, including recent ones. */
+export const sessionsExpiredAtSource = (): Sabotage =>
+  patched(SlotMoveFeature, ({ handOver }) => ({
+    handOver(changes) {
+      const { acquisition } = changes;
+      // All replicas must decide alike, so the decision depends only on the log entry.
+      if (acquisition === undefined || acquisition.slots.some(({ epoch }) => epoch % 2 === 1))
+        return handOver.call(this, changes);
+      const suspectForever = encodeSessionNumber(Number.MAX_SAFE_INTEGER);
+      handOver.call(this, { ...changes, acquisition: { ...acquisition, sessions: [suspectForever] } });
+    },
+  }));
