@@ -165,6 +165,8 @@ test("a level in effect in one group is raised in all groups, even if nodes are 
   a.upgrade.tick();
   expect(a.raised).toHaveLength(1);
   expect(a.finish()).toBeUndefined();
+  a.nowMs = 10_000;
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
 });
 
 test("a node that went down unmarked may return with an older version", () => {

@@ -214,7 +214,8 @@ export class Upgrade {
       return `${old.name} runs an older version of sherd: restart it with this version, then run \`sherd cluster upgrade --finish\``;
     }
     const missing = others.find(({ id }) => this.#isMissing(id) && !this.#isDeclaredDead(id, level));
-    if (missing !== undefined) {
+    // Once the level is in effect in one group, the others follow even if nodes are down.
+    if (missing !== undefined && this.#inForce() < level) {
       const { name } = missing;
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
