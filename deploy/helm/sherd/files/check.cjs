@@ -97,7 +97,7 @@ Keep replicaCount until the cluster answers, and do not change the password or T
   throw new Error(`replicaCount ${target.replicaCount} would leave out members of the cluster, which can cost a quorum: ${members.join(", ")}.
 Keep replicaCount, or first move their data to the other nodes:
 ${members.map((member) => `${exec} cluster remove ${member}\n${exec} wait --ready`).join("\n")}
-Then repeat the change. Once those pods are gone, delete their volume claims.`);
+Then repeat the change. Once those pods are gone and \`sherd status\` does not list them, delete their volume claims.`);
 }
 
 // Helm counts a refused rollback as a revision, so a second `helm rollback` without a number has another target.
