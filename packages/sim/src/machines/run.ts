@@ -15,7 +15,6 @@ import {
   setReplicaCount,
 } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { Cluster } from "../cluster.ts";
 import type { EngineKind } from "../engine/index.ts";
 import { Appenders } from "../lost-quorum/index.ts";
@@ -123,8 +122,6 @@ class Run {
       sizes: {
         log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
         store: { cacheBytesMax: 1024 * KIB },
-        // A chunk must fit into a frame of the WAL, as it does with the production limits.
-        moves: { ...MOVE_LIMITS, chunkBytes: 64 * KIB },
       },
       diskWriteMs: [0.1, 2],
       engineMs: [0.02, 2],

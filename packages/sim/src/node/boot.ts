@@ -25,6 +25,7 @@ import {
   SavedMap,
 } from "sherd/core/replication/cluster";
 import { laneOf } from "sherd/core/replication/messages";
+import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { openStore, type Store } from "sherd/core/storage/store";
 import { type Log, type LogHandler, openLog } from "sherd/core/storage/wal";
 import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/transport";
@@ -235,7 +236,11 @@ export class Boot {
         shardLimits: this.#shardLimits(),
         admissionLimits: sizes.admission,
         largeRequests: sizes.largeRequests,
-        moveLimits: sizes.moves,
+        // A chunk must fit into a frame of the WAL, as it does with the production limits.
+        moveLimits: sizes.moves ?? {
+          ...MOVE_LIMITS,
+          chunkBytes: Math.min(MOVE_LIMITS.chunkBytes, (sizes.log.frameBytesMax ?? Infinity) / 4),
+        },
         skipsFetchesEagerly: sizes.skipsFetchesEagerly,
         comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,
