@@ -72,6 +72,12 @@ async function fenceAndOpen(redis: Redis): Promise<void> {
   await send(redis, "config set read-only no");
 }
 
+/** The settings stay in the cluster map, and the log has a script that asks for pages. */
+async function scanInPages(redis: Redis): Promise<void> {
+  await send(redis, "config set paged-scans yes", "config set replica-copy-rate 50mb");
+  await redis.eval("redis.call('set', KEYS[1], #redis.call('scan', 0)[2])", 1, "scanned");
+}
+
 async function exceedCeiling(redis: Redis): Promise<void> {
   await redis.select(2);
   await Promise.all(NUMBERS.slice(0, 40).map((id) => redis.set(`cache:${id}`, "x".repeat(10_000), "PXAT", FAR_MS)));
@@ -167,6 +173,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   await archivedTime(node);
   await exceedCeiling(redis);
   await fenceAndOpen(redis);
+  await scanInPages(redis);
   await fill(redis, 1);
   await succeed("cluster", "reshard", "--shards", "3", "--wait", ...http);
   await succeed("cluster", "verify", ...http);

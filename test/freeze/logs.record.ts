@@ -8,6 +8,7 @@ import { replay } from "../../packages/server/src/core/execution/state-machine/t
 import type { ShardLimits } from "../../packages/server/src/core/execution/state-machine/types.ts";
 import { chunkedJson, conflicts, scores } from "./level-5-workloads.ts";
 import { fences } from "./level-6-workloads.ts";
+import { loadedScripts, pagedScans, publishingScripts, wrappedCounters } from "./level-7-workloads.ts";
 import { ceiling, functionsAndPayloads, jsonPaths, operations, scripts } from "./picked-workloads.ts";
 import { batches, randomCommands } from "./random-workloads.ts";
 import { Recorder } from "./recorder.ts";
@@ -62,6 +63,10 @@ test.skipIf(existsSync(FILE))(`records the opcodes and ${FILE}`, ({ task }) => {
     ...record("conflicts", conflicts, 2),
     ...record("scores", scores),
     ...record("write fences", fences, 2),
+    ...record("loaded scripts", loadedScripts, 1, [{}, { loadedScriptsMax: 4 }]),
+    ...record("paged scans", pagedScans),
+    ...record("scripts that publish", publishingScripts),
+    ...record("counters that wrap around", wrappedCounters, 2),
     ...record("random commands", randomCommands, 1, [{}, SMALL]),
   ];
   const commands = allCommands.map(({ name }) => name).sort();

@@ -11,6 +11,7 @@ const COMMITS = {
   "0.4.0": "ef53bb8c",
   "0.5.0": "646d9a7e",
   "0.6.0": "4d88427a",
+  "0.7.0": "e0600e5e",
 } as const;
 export type Release = keyof typeof COMMITS;
 export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;

@@ -120,6 +120,7 @@ const RELEASES = [
   { release: "0.4.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
   { release: "0.5.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
   { release: "0.6.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
+  { release: "0.7.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
 ] as const;
 /** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
 const LIMIT = { timeout: 1_200_000 };

@@ -58,6 +58,7 @@ export {
   LEVEL_5,
   LEVEL_6,
   LEVEL_7,
+  LEVEL_8,
   LEVEL_NEWEST,
   LEVELS,
   type Level,
