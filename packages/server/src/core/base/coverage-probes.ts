@@ -199,6 +199,12 @@ export const COVERAGE_PROBES = [
   "failed command: skip refused after fencing",
   "failed command: skipped",
   "upgrade: format level raised",
+  "proxy: connection restored",
+  "proxy: round sent singly",
+  "proxy: round split by shard",
+  "proxy: silent node left",
+  "proxy: watch lost",
+  "proxy: write in doubt resolved",
 ] as const;
 export type CoverageProbe = (typeof COVERAGE_PROBES)[number];
 

@@ -298,6 +298,9 @@ const FIRST_LEVELS = {
   // Level 7: standbys
   /** SHERD.STANDBY DEMOTE exists, and the cluster map records it. */
   recordsDemotion: 7,
+  // Level 8: the proxy
+  /** A script that calls one of the proxy's commands is told that it may not, instead of that it is unknown. */
+  scriptsKnowProxyCommands: 8,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

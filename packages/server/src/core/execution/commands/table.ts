@@ -10,6 +10,7 @@ import { bloomItemCommands } from "./families/bloom/items.ts";
 import { blockingCommands } from "./families/collections/blocking.ts";
 import { clientCommand } from "./families/connection/client.ts";
 import { connectionCommands } from "./families/connection/connection.ts";
+import { proxyCommands } from "./families/connection/proxy.ts";
 import { pubsubCommands } from "./families/connection/pubsub.ts";
 import { sessionCommands } from "./families/connection/sessions.ts";
 import { geoPointCommands } from "./families/geo/points.ts";
@@ -95,6 +96,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...keyspaceCommands,
   ...multiCommands,
   ...sessionCommands,
+  ...Object.values(proxyCommands),
   ...connectionCommands,
   clientCommand,
   ...pubsubCommands,

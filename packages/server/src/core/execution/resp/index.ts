@@ -21,3 +21,4 @@ export {
 export { ReplyStream } from "./reply-stream.ts";
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export { Parsed, RequestParser } from "./request-parser.ts";
+export { sendChunks } from "./send-chunks.ts";

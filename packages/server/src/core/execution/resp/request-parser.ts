@@ -167,6 +167,11 @@ export class RequestParser {
     return this.#source;
   }
 
+  /** A view of the whole command as it was received, which stays valid. It is undefined for an inline command. */
+  get received(): Uint8Array | undefined {
+    return this.#source === this.#bytes ? this.#bytes.subarray(this.#startInSource, this.#start) : undefined;
+  }
+
   argStart(arg: number): number {
     return this.#startInSource + (this.#bounds[arg * 2] as number);
   }

@@ -40,9 +40,9 @@ import {
   SEVERAL_SHARDS,
   TO_COORDINATOR,
 } from "./requests/index.ts";
-import { parseOnce, SessionCommands } from "./sessions.ts";
+import { isSessionCommand, parseOnce, SessionCommands } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
-import { ExecRequest, Transactions } from "./transactions/index.ts";
+import { ExecRequest, startsInTransactions, Transactions } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
@@ -258,13 +258,8 @@ export class CommandIntake {
       const denied = checkPermission(client, this.#shared, spec, args);
       if (denied !== undefined) return this.#reject(spec, args, denied);
     }
-    this.#shared.commands += 1;
-    client.commands += 1;
-    if (spec !== undefined) {
-      client.lastCommand = spec;
-      client.spelling = spellingOf(parser.source, parser.argStart(nameAt), parser.argEnd(nameAt));
-      if (this.#shared.monitors.size > 0) this.#feedMonitors(spec, args);
-    }
+    if (spec !== undefined) client.spelling = spellingOf(parser.source, parser.argStart(nameAt), parser.argEnd(nameAt));
+    this.#shared.countCommand(client, spec, args);
     const error =
       client.subscriber?.checkCommand(spec, args) ??
       (spec && checkReadOnly(client, this.#node, spec, args, sessionHeader !== undefined));
@@ -350,10 +345,6 @@ export class CommandIntake {
     return false;
   }
 
-  #feedMonitors(spec: CommandSpec, args: readonly Uint8Array[]): void {
-    this.#shared.monitors.show(this.#client, spec, args, this.#shared.serverInfo.wallMs());
-  }
-
   /** Sends the request, or holds it if it must wait. A large request waits for all earlier commands. */
   #sendOrHold(request: InFlightRequest): boolean {
     const result = this.#largeCommands.start(request, this.#sender);
@@ -369,8 +360,8 @@ export class CommandIntake {
    * changes how replies are encoded.
    */
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
-    if (spec.family === "transactions") return this.#startTransactionCommand(spec, args, sessionHeader);
-    if (spec.family === "sessions") return this.#startSessionCommand(spec, args);
+    if (startsInTransactions(spec)) return this.#startTransactionCommand(spec, args, sessionHeader);
+    if (isSessionCommand(spec)) return this.#startSessionCommand(spec, args);
     // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
     // waiting would defeat pipelining. The same holds for the repeated SHERD.FORWARD before each write of an import.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
@@ -428,7 +419,7 @@ export class CommandIntake {
     this.#node.requestIteration();
   }
 
-  /** Handles MULTI, EXEC, DISCARD, WATCH and UNWATCH. */
+  /** Handles MULTI, EXEC, DISCARD, WATCH, UNWATCH and SHERD.ROUND. */
   #startTransactionCommand(
     spec: CommandSpec,
     args: readonly Uint8Array[],
@@ -484,10 +475,11 @@ export class CommandIntake {
    */
   #failTransaction(rejected: CommandSpec | undefined, reply: Reply): Reply {
     if (rejected?.name !== "exec") {
-      this.#transactions?.abort();
+      // A proxy may open a session in the middle of its client's transaction.
+      if (rejected?.family !== "proxy") this.#transactions?.abort();
       return reply;
     }
-    this.#transactions?.end();
+    this.#transactions?.endAtExec();
     return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
   }
 

@@ -88,6 +88,7 @@ export class Connection extends Client implements ScheduledWork {
   onClose(): void {
     if (this.closed) return;
     this.closed = true;
+    this.onAttemptEnd?.(false);
     this.#sender.close();
     this.#intake.close();
     // An escalated write may have waited for a dropped read, which will not be repeated now.
@@ -220,6 +221,7 @@ export class Connection extends Client implements ScheduledWork {
 
   override revokeAccess(): void {
     this.user = undefined;
+    this.#shared.closedProxied.add(this.proxyToken);
     this.#closeAfterStartedCommands();
   }
 
@@ -232,7 +234,7 @@ export class Connection extends Client implements ScheduledWork {
 
   #closeAfterStartedCommands(): void {
     this.#intake.dropHeld();
-    this.closeAfterReplies();
+    this.#isClosing = true;
     this.#scheduleAndRequestIteration();
   }
 
@@ -246,7 +248,7 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override kill(): void {
-    this.#isClosing = true;
+    this.closeAfterReplies();
     this.socket.destroy();
     this.onClose();
   }
@@ -256,6 +258,7 @@ export class Connection extends Client implements ScheduledWork {
   }
 
   override closeAfterReplies(): void {
+    this.#shared.closedProxied.add(this.proxyToken);
     this.#isClosing = true;
   }
 

@@ -228,6 +228,8 @@ export class RequestSender {
   onCompleted(request: InFlightRequest): void {
     if (request.scriptId !== NOT_A_SCRIPT && request.group !== TO_COORDINATOR)
       this.#dispatcher.scripts.ranOnShard(request.scriptId, request.reply as Reply);
+    if (request.spec.blocks !== undefined)
+      this.#client.onAttemptEnd?.(request.group !== TO_COORDINATOR && request.reply?.type !== "error");
     this.#dispatcher.release(request);
   }
 

@@ -4,16 +4,19 @@
  * then gets the stored reply instead of running again. SHERD.CLOSE deletes the session.
  */
 
-import { type GroupId, LEVEL_NEWEST, type Slot } from "../../base/index.ts";
+import { type GroupId, LEVEL_NEWEST, SLOT_COUNT, type Slot, slot as toSlot } from "../../base/index.ts";
 import {
+  allCommands,
   arityFits,
   type CommandSpec,
   type ErrorReply,
   err,
+  errorReply,
   movedReply,
   once,
   openSession,
   parseInt64,
+  proxyCommands,
   type Reply,
   SLOT_NOT_SERVED,
   validateCommand,
@@ -26,11 +29,22 @@ import {
   type SessionHeader,
 } from "../../execution/state-machine/index.ts";
 import type { ShardCommand } from "../dispatch/index.ts";
+import { LOADING, NOT_AUTHENTICATED } from "./checks/index.ts";
 import { type InFlightRequest, type RequestOwner, RewrittenRequest } from "./requests/index.ts";
 import type { SharedState } from "./state/index.ts";
 
 const INVALID_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
 const NOT_ALLOWED_IN_ONCE = err("SHERD.ONCE cannot wrap this command: it deduplicates only commands on keys and EXEC");
+const INVALID_SLOT = err("Invalid slot");
+const MAY_NOT_WRITE = errorReply("NOPERM", "Only a user who may run some write command can have a session");
+
+const CHANGES_DATA: readonly CommandSpec[] = allCommands
+  .flatMap((spec) => spec.subcommands ?? spec)
+  .filter(({ flags }) => flags.includes("write"));
+
+/** Whether the command opens or closes a session. */
+export const isSessionCommand = (spec: CommandSpec): boolean =>
+  spec.family === "sessions" || spec === proxyCommands.openSlot || spec === proxyCommands.closeSlot;
 
 /**
  * SHERD.ONCE deduplicates EXEC and the commands that run on a shard, which are those with an opcode. It also accepts:
@@ -78,11 +92,11 @@ class SessionRequest extends RewrittenRequest {
 /** Builds the requests for one client's SHERD.OPEN and SHERD.CLOSE. Both are writes to the shard of their key. */
 export class SessionCommands {
   readonly #client: RequestOwner;
-  readonly #shared: Pick<SharedState, "node" | "timer">;
+  readonly #shared: Pick<SharedState, "node" | "timer" | "access">;
   /** The version of the cluster map when the client connected, or when it was last told to reload its slot map. */
   #knownMapVersion: number;
 
-  constructor(client: RequestOwner, shared: Pick<SharedState, "node" | "timer">) {
+  constructor(client: RequestOwner, shared: Pick<SharedState, "node" | "timer" | "access">) {
     this.#client = client;
     this.#shared = shared;
     this.#knownMapVersion = shared.node.map.version;
@@ -91,10 +105,7 @@ export class SessionCommands {
   /** Returns the request to send, or an error reply. */
   requestFor(spec: CommandSpec, args: readonly Uint8Array[]): InFlightRequest | Reply {
     const { node, timer } = this.#shared;
-    // The key only selects the shard. A client takes it from its first write, which may be a script with data in KEYS.
-    const { requestLimits: limits } = node;
-    const keyBytesMax = limits.rules.allowsDataInScriptKeys ? limits.argumentBytesMax : limits.keyBytesMax;
-    const slot = validateCommand(spec, args, undefined, LEVEL_NEWEST, { ...limits, keyBytesMax });
+    const slot = spec.family === "proxy" ? this.#namedSlot(args) : this.#slotOfKey(spec, args);
     if (typeof slot !== "number") return slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
@@ -106,6 +117,22 @@ export class SessionCommands {
       return movedReply(slot, node.map.nodes.get(node.id)?.addresses);
     }
     return new SessionRequest(this.#client, { spec, args }, command, slot, group, timer.arrivalUs());
+  }
+
+  /** The key only selects the shard. A client takes it from its first write, which may be a script with data in KEYS. */
+  #slotOfKey(spec: CommandSpec, args: readonly Uint8Array[]): Slot | Reply {
+    const { requestLimits: limits } = this.#shared.node;
+    const keyBytesMax = limits.rules.allowsDataInScriptKeys ? limits.argumentBytesMax : limits.keyBytesMax;
+    return validateCommand(spec, args, undefined, LEVEL_NEWEST, { ...limits, keyBytesMax });
+  }
+
+  /** A session takes room in its shard, so a user who may only read gets none. */
+  #namedSlot([given]: readonly Uint8Array[]): Slot | Reply {
+    const { user } = this.#client;
+    if (user === undefined) return this.#shared.access.isAnonymousAccessUnknown ? LOADING : NOT_AUTHENTICATED;
+    if (!CHANGES_DATA.some((spec) => user.commands.has(spec))) return MAY_NOT_WRITE;
+    const number = given && parseInt64(given);
+    return number !== undefined && number >= 0n && number < SLOT_COUNT ? toSlot(Number(number)) : INVALID_SLOT;
   }
 
   /**
@@ -124,7 +151,7 @@ export class SessionCommands {
 
 /** Translates SHERD.OPEN or SHERD.CLOSE into the internal command that the shard executes. */
 function shardSessionCommand(spec: CommandSpec, args: readonly Uint8Array[]): ShardCommand | ErrorReply {
-  const opens = spec === openSession;
+  const opens = spec === openSession || spec === proxyCommands.openSlot;
   if (args.length !== (opens ? 2 : 3)) return wrongArity(spec.name);
   const numbers = args.slice(1).map(numberOf);
   if (!numbers.every((number) => number !== undefined)) return INVALID_NUMBER;

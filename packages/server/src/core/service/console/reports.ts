@@ -173,7 +173,7 @@ export class Reporter {
     const busiest = [...all].sort((left, right) => right.commands - left.commands).slice(0, ROWS_MAX);
     const rows = busiest.map((client) => ({
       id: client.publicId,
-      address: client.socket.remoteAddress,
+      address: client.address,
       name: client.name.slice(0, NAME_CHARACTERS_MAX),
       user: client.user?.name,
       library: `${client.libraryName} ${client.libraryVersion}`.trim().slice(0, NAME_CHARACTERS_MAX),

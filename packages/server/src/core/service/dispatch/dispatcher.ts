@@ -19,6 +19,7 @@ import { NO_PIPELINE, PIPELINE_ID_MAX } from "../../execution/state-machine/inde
 import type { NodeApi, Request } from "../../node/index.ts";
 import { coordinatorOf } from "../../replication/cluster/index.ts";
 import {
+  BlockedClients,
   executeOrCoordinate,
   isAtomicFor,
   type KeyspaceClient,
@@ -83,6 +84,7 @@ export const mayUseAnyKey = ({ hasUndeclaredKeys, derivedKeysIn, family }: Comma
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
   readonly handlers: NodeHandlers<KeyspaceClient>;
+  readonly blockedClients: BlockedClients;
   /** Predicts from a script's recent runs whether it should go to its shard, or straight to the coordinator. */
   readonly scripts: ScriptRoutes = new ScriptRoutes();
   readonly #node: NodeApi;
@@ -95,7 +97,11 @@ export class Dispatcher {
     this.#node = node;
     this.#randomBytes = randomBytes;
     this.#shardOf = (slot) => node.shardOf(slot);
-    this.handlers = { ...scatterGatherHandlers(node), ...keyspaceHandlers(node, uptimeMs, randomBytes) };
+    this.blockedClients = new BlockedClients(node, randomBytes);
+    this.handlers = {
+      ...scatterGatherHandlers(node),
+      ...keyspaceHandlers(node, uptimeMs, randomBytes, this.blockedClients),
+    };
   }
 
   /**

@@ -10,8 +10,12 @@ import {
 } from "../../base/index.ts";
 import {
   AsyncReply,
+  type AwaitedCommand,
   allCommands,
+  array,
   type BlockingRequest,
+  bulk,
+  bulkText,
   type CommandSpec,
   commandByName,
   dependsOnTime,
@@ -37,6 +41,8 @@ import type { KeyspaceClient } from "./shards.ts";
 const POLL_ID_MAX: number = 2 ** 48 - 1;
 const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
 
+type Awaiting = Pick<AwaitedCommand, "waitedMs" | "isResumed">;
+
 /**
  * One client in a blocking command, such as BLPOP. Blocking is implemented by long polling:
  * 1. The command is sent like any other, and runs without blocking. If it finds an element, it is done. A pop
@@ -47,6 +53,9 @@ const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
  *
  * Waiting therefore changes no replicated state. An element is removed only by an ordinary command whose reply goes to
  * the client, so a change of leader cannot lose an element.
+ *
+ * For SHERD.AWAIT, the client sends the command itself in steps 1 and 3, with a sequence number. It can then get the
+ * reply from another node, if this one fails.
  */
 class BlockedClient implements Poller {
   readonly asyncReply: AsyncReply = new AsyncReply(
@@ -73,8 +82,16 @@ class BlockedClient implements Poller {
   #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
   #unblocked: Reply | undefined;
+  /** Defined for SHERD.AWAIT. */
+  readonly #awaited: Awaiting | undefined;
 
-  constructor(client: KeyspaceClient, all: BlockedClients, spec: CommandSpec, args: readonly Uint8Array[]) {
+  constructor(
+    client: KeyspaceClient,
+    all: BlockedClients,
+    spec: CommandSpec,
+    args: readonly Uint8Array[],
+    awaited: Awaiting | undefined,
+  ) {
     const blocking = spec.blocks?.(args);
     assert(blocking !== undefined, "the command is a blocking command");
     this.client = client;
@@ -82,12 +99,17 @@ class BlockedClient implements Poller {
     this.#spec = spec;
     this.#args = args;
     this.#blocking = blocking;
-    this.sinceMs = all.node.nowMs;
+    this.#awaited = awaited && { waitedMs: awaited.waitedMs, isResumed: awaited.isResumed };
+    this.sinceMs = all.node.nowMs - (awaited?.waitedMs ?? 0);
     this.#ownerChanges = all.node.ownerChanges;
   }
 
   begin(): void {
     const { before } = this.#blocking;
+    if (this.#awaited?.isResumed === true && before === undefined) {
+      this.#hasCheckedTypes = true;
+      return this.#wait();
+    }
     // XREAD is a read anyway, and XREADGROUP updates its consumer even if it finds nothing.
     if (this.#spec.family !== "stream" && this.#all.shouldProbe(this.client)) return this.#probe();
     if (before === undefined) return this.#attempt(this.#args);
@@ -95,6 +117,7 @@ class BlockedClient implements Poller {
       if (this.#isOver) return;
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
+      if (this.#awaited !== undefined) return this.#handBack("command", this.#args);
       // With an invalid ID the command does not block, and its attempt fails.
       const blocking = this.#spec.blocks?.(this.#args);
       this.#blocking = blocking ?? this.#blocking;
@@ -130,7 +153,25 @@ class BlockedClient implements Poller {
     this.#attempt(isOfferEnough ? this.#blocking.from(offer.at, offer.countMax) : this.#args, offer);
   }
 
+  /** Ends SHERD.AWAIT with the arguments that its client must send next. */
+  #handBack(kind: "attempt" | "command", args: readonly Uint8Array[], offer?: Offer): void {
+    const { client } = this;
+    if (offer !== undefined && isWrite(this.#spec)) {
+      const isTimed = this.#blocking.keyConditions?.some(dependsOnTime) === true;
+      client.onAttemptEnd = (isWithdrawn) => {
+        client.onAttemptEnd = undefined;
+        if (!isWithdrawn || isTimed) offer.release();
+      };
+    }
+    this.#end();
+    this.asyncReply.complete(array([bulkText(kind), ...args.map((arg) => bulk(arg))]));
+  }
+
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
+    if (this.#awaited !== undefined) {
+      // A client that was unblocked with an error during the probe must not pop.
+      return this.#unblocked?.type === "error" ? this.#finish(this.#unblocked) : this.#handBack("attempt", args, offer);
+    }
     this.#execute(this.#spec, args, offer, (reply, isCoordinated) => {
       const isReplaced = this.#meansReplacedKey(reply);
       this.#hasCheckedTypes = true;
@@ -277,7 +318,8 @@ function locate(keys: readonly Uint8Array[], node: NodeApi): { readonly slot: Sl
   };
 }
 
-class BlockedClients {
+/** The clients of this node that are in a blocking command. */
+export class BlockedClients {
   readonly node: NodeApi;
   readonly #clients: Set<BlockedClient> = new Set();
   /** The clients whose last blocking pop has found an element. */
@@ -329,13 +371,15 @@ class BlockedClients {
   }
 
   /** The dispatcher has validated the command, and has rejected keys that this client may not use together. */
-  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): AsyncReply {
+  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient, awaited?: Awaiting): AsyncReply {
+    client.onAttemptEnd?.(false);
     // Copy the arguments, which are views of the connection's input buffer.
     const blocked = new BlockedClient(
       client,
       this,
       spec,
       args.map((arg) => arg.slice()),
+      awaited,
     );
     this.#clients.add(blocked);
     blocked.begin();
@@ -344,11 +388,7 @@ class BlockedClients {
 }
 
 /** Returns the handlers of all blocking commands. */
-export function blockingHandlers(
-  node: NodeApi,
-  randomBytes: (count: number) => Uint8Array,
-): NodeHandlers<KeyspaceClient> {
-  const blockedClients = new BlockedClients(node, randomBytes);
+export function blockingHandlers(blockedClients: BlockedClients): NodeHandlers<KeyspaceClient> {
   const blockingCommands = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
     blockingCommands.map((spec) => [

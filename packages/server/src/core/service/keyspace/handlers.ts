@@ -12,7 +12,7 @@ import {
 } from "../../execution/commands/index.ts";
 import { encodeLastSlot, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { blockingHandlers } from "./blocking.ts";
+import { type BlockedClients, blockingHandlers } from "./blocking.ts";
 import { clearKeys, swapDatabases } from "./clear-and-swap.ts";
 import { clusterScan } from "./cluster-scan.ts";
 import { suspensionHandlers } from "./expiry-suspension.ts";
@@ -134,11 +134,12 @@ export function keyspaceHandlers(
   node: NodeApi,
   uptimeMs: () => number,
   randomBytes: RandomBytes,
+  blockedClients: BlockedClients,
 ): NodeHandlers<KeyspaceClient> {
   const keys = new KeysCommand(node, uptimeMs);
   const operations = new ShardOperations(node);
   return {
-    ...blockingHandlers(node, randomBytes),
+    ...blockingHandlers(blockedClients),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     clusterscan: (args, client) => clusterScan(args, client, node, uptimeMs),

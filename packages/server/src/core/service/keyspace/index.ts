@@ -14,6 +14,7 @@
  * It does not: read rows or check expiry (the replica does).
  */
 
+export { BlockedClients } from "./blocking.ts";
 export { clusterSnapshotHandlers } from "./cluster-snapshots.ts";
 export { combinedError } from "./combined-error.ts";
 export { isAtomicFor, mayCoordinate, recordCoordinatedWrite } from "./coordination.ts";

@@ -30,6 +30,11 @@ export interface KeyspaceClient extends KeyScope {
   readonly atomicMultiKeyCommands?: boolean | undefined;
   /** The setting `read-only` does not apply to this client. */
   readonly isStandbyWriter?: boolean;
+  /**
+   * SHERD.AWAIT sets this when it returns an offer. `isWithdrawn` says that the shard's leader has seen the attempt in
+   * its log. Otherwise the offer is released, so that other clients need not wait for it to expire.
+   */
+  onAttemptEnd?: ((isWithdrawn: boolean) => void) | undefined;
   /** Records that the client wrote to this shard, so that WAIT includes it. */
   recordWrite?(group: GroupId): void;
 }

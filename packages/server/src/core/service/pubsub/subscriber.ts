@@ -26,6 +26,7 @@ export interface Receiver {
 }
 
 const ALLOWED: ReadonlySet<string> = new Set([
+  "sherd.via",
   "psubscribe",
   "punsubscribe",
   "ssubscribe",

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8, utf8Bytes } from "../../base/index.ts";
 import { CommandLog } from "./command-log.ts";
 
-const CLIENT = { socket: { remoteAddress: "127.0.0.1:5000" }, name: "app" };
+const CLIENT = { address: "127.0.0.1:5000", name: "app" };
 
 test("the log keeps the newest commands, however its length changes", () => {
   const step = fc.record({

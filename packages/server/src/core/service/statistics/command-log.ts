@@ -94,7 +94,7 @@ class Entry {
     this.#id = id;
     this.#atSeconds = atSeconds;
     this.#value = value;
-    this.#address = client.socket.remoteAddress;
+    this.#address = client.address;
     this.#name = client.name;
     this.#argCount = args.length;
     this.#args.reset();

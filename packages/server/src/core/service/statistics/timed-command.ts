@@ -4,7 +4,7 @@ import type { Spelling } from "./spelling.ts";
 
 /** The client that sent a command, as SLOWLOG shows it. */
 export interface CommandClient {
-  readonly socket: { readonly remoteAddress: string };
+  readonly address: string;
   /** The name set with CLIENT SETNAME. */
   readonly name: string;
 }

@@ -1,5 +1,13 @@
 import { keyOfMapKey, latin1Bytes } from "../../base/index.ts";
-import { array, bulk, type CommandSpec, integer, NIL, type Reply } from "../../execution/commands/index.ts";
+import {
+  array,
+  bulk,
+  type CommandSpec,
+  integer,
+  NIL,
+  proxyCommands,
+  type Reply,
+} from "../../execution/commands/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
 import { PushedMessage, type Receiver, type Subscriber, type SubscriberOutputLimits } from "../pubsub/index.ts";
 
@@ -63,7 +71,7 @@ export class Tracker {
 
   /** Call this for each command outside a transaction, so that CLIENT CACHING before MULTI lasts until EXEC. */
   beginCommand(spec: CommandSpec | undefined): void {
-    if (spec?.name === "client") return;
+    if (spec?.name === "client" || (spec?.family === "proxy" && spec !== proxyCommands.round)) return;
     this.#hasCaching = this.hasCachingForNext;
     this.hasCachingForNext = false;
   }
@@ -101,7 +109,16 @@ export class Tracker {
    * names, which can take megabytes.
    */
   keysToInvalidateByName(): string[] {
-    return this.client.libraryName.startsWith("Lettuce") ? Array.from(this.keys, keyOfMapKey) : [];
+    return this.#isLettuce ? Array.from(this.keys, keyOfMapKey) : [];
+  }
+
+  /** Whether an invalidation without keys, sent on the client's own connection, makes it drop its cache. */
+  get acceptsFullInvalidation(): boolean {
+    return this.options.redirect === undefined && !this.#isLettuce;
+  }
+
+  get #isLettuce(): boolean {
+    return this.client.libraryName.startsWith("Lettuce");
   }
 
   #send(client: TrackingClient, message: PushedMessage): void {

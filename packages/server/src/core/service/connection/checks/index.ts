@@ -16,6 +16,7 @@ export {
   discardedBecauseOf,
   LOADING,
   MULTI_WHILE_LOADING,
+  NOT_AUTHENTICATED,
   RULES_CHANGED,
   recheckPermission,
 } from "./permission.ts";

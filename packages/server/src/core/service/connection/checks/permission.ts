@@ -6,12 +6,14 @@ import {
   errorReply,
   findSubcommand,
   isExec,
+  parseAwait,
+  proxyCommands,
 } from "../../../execution/commands/index.ts";
 import type { Subscriber } from "../../pubsub/index.ts";
 import type { InFlightRequest } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 
-const NOT_AUTHENTICATED = errorReply("NOAUTH", "Authentication required.");
+export const NOT_AUTHENTICATED: ErrorReply = errorReply("NOAUTH", "Authentication required.");
 const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
 export const LOADING: ErrorReply = errorReply(
   "LOADING",
@@ -56,6 +58,11 @@ export function checkPermission(
     // finished loading, the transaction's commands would run one by one.
     if (spec !== undefined && TRANSACTION_DELIMITERS.has(spec.name)) return undefined;
     return LOADING;
+  }
+  if (client.transaction?.isInRound === true && spec?.name === "exec") return undefined;
+  if (spec === proxyCommands.await) {
+    const awaited = parseAwait(args);
+    return awaited && checkPermission(client, shared, awaited.spec, awaited.args);
   }
   const [first] = args;
   const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);

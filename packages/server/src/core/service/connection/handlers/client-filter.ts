@@ -54,7 +54,7 @@ function testOf(option: string, value: Uint8Array, { access, serverInfo }: Share
       return ({ publicId }) => publicId === Number(text);
     }
     case "addr":
-      return ({ socket }) => socket.remoteAddress === text;
+      return ({ address }) => address === text;
     case "laddr":
       return ({ socket }) => socket.localAddress === text;
     case "type": {

@@ -68,7 +68,7 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     pendingBytes;
   const fields: readonly (readonly [string, string | number])[] = [
     ["id", client.publicId],
-    ["addr", client.socket.remoteAddress],
+    ["addr", client.address],
     ["laddr", client.socket.localAddress],
     ["fd", -1],
     ["name", client.name],
@@ -96,6 +96,7 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     ["resp", client.resp],
     ["lib-name", client.libraryName],
     ["lib-ver", client.libraryVersion],
+    ...(client.proxyToken === undefined ? [] : [["via", client.socket.remoteAddress] as const]),
   ];
   return fields.map(([name, value]) => `${name}=${value}`).join(" ");
 }
@@ -139,7 +140,7 @@ function setInfo(args: readonly Uint8Array[], client: Client): Reply {
 export function kill(args: readonly Uint8Array[], client: Client | undefined, shared: SharedState): Reply {
   const old = args.length === 1;
   const chosen = old
-    ? [...shared.all].filter(({ socket }) => socket.remoteAddress === latin1(args[0] as Uint8Array))
+    ? [...shared.all].filter(({ address }) => address === latin1(args[0] as Uint8Array))
     : clientsMatching(args, client, shared);
   if (!Array.isArray(chosen)) return chosen;
   if (old && chosen.length === 0) return NO_SUCH_CLIENT;

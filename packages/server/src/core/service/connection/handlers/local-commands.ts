@@ -7,6 +7,7 @@ import {
   type NodeHandler,
   type NodeHandlers,
   noEffectError,
+  proxyCommands,
   type Reply,
 } from "../../../execution/commands/index.ts";
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
@@ -18,10 +19,13 @@ import { PendingLocalCommand } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { AllNodes } from "./all-nodes.ts";
 import { authHandlers } from "./auth.ts";
+import { awaitCommand } from "./await.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
 import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
+import { via } from "./proxied-client.ts";
+import { ProxyView } from "./proxy-view.ts";
 import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 import { syncHandlers } from "./sync.ts";
 
@@ -58,6 +62,7 @@ export class LocalCommands {
       clients,
     });
     const keyspace = shared.dispatcher.handlers;
+    const view = new ProxyView(shared);
     this.#shared = shared;
     const handlers = bySpec({
       ...connectionHandlers(shared),
@@ -65,6 +70,9 @@ export class LocalCommands {
       ...trackingHandlers(shared),
       ...authHandlers(shared),
       ...syncHandlers(shared),
+      "sherd.await": (args, client) => awaitCommand(args, client, shared),
+      "sherd.via": (args, client) => via(args, client, shared),
+      "sherd.view": (args, client) => view.handle(args, client),
       migrate: (args, client) => migrate(args, client, shared),
       ...pubsubHandlers(pubsub, node),
       ...admin,
@@ -122,7 +130,7 @@ export class LocalCommands {
   ): Reply | PendingLocalCommand {
     const { timer } = this.#shared;
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
-    client.lastCommand = spec;
+    if (spec.family !== "proxy") client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
     this.#shared.commandEvents.onStart(client, spec, args);
     const result = this.#run(spec, args, client);
@@ -139,13 +147,20 @@ export class LocalCommands {
   }
 }
 
+/** These work like the commands of transactions and sessions, which have no handlers either. */
+const STARTED_BY_INTAKE: ReadonlySet<CommandSpec> = new Set([
+  proxyCommands.round,
+  proxyCommands.openSlot,
+  proxyCommands.closeSlot,
+]);
+
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */
 function bySpec(byName: NodeHandlers<Client>): Map<CommandSpec, NodeHandler<Client>> {
   const handlers = new Map<CommandSpec, NodeHandler<Client>>();
   for (const container of allCommands) {
     for (const spec of [container, ...(container.subcommands ?? [])]) {
       if (spec.opcode !== 0 && !isDivisible(spec) && spec.blocks === undefined) continue;
-      if (spec.family === "transactions" || spec.family === "sessions") continue;
+      if (spec.family === "transactions" || spec.family === "sessions" || STARTED_BY_INTAKE.has(spec)) continue;
       const handler = byName[spec.name] ?? (spec.name.endsWith("|help") ? () => help(container) : undefined);
       assert(handler !== undefined || spec.subcommands !== undefined, `${spec.name} has a handler`);
       if (handler !== undefined) handlers.set(spec, handler);

@@ -25,9 +25,12 @@ export class ClientPause {
     return this.mode !== PauseMode.none && (write || this.mode === PauseMode.all);
   }
 
-  /** Whether the pause holds a local command. CLIENT is never held, so that CLIENT UNPAUSE can run. */
+  /**
+   * Whether the pause holds a local command. CLIENT is never held, so that CLIENT UNPAUSE can run. Nor are a proxy's
+   * probes, so that it does not take the pause for a hang.
+   */
   holdsCommand(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    if (this.mode === PauseMode.none || spec.name === "client") return false;
+    if (this.mode === PauseMode.none || spec.name === "client" || spec.family === "proxy") return false;
     const [first] = args;
     const { name, flags } = (first && findSubcommand(spec, first)) ?? spec;
     return this.holds(flags.includes("write") || PUBLISHES.has(name));

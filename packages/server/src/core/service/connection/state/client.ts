@@ -38,6 +38,8 @@ export interface TransactionState {
   end(): void;
   /** Whether the client has sent MULTI, and no EXEC or DISCARD yet. */
   readonly isInMulti: boolean;
+  /** Whether SHERD.ROUND has started that transaction, instead of MULTI. */
+  readonly isInRound: boolean;
   /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
   evict(): void;
 }
@@ -77,6 +79,15 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   /** The client connected to the cluster port, where `redirect` is the default. */
   readonly isOnClusterPort: boolean;
   readonly socket: ClientSocket;
+  /**
+   * The address that CLIENT LIST, MONITOR and SLOWLOG show. SHERD.VIA can set it to anything, so access checks and the
+   * records for audits use the socket's.
+   */
+  address: string;
+  /** Set by SHERD.VIA. It identifies a proxy's client across the connections that the proxy opens for it. */
+  proxyToken: string | undefined;
+  /** Set while a SHERD.AWAIT has returned an offer. Call it when the attempt has completed, or will not come. */
+  onAttemptEnd: ((isWithdrawn: boolean) => void) | undefined;
   readonly openedMs: number;
   /** These three are set by CLIENT SETNAME and CLIENT SETINFO. */
   name = "";
@@ -100,7 +111,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   /** The client has sent SHERD.ARCHIVE. */
   readsArchive = false;
   readonly loadGuard: LoadGuard;
-  /** The client may act only as a user that has a password, also after AUTH or RESET. The console sets this. */
+  /** The client may act only as a user that has a password, also after AUTH or RESET. The console and SHERD.VIA set this. */
   needsPassword = false;
   /** The number of failed authentication attempts. */
   authFailures = 0;
@@ -161,6 +172,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.id = id;
     this.loadGuard = node.loadGuard;
     this.socket = socket;
+    this.address = socket.remoteAddress;
     this.redirect = redirect;
     this.isOnClusterPort = redirect;
     this.#server = shared;

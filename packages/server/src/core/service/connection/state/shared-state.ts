@@ -12,6 +12,7 @@ import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "..
 import { Tracking } from "../../tracking/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
+import { ClosedProxied } from "./closed-proxied.ts";
 import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
@@ -79,6 +80,7 @@ export class SharedState {
   readonly timer: CommandTimer;
   readonly monitors: Monitors = new Monitors();
   readonly pause: ClientPause = new ClientPause();
+  readonly closedProxied: ClosedProxied = new ClosedProxied();
   readonly waits: ReplicaWaits;
   readonly timeSlice: IntakeTimeSlice;
   /** The counters of INFO, since the start of the process. The first two count connections. */
@@ -174,6 +176,16 @@ export class SharedState {
   wakeAll(): void {
     for (const client of this.clients.values()) client.wake();
     this.node.requestIteration();
+  }
+
+  /** Counts a command that has passed the ACL check, and shows it to MONITOR, unless a proxy has sent it for itself. */
+  countCommand(client: Client, spec: CommandSpec | undefined, args: readonly Uint8Array[]): void {
+    if (spec?.family === "proxy" || (client.transaction?.isInRound === true && spec?.name === "exec")) return;
+    this.commands += 1;
+    client.commands += 1;
+    if (spec === undefined) return;
+    client.lastCommand = spec;
+    if (this.monitors.size > 0) this.monitors.show(client, spec, args, this.serverInfo.wallMs());
   }
 
   /** Counts a rejected command in the statistics, and returns `reply`. */

@@ -4,6 +4,7 @@ import {
   type CommandSpec,
   databaseChangesOf,
   errorReply,
+  type QueuedCommand,
   type Reply,
   scriptCallsOf,
   transactions,
@@ -27,6 +28,8 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #queue: readonly Queued[];
   /** Admission control. Undefined if the local commands are cheap. */
   readonly #admission: Pick<AdmissionControl, "runIfAdmitted"> | undefined;
+  /** A proxy has made this transaction of its client's commands. The statistics and logs show those, and no EXEC. */
+  isRound = false;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
   /** The queued commands that the event log records. */
@@ -48,6 +51,21 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
     this.#queue = queue;
     this.#admission = admission;
+  }
+
+  override get clientSpec(): CommandSpec {
+    return this.#onlyCommand?.spec ?? super.clientSpec;
+  }
+
+  override get clientArgs(): readonly Uint8Array[] {
+    return this.#onlyCommand?.args ?? super.clientArgs;
+  }
+
+  get #onlyCommand(): QueuedCommand | undefined {
+    if (!this.isRound || this.#queue.length > 1) return undefined;
+    const [command] = this.spec.commandsIn?.(this.args) ?? [];
+    // Commands on all shards are queued as internal commands, whose arguments differ from those that the client sent.
+    return command?.spec.family === "internal" && command.spec.hasUndeclaredKeys !== true ? undefined : command;
   }
 
   /** The commands were checked when they were queued. */
@@ -90,7 +108,7 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
 
   /** Each queued command is recorded with the duration of the whole transaction. */
   override recordStatistics(statistics: CommandStatistics, durationUs: number): void {
-    super.recordStatistics(statistics, durationUs);
+    if (!this.isRound) super.recordStatistics(statistics, durationUs);
     if (this.reply?.type !== "array" || this.reply.items.length !== this.#queue.length) return;
     for (const [at, queued] of this.#queue.entries()) {
       if (!isLocal(queued)) recordReply(statistics, queued, this.reply.items[at] as Reply, durationUs);

@@ -15,4 +15,4 @@
  */
 
 export { ExecRequest } from "./exec-request.ts";
-export { TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";
+export { startsInTransactions, TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";

@@ -9,11 +9,14 @@ import {
   findSubcommand,
   isWrite,
   OK,
+  proxyCommands,
   type Reply,
   type ShardOf,
   SLOT_NOT_SERVED,
+  SYNTAX_ERROR,
   slotOfKey,
   transactions,
+  word,
   wrongArity,
 } from "../../../execution/commands/index.ts";
 import { movedTo } from "../../../node/index.ts";
@@ -59,6 +62,15 @@ const EVICTED = errorReply(
 );
 /** Commands that close or reset the connection run immediately instead of being queued. */
 const NEVER_QUEUED: ReadonlySet<string> = new Set(["quit", "reset"]);
+const NOTHING_WATCHED: Pick<Watches, "versions" | "untilMs" | "locations"> = {
+  versions: [],
+  untilMs: 0,
+  locations: [],
+};
+
+/** Whether `Transactions.handle` runs the command. */
+export const startsInTransactions = (spec: CommandSpec): boolean =>
+  spec.family === "transactions" || spec === proxyCommands.round;
 
 /**
  * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands as one command to
@@ -72,6 +84,8 @@ export class Transactions implements TransactionState {
   #multi: Multi | undefined;
   /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
   #evicted = false;
+  /** The open transaction, or else the last one, is a proxy's round. It leaves the client's watched keys alone. */
+  #isRound = false;
 
   constructor(client: Client, shared: SharedState, localCommands: LocalCommands) {
     this.#client = client;
@@ -86,9 +100,16 @@ export class Transactions implements TransactionState {
 
   /** Discards the queued commands and watched keys, for EXEC, DISCARD, UNWATCH, RESET or a disconnect. */
   end(): void {
-    this.#watches.end();
+    this.#isRound = false;
+    this.endAtExec();
+  }
+
+  /** Like `end`, for an EXEC that has started or was rejected. */
+  endAtExec(): void {
     this.#multi?.end();
     this.#multi = undefined;
+    if (this.#isRound) return;
+    this.#watches.end();
     this.#evicted = false;
   }
 
@@ -102,6 +123,10 @@ export class Transactions implements TransactionState {
   /** Whether the client has sent MULTI, and no EXEC or DISCARD yet. */
   get isInMulti(): boolean {
     return this.#multi !== undefined;
+  }
+
+  get isInRound(): boolean {
+    return this.#isRound && this.#multi !== undefined;
   }
 
   /** The number of commands queued since MULTI, or -1 outside a transaction. */
@@ -123,7 +148,7 @@ export class Transactions implements TransactionState {
 
   /** Whether EXEC will send a request to a shard. */
   get needsShard(): boolean {
-    return (this.#multi?.encoder.count ?? 0) > 0 || this.#watches.keys > 0;
+    return (this.#multi?.encoder.count ?? 0) > 0 || (this.#watches.keys > 0 && !this.#isRound);
   }
 
   get watched(): number {
@@ -139,7 +164,7 @@ export class Transactions implements TransactionState {
     this.#multi?.abort();
   }
 
-  /** Handles one of the five transaction commands. Returns undefined if the command must wait for earlier ones. */
+  /** Handles one of the commands that `startsInTransactions` accepts. Returns undefined if the command must wait for earlier ones. */
   handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | PendingLocalCommand | undefined {
     if (spec.name === "exec") return this.#exec(spec, args);
     if (!arityFits(spec, args.length)) {
@@ -149,14 +174,9 @@ export class Transactions implements TransactionState {
     switch (spec.name) {
       case "multi":
         if (this.#multi !== undefined) return err("MULTI calls can not be nested");
-        this.#multi = new Multi(
-          this.#client,
-          this.#shared.input,
-          this.#shardOf,
-          () => this.#shared.serverInfo.uptimeMs(),
-          this.#shared.node.requestLimits,
-        );
-        return OK;
+        return this.#begin(false);
+      case "sherd.round":
+        return this.#round(args);
       case "discard":
         if (this.#multi === undefined) return err("DISCARD without MULTI");
         this.end();
@@ -169,6 +189,31 @@ export class Transactions implements TransactionState {
     }
   }
 
+  #begin(isRound: boolean): Reply {
+    const { input, serverInfo, node } = this.#shared;
+    this.#multi = new Multi(this.#client, input, this.#shardOf, () => serverInfo.uptimeMs(), node.requestLimits);
+    this.#isRound = isRound;
+    return OK;
+  }
+
+  /**
+   * Handles SHERD.ROUND. A proxy sends the transaction's commands without waiting for this reply, so a transaction is
+   * open afterwards in every case. Otherwise they would run one by one, and without a sequence number.
+   */
+  #round([guard, watchLost, key, ...rest]: readonly Uint8Array[]): Reply {
+    if (guard === undefined && this.#multi === undefined) return this.#begin(true);
+    if (this.#multi === undefined) {
+      this.#begin(false);
+      this.abort();
+    }
+    const isGuard = guard !== undefined && word(guard) === "guard" && rest.length === 0;
+    if (isGuard && watchLost === undefined) return OK;
+    const isLost = isGuard && key !== undefined && word(watchLost as Uint8Array) === "watch-lost";
+    const error = isLost ? this.#watches.addChanged(key, this.#client.database) : SYNTAX_ERROR;
+    if (error !== undefined) this.abort();
+    return error ?? OK;
+  }
+
   /**
    * Queues a command after MULTI, and returns its reply. Returns undefined if the command must run immediately. If the
    * reply is an error, the caller must abort the transaction.
@@ -177,7 +222,7 @@ export class Transactions implements TransactionState {
     const multi = this.#multi;
     if (multi === undefined) return undefined;
     if (spec === undefined) return unknownCommandError(name, args);
-    if (spec.family === "transactions" && spec.name !== "unwatch") return undefined;
+    if (spec.family === "proxy" || (spec.family === "transactions" && spec.name !== "unwatch")) return undefined;
     if (!arityFits(spec, args.length)) return wrongArity(spec.name);
     if (NEVER_QUEUED.has(spec.name)) return undefined;
     const error = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
@@ -329,15 +374,16 @@ export class Transactions implements TransactionState {
     }
     const multi = this.#multi;
     if (multi === undefined) return err("EXEC without MULTI");
-    if (!this.#areWatchesComplete()) return undefined;
+    const isRound = this.#isRound;
+    if (!isRound && !this.#areWatchesComplete()) return undefined;
     // A transaction that needs no shard runs at once. If it publishes, it first waits as PUBLISH itself would.
     if (multi.publishes && !this.needsShard && (!this.#client.replies.isEmpty || this.#shared.pause.holds(true)))
       return undefined;
-    const { versions, untilMs, locations } = this.#watches;
-    const evicted = this.#evicted;
+    const { versions, untilMs, locations } = isRound ? NOTHING_WATCHED : this.#watches;
+    const evicted = this.#evicted && !isRound;
     const { needsShard } = this;
     const admission = this.hasExpensiveLocalCommands ? this.#shared.node.admission : undefined;
-    this.end();
+    this.endAtExec();
     if (evicted) return EVICTED;
     if (multi.aborted) return ABORTED;
     if (multi.user === undefined) return MULTI_WHILE_LOADING;
@@ -369,6 +415,7 @@ export class Transactions implements TransactionState {
       queue,
       admission,
     );
+    request.isRound = isRound;
     request.selects = multi.selects;
     request.events = multi.events;
     if (multi.events !== undefined) this.#shared.commandEvents.onTransactionStart(this.#client, multi.events);

@@ -3,6 +3,7 @@ import {
   coverageProbe,
   databaseOf,
   type GroupId,
+  KEY_BYTES_MAX,
   type RequestLimits,
   type Slot,
   utf8Bytes,
@@ -16,6 +17,7 @@ import {
   crossKeyError,
   type ErrorReply,
   err,
+  integer,
   type KeyLocation,
   needsCoordinator,
   OK,
@@ -289,6 +291,18 @@ export class Watches {
       readVersions(node, part, complete, () => this.reading(part, false));
     }
     return asyncReply;
+  }
+
+  /**
+   * Watches a key as if it had already changed, for a WATCH that was lost with another connection. The shard aborts the
+   * transaction, unless it has the stored reply of an earlier attempt.
+   */
+  addChanged(key: Uint8Array, database: number): ErrorReply | undefined {
+    if (key.length > KEY_BYTES_MAX) return err("the key of WATCH-LOST is too long");
+    if (!this.#input.reserve(bytesOf([key]))) return INPUT_MEMORY_FULL;
+    const part = this.#addPart([key], withDatabaseNumber(database, slotOfKey(key)), false);
+    this.completed(part, [integer(VERSION_OF_NO_ROW)]);
+    return undefined;
   }
 
   /** The caller has reserved the memory. */

@@ -36,7 +36,7 @@ export function noEffectError(kind: (typeof RETRYABLE_KINDS)[number] | "ERR", te
 export const isUnloggedError = (reply: Reply): boolean => reply.type === "error" && unloggedErrors.has(reply);
 
 /** Whether the attempt had no effect and a later one may succeed. Client libraries retry these errors by themselves. */
-export const isRetryableError = ({ kind }: ErrorReply): boolean => RETRYABLE.has(kind);
+export const isRetryableError = ({ kind }: { readonly kind: string }): boolean => RETRYABLE.has(kind);
 
 /** No shard owns the slot, because the cluster map is changing or this node has just started. */
 export const SLOT_NOT_SERVED: Reply = noEffectError("CLUSTERDOWN", "Hash slot not served");

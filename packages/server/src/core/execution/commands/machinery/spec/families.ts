@@ -27,6 +27,7 @@ const families = {
   generic: { heading: "Keys", aclCategory: "@keyspace" },
   transactions: { heading: "Transactions", aclCategory: "@transaction" },
   sessions: { heading: "Client sessions", aclCategory: "@connection" },
+  proxy: { heading: "The proxy", aclCategory: "@connection" },
   // The category @pubsub follows from the flag "pubsub", which PUBSUB HELP does not have.
   pubsub: { heading: "Publish and subscribe", aclCategory: null },
   connection: { heading: "Connection", aclCategory: "@connection" },

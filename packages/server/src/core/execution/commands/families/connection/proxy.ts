@@ -1,0 +1,118 @@
+/** The commands with which `sherd proxy` uses a node, and the JSON in their replies (docs/inside/proxy.md). */
+
+import { defineCommand } from "../../machinery/spec/define.ts";
+import type { CommandSpec } from "../../types.ts";
+
+/** The reply to SHERD.VIEW. Later releases may add fields, but must keep these. */
+export interface NodeView {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly mapVersion: number;
+  /** The node has been in contact with the cluster since it started, so its map is recent. */
+  readonly isMapCurrent: boolean;
+  /** Why `/servingz` fails. It is empty if the node serves. */
+  readonly notServing: readonly string[];
+  /** The numbers of shards that the node leads, and of those for which it reaches no leader. */
+  readonly shardsLed: number;
+  readonly shardsWithoutLeader: number;
+  readonly isReadOnly: boolean;
+  readonly isStandby: boolean;
+  readonly wasStandby: boolean;
+  readonly isDemoted: boolean;
+  readonly needsPassword: boolean;
+  /** The node presents itself as a single Redis master. */
+  readonly isSingleMaster: boolean;
+  /** The cluster's `ordered-pipelines` is `yes`. */
+  readonly isOrdered: boolean;
+  /** It is left out for a connection that has not authenticated, and for one that knows this version of the map. */
+  readonly topology?: Topology | undefined;
+}
+
+export interface Topology {
+  /** The RESP ports of all nodes. */
+  readonly addresses: readonly { readonly host: string; readonly port: number }[];
+  /** The owners of all slots, in ascending order. */
+  readonly slots: readonly (readonly [from: number, to: number, shard: number])[];
+}
+
+/** The reply to SHERD.VIA. Later releases may add fields, but must keep these. */
+export interface ConnectionState {
+  /** It is the first field, so that the proxy can tell this reply from any other. */
+  readonly token: string;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly isDemoted: boolean;
+  /** The node has closed an earlier connection with this token on purpose, as for CLIENT KILL. */
+  readonly wasClosed: boolean;
+  readonly needsAuthentication: boolean;
+  readonly resp: 2 | 3;
+  readonly isSubscribed: boolean;
+  readonly isMonitor: boolean;
+  readonly isTracking: boolean;
+  /** Whether the connection's own `ordered-pipelines` is `yes`. It is left out if the cluster's setting applies. */
+  readonly isOrdered?: boolean | undefined;
+  /** The client relies on a closed connection to learn that it may have missed messages. */
+  readonly closesAtGap: boolean;
+  /**
+   * The commands, in latin1, that give a new connection this state after AUTH. They leave out subscriptions and MONITOR.
+   * It is null if even other commands would behave differently there.
+   */
+  readonly restore: readonly (readonly string[])[] | null;
+}
+
+/** ACL rules do not apply to these commands. Their handlers check what the user may do. */
+const OPEN_TO_ALL = { since: "", flags: ["noscript", "loading", "stale", "fast", "no_auth"] } as const;
+
+export const proxyCommands: Readonly<
+  Record<"view" | "via" | "round" | "openSlot" | "closeSlot" | "await", CommandSpec>
+> = {
+  view: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.view",
+    syntax: "SHERD.VIEW [known-map-version]",
+    summary:
+      "Returns JSON that says whether the node serves and whether its cluster is writable. After authentication, it also has the nodes' addresses and the slots.",
+    arity: -1,
+  }),
+  via: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.via",
+    syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD]",
+    summary:
+      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted.",
+    arity: -2,
+  }),
+  round: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.round",
+    syntax: "SHERD.ROUND [GUARD [WATCH-LOST key]]",
+    summary:
+      "Starts a transaction that needs no permission and ignores WATCH. With GUARD it follows MULTI, and starts a failed transaction if MULTI was refused. With WATCH-LOST, the key counts as changed.",
+    arity: -1,
+  }),
+  openSlot: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.openslot",
+    syntax: "SHERD.OPENSLOT slot base",
+    summary: "Works like SHERD.OPEN on the slot's shard, for any user who may run some write command.",
+    arity: 3,
+  }),
+  closeSlot: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.closeslot",
+    syntax: "SHERD.CLOSESLOT slot session base",
+    summary: "Works like SHERD.CLOSE on the slot's shard, for any user who may run some write command.",
+    arity: 4,
+  }),
+  await: defineCommand("connection", {
+    name: "sherd.await",
+    syntax: "SHERD.AWAIT waited-ms [RESUME] command [argument ...]",
+    summary:
+      "Waits like the blocking command, whose permissions it needs, but takes nothing. It returns null at the timeout, `attempt` and the arguments to send with SHERD.ONCE, " +
+      "or `command` and the arguments in which `$` is resolved. RESUME says that an attempt has found nothing.",
+    since: "",
+    arity: -3,
+    flags: ["readonly", "noscript", "fast", "skip_slowlog"],
+    repliesAsync: true,
+  }),
+};

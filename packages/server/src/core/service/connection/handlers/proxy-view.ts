@@ -1,0 +1,71 @@
+import {
+  bulkText,
+  err,
+  NOT_AN_INTEGER,
+  type NodeView,
+  parseInt64,
+  type Reply,
+  SYNTAX_ERROR,
+  type Topology,
+} from "../../../execution/commands/index.ts";
+import { type ClusterMap, layoutOf, originalIdOf, pipelineOrderOf } from "../../../replication/cluster/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+
+/** Every proxy asks several times a second, so the node's status is collected at most once in this time. */
+const VERDICT_MS = 100;
+
+const ON_CLUSTER_PORT = err("this is the cluster port; give the proxy the RESP ports, which are 6379 by default");
+
+const topologyOf = (map: ClusterMap): Topology => ({
+  addresses: Array.from(map.nodes.values(), ({ addresses }) => ({ host: addresses.host, port: addresses.respPort })),
+  slots: layoutOf(map).map(({ from, to, group }) => [from, to, group]),
+});
+
+/** Handles SHERD.VIEW. Like `/servingz`, it needs no authentication, so that a proxy can probe without a password. */
+export class ProxyView {
+  readonly #shared: SharedState;
+  #notServing: readonly string[] = [];
+  #judgedMs: number = Number.NEGATIVE_INFINITY;
+
+  constructor(shared: SharedState) {
+    this.#shared = shared;
+  }
+
+  handle([known, ...rest]: readonly Uint8Array[], client: Client): Reply {
+    if (client.isOnClusterPort) return ON_CLUSTER_PORT;
+    if (rest.length > 0) return SYNTAX_ERROR;
+    const knownVersion = known === undefined ? -1n : parseInt64(known);
+    if (knownVersion === undefined) return NOT_AN_INTEGER;
+    const { node, access, serverInfo } = this.#shared;
+    const { map } = node;
+    const leaders = map.shards.map(({ group }) => node.leaderOf(group)?.node);
+    const needsTopology = client.isAuthenticated && map.shards.length > 0 && Number(knownVersion) !== map.version;
+    const view: NodeView = {
+      clusterId: originalIdOf(map),
+      nodeId: node.id,
+      mapVersion: map.version,
+      isMapCurrent: node.mapIsCurrent,
+      notServing: this.#verdict(),
+      shardsLed: leaders.filter((leader) => leader === node.id).length,
+      shardsWithoutLeader: leaders.filter((leader) => leader === undefined || !node.isUp(leader)).length,
+      isReadOnly: map.settings?.readOnly === true,
+      isStandby: map.standby !== undefined,
+      wasStandby: map.wasStandby === true,
+      isDemoted: map.demotedAt !== undefined,
+      needsPassword: access.lastKnownAnonymousUser === undefined,
+      isSingleMaster: serverInfo.respPortMode === "single" && serverInfo.reportedRole !== "elected",
+      isOrdered: pipelineOrderOf(map) === true,
+      topology: needsTopology ? topologyOf(map) : undefined,
+    };
+    return bulkText(JSON.stringify(view));
+  }
+
+  #verdict(): readonly string[] {
+    const { node, nowMs } = this.#shared;
+    if (nowMs - this.#judgedMs >= VERDICT_MS) {
+      this.#notServing = node.inspect().notServing;
+      this.#judgedMs = nowMs;
+    }
+    return this.#notServing;
+  }
+}
