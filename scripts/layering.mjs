@@ -144,6 +144,7 @@ const mayImport = {
     "pubsub",
     "tracking",
     "keyspace",
+    "dispatch",
     "admin",
     "connection/requests",
     "connection/state",
@@ -185,6 +186,7 @@ const mayImport = {
     "connection/transactions",
   ],
   console: ["commands", "acl", "cluster", "node", "statistics", "connection"],
+  proxy: ["env", "commands", "resp", "connection"],
 };
 /** The same for the folders outside core. */
 const outer = {

@@ -1,0 +1,14 @@
+/**
+ * client: the parts of one client of the proxy. `Input` parses its commands, `Output` writes its replies, and `Upstream`
+ * keeps a connection to the proxy's node, in the state that the client has given it.
+ *
+ * Whatever waits is a generator (`Task`). It yields until its condition holds, and the client resumes it after every
+ * event, so it must check the condition again.
+ *
+ * It does not: decide which commands are sent together, or whether one may be repeated.
+ */
+
+export type { Shared, Task } from "./context.ts";
+export { Input } from "./input.ts";
+export { Output } from "./output.ts";
+export { Upstream } from "./upstream.ts";

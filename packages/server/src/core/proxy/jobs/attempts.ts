@@ -1,0 +1,196 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { coverageProbe, INPUT_MEMORY_FULL_TEXT, latin1Bytes, type Slot, slot as toSlot } from "../../base/index.ts";
+import { errorReply, slotOfKey } from "../../execution/commands/index.ts";
+import type { Task } from "../client/index.ts";
+import type { Session, Target } from "../sites/index.ts";
+import {
+  type Command,
+  errorFrame,
+  errorKindOf,
+  type Frame,
+  isError,
+  isRetryable,
+  lineOf,
+  startsWith,
+} from "../wire/index.ts";
+import type { Caller } from "./caller.ts";
+
+const LF = 0x0a;
+const ONCE_WORDS = 4;
+/** A session's base identifies it when slots move, so it is random and at least this large. */
+const BASE_MIN = 2 ** 32;
+const BASE_HIGH_BITS_MASK = 2 ** 17 - 1;
+
+/** A node can give these errors without asking the session, so they say nothing about earlier attempts. */
+const REFUSALS: ReadonlySet<string> = new Set(["EXECABORT", "MISCONF", "NOAUTH", "NOPERM", "OOM", "READONLY"]);
+const isRefusal = (error: Frame): boolean =>
+  REFUSALS.has(errorKindOf(error) as string) || startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
+
+/**
+ * - `final`: the reply is true for all attempts.
+ * - `repeat`: the request must be sent again.
+ * - `unknown`: the request may have taken effect, and no further attempt can tell.
+ */
+export type Verdict = "final" | "repeat" | "unknown";
+
+/** How a request is protected against running twice. A read needs no protection. */
+export type Protection = "read" | "numbered" | "neverRepeated";
+
+/** The slot whose shard keeps the session of these commands. Commands without keys run in that of slot 0. */
+export function sessionSlotOf(commands: readonly Command[], watchedKey?: Uint8Array): Slot {
+  const key = commands.find(({ firstKey }) => firstKey !== undefined)?.firstKey ?? watchedKey;
+  return key === undefined ? toSlot(0) : slotOfKey(key);
+}
+
+/** The attempts of one request. It numbers them, and decides from each result whether another may follow. */
+export class Attempts {
+  /** An attempt may have taken effect, or still may. All further attempts then use its sequence number. */
+  isInDoubt = false;
+  /** The reason for the verdict `repeat`, if it was a node's error. */
+  error: Frame | undefined;
+  #protection: Protection;
+  #session: Session | undefined;
+  /** The shard does not know a session of the pool, whose map must be outdated. */
+  #needsNewSession = false;
+  /** Why the outcome is unknown. */
+  #why = "no node has answered in time";
+  readonly #caller: Caller;
+
+  constructor(caller: Caller, protection: Protection) {
+    this.#caller = caller;
+    this.#protection = protection;
+  }
+
+  get isNumbered(): boolean {
+    return this.#protection === "numbered";
+  }
+
+  /** Whether an attempt can be sent at once. Otherwise the caller must run `prepare`. */
+  borrow(slot: Slot): boolean {
+    if (!this.isNumbered) return true;
+    const { sessions } = (this.#caller.upstream.target as Target).site;
+    if (!this.isInDoubt && this.#session?.pool !== sessions) {
+      this.release();
+      this.#session = this.#needsNewSession ? undefined : sessions.borrow(slot);
+    }
+    return this.#session?.pool === sessions;
+  }
+
+  /** Opens a session. Returns undefined if the attempt can then be sent. */
+  *prepare(slot: Slot): Task<Verdict | undefined> {
+    if (this.isInDoubt) return this.#unknown("the proxy has moved to another site, which does not know its session");
+    const { upstream, shared } = this.#caller;
+    const { site } = upstream.target as Target;
+    const base = BASE_MIN + (shared.env.random32() & BASE_HIGH_BITS_MASK) * 2 ** 32 + shared.env.random32();
+    const pool = site.sessions;
+    upstream.send(encodeCommand(["SHERD.OPENSLOT", `${slot}`, `${base}`]));
+    const [reply] = (yield* upstream.exchange(1)).replies;
+    const kind = reply && errorKindOf(reply);
+    if (reply === undefined || kind === "INDETERMINATE") return this.#repeat(undefined);
+    if (isRetryable(reply, false)) return this.#repeat(reply);
+    if (kind === undefined) {
+      this.#session = pool.add(lineOf(reply), base, slot, shared.env.monotonicMs());
+      this.#needsNewSession = false;
+      if (upstream.login !== undefined) site.offerLogin(upstream.login);
+    } else {
+      // A user who may not write gets the command's own error that way.
+      this.sendUnnumbered();
+      const message = "a session cannot be opened, so a write that loses its node fails with INDETERMINATE";
+      if (kind !== "NOAUTH" && kind !== "NOPERM")
+        shared.log.log(shared.env.monotonicMs(), "warn", "session", message, { error: lineOf(reply) });
+    }
+    return upstream.isCurrent ? undefined : this.#repeat(undefined);
+  }
+
+  /** Gives up the sequence numbers. No attempt may be in doubt. */
+  sendUnnumbered(): void {
+    this.release();
+    this.#protection = "neverRepeated";
+  }
+
+  /** Sends the command that makes the request run, which is its only command or EXEC. */
+  send(bytes: Uint8Array, wordCount: number): void {
+    const { upstream, shared } = this.#caller;
+    const session = this.#session;
+    if (this.#protection !== "read") this.#caller.mustFinish = true;
+    if (session === undefined) return upstream.send(bytes);
+    // The shard may have stored a refusal under the last number.
+    if (!this.isInDoubt) {
+      session.sequence += 1;
+      shared.counts.rounds += 1;
+    }
+    // The number also acknowledges all lower ones, whose attempts can then no longer run.
+    const [id, number] = [session.id, `${session.sequence}`];
+    const numberBulk = `$${number.length}\r\n${number}\r\n`;
+    upstream.send(
+      latin1Bytes(
+        `*${wordCount + ONCE_WORDS}\r\n$10\r\nSHERD.ONCE\r\n$${id.length}\r\n${id}\r\n${numberBulk}${numberBulk}`,
+      ),
+    );
+    upstream.send(bytes.subarray(bytes.indexOf(LF) + 1));
+  }
+
+  /**
+   * Judges an attempt. `reply` is that of the command passed to `send`, or undefined if the connection was lost.
+   * `queueReplies` are those of a transaction's earlier commands.
+   */
+  judge(reply: Frame | undefined, queueReplies: readonly Frame[] = []): Verdict {
+    if (reply !== undefined && !isError(reply)) return this.#final();
+    const kind = reply && errorKindOf(reply);
+    if (reply === undefined || kind === "INDETERMINATE") {
+      this.isInDoubt = this.#protection !== "read";
+      if (this.#protection !== "neverRepeated") return this.#repeat(undefined);
+      return reply === undefined ? this.#unknown("its node was lost, and it is not safe to repeat") : this.#final();
+    }
+    const { hasStandby } = this.#caller.shared.sites;
+    const retryable = [reply, ...queueReplies].find((each) => isRetryable(each, hasStandby));
+    if (retryable !== undefined) return this.#repeat(retryable);
+    if (!this.isNumbered) return this.#final();
+    if (kind === "SESSIONFULL") return this.#repeat(undefined);
+    if (kind === "SESSIONUNKNOWN" && !this.isInDoubt) {
+      this.#session?.pool.retire(this.#session);
+      this.#session = undefined;
+      this.#needsNewSession = true;
+      return this.#repeat(undefined);
+    }
+    const isOpen = kind === "SESSIONACKED" || (this.isInDoubt && (kind === "SESSIONUNKNOWN" || isRefusal(reply)));
+    return isOpen ? this.#unknown(`the node replies ${lineOf(reply)}`) : this.#final();
+  }
+
+  /** Ends the request after the verdict `unknown` or the longest pause, and returns the reply for its writes. */
+  giveUp(): Frame {
+    const { upstream, shared } = this.#caller;
+    if (!this.isInDoubt) return upstream.pause.expire();
+    shared.counts.indeterminate += 1;
+    shared.log.log(shared.env.monotonicMs(), "warn", "unknown", "the outcome of a write is unknown", {
+      why: this.#why,
+    });
+    return errorFrame(errorReply("INDETERMINATE", `The write may or may not have taken effect: ${this.#why}`));
+  }
+
+  /** The caller must call this at the end, also if the job is abandoned. */
+  release(): void {
+    const session = this.#session;
+    this.#session = undefined;
+    const { upstream, shared } = this.#caller;
+    if (this.isInDoubt || upstream.isInFlight) session?.pool.retire(session);
+    else session?.pool.giveBack(session, shared.env.monotonicMs());
+  }
+
+  #final(): Verdict {
+    if (this.isInDoubt && this.isNumbered) coverageProbe("proxy: write in doubt resolved");
+    this.isInDoubt = false;
+    return "final";
+  }
+
+  #repeat(error: Frame | undefined): Verdict {
+    this.error = error;
+    return "repeat";
+  }
+
+  #unknown(why: string): Verdict {
+    this.isInDoubt = true;
+    this.#why = why;
+    return "unknown";
+  }
+}

@@ -1,0 +1,40 @@
+import type { Command, Frame } from "../wire/index.ts";
+import type { Caller } from "./caller.ts";
+
+/** A round is one command in a shard's log, which must not delay the shard's other clients for long. */
+export const ROUND_COMMANDS_MAX = 256;
+/** Other batches are limited only by what a node has in flight for one connection. */
+export const BATCH_COMMANDS_MAX = 1_024;
+/** A larger command is sent alone. */
+export const BATCH_BYTES_MAX: number = 1024 * 1024;
+
+/** A shard stores a round's replies, so after a lookup's reply of this size, lookups stay out of rounds for a while. */
+const SMALL_REPLY_BYTES_MAX = 16 * 1024;
+const JOBS_AFTER_LARGE_REPLY = 64;
+
+/** Adds the commands that have arrived to `batch`, as long as they are accepted and fit. */
+export function gather(
+  { input }: Caller,
+  batch: Command[],
+  commandsMax: number,
+  accepts: (next: Command) => boolean,
+): Command[] {
+  let bytes = 0;
+  for (const command of batch) bytes += command.bytes.length;
+  while (batch.length < commandsMax) {
+    const next = input.peek();
+    if (next === undefined || !accepts(next)) break;
+    bytes += next.bytes.length;
+    if (bytes > BATCH_BYTES_MAX && batch.length > 0) break;
+    batch.push(input.take());
+  }
+  return batch;
+}
+
+/** Gives the client a command's final reply. */
+export function deliver(caller: Caller, command: Command, reply: Frame): void {
+  if (command.kind === "lookup" && reply.length > SMALL_REPLY_BYTES_MAX)
+    caller.jobsWithoutLookups = JOBS_AFTER_LARGE_REPLY;
+  caller.shared.counts.commands += 1;
+  caller.output.reply(command.reply ?? reply);
+}

@@ -1,0 +1,113 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { latin1, latin1Bytes } from "../../base/index.ts";
+import { type BlockingRequest, type CommandSpec, err } from "../../execution/commands/index.ts";
+import type { Task } from "../client/index.ts";
+import { bulkOf, Command, elementsOf, errorFrame, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
+import { deliver } from "./batch.ts";
+import type { Caller } from "./caller.ts";
+import { Part, runParts } from "./round.ts";
+
+const NIL_BY_PROTOCOL = { 2: latin1Bytes("*-1\r\n"), 3: latin1Bytes("_\r\n") } as const;
+const NOT_STARTED = errorFrame(err("the proxy starts no blocking command for a client that has closed its side"));
+
+/**
+ * A blocking command, such as BRPOP. It alternates between a numbered attempt, which does not block, and SHERD.AWAIT,
+ * which takes nothing. Either can be repeated through another node, so no element is lost with a reply.
+ */
+class BlockingJob {
+  readonly #caller: Caller;
+  readonly #spec: CommandSpec;
+  readonly #sinceMs: number;
+  readonly #untilMs: number;
+  /** The client's arguments, in which `$` is replaced once a node has resolved it. */
+  #args: readonly Uint8Array[];
+  /** What to attempt next, or undefined if the command must wait. */
+  #attempt: Command | undefined;
+  /** There was nothing to take at some time since the command arrived, so null would be a correct reply. */
+  #hasFoundNothing = false;
+
+  constructor(caller: Caller, command: Command) {
+    this.#caller = caller;
+    this.#spec = command.spec as CommandSpec;
+    this.#args = command.args;
+    const { timeoutMs, keyConditions, before } = this.#spec.blocks?.(command.args) as BlockingRequest;
+    this.#sinceMs = caller.shared.env.monotonicMs();
+    this.#untilMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#sinceMs + timeoutMs;
+    // An attempt to pop is a write. For an idle worker, SHERD.AWAIT finds out by a read that none is needed.
+    if (before === undefined && (caller.isBusyWorker || keyConditions !== undefined)) this.#attempt = command;
+  }
+
+  /** Returns the reply, or undefined if the client must be disconnected without one. */
+  *run(): Task<Frame | undefined> {
+    const caller = this.#caller;
+    while (caller.ending === undefined) {
+      const reply = yield* this.#attempt === undefined ? this.#wait() : this.#take(this.#attempt);
+      if (reply !== undefined) return reply;
+    }
+    if (caller.ending === "draining") return undefined;
+    return this.#hasFoundNothing ? this.#nil : NOT_STARTED;
+  }
+
+  get #nil(): Frame {
+    return NIL_BY_PROTOCOL[this.#caller.upstream.state?.resp ?? 2];
+  }
+
+  *#take(attempt: Command): Task<Frame | undefined> {
+    const caller = this.#caller;
+    const part = new Part(caller, [attempt]);
+    // A repetition may be the attempt that pops. That is right while the client is there to get the element.
+    const mayAttempt = (): boolean => {
+      if (caller.ending === undefined || (caller.ending === "draining" && part.attempts.isInDoubt)) return true;
+      if (!part.isDone && part.attempts.isInDoubt) part.giveUp();
+      return false;
+    };
+    yield* runParts(caller, [part], mayAttempt);
+    const [reply] = part.replies;
+    if (reply !== undefined && !isNil(reply)) return reply;
+    caller.mustFinish = false;
+    this.#hasFoundNothing ||= reply !== undefined;
+    this.#attempt = undefined;
+    return undefined;
+  }
+
+  *#wait(): Task<Frame | undefined> {
+    const caller = this.#caller;
+    const { upstream, shared } = caller;
+    const mayTimeOut = this.#hasFoundNothing;
+    if (!upstream.isCurrent && !(yield* upstream.connect(mayTimeOut ? this.#untilMs : undefined)))
+      return mayTimeOut && shared.env.monotonicMs() >= this.#untilMs ? this.#nil : upstream.pause.expire();
+    if (caller.ending !== undefined) return undefined;
+    const sentMs = shared.env.monotonicMs();
+    const header = ["SHERD.AWAIT", `${Math.floor(sentMs - this.#sinceMs)}`, ...(mayTimeOut ? ["RESUME"] : [])];
+    upstream.send(encodeCommand([...header, this.#spec.name, ...this.#args]));
+    caller.isBlocked = true;
+    const [reply] = (yield* upstream.exchange(1)).replies;
+    caller.isBlocked = false;
+    if (reply === undefined || isRetryable(reply, shared.sites.hasStandby)) {
+      // The connection has worked during the wait, which may have been long.
+      if (reply === undefined && shared.env.monotonicMs() - sentMs > HEALTHY_WAIT_MS) upstream.pause.end();
+      return caller.ending !== undefined || (yield* upstream.retry(reply)) ? undefined : upstream.pause.expire();
+    }
+    upstream.pause.end();
+    if (isError(reply) || isNil(reply)) return reply;
+    const [kind, ...args] = elementsOf(reply).map(bulkOf);
+    if (latin1(kind as Uint8Array) === "attempt") {
+      this.#attempt = new Command("blocking", this.#spec, args, encodeCommand([this.#spec.name, ...args]));
+    } else {
+      this.#args = args;
+      this.#hasFoundNothing = true;
+    }
+    return undefined;
+  }
+}
+
+/** A wait that has lasted this long was not refused, so a failure after it begins a new pause. */
+const HEALTHY_WAIT_MS = 1_000;
+
+export function* runBlocking(caller: Caller, command: Command): Task {
+  const reply = yield* new BlockingJob(caller, command).run();
+  if (reply === undefined) return caller.close();
+  caller.isBusyWorker = !isNil(reply) && !isError(reply);
+  deliver(caller, command, reply);
+  caller.upstream.clearCacheIfInDoubt();
+}

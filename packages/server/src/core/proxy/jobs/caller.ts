@@ -1,0 +1,21 @@
+import type { Input, Output, Shared, Upstream } from "../client/index.ts";
+
+/** The client for which a job runs. */
+export interface Caller {
+  readonly shared: Shared;
+  readonly input: Input;
+  readonly output: Output;
+  readonly upstream: Upstream;
+  /** No more input will come: the client has closed its side (`ended`), or the proxy is stopping (`draining`). */
+  readonly ending: "ended" | "draining" | undefined;
+  /** The job has sent a write whose reply the client lacks. Closing the client now could make it send the write again. */
+  mustFinish: boolean;
+  /** The job waits in SHERD.AWAIT, which may be interrupted at any time by dropping the connection. */
+  isBlocked: boolean;
+  /** The last blocking command has found an element, so the next one probably will too. */
+  isBusyWorker: boolean;
+  /** For this many jobs, lookups do not join rounds, because their replies have been large. */
+  jobsWithoutLookups: number;
+  /** Starts no further job, and closes the socket after the replies. */
+  close(): void;
+}

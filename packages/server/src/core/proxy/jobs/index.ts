@@ -1,0 +1,15 @@
+/**
+ * jobs: sends a client's commands, and repeats them until they have final replies. A *job* is the commands that are sent
+ * together: a batch of reads, a round of writes, a transaction, a blocking command, or changes of the connection's state.
+ *
+ * Invariants
+ * - A job gives each of its commands exactly one reply, in order, unless the client is disconnected.
+ * - Only `Attempts` decides whether a request that may write is repeated.
+ * - While `Caller.mustFinish` is false, the job may be abandoned at any yield, because nothing that it has sent can have
+ *   changed data.
+ *
+ * It does not: choose a node, or handle the client's socket.
+ */
+
+export type { Caller } from "./caller.ts";
+export { runNextJob } from "./next-job.ts";

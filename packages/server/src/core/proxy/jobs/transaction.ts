@@ -1,0 +1,183 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { coverageProbe, latin1Bytes } from "../../base/index.ts";
+import type { Task } from "../client/index.ts";
+import {
+  type Command,
+  errorKindOf,
+  type Frame,
+  isError,
+  isRetryable,
+  type Link,
+  REFUSED_BYTES,
+} from "../wire/index.ts";
+import { Attempts, sessionSlotOf, type Verdict } from "./attempts.ts";
+import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
+import type { Caller } from "./caller.ts";
+
+const GUARD = encodeCommand(["SHERD.ROUND", "GUARD"]);
+const OK = latin1Bytes("+OK\r\n");
+const QUEUED = latin1Bytes("+QUEUED\r\n");
+
+const nameOf = (command: Command | undefined): string | undefined => command?.spec?.name;
+/** These commands run at once inside a transaction, and end it. */
+const interrupts = (command: Command): boolean => command.kind === "last" || nameOf(command) === "reset";
+const changesState = ({ kind }: Command): boolean => kind === "setting" || kind === "subscription";
+
+/**
+ * A client's own transaction, from MULTI to EXEC. Its commands go to the node as they arrive, so the client gets the
+ * node's errors when it would from Redis. They are also kept, to queue them again on another connection.
+ */
+class Transaction {
+  readonly #caller: Caller;
+  readonly #multi: Command;
+  /** The commands that have been queued. */
+  #queued: Command[] = [];
+  /** The client has been told that a command was refused, so EXEC must fail on any node. */
+  #isAborted = false;
+  /** The connection on which the transaction is open. */
+  #link: Link | undefined;
+  #attempts: Attempts | undefined;
+  #isOver = false;
+
+  constructor(caller: Caller, multi: Command) {
+    this.#caller = caller;
+    this.#multi = multi;
+  }
+
+  *run(): Task {
+    const caller = this.#caller;
+    try {
+      for (let batch = this.#gather([this.#multi]); ; batch = this.#gather([])) {
+        if (batch.length > 0) yield* this.#send(batch);
+        else if (caller.input.peek() !== undefined || caller.ending !== undefined) return;
+        else yield;
+        if (this.#isOver) return caller.upstream.clearCacheIfInDoubt();
+        while (caller.output.isBackedUp) yield;
+      }
+    } finally {
+      this.#attempts?.release();
+    }
+  }
+
+  /** Adds the commands that have arrived, up to one that may end the transaction. */
+  #gather(batch: Command[]): Command[] {
+    const { input } = this.#caller;
+    for (let bytes = 0; batch.length < BATCH_COMMANDS_MAX && bytes < BATCH_BYTES_MAX; ) {
+      const next = input.peek();
+      if (next === undefined || interrupts(next)) break;
+      batch.push(input.take());
+      bytes += next.bytes.length;
+      if (nameOf(next) === "exec" || nameOf(next) === "discard") break;
+    }
+    return batch;
+  }
+
+  /** Sends the batch until it has final replies, or has failed for too long. */
+  *#send(batch: readonly Command[]): Task {
+    const { upstream } = this.#caller;
+    const isExec = nameOf(batch.at(-1)) === "exec";
+    const mayWrite =
+      isExec && !this.#isAborted && [this.#queued, batch].some((list) => list.some((one) => one.mayWrite));
+    const attempts = new Attempts(this.#caller, mayWrite ? "numbered" : "read");
+    this.#attempts = attempts;
+    while (upstream.isCurrent || (yield* upstream.connect())) {
+      const verdict = yield* this.#attempt(batch, attempts);
+      if (verdict === "final") return upstream.pause.end();
+      if (verdict === "unknown" || !(yield* upstream.retry(attempts.error))) break;
+    }
+    // An error for MULTI alone would let the following commands run one by one.
+    const error = attempts.giveUp();
+    for (const command of batch)
+      deliver(
+        this.#caller,
+        command,
+        command === this.#multi ? OK : attempts.isInDoubt && command !== batch.at(-1) ? QUEUED : error,
+      );
+    if (this.#link !== undefined) upstream.drop();
+    this.#abort();
+    if (isExec || nameOf(batch.at(-1)) === "discard") this.#end(true);
+  }
+
+  *#attempt(batch: readonly Command[], attempts: Attempts): Task<Verdict> {
+    const { upstream, shared } = this.#caller;
+    const last = batch.at(-1) as Command;
+    const isExec = nameOf(last) === "exec";
+    const all = isExec ? [...this.#queued, ...batch] : [];
+    const slot = sessionSlotOf(all, upstream.watchedKey);
+    const failure = attempts.borrow(slot) ? undefined : yield* attempts.prepare(slot);
+    if (failure !== undefined) return failure;
+    const opening = this.#link === upstream.link ? [] : this.#opening();
+    const fresh = batch[0] === this.#multi ? batch.slice(1) : batch;
+    for (const bytes of opening) upstream.send(bytes);
+    for (const command of fresh) {
+      if (isExec && command === last) attempts.send(last.bytes, last.args.length + 1);
+      else upstream.send(command.bytes);
+    }
+    const readsState = all.some(changesState);
+    const exchange = yield* upstream.exchange(opening.length + fresh.length, readsState);
+    const { replies } = exchange;
+    const reply = exchange.isComplete ? replies.at(-1) : undefined;
+    this.#link = isExec ? undefined : upstream.link;
+    if (isExec) {
+      // The node has forgotten the watched keys, so a repetition must not commit.
+      upstream.isWatchLost = upstream.watchedKey !== undefined;
+      const verdict = attempts.judge(reply, replies);
+      if (verdict !== "final") return verdict;
+    } else {
+      attempts.error = replies.find((each) => isRetryable(each, shared.sites.hasStandby));
+      if (reply === undefined || attempts.error !== undefined) {
+        upstream.drop();
+        return "repeat";
+      }
+    }
+    this.#finish(batch, replies, opening.length);
+    if (exchange.state !== undefined) upstream.adopt(exchange.state);
+    for (const frame of exchange.extras) this.#caller.output.push(frame);
+    return "final";
+  }
+
+  /** The commands that open the transaction on a connection, and queue what the client has sent so far. */
+  #opening(): Uint8Array[] {
+    const { isWatchLost, watchedKey } = this.#caller.upstream;
+    if (isWatchLost) coverageProbe("proxy: watch lost");
+    const guard = isWatchLost ? encodeCommand(["SHERD.ROUND", "GUARD", "WATCH-LOST", watchedKey as Uint8Array]) : GUARD;
+    return [this.#multi.bytes, guard, ...(this.#isAborted ? [REFUSED_BYTES] : this.#queued.map(({ bytes }) => bytes))];
+  }
+
+  /** Delivers the final replies, which follow those of the opening. */
+  #finish(batch: readonly Command[], replies: readonly Frame[], openingCount: number): void {
+    const caller = this.#caller;
+    const isFirst = batch[0] === this.#multi;
+    const fresh = isFirst ? batch.slice(1) : batch;
+    if (isFirst) deliver(caller, this.#multi, replies[0] as Frame);
+    if (isFirst && isError(replies[0] as Frame)) {
+      // As in Redis, the commands after a refused MULTI run one by one. The guard has kept them from running so far.
+      caller.input.putBack(fresh);
+      caller.upstream.drop();
+      return this.#end(false);
+    }
+    for (const [at, command] of fresh.entries()) {
+      const reply = replies[openingCount + at] as Frame;
+      const name = nameOf(command);
+      deliver(caller, command, reply);
+      if (name === "exec" || (name === "discard" && !isError(reply))) this.#end(true);
+      else if (!isError(reply)) this.#queued.push(command);
+      // A nested MULTI or WATCH is refused without aborting the transaction, unless the user may not run it.
+      else if ((name !== "multi" && name !== "watch") || errorKindOf(reply) !== "ERR") this.#abort();
+    }
+    if (this.#isAborted) this.#abort();
+  }
+
+  #abort(): void {
+    this.#isAborted = true;
+    this.#queued = [];
+    this.#caller.input.takenBytes = 0;
+  }
+
+  #end(endsWatches: boolean): void {
+    this.#isOver = true;
+    if (endsWatches) this.#caller.upstream.forgetWatches();
+  }
+}
+
+export const runTransaction = (caller: Caller, multi: Command): Task => new Transaction(caller, multi).run();

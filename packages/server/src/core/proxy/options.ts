@@ -1,0 +1,75 @@
+import type { Env, Network } from "../env/index.ts";
+
+/** The interval at which the host must call `RedisProxy.tick`. */
+export const PROXY_TICK_MS = 20;
+
+export interface ProxyLimits {
+  /** Further clients are refused. A client that has disconnected counts until its writes have completed. */
+  readonly clientsMax: number;
+  /** If the buffers of all clients together exceed this, the client with the largest ones is disconnected. */
+  readonly bufferBytesMax: number;
+  /** How long a command is repeated before it fails. */
+  readonly pauseMsMax: number;
+}
+
+/** A node has the same default for `maxclients`. The buffers have room for the largest reply. */
+export const PROXY_LIMITS: ProxyLimits = { clientsMax: 10_000, bufferBytesMax: 1024 ** 3, pauseMsMax: 60_000 };
+
+export type ProxyEnv = Pick<Env, "monotonicMs" | "random32" | "log">;
+
+/** One cluster. */
+export interface ProxySite {
+  /** The RESP ports of some of its nodes. The proxy finds the others. */
+  readonly seeds: readonly { readonly host: string; readonly port: number }[];
+  readonly network: Pick<Network, "dial">;
+  /** The user with which the proxy finds nodes and closes sessions. The default is that of a recent client. */
+  readonly credentials?: { readonly user?: string | undefined; readonly password: string } | undefined;
+}
+
+export type ProxyOptions = { readonly [limit in keyof ProxyLimits]?: number | undefined } & {
+  readonly site: ProxySite;
+  /** The cluster to which the proxy moves when it is promoted. */
+  readonly standby?: ProxySite | undefined;
+  /** Clients may act only as users that have a password, even if the cluster has others. */
+  readonly requiresPassword?: boolean | undefined;
+};
+
+export interface ProxyStatus {
+  /** The proxy's node has answered within the last second, and it serves. */
+  readonly isReady: boolean;
+  /** Why the proxy is not ready. */
+  readonly problem: string | undefined;
+  /** The address of the node in use. */
+  readonly node: string | undefined;
+  readonly site: "primary" | "standby" | undefined;
+  readonly nodesKnown: number;
+  readonly clients: number;
+  readonly blockedClients: number;
+  /** The clients whose commands are being repeated, or wait for a node. */
+  readonly pausedClients: number;
+  readonly sessions: number;
+  readonly bufferedBytes: number;
+  /** Undefined until a node has answered. */
+  readonly clusterNeedsPassword: boolean | undefined;
+}
+
+/** Totals since the start. */
+export class ProxyCounts {
+  connections = 0;
+  rejectedConnections = 0;
+  commands = 0;
+  /** Requests that were sent with a sequence number, not counting their repetitions. */
+  rounds = 0;
+  /** Attempts that failed and were followed by another. */
+  repeats = 0;
+  nodeChanges = 0;
+  siteChanges = 0;
+  /** Requests whose outcome stayed unknown. */
+  indeterminate = 0;
+  /** Requests that failed without effect after the longest pause. */
+  expired = 0;
+  /** Clients that were disconnected because a node closed them, or because they may have missed something. */
+  closedClients = 0;
+  /** Clients that were disconnected because of `bufferBytesMax`. */
+  evictedClients = 0;
+}

@@ -1,0 +1,168 @@
+import type { ConnectionState } from "../execution/commands/index.ts";
+import type { ClientSocket } from "../service/connection/index.ts";
+import { Input, Output, type Shared, type Task, Upstream } from "./client/index.ts";
+import { type Caller, runNextJob } from "./jobs/index.ts";
+
+/** With more input waiting than this, the socket is paused. */
+const BACKLOG_BYTES_PAUSE = 1024 * 1024;
+
+/** The events of a client's socket. */
+export interface ProxyClient {
+  /** Takes ownership of the chunk. */
+  onData(chunk: Uint8Array): void;
+  /** The socket's output buffer has drained. */
+  onDrain(): void;
+  /** The client has closed its side. */
+  onEnd(): void;
+  /** The socket is closed. The writes that the client has sent still run. */
+  onClose(): void;
+}
+
+/** One client of the proxy. It runs one job after the other, and resumes the current one after every event. */
+export class Client implements ProxyClient, Caller {
+  readonly shared: Shared;
+  readonly input: Input = new Input();
+  readonly output: Output;
+  readonly upstream: Upstream;
+  readonly address: string;
+  ending: Caller["ending"];
+  mustFinish = false;
+  isBlocked = false;
+  isBusyWorker = false;
+  jobsWithoutLookups = 0;
+  readonly #socket: ClientSocket;
+  readonly #onDone: (client: Client) => void;
+  readonly #task: Task;
+  #isRunning = false;
+  /** No further job starts, and the current one is abandoned unless it must finish. */
+  #isClosing = false;
+  #isDone = false;
+  #isSocketPaused = false;
+
+  /** `onDone` is called when the client has no work left, and its socket is closed or closing. */
+  constructor(shared: Shared, socket: ClientSocket, onDone: (client: Client) => void) {
+    this.shared = shared;
+    this.address = socket.remoteAddress;
+    this.output = new Output(socket);
+    this.upstream = new Upstream(shared, this, socket.remoteAddress);
+    this.#socket = socket;
+    this.#onDone = onDone;
+    this.#task = this.#serve();
+  }
+
+  get bufferedBytes(): number {
+    return this.input.bufferedBytes + this.upstream.bufferedBytes + this.output.unreadBytes;
+  }
+
+  *#serve(): Task {
+    const { input, output, upstream } = this;
+    while (!this.#isClosing) {
+      if (upstream.needsConnection && this.ending === undefined) {
+        // Without a connection, a client's cache would no longer be invalidated.
+        if (!(yield* upstream.connect()) && upstream.state?.isTracking === true) this.dismiss("no node serves");
+        upstream.needsConnection = false;
+      } else if (output.isBackedUp) yield;
+      else if (input.peek() !== undefined) {
+        yield* runNextJob(this);
+        this.mustFinish = false;
+        input.takenBytes = 0;
+      } else if (this.ending !== undefined) return;
+      else yield upstream.pause.end();
+    }
+  }
+
+  /** Runs the client until it has to wait. */
+  resume(): void {
+    if (this.#isRunning || this.#isDone) return;
+    this.#isRunning = true;
+    const isOver = (): boolean => this.#isClosing && !this.mustFinish;
+    const isDone = isOver() || this.#task.next().done === true || isOver();
+    this.#isRunning = false;
+    if (isDone) this.#finish();
+    else this.flush();
+  }
+
+  flush(): void {
+    const { input, output, upstream } = this;
+    output.flush();
+    upstream.link?.setPaused(output.isBackedUp);
+    // Some clients write a whole pipeline before they read, and a blocked client's disconnect must be noticed.
+    const pauses = input.backlogBytes > BACKLOG_BYTES_PAUSE && !output.isBackedUp && !this.isBlocked && !this.#isDone;
+    if (pauses === this.#isSocketPaused || output.isClosed) return;
+    this.#isSocketPaused = pauses;
+    if (pauses) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #finish(): void {
+    this.#isDone = true;
+    this.#task.return();
+    this.upstream.link?.close();
+    this.input.clear();
+    this.flush();
+    if (!this.output.isClosed) this.#socket.close();
+    this.#onDone(this);
+  }
+
+  /** Ends the input. A blocking command stops waiting. */
+  end(ending: NonNullable<Caller["ending"]>): void {
+    if (this.ending !== "ended") this.ending = ending;
+    if (this.isBlocked) this.upstream.drop();
+    this.resume();
+  }
+
+  close(): void {
+    this.#isClosing = true;
+  }
+
+  dismiss(why: string): void {
+    if (this.#isClosing) return;
+    const { counts, log, env } = this.shared;
+    counts.closedClients += 1;
+    log.log(env.monotonicMs(), "warn", why, `a client is disconnected, because ${why}`, { client: this.address });
+    this.close();
+  }
+
+  /** Disconnects the client at once. The outcome of its writes in flight stays unknown to it. */
+  kill(): void {
+    if (this.#isDone) return;
+    if (!this.output.isClosed) this.#socket.destroy();
+    this.output.isClosed = true;
+    this.#finish();
+  }
+
+  /** Closes a connection that leads to a former node. With `isGraceful`, a request in flight may complete first. */
+  leaveNode(isGraceful: boolean): void {
+    const { upstream } = this;
+    const mayStay =
+      upstream.target === this.shared.sites.target || (isGraceful && upstream.isInFlight && !this.isBlocked);
+    if (!mayStay) upstream.drop();
+    this.resume();
+  }
+
+  onState({ needsAuthentication }: ConnectionState): void {
+    this.input.parser.unauthenticated = needsAuthentication;
+  }
+
+  // --- Events of the socket
+
+  onData(chunk: Uint8Array): void {
+    if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
+    this.input.push(chunk);
+    if (this.upstream.isInFlight) this.flush();
+    else this.resume();
+  }
+
+  onDrain(): void {
+    this.resume();
+  }
+
+  onEnd(): void {
+    this.end("ended");
+  }
+
+  onClose(): void {
+    this.output.isClosed = true;
+    this.end("ended");
+  }
+}

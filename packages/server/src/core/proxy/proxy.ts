@@ -1,0 +1,163 @@
+import { RateLimitedLog } from "../base/index.ts";
+import type { ClientSocket } from "../service/connection/index.ts";
+import type { Shared } from "./client/index.ts";
+import {
+  PROXY_LIMITS,
+  PROXY_TICK_MS,
+  ProxyCounts,
+  type ProxyEnv,
+  type ProxyOptions,
+  type ProxyStatus,
+} from "./options.ts";
+import { Client, type ProxyClient } from "./proxy-client.ts";
+import { type Change, Sites } from "./sites/index.ts";
+
+/** A longer gap between two ticks is a stall of this process, which says nothing about the nodes. */
+const TICK_GAP_MS_MAX = 5 * PROXY_TICK_MS;
+/** After the proxy has left a node that still answers, the requests in flight there have this long to complete. */
+const GRACE_MS = 500;
+const MEMORY_CHECK_MS = 100;
+/** A shutdown waits this long for its sessions to be closed. */
+const CLOSE_SESSIONS_MS = 1_000;
+
+/** The proxy: its clients, and the cluster that they use. The host passes it the events of sockets, and ticks. */
+export class RedisProxy {
+  readonly counts: ProxyCounts = new ProxyCounts();
+  readonly #shared: Shared;
+  readonly #clients: Set<Client> = new Set();
+  #tickedMs: number;
+  #memoryCheckedMs = 0;
+  /** When the connections to a former node are closed. */
+  #graceEndsMs: number = Number.POSITIVE_INFINITY;
+  #isShuttingDown = false;
+  /** When a shutdown has finished with its last client. */
+  #emptySinceMs: number = Number.POSITIVE_INFINITY;
+
+  constructor(env: ProxyEnv, options: ProxyOptions) {
+    const { counts } = this;
+    const {
+      clientsMax = PROXY_LIMITS.clientsMax,
+      bufferBytesMax = PROXY_LIMITS.bufferBytesMax,
+      pauseMsMax = PROXY_LIMITS.pauseMsMax,
+      requiresPassword = false,
+    } = options;
+    this.#tickedMs = env.monotonicMs();
+    this.#shared = {
+      env,
+      counts,
+      requiresPassword,
+      log: new RateLimitedLog(env),
+      limits: { clientsMax, bufferBytesMax, pauseMsMax },
+      sites: new Sites(env, options, counts, (change) => this.#onChange(change)),
+      sleepers: new Set(),
+    };
+  }
+
+  /** Returns undefined if the proxy has too many clients, or is shutting down. */
+  accept(socket: ClientSocket): ProxyClient | undefined {
+    if (this.#clients.size >= this.#shared.limits.clientsMax || this.#isShuttingDown) {
+      this.counts.rejectedConnections += 1;
+      return undefined;
+    }
+    this.counts.connections += 1;
+    const client = new Client(this.#shared, socket, (done) => this.#clients.delete(done));
+    this.#clients.add(client);
+    client.resume();
+    return client;
+  }
+
+  tick(): void {
+    const { env, sites, sleepers, limits } = this.#shared;
+    const nowMs = env.monotonicMs();
+    sites.tick(Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX), limits.pauseMsMax);
+    this.#tickedMs = nowMs;
+    if (nowMs >= this.#graceEndsMs) this.#onChange("abrupt");
+    const sleeping = [...sleepers];
+    sleepers.clear();
+    for (const client of sleeping) client.resume();
+    if (nowMs - this.#memoryCheckedMs >= MEMORY_CHECK_MS) {
+      this.#memoryCheckedMs = nowMs;
+      this.#limitMemory();
+    }
+    if (this.#isShuttingDown && this.#clients.size === 0) {
+      this.#emptySinceMs = Math.min(this.#emptySinceMs, nowMs);
+      for (const site of sites.all) site.closeSessions(Number.POSITIVE_INFINITY);
+    }
+  }
+
+  get status(): ProxyStatus {
+    const { problem, active, target, all } = this.#shared.sites;
+    const clients = [...this.#clients];
+    return {
+      isReady: problem === undefined && !this.#isShuttingDown,
+      problem: this.#isShuttingDown ? "the proxy is shutting down" : problem,
+      node: target?.site.choice.current?.name,
+      site: active?.name,
+      nodesKnown: active?.nodesKnown ?? 0,
+      clients: clients.length,
+      blockedClients: clients.filter(({ isBlocked }) => isBlocked).length,
+      pausedClients: clients.filter(({ upstream, isBlocked }) => upstream.pause.isActive && !isBlocked).length,
+      sessions: all.reduce((sum, { sessions }) => sum + sessions.size, 0),
+      bufferedBytes: this.#bufferedBytes,
+      clusterNeedsPassword: active?.view?.needsPassword,
+    };
+  }
+
+  /** Lets each client finish the commands that it has sent, except blocking ones, and then closes it. */
+  beginShutdown(): void {
+    this.#isShuttingDown = true;
+    for (const client of this.#clients) client.end("draining");
+  }
+
+  /** After `beginShutdown`: all clients have finished, and their sessions are closed. */
+  get isDrained(): boolean {
+    const emptyMs = this.#tickedMs - this.#emptySinceMs;
+    return (
+      emptyMs >= CLOSE_SESSIONS_MS || (emptyMs >= 0 && !this.#shared.sites.all.some((site) => site.hasSessionsToClose))
+    );
+  }
+
+  /** Closes all connections at once. The host must not call `tick` afterwards. */
+  close(): void {
+    this.#isShuttingDown = true;
+    for (const client of this.#clients) client.kill();
+    for (const site of this.#shared.sites.all) site.close();
+  }
+
+  #onChange(change: Change): void {
+    const { env } = this.#shared;
+    this.#graceEndsMs =
+      change === "graceful" ? Math.min(this.#graceEndsMs, env.monotonicMs() + GRACE_MS) : Number.POSITIVE_INFINITY;
+    for (const client of this.#clients) {
+      if (change === "dataLost") client.upstream.abandon("the new cluster may lack its writes");
+      client.leaveNode(change === "graceful");
+    }
+  }
+
+  get #bufferedBytes(): number {
+    let bytes = 0;
+    for (const client of this.#clients) bytes += client.bufferedBytes;
+    return bytes;
+  }
+
+  /** Like `maxmemory-clients` in Redis, this disconnects the clients with the largest buffers. */
+  #limitMemory(): void {
+    const { log, env, limits } = this.#shared;
+    let excess = this.#bufferedBytes - limits.bufferBytesMax;
+    if (excess <= 0) return;
+    for (const client of [...this.#clients].sort((left, right) => right.bufferedBytes - left.bufferedBytes)) {
+      if (excess <= 0) break;
+      const { address, bufferedBytes } = client;
+      const message =
+        "a client is disconnected, because the proxy's buffers are full and it has the largest; it must read its replies, or the limit must be raised";
+      log.log(env.monotonicMs(), "warn", "evicted", message, {
+        client: address,
+        bufferedBytes,
+        bufferBytesMax: limits.bufferBytesMax,
+      });
+      this.counts.evictedClients += 1;
+      excess -= bufferedBytes;
+      client.kill();
+    }
+  }
+}

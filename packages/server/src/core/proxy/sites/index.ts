@@ -1,0 +1,17 @@
+/**
+ * sites: decides which node the proxy uses, and of which cluster. A *site* is one cluster, with the sessions that the
+ * proxy has opened there.
+ *
+ * Invariants
+ * - The proxy leaves a node only for one that has just answered, and that is in a better state.
+ * - It uses only nodes with the site's cluster id.
+ * - It never uses a standby that has not been promoted, and never returns to a site that it has left unless that site
+ *   has been promoted again.
+ * - A session is lent to one request at a time, and returns to the pool only if no attempt is in doubt.
+ *
+ * It does not: know about clients.
+ */
+
+export type { Session, SessionPool } from "./session-pool.ts";
+export type { Site } from "./site.ts";
+export { type Change, Sites, type Target } from "./sites.ts";

@@ -1,0 +1,120 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import type { Network } from "../../env/index.ts";
+import type { NodeView } from "../../execution/commands/index.ts";
+import {
+  type Address,
+  addressText,
+  type Frame,
+  isError,
+  jsonOf,
+  Link,
+  type LinkHandler,
+  lineOf,
+} from "../wire/index.ts";
+
+const PROBE_MS = 250;
+/** A view of the largest cluster is far smaller. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+const TEXT_SHOWN_MAX = 200;
+
+const CLOSE_TEXTS = {
+  refused: "it refuses connections",
+  failed: "it cannot be reached",
+  ended: "it has closed the connection",
+  malformed: "it does not speak the Redis protocol",
+} as const;
+
+export interface ProbeOwner {
+  /** The version of the map whose topology is known, or -1. */
+  readonly knownVersion: number;
+  onView(probe: Probe, view: NodeView): void;
+  onFailure(probe: Probe): void;
+  onLoginRefused(login: Uint8Array, error: string): void;
+}
+
+/** A connection on which the proxy asks one node for its view, four times a second. */
+export class Probe implements LinkHandler {
+  readonly address: Address;
+  readonly name: string;
+  /** The latest answer. */
+  view: NodeView | undefined;
+  /** Why the probe has ended. */
+  failure: string | undefined;
+  /** For how long a question has had no answer. */
+  silentMs = 0;
+  /** For how long the probe has been idle, or has been over. */
+  idleMs = 0;
+  /** The AUTH command that has succeeded or is in flight. */
+  login: Uint8Array | undefined;
+  readonly #owner: ProbeOwner;
+  readonly #link: Link;
+  #awaited: "login" | "view" | undefined;
+
+  constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner) {
+    this.address = address;
+    this.name = addressText(address);
+    this.#owner = owner;
+    this.#link = new Link(network, address, this);
+    this.ask();
+  }
+
+  /** `elapsedMs` must leave out any time in which the proxy itself has stalled. */
+  tick(elapsedMs: number): void {
+    if (this.#awaited === undefined) this.idleMs += elapsedMs;
+    else this.silentMs += elapsedMs;
+    if (this.#link.bufferedBytes > REPLY_BYTES_MAX) this.onClose("malformed");
+    if (this.idleMs >= PROBE_MS) this.ask();
+  }
+
+  /** Asks for a view now, unless a question is in flight. With `login`, it authenticates first. */
+  ask(login?: Uint8Array): void {
+    if (this.#awaited !== undefined || this.failure !== undefined) return;
+    this.#awaited = login === undefined ? "view" : "login";
+    this.idleMs = 0;
+    if (login !== undefined) {
+      this.login = login;
+      this.#link.add(login);
+    }
+    this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`]));
+    this.#link.flush();
+  }
+
+  /** Ends the probe without telling its owner. */
+  close(reason = "the probe has ended"): void {
+    this.failure ??= reason;
+    this.#awaited = undefined;
+    this.#link.close();
+  }
+
+  onFrame(frame: Frame): void {
+    if (this.#awaited === "login") {
+      this.#awaited = "view";
+      if (!isError(frame)) return;
+      this.#owner.onLoginRefused(this.login as Uint8Array, lineOf(frame));
+      this.login = undefined;
+      return;
+    }
+    const view = jsonOf<NodeView>(frame);
+    if (view === undefined || !Array.isArray(view.notServing)) return this.#fail(refusalText(frame));
+    this.#awaited = undefined;
+    this.silentMs = 0;
+    this.view = view;
+    this.#owner.onView(this, view);
+  }
+
+  onClose(reason: keyof typeof CLOSE_TEXTS): void {
+    this.#fail(CLOSE_TEXTS[reason]);
+  }
+
+  #fail(reason: string): void {
+    this.close(reason);
+    this.#owner.onFailure(this);
+  }
+}
+
+function refusalText(frame: Frame): string {
+  const text = lineOf(frame).slice(0, TEXT_SHOWN_MAX);
+  // Releases before 0.8.0 check the password before they look a command up.
+  if (/^(ERR unknown command|NOAUTH)/.test(text)) return "it is not a node of sherd 0.8.0 or later";
+  return isError(frame) ? `it replies: ${text}` : "it is not a node of sherd";
+}

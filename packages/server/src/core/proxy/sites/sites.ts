@@ -1,0 +1,173 @@
+import { RateLimitedLog } from "../../base/index.ts";
+import type { ProxyCounts, ProxyEnv, ProxyOptions } from "../options.ts";
+import type { Address } from "../wire/index.ts";
+import { PATIENCE_MS } from "./node-choice.ts";
+import { Site, type SiteListener } from "./site.ts";
+
+/** The node to which clients connect. It is a new object after each change. */
+export interface Target {
+  readonly site: Site;
+  readonly address: Address;
+  readonly nodeId: string;
+}
+
+/**
+ * What a new target means for the clients' connections:
+ * - `graceful`: the previous node still answers.
+ * - `abrupt`: it does not.
+ * - `dataLost`: the new cluster may lack writes that the clients have seen.
+ */
+export type Change = "graceful" | "abrupt" | "dataLost";
+
+const isWritable = (site: Site): boolean => site.isReachable && site.view?.isReadOnly === false;
+
+/** The site has handed over to another, or is waiting to take over. An operator's `read-only` alone does not say so. */
+const isPassive = ({ view }: Site): boolean => view !== undefined && (view.isDemoted || view.isStandby);
+
+/** The primary site and its standby, if there is one. Follows a promotion, but never makes one. */
+export class Sites implements SiteListener {
+  readonly all: readonly Site[];
+  /** The site in use. */
+  active: Site | undefined;
+  /** Undefined while no node answers, and during a switch of sites. */
+  target: Target | undefined;
+  /** Since when no node has served. It is infinite while one does. */
+  downSinceMs: number;
+  readonly #env: ProxyEnv;
+  readonly #log: RateLimitedLog;
+  readonly #counts: ProxyCounts;
+  readonly #onChange: (change: Change) => void;
+  #ageMs = 0;
+  /** The other site has been seen as a standby since the proxy last used it, so becoming writable is a promotion. */
+  #hasOtherBeenPassive = false;
+  #hasSwitched = false;
+  /** For how long the other site has been promoted while this one is read-only but not demoted. */
+  #switchingMs = 0;
+
+  constructor(env: ProxyEnv, { site, standby }: ProxyOptions, counts: ProxyCounts, onChange: (change: Change) => void) {
+    this.#env = env;
+    this.#log = new RateLimitedLog(env);
+    this.#counts = counts;
+    this.#onChange = onChange;
+    const primary = new Site("primary", site, env, this);
+    this.all = standby === undefined ? [primary] : [primary, new Site("standby", standby, env, this)];
+    this.active = standby === undefined ? primary : undefined;
+    this.downSinceMs = env.monotonicMs();
+    for (const { choice } of this.all) choice.review();
+  }
+
+  /** READONLY may mean that a switch of sites has begun, so writes are held. */
+  get hasStandby(): boolean {
+    return this.all.length > 1;
+  }
+
+  /** Why the proxy cannot serve, or undefined if it can. */
+  get problem(): string | undefined {
+    const { active, all } = this;
+    if (active === undefined && all.every(isWritable))
+      return "both sites are writable, so the proxy serves neither; make the outdated one a standby, or remove its URL";
+    if (active === undefined)
+      return `no site is known to be the primary (${all.map((site) => `${site.name}: ${site.problem ?? "it is not promoted"}`).join("; ")})`;
+    return (
+      active.problem ??
+      (this.target === undefined ? "the site has handed over, and the other is not promoted yet" : undefined)
+    );
+  }
+
+  tick(elapsedMs: number, pauseMsMax: number): void {
+    this.#ageMs += elapsedMs;
+    for (const site of this.all) site.tick(elapsedMs, pauseMsMax);
+    this.#switchingMs = this.#isSwitching ? this.#switchingMs + elapsedMs : 0;
+    this.onView();
+    const nowMs = this.#env.monotonicMs();
+    const isServing = this.target !== undefined && this.active?.choice.isServing === true;
+    this.downSinceMs = isServing ? Number.POSITIVE_INFINITY : Math.min(this.downSinceMs, nowMs);
+    if (nowMs - this.downSinceMs > 2 * PATIENCE_MS)
+      this.#log.log(nowMs, "warn", "down", `clients are waiting, because ${this.problem}`, {});
+  }
+
+  // --- Events of the sites
+
+  onView(): void {
+    const other = this.#other;
+    if (this.active === undefined) this.active = this.#firstSite();
+    else if (other !== undefined) this.#followPromotion(this.active, other);
+    if ((this.target !== undefined) !== this.#mayServe) this.#retarget("graceful");
+  }
+
+  onNodeChange(site: Site, isGraceful: boolean): void {
+    if (site !== this.active) return;
+    if (this.target !== undefined) this.#counts.nodeChanges += 1;
+    this.#retarget(isGraceful ? "graceful" : "abrupt");
+  }
+
+  onReplaced(site: Site): void {
+    if (site !== this.active) this.#hasOtherBeenPassive = false;
+    else {
+      if (this.hasStandby) this.active = undefined;
+      this.target = undefined;
+      this.#onChange("dataLost");
+    }
+  }
+
+  get #other(): Site | undefined {
+    return this.active && this.all.find((site) => site !== this.active);
+  }
+
+  /** Once the other site may accept writes, a read from this one could be stale. */
+  get #mayServe(): boolean {
+    const { active } = this;
+    return active?.choice.current !== undefined && !(this.hasStandby && (isPassive(active) || this.#isSwitching));
+  }
+
+  get #isSwitching(): boolean {
+    const other = this.#other;
+    return other !== undefined && this.active?.view?.isReadOnly === true && this.#isPromoted(other);
+  }
+
+  #retarget(change: Change): void {
+    const { active: site } = this;
+    const probe = this.#mayServe ? site?.choice.current : undefined;
+    this.target = site && probe?.view && { site, address: probe.address, nodeId: probe.view.nodeId };
+    this.#onChange(change);
+  }
+
+  /** At the start, the proxy waits for both sites to answer, but for an unreachable one only briefly. */
+  #firstSite(): Site | undefined {
+    const [primary, standby] = this.all as [Site, Site];
+    if (!this.all.every(({ isReachable }) => isReachable) && this.#ageMs < 2 * PATIENCE_MS) return undefined;
+    if (!isWritable(standby)) return primary.isReachable && !isPassive(primary) ? primary : undefined;
+    // A writable cluster that has never been a standby may be an empty one that is about to become it.
+    const hasTakenOver = standby.view?.wasStandby === true ? !isWritable(primary) : isPassive(primary);
+    return hasTakenOver ? standby : undefined;
+  }
+
+  /** A lost site that returns is writable too, but has not been promoted. */
+  #isPromoted(other: Site): boolean {
+    const active = this.active as Site;
+    if (!isWritable(other)) return false;
+    if (this.#hasOtherBeenPassive || isPassive(active)) return true;
+    return !this.#hasSwitched && other.view?.wasStandby === true && active.view?.wasStandby === false;
+  }
+
+  #followPromotion(active: Site, other: Site): void {
+    this.#hasOtherBeenPassive ||= other.isReachable && isPassive(other);
+    if (!this.#isPromoted(other)) {
+      if (!isWritable(other) || !isWritable(active)) return;
+      const message = "both sites are writable; the proxy stays, but other clients may write to the other site";
+      return this.#log.log(this.#env.monotonicMs(), "error", "both", message, { site: active.name });
+    }
+    const isPlanned = active.view?.isReadOnly === true;
+    // Without a demotion, other proxies need a moment to see the promotion and to stop reading from this site.
+    if (isPlanned && !isPassive(active) && this.#switchingMs < PATIENCE_MS) return;
+    const why = isPlanned
+      ? "a planned switch"
+      : "the previous site was not fenced, so writes may be lost and all clients are closed";
+    this.#env.log("warn", "the proxy has moved to the promoted site", { site: other.name, why });
+    this.#counts.siteChanges += 1;
+    this.active = other;
+    this.#hasOtherBeenPassive = false;
+    this.#hasSwitched = true;
+    this.#retarget(isPlanned ? "graceful" : "dataLost");
+  }
+}
