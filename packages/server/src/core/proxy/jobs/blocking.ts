@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { latin1, latin1Bytes } from "../../base/index.ts";
-import { type BlockingRequest, type CommandSpec, err } from "../../execution/commands/index.ts";
+import { assert, latin1, latin1Bytes } from "../../base/index.ts";
+import { type CommandSpec, err } from "../../execution/commands/index.ts";
 import type { Task } from "../client/index.ts";
 import { bulkOf, Command, elementsOf, errorFrame, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
@@ -30,7 +30,9 @@ class BlockingJob {
     this.#caller = caller;
     this.#spec = command.spec as CommandSpec;
     this.#args = command.args;
-    const { timeoutMs, keyConditions, before } = this.#spec.blocks?.(command.args) as BlockingRequest;
+    const blocking = this.#spec.blocks?.(command.args);
+    assert(blocking !== undefined, "the command blocks");
+    const { timeoutMs, keyConditions, before } = blocking;
     this.#sinceMs = caller.shared.env.monotonicMs();
     this.#untilMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#sinceMs + timeoutMs;
     // An attempt to pop is a write. For an idle worker, SHERD.AWAIT finds out by a read that none is needed.
