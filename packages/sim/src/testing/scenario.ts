@@ -18,9 +18,12 @@ export class Scenario {
   readonly cluster: Cluster;
   readonly group: GroupId = groupId(1);
 
-  /** `log` and `limits` override the default limits, which are too large for a scenario to reach. */
+  /**
+   * `log` and `limits` override the default limits, which are too large for a scenario to reach. A second cluster gets
+   * the world of the first instead of a seed.
+   */
   constructor(
-    seed: bigint,
+    seed: bigint | World,
     sabotage?: Sabotage,
     log: LogOptions = {},
     spares = 0,
@@ -29,7 +32,7 @@ export class Scenario {
     shards = 1,
     optionsFor?: (world: World) => Partial<ClusterOptions>,
   ) {
-    this.world = new World(seed);
+    this.world = seed instanceof World ? seed : new World(seed);
     this.cluster = new Cluster(this.world, {
       nodes: 3,
       shards,

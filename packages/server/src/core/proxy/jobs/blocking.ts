@@ -8,7 +8,7 @@ import type { Caller } from "./caller.ts";
 import { Part, runParts } from "./round.ts";
 
 const NIL_BY_PROTOCOL = { 2: latin1Bytes("*-1\r\n"), 3: latin1Bytes("_\r\n") } as const;
-const NOT_STARTED = errorFrame(err("the proxy starts no blocking command for a client that has closed its side"));
+const NOTHING_TAKEN = errorFrame(err("the client has closed its side, so its blocking command has taken nothing"));
 
 /**
  * A blocking command, such as BRPOP. It alternates between a numbered attempt, which does not block, and SHERD.AWAIT,
@@ -47,7 +47,7 @@ class BlockingJob {
       if (reply !== undefined) return reply;
     }
     if (caller.ending === "draining") return undefined;
-    return this.#hasFoundNothing ? this.#nil : NOT_STARTED;
+    return this.#hasFoundNothing ? this.#nil : NOTHING_TAKEN;
   }
 
   get #nil(): Frame {

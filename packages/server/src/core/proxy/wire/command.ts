@@ -22,7 +22,7 @@ import type { RequestParser } from "../../execution/resp/index.ts";
 import { errorFrame, type Frame } from "./frames.ts";
 
 /**
- * - `read`: repeating it does no harm. That includes a command that the node is certain to refuse.
+ * - `read`: repeating it does no harm.
  * - `lookup`: a read with a small reply, which may join a round.
  * - `publish`: it is repeated like a read, but must not be repeated because of another command.
  * - `write`, `script`: they are numbered, and may share a round.
@@ -53,7 +53,7 @@ export type CommandKind =
 /** A client's command. Its bytes stay valid for as long as it may be repeated. */
 export class Command {
   readonly kind: CommandKind;
-  /** That of the subcommand, if there is one. It is undefined if the command is unknown, malformed or refused. */
+  /** That of the subcommand, if there is one. It is undefined if the command is unknown or refused, and for a malformed read. */
   readonly spec: CommandSpec | undefined;
   /** The arguments after the command's name, including a subcommand's name. */
   readonly args: readonly Uint8Array[];
@@ -98,7 +98,7 @@ export class Command {
 }
 
 const isValid = (spec: CommandSpec, args: readonly Uint8Array[]): boolean =>
-  checkArguments(spec, args, LEVEL_NEWEST) === undefined;
+  arityFits(spec, args.length) && checkArguments(spec, args, LEVEL_NEWEST) === undefined;
 
 /** A node knows no such command. Sent in the place of a refused one, it aborts a transaction as that one would have. */
 export const REFUSED_BYTES: Uint8Array = encodeCommand(["SHERD.REFUSED"]);
@@ -152,12 +152,18 @@ export function commandOf(parser: RequestParser): Command {
   const spec = named?.subcommands === undefined || args[0] === undefined ? named : findSubcommand(named, args[0]);
   // The node may be of a later release, and know the command.
   if (spec === undefined) return new Command("unrepeatable", undefined, args, bytes);
-  // A malformed EXEC still ends a transaction.
-  if (!arityFits(spec, args.length)) return new Command("read", spec.name === "exec" ? spec : undefined, args, bytes);
+  if (!arityFits(spec, args.length)) return malformed(spec, args, bytes);
   // The proxy needs every reply, so it suppresses them itself. The node still checks the permission.
   if (spec.name === "client|reply" && /^(off|skip)$/.test(word(args[1] as Uint8Array)))
     return new Command("read", spec, args, REPLY_ON);
   return new Command(kindWith(spec, args), spec, args, bytes);
+}
+
+/** A later release may accept more arguments, so a write is still numbered. A malformed EXEC still ends a transaction. */
+function malformed(spec: CommandSpec, args: readonly Uint8Array[], bytes: Uint8Array): Command {
+  if (spec.flags.includes("write"))
+    return new Command(spec.opcode > 0 ? "longWrite" : "unrepeatable", spec, args, bytes);
+  return new Command("read", spec.name === "exec" ? spec : undefined, args, bytes);
 }
 
 function kindWith(spec: CommandSpec, args: readonly Uint8Array[]): CommandKind {

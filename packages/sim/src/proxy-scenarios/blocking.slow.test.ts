@@ -1,0 +1,145 @@
+import { expect, test } from "vitest";
+import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
+
+function start(shards = 1) {
+  const run = new ProxyScenario(new ProxiedSite(shards));
+  return { run, site: run.site, worker: run.connect(), producer: run.connect() };
+}
+
+test.each([
+  ["BRPOP jobs 0", "LPUSH jobs a b", "[jobs a]", "LLEN jobs"],
+  ["BLMOVE jobs taken RIGHT LEFT 0", "LPUSH jobs a b", "a", "LLEN jobs"],
+  ["BLMPOP 0 2 none jobs RIGHT", "LPUSH jobs a b", "[jobs [a]]", "LLEN jobs"],
+  ["BZPOPMIN none jobs 0", "ZADD jobs 1 a 2 b", "[jobs a 1]", "ZCARD jobs"],
+])("%s keeps an element whose reply dies with the node", (pop, push, reply, count) => {
+  const { run, site, worker, producer } = start(3);
+  worker.send(pop);
+  run.runFor(200);
+  site.loseReply(`\r\n${pop.split(" ")[0]!.toLowerCase()}\r\n`, () => producer.send(push));
+  producer.take(1);
+  expect(producer.ask(count)).toEqual(["1"]);
+  run.killNode();
+  expect(worker.take(1)).toEqual([reply]);
+  expect(producer.ask(count)).toEqual(["1"]);
+});
+
+test("a consumer of a group gets the entry that was delivered to it", () => {
+  const { run, site, worker, producer } = start();
+  producer.ask("XGROUP CREATE s g $ MKSTREAM");
+  worker.send("XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+  run.runFor(200);
+  site.loseReply("xreadgroup", () => producer.send("XADD s 1-1 f v"));
+  run.killNode();
+  expect(worker.take(1)).toEqual(["[[s [[1-1 [f v]]]]]"]);
+});
+
+test("`$` keeps its meaning when the node is lost", () => {
+  const { run, site, worker, producer } = start();
+  producer.ask("XADD s 1-1 f old");
+  worker.send("XREAD BLOCK 0 STREAMS s $");
+  run.runFor(200);
+  const wire = site.wires.findLast(({ sent }) => sent.includes("AWAIT"))!;
+  wire.isDeaf = true;
+  producer.ask("XADD s 2-1 f new");
+  run.killNode();
+  expect(worker.take(1)).toEqual(["[[s [[2-1 [f new]]]]]"]);
+});
+
+test("a blocked client keeps its deadline and its place in the queue", () => {
+  const { run, site, worker, producer } = start();
+  const [later, impatient] = [run.connect(), run.connect()];
+  const fromMs = site.world.nowMs;
+  worker.send("BLPOP jobs 0");
+  impatient.send("BLPOP other 5");
+  run.runFor(500);
+  const wire = site.wires.find(({ sent }) => sent.includes("jobs"))!;
+  later.send("BLPOP jobs 0");
+  run.runFor(500);
+  wire.break();
+  site.wires.find(({ sent }) => sent.includes("other"))!.break();
+  run.runFor(500);
+  producer.ask("RPUSH jobs first second");
+  expect([worker.take(1), later.take(1)]).toEqual([["[jobs first]"], ["[jobs second]"]]);
+  expect(impatient.take(1)).toEqual(["nil"]);
+  expect(site.world.nowMs - fromMs).toBeGreaterThanOrEqual(5_000);
+  expect(site.world.nowMs - fromMs).toBeLessThan(5_200);
+});
+
+test("an idle worker writes nothing", () => {
+  const { site, worker } = start();
+  expect(worker.ask("BRPOP jobs 0.2", "BRPOP jobs 0.2")).toEqual(["nil", "nil"]);
+  expect(site.wires.some(({ sent }) => sent.includes("SHERD.ONCE"))).toBe(false);
+});
+
+test("workers on the keys of several shards do not wait for each other's offers", () => {
+  const { run, site, producer } = start(3);
+  const workers = Array.from({ length: 5 }, () => run.connect());
+  for (const worker of workers) worker.send("BRPOP q1 q2 q3 q4 q5 0");
+  run.runFor(200);
+  const fromMs = site.world.nowMs;
+  producer.ask("LPUSH q5 a b c d e");
+  expect(workers.flatMap((worker) => worker.take(1)).sort()).toEqual(
+    ["a", "b", "c", "d", "e"].map((job) => `[q5 ${job}]`),
+  );
+  expect(site.world.nowMs - fromMs).toBeLessThan(500);
+});
+
+test("a pop in doubt is not repeated for a client that has gone", () => {
+  const { run, site, worker, producer } = start();
+  producer.ask("RPUSH jobs a");
+  let zombie: (typeof site.wires)[number] | undefined;
+  site.before("SHERD.ONCE", (wire) => {
+    wire.delayed = [];
+    zombie = wire;
+  });
+  worker.send("BLPOP jobs 0");
+  run.runFor(100);
+  worker.events!.onClose();
+  zombie!.break();
+  run.runFor(2_000);
+  zombie!.deliver();
+  run.runFor(500);
+  expect(producer.ask("LLEN jobs")).toEqual(["1"]);
+});
+
+test("a blocked client that disconnects takes nothing", () => {
+  const { run, worker, producer } = start();
+  worker.send("BLPOP jobs 0");
+  run.runFor(200);
+  worker.events!.onEnd();
+  producer.ask("RPUSH jobs a");
+  run.runFor(500);
+  expect([worker.replies, worker.isClosed, producer.ask("LLEN jobs")]).toEqual([
+    [expect.stringContaining("has taken nothing")],
+    true,
+    ["1"],
+  ]);
+});
+
+test("CLIENT UNBLOCK and a lost permission end the wait", () => {
+  const { run, worker, producer } = start();
+  const [id] = worker.ask("CLIENT ID");
+  worker.send("BLPOP jobs 0", "BLPOP jobs 0");
+  run.runFor(200);
+  producer.ask(`CLIENT UNBLOCK ${id} ERROR`);
+  expect(worker.take(1)[0]).toMatch(/^-UNBLOCKED/);
+  run.runFor(200);
+  producer.ask("ACL SETUSER default -blpop");
+  expect(worker.take(1)[0]).toMatch(/^-NOPERM .*'blpop'/);
+});
+
+test("a shutdown delivers the replies in flight, starts no pop, and closes its sessions", () => {
+  const { run, site, worker, producer } = start();
+  const [blocked, admin] = [run.connect(), site.direct()];
+  admin.ask("RPUSH jobs a b");
+  blocked.send("BLPOP none 0");
+  const wire = site.loseReply("SHERD.ONCE", () => worker.send("BLPOP jobs 0", "BLPOP jobs 0"));
+  producer.send("INCR n", "HGETALL h", "INCR n");
+  run.proxy.beginShutdown();
+  wire.break();
+  site.waitUntil("the end", () => run.proxy.isDrained, 500);
+  expect([worker.replies, producer.replies, blocked.replies]).toEqual([["[jobs a]"], ["1", "[]", "2"], []]);
+  expect([worker, producer, blocked, run.connect()].every(({ isClosed }) => isClosed)).toBe(true);
+  expect(admin.ask("LRANGE jobs 0 -1")).toEqual(["[b]"]);
+  expect(site.wires.at(-1)!.sent).toContain("CLOSESLOT");
+});

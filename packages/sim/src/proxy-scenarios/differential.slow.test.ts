@@ -1,0 +1,98 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { scaled } from "../../../server/src/core/base/testing/scale.ts";
+import * as plain from "../../../server/src/core/execution/commands/testing/random-commands.ts";
+import { bloomFilters } from "../../../server/src/core/execution/commands/testing/random-filters.ts";
+import { json } from "../../../server/src/core/execution/commands/testing/random-json.ts";
+import { groupsOfConsumers, streams } from "../../../server/src/core/execution/commands/testing/random-streams.ts";
+import { geo, hyperloglogs, sorting } from "../../../server/src/core/execution/commands/testing/random-types.ts";
+import * as values from "../../../server/src/core/execution/commands/testing/random-values.ts";
+import { ProxiedSite, ProxyScenario, type TestClient } from "../testing/proxy-scenario.ts";
+
+/**
+ * The commands of the comparisons with Redis go to a node one by one, and through the proxy as one pipeline whose
+ * replies are sometimes lost. The replies must be the same bytes.
+ */
+const { sequenceOf, words } = plain;
+const call = (name: string, ...args: (string | fc.Arbitrary<string>)[]) =>
+  plain.call(name, ...args.map((arg) => (typeof arg === "string" ? fc.constant(arg) : arg)));
+const key = fc.constantFrom(...plain.KEYS);
+const control = fc.oneof(
+  { weight: 4, arbitrary: call("multi") },
+  { weight: 4, arbitrary: call("exec") },
+  call("discard"),
+  call("exec", "x"),
+  call("select", words("0 1")),
+  call("ping"),
+  call("publish", "channel", "message"),
+  call("dbsize"),
+  call("flushdb"),
+  call("swapdb", "0", "1"),
+  call("get"),
+  call("eval", "return redis.call('incr', KEYS[1])", "1", key),
+  call("eval", "return {1, 2}", words("0 x 3")),
+  call("eval_ro", "return redis.call('get', KEYS[1])", "1", key),
+  call("blpop", key, key, words("0.001 -1")),
+  call("rpush", key, "element"),
+  call("incr", key),
+  call("get", key),
+);
+const FAMILIES = {
+  strings: sequenceOf(fc.oneof(plain.strings, plain.counters, plain.keys, plain.bitmaps, plain.bitfields)),
+  collections: sequenceOf(fc.oneof(values.lists, values.sets, values.sortedSets, values.hashes, values.others)),
+  "other types": sequenceOf(fc.oneof(json, bloomFilters, geo, hyperloglogs, sorting)),
+  streams: fc.oneof(streams, groupsOfConsumers),
+  "transactions and scripts": sequenceOf(control),
+};
+
+/** These replies depend on the time or on random numbers. */
+const VARIES = /ttl$|expiretime$|rand|^spop$|^xinfo$|^xpending$|^object$|^memory$/;
+const END = "$3\r\nend\r\n";
+
+describe.each([
+  ["one shard", 1, true, "2"],
+  ["ordered shards", 3, true, "3"],
+  ["unordered shards", 3, false, "2"],
+])("%s", (_name, shards, orderedPipelines, protocol) => {
+  test.each(Object.entries(FAMILIES))("%s", (_family, sequences) => {
+    const run = new ProxyScenario(new ProxiedSite(shards, { orderedPipelines }));
+    const { site } = run;
+    const repliesOf = (client: TestClient, send: () => void): string => {
+      client.ask(`HELLO ${protocol}`, "FLUSHALL");
+      client.received = "";
+      send();
+      client.send("RESET", "ECHO end");
+      site.waitUntil("the end", () => client.received.endsWith(END), 60_000);
+      client.events!.onClose();
+      return client.received;
+    };
+    const compare = (generated: readonly plain.Command[], lossEvery: number): void => {
+      // Without their hash tag, the keys are in several shards.
+      const commands = generated
+        .filter(([name]) => !VARIES.test(name!))
+        .map((command) => command.map((arg) => arg.replace("{k}", "")));
+      const [direct, proxied] = [site.direct(), run.connect()];
+      const expected = repliesOf(direct, () => {
+        for (const command of commands) direct.ask(command);
+      });
+      // A refusal cannot show that no earlier attempt has run, so it would become INDETERMINATE.
+      const mayLose = !expected.includes("-EXECABORT");
+      let writes = 0;
+      const actual = repliesOf(proxied, () => {
+        site.onWrite = (wire, text) => {
+          if (!mayLose || !text.includes("SHERD.ONCE") || (writes += 1) % lossEvery !== 0) return;
+          wire.isDeaf = true;
+          site.world.after(20, () => wire.break());
+        };
+        proxied.send(...commands);
+      });
+      site.onWrite = undefined;
+      expect(actual.split("\r\n")).toEqual(expected.split("\r\n"));
+    };
+    fc.assert(fc.property(sequences, fc.constantFrom(2, 3, Number.POSITIVE_INFINITY), compare), {
+      numRuns: scaled(12),
+      endOnFailure: true,
+    });
+    expect(run.proxy.counts.repeats).toBeGreaterThan(0);
+  });
+});

@@ -1,0 +1,114 @@
+import { expect, test } from "vitest";
+import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
+
+function start(shards = 3, options = {}) {
+  const run = new ProxyScenario(new ProxiedSite(shards), options);
+  return { run, site: run.site, client: run.connect() };
+}
+
+test("a transaction continues on another node, and its EXEC runs once", () => {
+  const { run, site, client } = start();
+  expect(client.ask("MULTI", "INCR a")).toEqual(["OK", "QUEUED"]);
+  const killed = run.killNode();
+  expect(client.ask("INCR b")).toEqual(["QUEUED"]);
+  killed.start();
+  site.loseReply("EXEC", () => client.send("EXEC")).break();
+  expect(client.take(1)).toEqual(["[1 1]"]);
+  expect(client.ask("MGET a b")).toEqual(["[1 1]"]);
+});
+
+test("a transaction that was aborted stays aborted, even if the next node would accept its commands", () => {
+  const { run, site, client } = start();
+  const admin = site.direct();
+  admin.ask("ACL SETUSER default -del");
+  run.runFor(500);
+  expect(client.ask("MULTI", "INCR a", "DEL a").at(-1)).toMatch(/^-NOPERM/);
+  admin.ask("ACL SETUSER default +del");
+  run.killNode();
+  expect(client.ask("INCR a", "EXEC", "GET a")).toEqual(["QUEUED", expect.stringMatching(/^-EXECABORT/), "nil"]);
+});
+
+test("a WATCH that was lost with its node fails the transaction", () => {
+  const { run, client } = start();
+  client.ask("WATCH k");
+  run.killNode();
+  expect(client.ask("MULTI", "INCR n", "EXEC", "GET n")).toEqual(["OK", "QUEUED", "nil", "nil"]);
+  expect(client.ask("WATCH k", "MULTI", "INCR n", "EXEC").at(-1)).toBe("[1]");
+  client.ask("WATCH k");
+  run.site.wires.at(-1)!.break();
+  expect(client.ask("UNWATCH", "MULTI", "INCR n", "EXEC").at(-1)).toBe("[2]");
+});
+
+test("a watched transaction that has committed gets its reply, although the watch is lost", () => {
+  const { run, site, client } = start();
+  client.ask("WATCH k other");
+  site.loseReply("EXEC", () => client.send("MULTI", "INCR k", "EXEC"));
+  run.killNode();
+  expect(client.take(3)).toEqual(["OK", "QUEUED", "[1]"]);
+});
+
+test("a watched transaction that was reported as failed cannot commit later", () => {
+  const { run, site, client } = start();
+  client.ask("SET n 0", "WATCH k");
+  const zombie = site.wires.at(-1)!;
+  site.before("EXEC", (wire) => {
+    wire.delayed = [];
+  });
+  client.send("MULTI", "INCR n", "EXEC");
+  zombie.break();
+  expect(client.take(3).at(-1)).toBe("nil");
+  zombie.deliver();
+  run.runFor(500);
+  expect(client.ask("GET n")).toEqual(["0"]);
+});
+
+test("a round between WATCH and MULTI keeps the watch, and does not depend on it", () => {
+  const { site, client } = start();
+  client.ask("WATCH k");
+  site.direct().ask("SET k changed");
+  expect(client.ask("INCR a", "INCR b")).toEqual(["1", "1"]);
+  expect(client.ask("MULTI", "INCR a", "EXEC").at(-1)).toBe("nil");
+});
+
+test("the commands after a refused MULTI run one by one, and once", () => {
+  const { run, site, client } = start();
+  site.direct().ask("ACL SETUSER default -multi");
+  run.runFor(500);
+  site.loseReply("MULTI", () => client.send("MULTI", "INCR n", "INCR n")).break();
+  expect(client.take(3)).toEqual([expect.stringMatching(/^-NOPERM/), "1", "2"]);
+  expect(client.ask("EXEC", "GET n")).toEqual(["-ERR EXEC without MULTI", "2"]);
+});
+
+test("SELECT in a transaction lasts beyond its node", () => {
+  const { run, client } = start();
+  client.ask("MULTI", "SELECT 3", "SET k three", "EXEC");
+  run.killNode();
+  expect(client.ask("GET k", "SELECT 0", "GET k")).toEqual(["three", "OK", "nil"]);
+});
+
+test("RESET and DISCARD end a transaction", () => {
+  const { client } = start();
+  expect(client.ask("MULTI", "INCR n", "RESET", "INCR n")).toEqual(["OK", "QUEUED", "RESET", "1"]);
+  expect(client.ask("MULTI", "INCR n", "DISCARD", "INCR n")).toEqual(["OK", "QUEUED", "OK", "2"]);
+});
+
+test("a long transaction is queued in batches, and again after a failure", () => {
+  const { run, client } = start(1);
+  const commands = Array.from({ length: 3_000 }, () => "INCR n");
+  client.ask("MULTI", ...commands);
+  run.killNode();
+  expect(client.ask("EXEC")[0]).toMatch(/ 3000\]$/);
+});
+
+test("a transaction that began without a node never runs in part", () => {
+  const { run, site, client } = start(1, { pauseMsMax: 2_000 });
+  for (const host of site.hosts) host.process!.crash("process");
+  expect(client.ask("MULTI", "INCR a")).toEqual(["OK", expect.stringMatching(/^-CLUSTERDOWN/)]);
+  for (const host of site.hosts) host.start();
+  site.waitUntil("a node", () => run.proxy.status.isReady);
+  expect(client.ask("INCR b", "EXEC", "MGET a b")).toEqual([
+    "QUEUED",
+    expect.stringMatching(/^-EXECABORT/),
+    "[nil nil]",
+  ]);
+});
