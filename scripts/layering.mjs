@@ -195,7 +195,7 @@ const outer = {
   planning: ["core", "platform"],
   advice: ["core"],
   status: ["core", "advice"],
-  daemon: ["core", "platform", "front", "planning", "status"],
+  daemon: ["core", "platform", "front", "planning", "status", "remote"],
   terminal: ["core"],
   remote: ["core", "platform"],
   transfer: ["core", "platform", "daemon", "terminal", "remote"],

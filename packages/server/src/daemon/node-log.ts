@@ -1,4 +1,4 @@
-import { appendFileSync, fstatSync, writeSync } from "node:fs";
+import { appendFileSync, fstatSync } from "node:fs";
 import { join } from "node:path";
 import { type Logger, multistream, pino, type StreamEntry } from "pino";
 import { type GroupId, META_GROUP, type NodeId, SherdError } from "../core/base/index.ts";
@@ -6,6 +6,7 @@ import type { Env } from "../core/env/index.ts";
 import { BackgroundWriter } from "./background-writer.ts";
 import { FATAL_LOG_MS_MAX, LOG_DRAIN_MS_MAX } from "./limits.ts";
 import { LogFile } from "./log-file.ts";
+import { printError, textOf } from "./stderr.ts";
 import { withTimeout } from "./timeout.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -94,18 +95,6 @@ export function openNodeLog(options: {
   };
 }
 
-/**
- * Writes a line to stderr synchronously. `process.stderr` can be asynchronous, and the process may be about to exit.
- */
-export function printError(line: string): void {
-  try {
-    writeSync(2, `${line}\n`);
-  } catch {
-    // stderr is closed (the launcher was killed or the terminal is gone) or its pipe is full. The line is in the log
-    // file, and there is no other place to report this.
-  }
-}
-
 /** Prints the last line of the process, after those that still wait. */
 function printFatal(line: string, stderr: BackgroundWriter | undefined, diskHangs: boolean): void {
   const text = (stderr?.takeBacklog() ?? "") + line;
@@ -125,14 +114,6 @@ function errorStream(format: LogFormat, stderr: BackgroundWriter | undefined): N
   };
   return stream as NodeJS.WritableStream;
 }
-
-function textOf(line: string): string {
-  const { level, time: _, node, id: _id, component: _component, msg, ...fields } = JSON.parse(line) as Fields;
-  const rest = Object.keys(fields).length === 0 ? "" : ` ${JSON.stringify(fields)}`;
-  return `${String(node)}: ${String(level).toUpperCase()} ${String(msg)}${rest}`;
-}
-
-type Fields = Readonly<Record<string, unknown>>;
 
 /** Adapts the logger to core's `Env.log`. The component defaults to "node", and a `group` field becomes `shard`. */
 export function logTo(logger: Logger): Env["log"] {

@@ -19,14 +19,16 @@ import { threadPoolWarning } from "../platform/thread-pool.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { defaultBudgetOnMachine } from "./default-budget.ts";
 import { bootstrapEvidence, otherPlansOf } from "./earlier-bootstrap.ts";
+import { exitCodeOf } from "./exit-code.ts";
 import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
 import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
-import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
-import { isLateAddress, socketText, usableListenHost, withFreePorts } from "./ports.ts";
+import { type LogFormat, type LogLevel, type NodeLog, openNodeLog } from "./node-log.ts";
+import { socketText, usableListenHost, withFreePorts } from "./ports.ts";
 import { followStart, type StartProgress } from "./start-progress.ts";
+import { printError } from "./stderr.ts";
 import { onStopSignals } from "./stop-signals.ts";
-import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
+import { EXIT_CLEAN, EXIT_FAILED } from "./supervision.ts";
 import { withTimeout } from "./timeout.ts";
 import { type UserSettings, usersOfSettings } from "./users.ts";
 
@@ -253,21 +255,6 @@ function addressesToJoin({ name, addresses, join }: NodeOptions): ClusterFileNod
 
 const LOOPBACK = "127.0.0.1";
 const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
-
-/** Distinguishes permanent errors from transient ones, such as a port or lock that is still held, or a full disk. */
-function exitCodeOf(error: unknown): number {
-  if (!(error instanceof SherdError) || isLateAddress(error.cause)) return EXIT_FAILED;
-  const mayPass = [
-    "SHERD_ADDRESS_IN_USE",
-    "SHERD_APPLY_FAILED",
-    "SHERD_DATA_IN_USE",
-    "SHERD_DISK_FULL",
-    "SHERD_DISK_HANGS",
-    "SHERD_ENGINE_OUT_OF_MEMORY",
-    "SHERD_UNREACHABLE",
-  ];
-  return mayPass.includes(error.code) ? EXIT_FAILED : EXIT_REFUSED;
-}
 
 /**
  * Validates the hosts and labels in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming

@@ -60,12 +60,6 @@ export async function withFreePorts<Node extends Ports>(nodes: readonly Node[], 
   }
 }
 
-/** These errors can end without an operator: an interface gets its address, or a name begins to resolve. */
-const LATE_ADDRESS = /^(EADDRNOTAVAIL|ENODEV|ENOTFOUND|EAI_\w+)$/;
-
-export const isLateAddress = (cause: unknown): boolean =>
-  LATE_ADDRESS.test((cause as NodeJS.ErrnoException | undefined)?.code ?? "");
-
 /** Returns the address on which a node can listen for `host`. Throws SHERD_CONFIG_INVALID with the system's cause. */
 export async function usableListenHost(host: string): Promise<string> {
   const cause = await tryListen(host, ANY_PORT);
@@ -79,7 +73,8 @@ export async function usableListenHost(host: string): Promise<string> {
   });
 }
 
-function tryListen(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
+/** Returns the error if the address cannot be bound. */
+export function tryListen(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.once("error", (error) => resolve(error));

@@ -8,7 +8,8 @@ import {
   type TlsLog,
   type TlsPort,
 } from "../platform/tls/index.ts";
-import { flagName, type SettingName, type SettingValues } from "./settings/index.ts";
+import type { SettingName, SettingValues } from "./settings/index.ts";
+import { flagOf } from "./settings/names.ts";
 
 /** The TLS configuration of a node. */
 export interface TlsSettings {
@@ -59,7 +60,7 @@ function areSetTogether(values: Values, names: readonly (keyof Values)[]): boole
 }
 
 function incomplete(given: SettingName, missing: readonly SettingName[]): SherdError {
-  const wanted = missing.map((name) => `${name} (${flagName(name)})`).join(" and ");
+  const wanted = missing.map((name) => `${name} (${flagOf(name)})`).join(" and ");
   return new SherdError("SHERD_CONFIG_INVALID", `${given} is set, but not ${wanted}.`);
 }
 

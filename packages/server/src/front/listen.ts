@@ -35,7 +35,7 @@ export interface Front {
 }
 
 /** The listen backlog: connections that the kernel queues while the node is busy. */
-const BACKLOG = 1024;
+export const BACKLOG = 1024;
 
 /** How long `close` keeps serving clients that never become idle, before it ignores their further input. */
 export const CLOSE_SERVE_MS = 1_000;
@@ -47,7 +47,7 @@ export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADER_WAIT_MS + 1_000;
 
 /** Creates a server that calls `onSocket` for every connection, after the TLS handshake if there is one. */
 export function socketServer(
-  { tls }: ListenOptions,
+  { tls }: Pick<ListenOptions, "tls">,
   portName: string,
   options: ServerOpts & { readonly ALPNProtocols?: string[] },
   onSocket: (socket: Socket) => void,

@@ -40,9 +40,15 @@ export function divideDescriptors(limit: number): DescriptorShares {
   return { ...reserved, tables, clients: left - tables };
 }
 
-/** Returns the shares of this process. Node has raised the soft limit to the hard limit when it started. */
-export function descriptorShares(): DescriptorShares {
+/** Returns undefined if the system reports no limit. Node has raised the soft limit to the hard limit when it started. */
+export function openFilesMax(): number | undefined {
   const limit = existsSync(LIMITS) ? /^Max open files\s+(\d+)/m.exec(readFileSync(LIMITS, "utf8"))?.[1] : undefined;
-  if (limit !== undefined) return divideDescriptors(Number(limit));
+  return limit === undefined ? undefined : Number(limit);
+}
+
+/** Returns the shares of this process. */
+export function descriptorShares(): DescriptorShares {
+  const limit = openFilesMax();
+  if (limit !== undefined) return divideDescriptors(limit);
   return { ...divideDescriptors(AMPLE_OPEN_FILES), tables: OPEN_TABLES_ASSUMED };
 }

@@ -13,11 +13,11 @@ import {
   type TargetAddress,
 } from "../../remote/address.ts";
 import { CertificateFailure } from "../../remote/diagnosis.ts";
+import { type ClusterUrl, parseClusterUrl } from "../../remote/url.ts";
 import type { ClusterStatus } from "../../status/status-summary.ts";
 import type { ConnectionOptions } from "../options/connection.ts";
 import { credentialsOf, type Side, variableText } from "../options/credentials.ts";
 import { clientTls } from "../options/tls-options.ts";
-import { type ClusterUrl, parseClusterUrl } from "../options/url.ts";
 import { Seed, statusAt } from "./seed.ts";
 
 /** What a command does to the cluster's data, users or membership. */

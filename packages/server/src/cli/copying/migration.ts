@@ -1,4 +1,5 @@
 import { userPath } from "../../platform/user-path.ts";
+import { parseClusterUrl } from "../../remote/url.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { countOf, formatNumber, print } from "../../terminal/output.ts";
 import { describeLeftOut, type Store } from "../../transfer/data/index.ts";
@@ -6,7 +7,6 @@ import { type FollowOptions, finish, follow, type MasterStatus } from "../../tra
 import { compareSides, type Sides, withSides } from "../../transfer/jobs/migration.ts";
 import { printRecord } from "../admin/report.ts";
 import { stoppable } from "../interrupt.ts";
-import { parseClusterUrl } from "../options/url.ts";
 import type { MigrationOptions } from "./migration-options.ts";
 import { Reporter, reasonFields } from "./report.ts";
 import { addressOfSide } from "./sides.ts";

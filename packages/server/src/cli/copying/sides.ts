@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import { SherdError } from "../../core/base/index.ts";
 import { URL_VARIABLE } from "../../daemon/client-variables.ts";
 import type { RespAddress } from "../../remote/address.ts";
+import { parseClusterUrl } from "../../remote/url.ts";
 import { EXIT } from "../../terminal/exit-codes.ts";
 import { type Effect, namesCluster, resolveCluster, resolveSide, sideOptions } from "../admin/address.ts";
 import { addCredentialOptions, type Side } from "../options/credentials.ts";
 import { addTlsOptions } from "../options/tls-options.ts";
-import { parseClusterUrl } from "../options/url.ts";
 import { addressOfAll } from "./transfer.ts";
 
 /** The TLS and credential options also exist once for each side, with names such as `fromUser`. */

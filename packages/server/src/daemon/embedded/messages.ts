@@ -1,14 +1,6 @@
 import type { NodeStatus } from "../../core/node/index.ts";
+import type { Failure } from "../failure.ts";
 import type { NodeOptions } from "../node-process.ts";
-
-/** The error that stopped a node, as plain data, because an error's class is lost between threads. */
-export interface Failure {
-  /** The code of a `SherdError`. Undefined for any other error, which indicates a bug. */
-  readonly code: string | undefined;
-  /** The message. For a `SherdError`, it is only the detail, without code and advice. */
-  readonly text: string;
-  readonly stack: string | undefined;
-}
 
 export interface WorkerData {
   readonly options: NodeOptions;

@@ -1,5 +1,5 @@
 import type { Worker } from "node:worker_threads";
-import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/index.ts";
+import { SherdError } from "../../core/base/index.ts";
 import type { NodeStatus } from "../../core/node/index.ts";
 import {
   ANY_PORT,
@@ -12,6 +12,8 @@ import {
 } from "../../planning/cluster-file.ts";
 import { startThread } from "../../platform/thread.ts";
 import { joinThreadPool } from "../../platform/thread-pool.ts";
+import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
+import { errorOf } from "../failure.ts";
 import { THREAD_END_MS_MAX } from "../limits.ts";
 import { type LocalCluster, openLocalCluster } from "../local-cluster.ts";
 import { nodeOptions } from "../node-options.ts";
@@ -19,7 +21,7 @@ import { withFreePorts } from "../ports.ts";
 import { checkSettings, type SettingValues } from "../settings/index.ts";
 import { EXIT_FAILED } from "../supervision.ts";
 import { withTimeout } from "../timeout.ts";
-import type { Failure, FromWorker, ToWorker, WorkerData } from "./messages.ts";
+import type { FromWorker, ToWorker, WorkerData } from "./messages.ts";
 
 /** Another process can take a free port before the node listens on it. The start is then retried with other ports. */
 const FREE_PORTS_ATTEMPTS_MAX = 4;
@@ -149,30 +151,6 @@ async function openAlone(settings: SettingValues, data: string): Promise<LocalCl
   }
   return cluster;
 }
-
-function errorOf({ code, text, stack }: Failure): Error {
-  if (code !== undefined && code in errorCatalogue) return new SherdError(code as ErrorCode, text);
-  const error = new Error(text);
-  if (stack !== undefined) error.stack = stack;
-  return error;
-}
-
-interface Deferred<T> {
-  readonly promise: Promise<T>;
-  resolve(value: T): void;
-  reject(error: Error): void;
-}
-
-function deferred<T>(): Deferred<T> {
-  let resolvers: Pick<Deferred<T>, "resolve" | "reject"> | undefined;
-  const promise = new Promise<T>((resolve, reject) => {
-    resolvers = { resolve, reject };
-  });
-  return { promise, ...(resolvers as Pick<Deferred<T>, "resolve" | "reject">) };
-}
-
-/** Prevents an unhandled rejection. Callers that await the promise still get the error. */
-const ignoreRejection = (promise: Promise<unknown>): void => void promise.catch(() => {});
 
 class ThreadNode implements EmbeddedNode {
   readonly name: string;

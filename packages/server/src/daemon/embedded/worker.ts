@@ -1,9 +1,9 @@
 /** The main module of the node's thread, which runs the same code as `sherd node`. `start.ts` is the other side. */
 import { parentPort, workerData } from "node:worker_threads";
-import { SherdError } from "../../core/base/index.ts";
 import { startNode } from "../compose.ts";
+import { failureOf } from "../failure.ts";
 import { type HostProcess, runNode } from "../node-process.ts";
-import type { Failure, WorkerData } from "./messages.ts";
+import type { WorkerData } from "./messages.ts";
 
 const port = parentPort;
 if (port === null) throw new Error("worker.ts is the main module of a worker thread");
@@ -21,11 +21,5 @@ const host: HostProcess = {
   // In a worker, `process.exit` stops only the thread, and does so immediately.
   exit: (code) => process.exit(code),
 };
-
-function failureOf(error: unknown): Failure {
-  if (error instanceof SherdError) return { code: error.code, text: error.detail, stack: error.stack };
-  if (error instanceof Error) return { code: undefined, text: error.message, stack: error.stack };
-  return { code: undefined, text: String(error), stack: undefined };
-}
 
 await runNode((workerData as WorkerData).options, startNode, host);

@@ -10,6 +10,7 @@ import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.t
 import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { PRESET_HELP, SHARDS_DEFAULT } from "../../planning/preset.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT } from "../local-cluster.ts";
+import { flagOf, words } from "./names.ts";
 
 /** The type of each setting's value. `SETTINGS` has a row for each property. */
 export interface SettingValues {
@@ -451,11 +452,8 @@ export const settingNames = (command?: CommandName): SettingName[] =>
     (name) => command === undefined || SETTINGS[name].commands.includes(command),
   );
 
-const words = (name: string, separator: string): string =>
-  name.replace(/[A-Z]/g, (capital) => separator + capital.toLowerCase());
-
 /** `cacheMib` → `--cache-mib`. */
-export const flagName = (name: SettingName): string => `--${words(name, "-")}`;
+export const flagName = (name: SettingName): string => flagOf(name);
 /** `cacheMib` → `SHERD_CACHE_MIB`. */
 export const variableName = (name: SettingName): string => `SHERD_${words(name, "_").toUpperCase()}`;
 

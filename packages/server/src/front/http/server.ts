@@ -15,6 +15,7 @@ import { refusalOf } from "../credentials.ts";
 import { KNOWN_MAP_HEADER, mapTagOf } from "../known-map.ts";
 import type { Front, ListenOptions } from "../listen.ts";
 import { type HttpPort, openHttp } from "./open.ts";
+import { askForPassword, refusesMethod, send } from "./send.ts";
 
 /** The maximum number of HTTP connections. Further connections are closed. */
 export const HTTP_CONNECTIONS_MAX = 1_024;
@@ -56,11 +57,7 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   return openHttp(port, (request, response) => {
     const [path = "", query] = (request.url ?? "").split("?", 2);
     request.resume();
-    if (request.method !== "GET" && request.method !== "HEAD") {
-      response.setHeader("Allow", "GET, HEAD");
-      send(response, 405, "text/plain", "only GET and HEAD are supported\n");
-      return;
-    }
+    if (refusesMethod(request, response)) return;
     if (further?.onRequest(request, response, path) === true) return;
     const forbidden = PROTECTED.has(path) ? statusForbidden(node, options.access, request) : undefined;
     if (forbidden !== undefined) {
@@ -110,10 +107,7 @@ function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
     send(response, code, "text/plain", "this path requires permission to run INFO\n");
     return;
   }
-  response.setHeader("www-authenticate", 'Basic realm="sherd", charset="UTF-8"');
-  // Closing the connection slows down password guessing.
-  response.setHeader("connection", "close");
-  send(response, code, "text/plain", "a valid user name and password are required\n");
+  askForPassword(response, "a valid user name and password are required\n");
 }
 
 function serve(node: NodeApi, path: string, response: ServerResponse, traffic: HttpOptions["traffic"]): void {
@@ -218,8 +212,3 @@ function statusBody(node: NodeApi, request: IncomingMessage, traffic: Traffic | 
 
 const sendJson = (response: ServerResponse, body: unknown): void =>
   send(response, 200, "application/json", `${JSON.stringify(body, undefined, 2)}\n`);
-
-function send(response: ServerResponse, status: number, type: string, body: string): void {
-  response.writeHead(status, { "content-type": `${type}; charset=utf-8`, "cache-control": "no-store" });
-  response.end(body);
-}

@@ -3,7 +3,7 @@ import { histogramLines, one } from "./samples.ts";
 import type { Sample, Scrape } from "./sources.ts";
 
 /** The name and the help text of a metric, and the function that collects its samples. */
-export interface MetricDefinition {
+export interface MetricDefinition<Source = Scrape> {
   /** Follows Prometheus' conventions: the name ends in a base unit, or in `_total` for a counter. */
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
@@ -11,23 +11,23 @@ export interface MetricDefinition {
   readonly heading: string;
   readonly help: string;
   readonly labels: readonly string[];
-  collect(scrape: Scrape): Sample[];
+  collect(scrape: Source): Sample[];
 }
 
 /** Defines metrics without labels under one heading. */
-export interface MetricFactory {
-  gauge(name: string, help: string, value: (scrape: Scrape) => number): MetricDefinition;
-  counter(name: string, help: string, value: (scrape: Scrape) => number): MetricDefinition;
-  histogram(name: string, help: string, durations: (scrape: Scrape) => DurationHistogram): MetricDefinition;
+export interface MetricFactory<Source> {
+  gauge(name: string, help: string, value: (scrape: Source) => number): MetricDefinition<Source>;
+  counter(name: string, help: string, value: (scrape: Source) => number): MetricDefinition<Source>;
+  histogram(name: string, help: string, durations: (scrape: Source) => DurationHistogram): MetricDefinition<Source>;
 }
 
-export function metricsUnder(heading: string): MetricFactory {
+export function metricsUnder<Source = Scrape>(heading: string): MetricFactory<Source> {
   const metric = (
     type: MetricDefinition["type"],
     name: string,
     help: string,
-    collect: MetricDefinition["collect"],
-  ): MetricDefinition => ({ name, type, heading, help, labels: [], collect });
+    collect: MetricDefinition<Source>["collect"],
+  ): MetricDefinition<Source> => ({ name, type, heading, help, labels: [], collect });
   return {
     gauge: (name, help, value) => metric("gauge", name, help, (scrape) => one(value(scrape))),
     counter: (name, help, value) => metric("counter", name, help, (scrape) => one(value(scrape))),

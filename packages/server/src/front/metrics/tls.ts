@@ -2,9 +2,11 @@ import type { CertificateFacts } from "../../platform/tls/index.ts";
 import type { MetricDefinition } from "./metric.ts";
 import type { Sample, Scrape } from "./sources.ts";
 
+type Certificates = Pick<Scrape, "certificates">;
+
 /** Collects samples for each certificate in use: that of the client ports, and that of the peer port. */
 function perCertificate(
-  { certificates }: Scrape,
+  { certificates }: Certificates,
   samples: (facts: CertificateFacts, ports: string) => Sample[],
 ): Sample[] {
   return Object.entries(certificates()).flatMap(([ports, facts]) => (facts === undefined ? [] : samples(facts, ports)));
@@ -16,7 +18,7 @@ const results = (ports: string, ok: number, failed: number): Sample[] => [
 ];
 
 /** The label `ports` is `clients` or `peers`. Ports without TLS have no samples. */
-export const TLS: readonly MetricDefinition[] = [
+export const TLS: readonly MetricDefinition<Certificates>[] = [
   {
     name: "sherd_tls_certificate_expiry_timestamp_seconds",
     type: "gauge",

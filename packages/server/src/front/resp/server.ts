@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Connection, Connections } from "../../core/service/connection/index.ts";
+import type { ClientSocket, Connection, Connections } from "../../core/service/connection/index.ts";
 import { onChunk } from "../../platform/net/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type ListenOptions, listen, socketServer } from "../listen.ts";
@@ -55,10 +55,22 @@ export async function startResp(connections: Connections, options: RespOptions):
   };
 }
 
+/** The receiver of a socket's events. */
+type SocketEvents = Pick<Connection, "onData" | "onDrain" | "onEnd" | "onClose">;
+
+/** What serves the clients of a port: a node's `Connections`, or a proxy. */
+export interface ClientHost<Client> {
+  /** Returns undefined if there are too many clients. */
+  open(socket: ClientSocket, redirect: boolean): Client | undefined;
+  /** The port adds the clients that it refuses for lack of file descriptors. */
+  rejected: number;
+  readonly settings: { readonly tcpKeepaliveSeconds: number };
+}
+
 /** Gives each accepted socket of one port a `Connection`, and passes the socket's events to that connection. */
-export class RespSockets {
-  readonly open: Map<Socket, Connection> = new Map();
-  readonly #connections: Connections;
+export class RespSockets<Client extends SocketEvents = Connection> {
+  readonly open: Map<Socket, Client> = new Map();
+  readonly #connections: ClientHost<Client>;
   readonly #redirect: boolean;
   readonly #limit: SocketLimit | undefined;
   /** Limits the bytes that the port reads at a time, so that clients that send large values cannot delay the others. */
@@ -69,14 +81,14 @@ export class RespSockets {
    */
   readonly #lingering = new LingeringSockets();
 
-  constructor(connections: Connections, redirect: boolean, limit?: SocketLimit) {
+  constructor(connections: ClientHost<Client>, redirect: boolean, limit?: SocketLimit) {
     this.#limit = limit;
     this.#connections = connections;
     this.#redirect = redirect;
   }
 
   /** Returns undefined if the node has too many clients. */
-  accept(socket: Socket): Connection | undefined {
+  accept(socket: Socket): Client | undefined {
     // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
     socket.on("error", () => {});
     if (this.#limit?.isExceeded === true) {

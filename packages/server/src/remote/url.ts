@@ -1,6 +1,6 @@
 import { splitUrl, type UrlParts } from "@sherd/client";
-import { NODES_MAX, SherdError } from "../../core/base/index.ts";
-import { CLUSTER_PORT_DEFAULT, HTTP_PORT_DEFAULT, RESP_PORT_DEFAULT } from "../../remote/address.ts";
+import { NODES_MAX, SherdError } from "../core/base/index.ts";
+import { CLUSTER_PORT_DEFAULT, HTTP_PORT_DEFAULT, RESP_PORT_DEFAULT } from "./address.ts";
 
 /** The nodes that a URL or a list of addresses names, and how to connect to them. */
 export interface ClusterUrl {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { NODES_MAX } from "../../core/base/index.ts";
-import { addressText } from "../../remote/address.ts";
+import { NODES_MAX } from "../core/base/index.ts";
+import { addressText } from "./address.ts";
 import { parseClusterUrl } from "./url.ts";
 
 test.each([
