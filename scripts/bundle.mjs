@@ -18,6 +18,7 @@ const PROGRAM = join(PACKAGE, "program");
 const ENTRIES = [
   "cli/main",
   "daemon/embedded/worker",
+  "daemon/proxy/worker",
   "platform/leveldb/thread",
   "platform/leveldb/disk-worker-thread",
 ];

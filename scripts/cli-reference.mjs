@@ -9,6 +9,7 @@ const NOT_STORED = "keys were left out, or exist in the target with another valu
 /** When a command exits with 1, unless its description says so. */
 const NEGATIVE_RESULTS = {
   node: "the node fails, and a restart may help",
+  proxy: "the proxy fails and a restart may help, or if it has to cut clients off when it stops",
   "machine start": NOT_READY,
   "machine restart": NOT_READY,
   "machine readdress": NOT_READY,
@@ -35,7 +36,7 @@ const EXIT_CODES = [
   ["0", "The command succeeded."],
   ["1", "The result is negative. Each command below says when."],
   ["2", "There is no result: the usage was wrong, no node replied, or the operation [failed](errors.md)."],
-  ["3", "For [`sherd node`](install.md#exit-codes) and a standby's follower: a restart would not help."],
+  ["3", "For [`sherd node`](install.md#exit-codes), `sherd proxy` and a standby's follower: a restart would not help."],
 ];
 
 /** These options are described only once, in this order. */

@@ -6,5 +6,5 @@ export function commandsPage(commands: readonly CommandSpec[], families: Readonl
 export function opcodesPage(commands: readonly CommandSpec[]): string;
 export function configurationPage(settings: typeof import("../packages/server/src/daemon/settings/index.ts")): string;
 export function errorsPage(catalogue: Readonly<Record<string, string>>): string;
-export function metricsPage(definitions: readonly MetricDefinition[]): string;
+export function metricsPage(definitions: readonly MetricDefinition<never>[]): string;
 export function cliPage(program: Command, settingGroups: readonly string[]): string;

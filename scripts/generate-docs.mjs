@@ -288,7 +288,7 @@ export function metricsPage(definitions) {
     "",
     "Every node serves its metrics at `/metrics` on its HTTP port, in the Prometheus text format. The standard `process_...` and",
     "`nodejs_...` metrics are included. Counters start at 0 when the process starts and never decrease: `CONFIG RESETSTAT` does",
-    "not reset them.",
+    "not reset them. A [proxy](proxy.md#monitoring) serves the metrics of the last two sections.",
     "",
     "Besides the [concepts](../guide/concepts.md), the tables use these terms:",
     "",
@@ -336,8 +336,10 @@ if (argv[1] !== undefined && import.meta.url === pathToFileURL(argv[1]).href) {
   writeFileSync(join(root, "docs", "run", "errors.md"), errorsPage(errorCatalogue));
   const settings = await import(pathToFileURL(join(dist, "daemon", "settings", "index.js")).href);
   writeFileSync(join(root, "docs", "run", "configuration.md"), configurationPage(settings));
-  const { metricDefinitions } = await import(pathToFileURL(join(dist, "front", "metrics", "index.js")).href);
-  writeFileSync(join(root, "docs", "run", "metrics.md"), metricsPage(metricDefinitions));
+  const { metricDefinitions, ownProxyMetrics } = await import(
+    pathToFileURL(join(dist, "front", "metrics", "index.js")).href
+  );
+  writeFileSync(join(root, "docs", "run", "metrics.md"), metricsPage([...metricDefinitions, ...ownProxyMetrics]));
   const { loadProgram } = await import(pathToFileURL(join(dist, "cli", "program.js")).href);
   writeFileSync(join(root, "docs", "run", "cli.md"), cliPage(await loadProgram(), settings.GROUPS));
 }

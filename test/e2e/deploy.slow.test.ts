@@ -8,11 +8,15 @@ import { fileURLToPath } from "node:url";
 import { freePorts, printedPlan, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
+import { PROXY_LIMITS } from "../../packages/server/src/core/proxy/index.ts";
 import { CONNECTIONS_MAX } from "../../packages/server/src/core/service/admin/settings/settings.ts";
 import { EXIT_REFUSED } from "../../packages/server/src/daemon/index.ts";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
+import { DRAIN_MS_MAX, RESERVED_DESCRIPTORS } from "../../packages/server/src/daemon/proxy/limits.ts";
 import { parseClusterFile } from "../../packages/server/src/planning/index.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
+import { TestCluster } from "../harness/cluster.ts";
+import { askRaw } from "../harness/proxy.ts";
 import { eventually } from "../harness/wait.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));
@@ -195,6 +199,27 @@ test("the template unit differs from the plain one only in the node's name", () 
   });
 });
 
+test("the unit's proxy serves on its socket, and has the time and the descriptors that it needs", async () => {
+  const proxyUnit = unitOf("sherd-proxy.service");
+  const cluster = await TestCluster.start({ nodes: 1, preset: "redis" });
+  const [port] = await freePorts(1);
+  const [variable, value = ""] = (JSON.parse(proxyUnit.get("Environment") ?? "") as string).split("=");
+  const [, ...args] = (proxyUnit.get("ExecStart") ?? "")
+    .replace(`$${variable}`, value)
+    .replace(":6379", `:${port}`)
+    .replace(`/run/${proxyUnit.get("RuntimeDirectory")}`, cluster.directory)
+    .split(" ");
+  const proxy = new SherdProcess(args, ["env", `SHERD_URL=redis://127.0.0.1:${cluster.firstNode.respPort}`]);
+  onTestFinished(async () => {
+    await proxy.signal("SIGKILL");
+  });
+  await eventually("the proxy", 60_000, () => proxy.output.includes("listening on") || undefined);
+  expect(await askRaw({ path: join(cluster.directory, "redis.sock") }, "INCR visits")).toBe(":1");
+  expect(await proxy.signal("SIGTERM")).toEqual({ code: 0, signal: null });
+  expect(Number(proxyUnit.get("TimeoutStopSec")) * 1_000).toBeGreaterThan(DRAIN_MS_MAX);
+  expect(Number(proxyUnit.get("LimitNOFILE"))).toBeGreaterThan(2 * PROXY_LIMITS.clientsMax + RESERVED_DESCRIPTORS);
+});
+
 test.for([
   "sherd.service",
   "sherd@.service",
@@ -202,6 +227,7 @@ test.for([
   "sherd-backup.service",
   "sherd-archive.service",
   "sherd-standby.service",
+  "sherd-proxy.service",
 ])("systemd knows every word of %s", (name, { skip }) => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-unit-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

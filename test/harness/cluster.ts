@@ -18,7 +18,7 @@ const PROPAGATION_MS_MAX = 60_000;
 const PLACEMENT_MS_MAX = 30_000;
 const PLACEMENT_POLL_MS = 100;
 
-export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" | "runner"> {
+export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data"> {
   /** The parent of the data directories. The default is inside the cluster's temporary directory. */
   readonly data?: string;
   /**
@@ -41,8 +41,8 @@ export class TestCluster extends ProcessCluster {
   readonly #tls: SecureContextOptions | undefined;
 
   private constructor(file: ClusterSpec, options: TestClusterOptions) {
-    const { args, cli } = options;
-    super(file, { data: () => this.data, ...(args !== undefined && { args }), ...(cli !== undefined && { cli }) });
+    const { args, cli, runner } = options;
+    super(file, { data: () => this.data, ...(args && { args }), ...(cli && { cli }), ...(runner && { runner }) });
     this.#tls = options.tls;
     this.data = options.data ?? join(this.directory, "data");
   }

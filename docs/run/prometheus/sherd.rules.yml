@@ -296,3 +296,23 @@ groups:
         annotations:
           summary: The certificate files of {{ $labels.instance }} for {{ $labels.ports }} fail its checks
           description: Correct the file that `sherd status` names before you restart the node.
+      - alert: SherdProxyNotReady
+        expr: sherd_proxy_ready == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The proxy {{ $labels.instance }} has no node that serves
+          description: Its clients' commands wait, and then fail. The proxy's log has the reason.
+      - alert: SherdProxyOutcomeUnknown
+        expr: increase(sherd_proxy_indeterminate_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} could not learn the outcome of writes
+          description: Its clients got INDETERMINATE. If they sent those writes again, the writes may have taken effect twice.
+      - alert: SherdProxyAtLimit
+        expr: increase(sherd_proxy_connections_rejected_total[5m]) > 0 or increase(sherd_proxy_evicted_clients_total[5m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} is refusing or disconnecting clients
+          description: It has reached `--max-clients`, the limit on open files, or `--buffer-mib`.

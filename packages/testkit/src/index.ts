@@ -14,5 +14,6 @@ export { FaultyBuild, type Mistake } from "./faulty-build.ts";
 export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
+export { ProxyProcess, type ProxyProcessOptions } from "./proxy-process.ts";
 export { printedPlan, SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
 export { type LatencySummary, summarizeLatencies } from "./statistics.ts";

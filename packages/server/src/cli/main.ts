@@ -18,7 +18,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   // EPIPE means that the reader has closed the pipe, as in `sherd status | head`, which needs no message.
   if (error.code !== "EPIPE") process.stderr.write(`Standard output cannot be written: ${error.message}.\n`);
   const [first = "", second = "-"] = process.argv.slice(2);
-  const serves = ["start", "node"].includes(first) || (first === "machine" && second.startsWith("-"));
+  const serves = ["start", "node", "proxy"].includes(first) || (first === "machine" && second.startsWith("-"));
   // Servers keep running without their output, and other commands exit.
   if (!serves) process.exit(EXIT.error);
 });

@@ -20,6 +20,7 @@ const TASKS: Readonly<Record<string, readonly Subcommand[]>> = {
     { name: "plan", summary: "print a cluster file for several hosts", load: () => import("./plan.ts") },
     { name: "node", summary: "run one node", load: () => import("./node.ts") },
     { name: "machine", summary: "run the host agent, or control its nodes", load: () => import("./machine.ts") },
+    { name: "proxy", summary: "hide failovers from any Redis client", load: () => import("./proxy.ts") },
     { name: "config", summary: "print the effective settings", load: () => import("./config.ts") },
   ],
   "Watch and manage a cluster:": [

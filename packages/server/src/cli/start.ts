@@ -3,9 +3,10 @@ import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { defaultMemoryMib } from "../daemon/default-budget.ts";
-import type { LocalCluster } from "../daemon/index.ts";
+import type { Launcher, LocalCluster, LocalProxy } from "../daemon/index.ts";
 import { socketText } from "../daemon/ports.ts";
 import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
+import { onStopSignals } from "../daemon/stop-signals.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import type { ClusterFile } from "../planning/index.ts";
 import { PRESET_IGNORED, PRESET_RECOMMENDATION } from "../planning/preset.ts";
@@ -13,6 +14,11 @@ import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { countOf, print } from "../terminal/output.ts";
 import { runSubcommand } from "./exit.ts";
 import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./options/settings.ts";
+
+interface Address {
+  readonly host: string;
+  readonly port: number;
+}
 
 export function register(program: Command): void {
   const command = program
@@ -26,7 +32,7 @@ export function register(program: Command): void {
 async function start(resolved: Resolved): Promise<ExitCode> {
   printWarnings(resolved);
   const startedMs = performance.now();
-  const { openLocalCluster, checkPortsFree, checkSharedSettings, Launcher, onStopSignals } = await import(
+  const { openLocalCluster, checkPortsFree, checkSharedSettings, Launcher, LocalProxy } = await import(
     "../daemon/index.ts"
   );
   const { nodes, shards, replicas, host, listen, preset, respPortMode } = resolved.values;
@@ -47,6 +53,8 @@ async function start(resolved: Resolved): Promise<ExitCode> {
     const newClusterHost = cluster.created ? cluster.file.nodes[0]?.host : undefined;
     await checkSharedSettings(resolved.values, { newClusterHost, warn: print });
     await checkPortsFree(cluster.file);
+    const sherd = [process.execPath, fileURLToPath(new URL("../../bin/sherd.cjs", import.meta.url))] as const;
+    const proxy = await LocalProxy.plan(cluster, resolved.values, { sherd, print });
     await cluster.save();
     print(describeBeginning(cluster, data));
     if (cluster.created && preset === undefined) process.stderr.write(`${PRESET_RECOMMENDATION}\n`);
@@ -55,7 +63,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       file: cluster.file,
       clusterFile: cluster.path,
       data,
-      nodeCommand: [process.execPath, fileURLToPath(new URL("../../bin/sherd.cjs", import.meta.url)), "node"],
+      nodeCommand: [...sherd, "node"],
       environment: {
         // The default comes first, so that an explicit setting overrides it.
         [variableName("memoryMib")]: String(defaultMemoryMib(cluster.file.nodes.length, resolved.values.cacheMib)),
@@ -64,30 +72,47 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       },
       print,
     });
-    let isStopRequested = false;
-    onStopSignals(
-      process,
-      ["SIGINT", "SIGTERM", "SIGHUP"],
-      () => {
-        isStopRequested = true;
-        print("Stopping ...");
-        void launcher.stop();
-      },
-      () => launcher.kill(),
-    );
-    launcher.start();
-    void launcher.startupComplete.then(() => {
-      if (!isStopRequested) {
-        const self = selfCommand(process.argv[1] ?? "sherd", process.cwd());
-        print(describeReady(cluster.file, new Set(launcher.readyNodes), performance.now() - startedMs, self, clients));
-      }
+    return await supervise(launcher, proxy, (proxyAddress) => {
+      const self = selfCommand(process.argv[1] ?? "sherd", process.cwd());
+      const ready = new Set(launcher.readyNodes);
+      print(describeReady(cluster.file, ready, performance.now() - startedMs, self, clients, proxyAddress));
     });
-    await launcher.ended;
-    print(isStopRequested ? "Stopped." : "No node is running any more.");
-    return isStopRequested ? EXIT.ok : EXIT.error;
   } finally {
     await cluster.release();
   }
+}
+
+/** Runs the nodes and the proxy until a signal stops them, or until no node is left. */
+async function supervise(
+  launcher: Launcher,
+  proxy: LocalProxy | undefined,
+  printBanner: (proxy: Address | undefined) => void,
+): Promise<ExitCode> {
+  let isStopRequested = false;
+  onStopSignals(
+    process,
+    ["SIGINT", "SIGTERM", "SIGHUP"],
+    () => {
+      isStopRequested = true;
+      print("Stopping ...");
+      // The proxy's clients need the nodes to finish their commands.
+      void Promise.resolve(proxy?.stop()).then(() => launcher.stop());
+    },
+    () => {
+      proxy?.kill();
+      void launcher.stop();
+      launcher.kill();
+    },
+  );
+  launcher.start();
+  void launcher.startupComplete.then(async () => {
+    const proxyAddress = launcher.readyNodes.length > 0 ? await proxy?.start() : undefined;
+    if (!isStopRequested) printBanner(proxyAddress);
+  });
+  await launcher.ended;
+  await proxy?.stop();
+  print(isStopRequested ? "Stopped." : "No node is running any more.");
+  return isStopRequested ? EXIT.ok : EXIT.error;
 }
 
 function describeBeginning({ created, file, shards, replicas }: LocalCluster, data: string): string {
@@ -121,10 +146,12 @@ export function describeReady(
   tookMs: number,
   self: string,
   tls?: TlsSettings["clients"],
+  proxy?: Address,
 ): string {
   const nodes = file.nodes.filter((node) => readyNodes.has(node.name));
   const first = nodes[0];
   if (first === undefined) return "No node is ready.";
+  const forClients = proxy ?? { host: first.host, port: first.respPort };
   const missing = file.nodes.length - nodes.length;
   return [
     missing === 0
@@ -134,9 +161,10 @@ export function describeReady(
       (node) =>
         `  ${node.name}  RESP ${node.host}:${node.respPort}  cluster ${node.host}:${node.clusterPort}  gRPC ${node.host}:${node.grpcPort}  HTTP ${tls === undefined ? "http" : "https"}://${node.host}:${node.httpPort}`,
     ),
+    ...(proxy === undefined ? [] : [`  proxy   RESP ${socketText(proxy.host, proxy.port)}`]),
     `Console: ${tls === undefined ? "http" : "https"}://${socketText(first.host, first.httpPort)}/`,
     "Try:",
-    `  redis-cli -h ${first.host} -p ${first.respPort}${tlsFlags(tls, "--cacert")} set greeting hello`,
+    `  redis-cli -h ${forClients.host} -p ${forClients.port}${tlsFlags(tls, "--cacert")} set greeting hello`,
     `  ${self} get greeting --host ${first.host} --port ${first.respPort}${tlsFlags(tls, "--ca")}`,
     `  ${self} status --host ${first.host} --http-port ${first.httpPort}${tlsFlags(tls, "--ca")}`,
     "Press Ctrl-C to stop the cluster. Its data is kept.",

@@ -2,6 +2,9 @@
 
 export const URL_VARIABLE = "SHERD_URL";
 
+/** The further variables of `sherd proxy`, which may hold passwords. */
+export const PROXY_VARIABLES = { standbyUrl: "SHERD_STANDBY_URL", httpPassword: "SHERD_HTTP_PASSWORD" } as const;
+
 /** The variables with a client's credentials and certificates. `from` and `to` are the sides of `sherd copy`. */
 export const ACCESS_VARIABLES = {
   cluster: {

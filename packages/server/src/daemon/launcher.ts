@@ -23,8 +23,18 @@ export interface LauncherOptions {
   readonly watchMs?: number;
 }
 
-/** Runs the nodes of a cluster as child processes, and restarts them when they exit or hang. */
-export class Launcher {
+/** A process to supervise. It speaks the IPC messages of a node. */
+export interface Child {
+  readonly name: string;
+  readonly command: readonly [program: string, ...args: string[]];
+  /** Called when the process has refused to start. */
+  readonly wasRemoved?: () => boolean;
+}
+
+type SupervisorOptions = Pick<LauncherOptions, "environment" | "print" | "limits" | "watchMs">;
+
+/** Runs nodes or a proxy as child processes, and restarts them when they exit or hang. */
+export class Supervisor {
   readonly #nodes: SupervisedNode[];
   readonly #print: (line: string) => void;
   readonly #watchMs: number;
@@ -41,11 +51,11 @@ export class Launcher {
     this.#resolveEnded = resolve;
   });
 
-  constructor(options: LauncherOptions) {
+  constructor(children: readonly Child[], options: SupervisorOptions) {
     this.#print = options.print;
     this.#watchMs = options.watchMs ?? WATCH_MS;
     const watcher: NodeWatcher = { changed: () => this.#changed(), warn: (text) => this.#warn(text) };
-    this.#nodes = options.file.nodes.map((node) => new SupervisedNode(node.name, options, watcher));
+    this.#nodes = children.map((child) => new SupervisedNode(child, options, watcher));
   }
 
   start(): void {
@@ -95,6 +105,22 @@ export class Launcher {
   }
 }
 
+/** Supervises the nodes of a cluster file. */
+export class Launcher extends Supervisor {
+  constructor(options: LauncherOptions) {
+    const { file, nodeCommand, clusterFile, data } = options;
+    const childOf = (name: string): Child => ({
+      name,
+      command: [...nodeCommand, "--cluster", clusterFile, "--name", name, "--data", data, "--supervised", "--patient"],
+      wasRemoved: () => wasRemoved(join(data, name)),
+    });
+    super(
+      file.nodes.map(({ name }) => childOf(name)),
+      options,
+    );
+  }
+}
+
 interface NodeWatcher {
   changed(): void;
   warn(text: string): void;
@@ -104,14 +130,16 @@ interface NodeWatcher {
 class SupervisedNode {
   readonly name: string;
   readonly supervision: Supervision;
-  readonly #options: LauncherOptions;
+  readonly #child: Child;
+  readonly #options: SupervisorOptions;
   readonly #watcher: NodeWatcher;
   #process: ChildProcess | undefined;
   #restart: NodeJS.Timeout | undefined;
 
-  constructor(name: string, options: LauncherOptions, watcher: NodeWatcher) {
-    this.name = name;
-    this.supervision = new Supervision(name, options.limits);
+  constructor(child: Child, options: SupervisorOptions, watcher: NodeWatcher) {
+    this.name = child.name;
+    this.supervision = new Supervision(child.name, options.limits);
+    this.#child = child;
     this.#options = options;
     this.#watcher = watcher;
   }
@@ -121,10 +149,8 @@ class SupervisedNode {
   }
 
   start(): void {
-    const { nodeCommand, clusterFile, data, environment } = this.#options;
-    const [program, ...first] = nodeCommand;
-    const args = [...first, "--cluster", clusterFile, "--name", this.name, "--data", data];
-    args.push("--supervised", "--patient");
+    const { environment } = this.#options;
+    const [program, ...args] = this.#child.command;
     const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe", "ipc"], env: environment });
     this.#process = child;
     child.on("message", (message: NodeMessage) => this.#onMessage(message));
@@ -180,7 +206,7 @@ class SupervisedNode {
 
   #exited(code: number | null, signal: NodeJS.Signals | null): void {
     this.#process = undefined;
-    const removed = code === EXIT_REFUSED && wasRemoved(join(this.#options.data, this.name));
+    const removed = code === EXIT_REFUSED && this.#child.wasRemoved?.() === true;
     this.#carryOut(removed ? this.supervision.removed() : this.supervision.exited(performance.now(), code, signal));
     this.#watcher.changed();
   }

@@ -3,7 +3,7 @@ import { RespConnection } from "@sherd/client";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { parse as parseYaml } from "yaml";
 import { metricsPage } from "../../../../scripts/generate-docs.mjs";
-import { metricDefinitions } from "../front/metrics/index.ts";
+import { metricDefinitions, ownProxyMetrics } from "../front/metrics/index.ts";
 import { startNode } from "./compose.ts";
 import type { RunningNode } from "./node-config.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
@@ -75,7 +75,7 @@ test("a node exposes exactly the defined metrics, each with its type and help", 
 });
 
 test("names and units follow the Prometheus conventions", () => {
-  for (const { name, type, help, labels } of metricDefinitions) {
+  for (const { name, type, help, labels } of [...metricDefinitions, ...ownProxyMetrics]) {
     expect(name).toMatch(/^sherd_[a-z_]+$/);
     expect(name.endsWith("_total"), name).toBe(type === "counter");
     if (type === "histogram") expect(name).toMatch(/_seconds$/);
@@ -144,7 +144,7 @@ test("names invented by clients create no new series", async () => {
 
 test("docs/run/metrics.md matches the definitions", () => {
   expect(committed("run/metrics.md"), "stale; run `node scripts/generate-docs.mjs`").toBe(
-    metricsPage(metricDefinitions),
+    metricsPage([...metricDefinitions, ...ownProxyMetrics]),
   );
 });
 
@@ -192,7 +192,7 @@ test("the alerts use only existing metrics and labels", () => {
     const asked = askedBy(expr);
     // Prometheus itself provides `up`.
     expect(asked.length > 0 || expr.startsWith("up{"), alert).toBe(true);
-    expect(asked.filter((name) => !exists(name))).toEqual([]);
+    expect(asked.filter((name) => !exists(name) && !ownProxyMetrics.some((of) => of.name === name))).toEqual([]);
     const labels = metricDefinitions
       .filter(({ name }) => asked.map(familyOf).includes(name))
       .flatMap((of) => of.labels);

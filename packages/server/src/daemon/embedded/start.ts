@@ -33,7 +33,7 @@ const FREE_PORTS_ATTEMPTS_MAX = 4;
  * `data` is required. Without `cluster`, the node forms a single-node cluster, which is created at its first start. A
  * port of 0 picks a free port. Without `cluster`, `respPort: 0` also picks free ports for those that are not set.
  */
-export interface EmbeddedOptions extends SettingValues {
+export interface EmbeddedOptions extends Omit<SettingValues, "proxyPort"> {
   /** The number of shards of the single-node cluster that is created if `cluster` is not set. */
   readonly shards?: number;
   /** Makes that cluster behave like one Redis. It has no effect on existing data. */
@@ -82,6 +82,8 @@ export async function startNode(options: EmbeddedOptions): Promise<EmbeddedNode>
   }
   const { onFatal, ...given } = options;
   const settings = checkSettings(given);
+  if (settings.proxyPort !== undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", "proxyPort is a setting of `sherd start`: call startProxy instead.");
   if (settings.data === undefined) {
     throw new SherdError("SHERD_CONFIG_INVALID", "data is not set: it must name the directory for the node's data.");
   }

@@ -34,6 +34,7 @@ export interface SettingValues {
   readonly grpcPort?: number;
   readonly peerPort?: number;
   readonly httpPort?: number;
+  readonly proxyPort?: number;
   readonly seeds?: readonly string[];
   readonly respPortMode?: "cluster" | "standalone" | "single";
   readonly reportedRole?: "all" | "elected";
@@ -291,6 +292,15 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
   peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
   httpPort: port("HTTP port for the console, health checks, status and metrics", DEFAULT_PORTS.httpPort),
+  proxyPort: {
+    type: "port",
+    group: "Addresses",
+    help: "also run a proxy on this port, which hides the failure of a node from any Redis client; 0 picks a free port",
+    commands: ["start"],
+    min: 0,
+    max: 65_535,
+    defaultText: "no proxy",
+  },
   seeds: {
     type: "sockets",
     group: "Addresses",

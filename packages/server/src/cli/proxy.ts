@@ -1,0 +1,107 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { PROXY_LIMITS } from "../core/proxy/index.ts";
+import { ACCESS_VARIABLES, PROXY_VARIABLES, URL_VARIABLE } from "../daemon/client-variables.ts";
+import type { LogFormat } from "../daemon/node-log.ts";
+import { LOG_LEVELS } from "../daemon/proxy/log.ts";
+import { runProxy } from "../daemon/proxy/process.ts";
+import { CLIENT_AUTH_CHOICES, type Label, type ProxySettings, RANGES } from "../daemon/proxy/settings.ts";
+import { flagOf } from "../daemon/settings/names.ts";
+import { HOST_DEFAULT, RESP_PORT_DEFAULT } from "../remote/address.ts";
+import { addCredentialOptions, connectionOption, variableText } from "./options/credentials.ts";
+import { integerIn } from "./options/options.ts";
+import { addTlsOptions, withVariables } from "./options/tls-options.ts";
+
+interface ProxyFlags extends Partial<ProxySettings> {
+  readonly logFormat: LogFormat;
+  readonly supervised?: boolean;
+}
+
+const LISTEN_DEFAULT = `${HOST_DEFAULT}:${RESP_PORT_DEFAULT}`;
+const MIB = 1024 * 1024;
+
+const inGroup = (group: string) => (flags: string, help: string) => new Option(flags, help).helpGroup(group);
+const protection = inGroup("Options that protect the proxy's ports:");
+const limit = (flags: string, help: string, [min, max]: readonly [number, number], byDefault: number): Option =>
+  inGroup("Limits:")(flags, `${help} (default: ${byDefault})`).argParser(integerIn(min, max));
+
+function parseMode(text: string): number {
+  if (!/^0?[0-7]{3}$/.test(text)) throw new InvalidArgumentError("Expected three octal digits, such as 660.");
+  return Number.parseInt(text, 8);
+}
+
+/** Commander parses no address or URL, because its error would repeat a password. */
+const ownOptions = (): Option[] => [
+  new Option(
+    "--listen <address>",
+    `address for clients, as host:port or unix:PATH; may be repeated (default: ${LISTEN_DEFAULT})`,
+  ).argParser((text: string, earlier: string[] | undefined) => [...(earlier ?? []), text]),
+  new Option(
+    "--standby-url <url>",
+    `nodes of a standby, to which the proxy moves when it is promoted (default: ${PROXY_VARIABLES.standbyUrl})`,
+  ),
+  new Option("--http-listen <address>", "host:port for /healthz, /readyz and /metrics (default: none)"),
+  new Option("--log-level <word>", "minimum level of log messages").choices(LOG_LEVELS).default("info"),
+  new Option("--log-format <word>", "format of the log on standard error").choices(["text", "json"]).default("text"),
+  new Option("--supervised").hideHelp(),
+  limit(
+    "--max-clients <number>",
+    "maximum number of clients, each of which takes two open files",
+    RANGES.maxClients,
+    PROXY_LIMITS.clientsMax,
+  ),
+  limit(
+    "--buffer-mib <number>",
+    "memory for the commands and replies of all clients",
+    RANGES.bufferMib,
+    PROXY_LIMITS.bufferBytesMax / MIB,
+  ),
+  limit(
+    "--max-pause-seconds <number>",
+    "how long a command may wait for a node that can serve it",
+    RANGES.maxPauseSeconds,
+    PROXY_LIMITS.pauseMsMax / 1_000,
+  ),
+  protection("--tls-cert <file>", "PEM file with the certificate of the proxy's TCP ports, which then accept only TLS"),
+  protection("--tls-key <file>", "PEM file with the private key of that certificate"),
+  protection("--tls-ca <file>", "PEM file with the CA certificates for verifying clients"),
+  protection(
+    "--tls-client-auth <word>",
+    "whether clients must present a certificate; with --tls-ca, the default is require",
+  ).choices(CLIENT_AUTH_CHOICES),
+  protection("--socket-mode <octal>", "permissions of Unix sockets (default: 600)").argParser(parseMode),
+  protection(
+    "--http-password <text>",
+    `password that /metrics requires (default: ${PROXY_VARIABLES.httpPassword}, which is safer)`,
+  ),
+  protection("--insecure", "allow listening beyond loopback without TLS or passwords; for trusted networks only"),
+  connectionOption(
+    "url <url>",
+    `RESP ports of one or more nodes, such as redis://db1,db2,db3 (default: ${URL_VARIABLE})`,
+  ),
+];
+
+export function register(program: Command): void {
+  const command = program
+    .command("proxy")
+    .description(
+      "run a proxy that hides the failure of a node from any Redis client; exits with 3 if a restart would not help",
+    );
+  for (const option of ownOptions()) command.addOption(option);
+  addTlsOptions(addCredentialOptions(command), undefined, { hasAliases: false }).action(run);
+}
+
+function run({ logFormat, supervised = false, ...flags }: ProxyFlags): Promise<void> {
+  const variables: Partial<Record<keyof ProxySettings, string>> = { url: URL_VARIABLE, ...PROXY_VARIABLES };
+  const inVariables: Partial<Record<keyof ProxySettings, string | undefined>> = {
+    url: variableText(URL_VARIABLE),
+    standbyUrl: variableText(PROXY_VARIABLES.standbyUrl),
+    httpPassword: flags.httpListen === undefined ? undefined : process.env[PROXY_VARIABLES.httpPassword],
+  };
+  const isVariable = (name: keyof ProxySettings): boolean =>
+    flags[name] === undefined && inVariables[name] !== undefined;
+  const label: Label = (name) => (isVariable(name) ? variables[name] : undefined) ?? flagOf(name);
+  const settings = { ...inVariables, ...withVariables(flags) };
+  const { user, password } = ACCESS_VARIABLES.cluster;
+  const fallback = { user: process.env[user], password: process.env[password] };
+  return runProxy(settings, { label, fallback, listenDefault: LISTEN_DEFAULT, logFormat, supervised });
+}

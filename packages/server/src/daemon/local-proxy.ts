@@ -1,0 +1,96 @@
+import { SherdError } from "../core/base/index.ts";
+import { ANY_PORT, type ClusterFileNode, PORT_NAMES } from "../planning/cluster-file.ts";
+import { ACCESS_VARIABLES, PROXY_VARIABLES } from "./client-variables.ts";
+import { type Child, Supervisor } from "./launcher.ts";
+import type { LocalCluster } from "./local-cluster.ts";
+import { socketText, tryListen, withFreePorts } from "./ports.ts";
+import type { SettingValues } from "./settings/index.ts";
+import { tlsSettings } from "./tls.ts";
+
+interface LocalProxyOptions {
+  /** The program and leading arguments that run `sherd`. */
+  readonly sherd: Child["command"];
+  readonly print: (line: string) => void;
+}
+
+/** These variables of the user's shell are meant for other clusters. */
+const FOREIGN_VARIABLES: readonly string[] = [
+  ...Object.values(ACCESS_VARIABLES.cluster),
+  ...Object.values(PROXY_VARIABLES),
+];
+
+/** The proxy of `sherd start --proxy-port`. It listens on the nodes' host, and has their protection. */
+export class LocalProxy {
+  readonly #nodes: readonly ClusterFileNode[];
+  readonly #settings: SettingValues;
+  readonly #options: LocalProxyOptions;
+  #supervisor: Supervisor | undefined;
+  #isStopped = false;
+
+  /** Returns undefined without the setting `proxyPort`. Throws if its port cannot be used. */
+  static async plan(
+    { file }: LocalCluster,
+    settings: SettingValues,
+    options: LocalProxyOptions,
+  ): Promise<LocalProxy | undefined> {
+    const { proxyPort } = settings;
+    if (proxyPort === undefined) return undefined;
+    const { host } = file.nodes[0] as ClusterFileNode;
+    const where = `${socketText(host, proxyPort)} (--proxy-port)`;
+    const owner = file.nodes.find((node) => PORT_NAMES.some((which) => node[which] === proxyPort));
+    if (owner !== undefined) throw new SherdError("SHERD_CONFIG_INVALID", `${where} is a port of ${owner.name}.`);
+    const cause = await tryListen(host, proxyPort);
+    if (cause?.code === "EADDRINUSE") throw new SherdError("SHERD_ADDRESS_IN_USE", `${where} is in use.`);
+    if (cause !== undefined)
+      throw new SherdError("SHERD_CONFIG_INVALID", `Cannot listen on ${where}: ${cause.message}.`, { cause });
+    return new LocalProxy(file.nodes, settings, options);
+  }
+
+  private constructor(nodes: readonly ClusterFileNode[], settings: SettingValues, options: LocalProxyOptions) {
+    this.#nodes = nodes;
+    this.#settings = settings;
+    this.#options = options;
+  }
+
+  /** Call it when the nodes are ready. Returns the proxy's address, or undefined if it has printed why it is not ready. */
+  async start(): Promise<{ readonly host: string; readonly port: number } | undefined> {
+    const { host } = this.#nodes[0] as ClusterFileNode;
+    // A free port is picked here, so that it stays the same when the proxy is restarted.
+    const [picked] = await withFreePorts([{ host, respPort: this.#settings.proxyPort ?? ANY_PORT }]);
+    const port = picked?.respPort as number;
+    if (this.#isStopped) return undefined;
+    const { sherd, print } = this.#options;
+    const url = this.#nodes.map((node) => socketText(node.host, node.respPort)).join(",");
+    const flags = ["--url", url, "--listen", socketText(host, port), "--log-level", "warn", "--supervised"];
+    const environment = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => !FOREIGN_VARIABLES.includes(name)),
+    );
+    const command = [...sherd, "proxy", ...flags, ...protectionFlags(this.#settings)] as const;
+    const supervisor = new Supervisor([{ name: "proxy", command }], { environment, print });
+    this.#supervisor = supervisor;
+    supervisor.start();
+    await Promise.race([supervisor.startupComplete, supervisor.ended]);
+    return supervisor.readyNodes.length > 0 ? { host, port } : undefined;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#supervisor?.stop();
+  }
+
+  kill(): void {
+    this.#supervisor?.kill();
+  }
+}
+
+/** The proxy presents the certificate of the client ports, also to nodes that require one. */
+function protectionFlags(settings: SettingValues): string[] {
+  const flags = settings.insecure === true ? ["--insecure"] : [];
+  const tls = tlsSettings(settings).clients;
+  if (tls === undefined) return flags;
+  const { cert, key, ca } = tls.files;
+  flags.push("--tls", "--tls-cert", cert, "--tls-key", key, "--tls-client-auth", tls.clientAuth);
+  if (ca !== undefined) flags.push("--tls-ca", ca, "--ca", ca);
+  if (tls.clientAuth === "require") flags.push("--cert", cert, "--key", key);
+  return flags;
+}

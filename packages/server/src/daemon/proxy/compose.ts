@@ -1,0 +1,203 @@
+/** Assembles a proxy from core, sockets and TLS, and takes it apart again. */
+import { randomInt } from "node:crypto";
+import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
+import type { Env } from "../../core/env/index.ts";
+import { PROXY_TICK_MS, type ProxySite, RedisProxy } from "../../core/proxy/index.ts";
+import type { Front } from "../../front/listen.ts";
+import { type ClientAddress, ClientPorts, startProxyHttp } from "../../front/proxy/index.ts";
+import { SocketLimit } from "../../front/socket-limit.ts";
+import { LoopTimer } from "../../platform/loop-timer.ts";
+import { Dialer } from "../../platform/net/index.ts";
+import { addressText } from "../../remote/address.ts";
+import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
+import { withTimeout } from "../timeout.ts";
+import { NodeTls } from "../tls.ts";
+import { VERSION } from "../version.ts";
+import { clientAddressText, type TcpAddress } from "./addresses.ts";
+import type { ProxyConfig, SiteConfig } from "./config.ts";
+import { DRAIN_MS_MAX, HTTP_CONNECTIONS_MAX, KEEPALIVE_MS, PASSWORD_CHECK_MS_MAX, REFUSALS_MAX } from "./limits.ts";
+
+export class RunningProxy {
+  /** The addresses for clients, with the ports that were bound. */
+  readonly addresses: ClientAddress[] = [];
+  readonly #config: ProxyConfig;
+  readonly #log: Env["log"];
+  readonly #tls: NodeTls;
+  readonly #dialers: Dialer[] = [];
+  readonly #core: RedisProxy;
+  readonly #ports: ClientPorts;
+  readonly #timer = new LoopTimer(() => this.#tick());
+  readonly #ready: Deferred<void> = deferred();
+  readonly #drained: Deferred<void> = deferred();
+  readonly #passwordsChecked: Deferred<void> = deferred();
+  readonly #onAcceptError: (error: Error) => void;
+  #http: Front | undefined;
+  #state: "starting" | "serving" | "stopping" = "starting";
+  #isPasswordNeedKnown = false;
+  #wasReady = false;
+
+  /** Resolves when the proxy listens, which it also does while the cluster is down. Rejects with a `SherdError`. */
+  static async start(config: ProxyConfig, log: Env["log"]): Promise<RunningProxy> {
+    const proxy = new RunningProxy(config, log, await NodeTls.open({ clients: config.tls }, log));
+    try {
+      await proxy.#listen();
+    } catch (error) {
+      await proxy.#close(proxy.#ports.stopListening());
+      throw error;
+    }
+    return proxy;
+  }
+
+  private constructor(config: ProxyConfig, log: Env["log"], tls: NodeTls) {
+    this.#config = config;
+    this.#log = log;
+    this.#tls = tls;
+    ignoreRejection(this.#ready.promise);
+    ignoreRejection(this.#passwordsChecked.promise);
+    const warnings = new RateLimitedLog({ log });
+    this.#onAcceptError = ({ message }) =>
+      warnings.log(performance.now(), "warn", message, `a connection could not be accepted: ${message}`, {});
+    const { clientsMax, bufferBytesMax, pauseMsMax } = config;
+    this.#core = new RedisProxy(
+      { monotonicMs: () => performance.now(), random32: () => randomInt(2 ** 32), log },
+      {
+        site: this.#siteOf(config.site),
+        standby: config.standby && this.#siteOf(config.standby),
+        requiresPassword: this.#reliesOnPasswords,
+        clientsMax,
+        bufferBytesMax,
+        pauseMsMax,
+      },
+    );
+    this.#ports = new ClientPorts(this.#core, {
+      tls: tls.clients,
+      socketMode: config.socketMode,
+      socketLimit: new SocketLimit(config.socketsMax, REFUSALS_MAX),
+      keepaliveMs: KEEPALIVE_MS,
+      onError: this.#onAcceptError,
+    });
+  }
+
+  /**
+   * Resolves when a node serves for the first time. Rejects with SHERD_INSECURE if the proxy relies on passwords, and the
+   * cluster turns out to need none. The caller must then end the proxy.
+   */
+  get ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  /** Why the proxy cannot serve new clients, or undefined if it can. */
+  get problem(): string | undefined {
+    if (this.#state !== "serving") return `the proxy is ${this.#state}`;
+    const { isReady, problem = "no node serves" } = this.#core.status;
+    return isReady ? undefined : problem;
+  }
+
+  get httpAddress(): TcpAddress | undefined {
+    return this.#http && { host: this.#http.host, port: this.#http.port };
+  }
+
+  /** An unusable file is logged, and the old certificate stays in use. */
+  async reloadCertificates(): Promise<void> {
+    for (const dialer of this.#dialers) dialer.reload();
+    await this.#tls.reload();
+  }
+
+  /** Lets clients finish what they have sent, for at most DRAIN_MS_MAX. Returns false if some were cut off. */
+  async stop(): Promise<boolean> {
+    this.#state = "stopping";
+    const socketsClosed = this.#ports.stopListening();
+    this.#core.beginShutdown();
+    await withTimeout(DRAIN_MS_MAX, Promise.all([this.#drained.promise, socketsClosed]));
+    const { isDrained, status } = this.#core;
+    if (!isDrained) {
+      const message = `clients are cut off after ${DRAIN_MS_MAX / 1_000} s, and the outcome of their last commands is unknown`;
+      this.#log("warn", message, { clients: status.clients });
+    }
+    await this.#close(socketsClosed);
+    return isDrained;
+  }
+
+  get #reliesOnPasswords(): boolean {
+    return this.#config.exposedAt !== undefined && this.#config.tls === undefined;
+  }
+
+  #siteOf({ seeds, credentials, tls }: SiteConfig): ProxySite {
+    const network = new Dialer({ log: this.#log, tls, keepaliveMs: KEEPALIVE_MS });
+    this.#dialers.push(network);
+    return { seeds, credentials, network };
+  }
+
+  async #listen(): Promise<void> {
+    const { site, standby, listen, http, clientsMax, bufferBytesMax } = this.#config;
+    this.#tick();
+    // If no node replies in time, listening is still safe, because nodes demand a password from the proxy's clients.
+    if (this.#reliesOnPasswords) await withTimeout(PASSWORD_CHECK_MS_MAX, this.#passwordsChecked.promise);
+    for (const address of listen) this.addresses.push(await this.#ports.listen(address));
+    if (http !== undefined) {
+      this.#http = await startProxyHttp({
+        ...http,
+        tls: this.#tls.clients,
+        connectionsMax: HTTP_CONNECTIONS_MAX,
+        onError: this.#onAcceptError,
+        problem: () => this.problem,
+        scrape: () => {
+          const { status, counts } = this.#core;
+          const rejectedByPorts = this.#ports.rejected;
+          const certificates = (): NodeTls["facts"] => this.#tls.facts;
+          return { version: VERSION, status, counts, rejectedByPorts, clientsMax, bufferBytesMax, certificates };
+        },
+      });
+    }
+    this.#state = "serving";
+    this.#log("info", `listening on ${this.addresses.map(clientAddressText).join(", ")}`, {
+      version: VERSION,
+      nodes: site.seeds.map(addressText),
+      ...(standby !== undefined && { standby: standby.seeds.map(addressText) }),
+      ...(this.#http !== undefined && { http: addressText(this.#http) }),
+    });
+  }
+
+  #tick(): void {
+    this.#timer.set(PROXY_TICK_MS);
+    this.#core.tick();
+    if (this.#state === "stopping") {
+      if (this.#core.isDrained) this.#drained.resolve();
+      return;
+    }
+    if (!this.#isPasswordNeedKnown) this.#checkPasswords();
+    if (this.#wasReady || this.problem !== undefined) return;
+    this.#wasReady = true;
+    this.#ready.resolve();
+  }
+
+  /** Only the first answer counts. If the cluster drops its passwords later, nodes refuse the proxy's clients. */
+  #checkPasswords(): void {
+    const { exposedAt } = this.#config;
+    const needsPassword = exposedAt === undefined || this.#core.status.clusterNeedsPassword;
+    if (needsPassword === undefined) return;
+    this.#isPasswordNeedKnown = true;
+    if (exposedAt === undefined || needsPassword) return this.#passwordsChecked.resolve();
+    const where = addressText(exposedAt);
+    if (!this.#reliesOnPasswords) {
+      const message = `anyone who can connect to ${where} can read and write all data, because clients need neither a password nor a certificate; give the cluster's default user a password, or set --tls-ca`;
+      return this.#log("warn", message);
+    }
+    const detail = `The proxy would listen on ${where}, which other hosts can reach, but it has no TLS, and the cluster needs no password.`;
+    const refusal = new SherdError("SHERD_INSECURE", detail, {
+      advice:
+        "Listen on 127.0.0.1 or a Unix socket, set --tls-cert and --tls-key, or give the cluster's default user a password (docs/run/proxy.md). If the network is trusted, pass --insecure.",
+    });
+    this.#passwordsChecked.reject(refusal);
+    this.#ready.reject(refusal);
+  }
+
+  async #close(socketsClosed: Promise<void>): Promise<void> {
+    this.#timer.stop();
+    this.#core.close();
+    this.#ports.destroyConnections();
+    for (const dialer of this.#dialers) dialer.close();
+    this.#tls.close();
+    await Promise.all([socketsClosed, this.#http?.close()]);
+  }
+}

@@ -1,0 +1,177 @@
+/** Turns a proxy's settings into what it runs with, and refuses those that contradict each other. */
+import { SherdError } from "../../core/base/index.ts";
+import { PROXY_LIMITS, type ProxySite } from "../../core/proxy/index.ts";
+import type { ClientAddress, DetailsAccess } from "../../front/proxy/index.ts";
+import { AMPLE_OPEN_FILES, openFilesMax } from "../../platform/descriptors.ts";
+import { userPath } from "../../platform/user-path.ts";
+import { addressText, type ClientTls, HOST_DEFAULT } from "../../remote/address.ts";
+import { readClientTls } from "../../remote/client-tls.ts";
+import { parseClusterUrl } from "../../remote/url.ts";
+import { isLoopback } from "../exposure.ts";
+import { type TlsSettings, tlsSettings } from "../tls.ts";
+import { parseClientAddress, parseTcpAddress, reachableHost, type TcpAddress } from "./addresses.ts";
+import { RESERVED_DESCRIPTORS } from "./limits.ts";
+import type { Label, ProxySettingName, ProxySettings } from "./settings.ts";
+
+export interface SiteConfig extends Omit<ProxySite, "network"> {
+  readonly tls: ClientTls | undefined;
+}
+
+export interface ProxyConfig {
+  readonly site: SiteConfig;
+  readonly standby: SiteConfig | undefined;
+  readonly listen: readonly ClientAddress[];
+  readonly socketMode: number;
+  readonly tls: TlsSettings["clients"];
+  readonly http: (TcpAddress & { readonly details: DetailsAccess }) | undefined;
+  /**
+   * Set if other hosts can connect without a certificate, and the operator has not declared the network trusted. Without
+   * TLS, the proxy then relies on the cluster's passwords.
+   */
+  readonly exposedAt: TcpAddress | undefined;
+  readonly clientsMax: number;
+  /** The client sockets that fit into the limit on open files, including those that are closing. */
+  readonly socketsMax: number;
+  readonly bufferBytesMax: number;
+  readonly pauseMsMax: number;
+}
+
+export interface ConfigContext {
+  readonly label: Label;
+  readonly warn: (text: string) => void;
+  readonly listenDefault: string;
+  /** The credentials that apply if neither the settings nor a URL has any. */
+  readonly fallback?: { readonly user?: string | undefined; readonly password?: string | undefined };
+}
+
+const MIB = 1024 * 1024;
+const SOCKET_MODE_DEFAULT = 0o600;
+
+const invalid = (detail: string): SherdError => new SherdError("SHERD_CONFIG_INVALID", detail);
+
+/** Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE. */
+export async function proxyConfigOf(settings: ProxySettings, context: ConfigContext): Promise<ProxyConfig> {
+  const { label } = context;
+  const { standbyUrl, bufferMib, maxPauseSeconds } = settings;
+  const listen = [settings.listen ?? context.listenDefault]
+    .flat()
+    .map((text) => parseClientAddress(text, label("listen")));
+  const ports = listen.filter((address) => "port" in address);
+  checkUnused(settings, ports.length, listen.length - ports.length, label);
+  // A file that is a pipe can be read only once, so both sites share the result.
+  let files: ClientTls | undefined;
+  const tlsFiles = (): ClientTls => (files ??= readClientTls(settings, context.warn));
+  const site = siteOf(settings.url, label("url"), settings, context, tlsFiles);
+  const standby =
+    standbyUrl === undefined ? undefined : siteOf(standbyUrl, label("standbyUrl"), settings, context, tlsFiles);
+  checkNoLoop(ports, site, label("url"), label);
+  if (standby !== undefined) checkNoLoop(ports, standby, label("standbyUrl"), label);
+  const tls = serverTlsOf(settings);
+  const isProtected = settings.insecure === true || tls?.clientAuth === "require";
+  return {
+    site,
+    standby,
+    listen,
+    socketMode: settings.socketMode ?? SOCKET_MODE_DEFAULT,
+    tls,
+    http: await httpOf(settings, tls !== undefined, label),
+    exposedAt: isProtected ? undefined : await firstBeyondLoopback(ports),
+    ...clientLimits(settings.maxClients, openFilesMax() ?? AMPLE_OPEN_FILES, context.warn),
+    bufferBytesMax: bufferMib === undefined ? PROXY_LIMITS.bufferBytesMax : bufferMib * MIB,
+    pauseMsMax: maxPauseSeconds === undefined ? PROXY_LIMITS.pauseMsMax : maxPauseSeconds * 1_000,
+  };
+}
+
+/** Refuses a protection that would protect nothing. */
+function checkUnused(settings: ProxySettings, ports: number, paths: number, label: Label): void {
+  const refuse = (name: ProxySettingName, without: string): void => {
+    if (settings[name] !== undefined) throw invalid(`${label(name)} has no effect without ${without}.`);
+  };
+  if (paths === 0) refuse("socketMode", `a Unix socket in ${label("listen")}`);
+  if (settings.httpListen !== undefined) return;
+  refuse("httpPassword", label("httpListen"));
+  if (ports === 0) refuse("tlsCert", "a TCP port, because Unix sockets do not use TLS");
+}
+
+function siteOf(
+  text: string,
+  source: string,
+  settings: ProxySettings,
+  { label, fallback }: ConfigContext,
+  tlsFiles: () => ClientTls,
+): SiteConfig {
+  const url = parseClusterUrl(text, source);
+  // The ports of a sherd:// URL are those that redirect, which the proxy's clients would not understand.
+  if (url.protocol !== "resp" || /^\s*sherds?:\/\//i.test(text))
+    throw invalid(`${source} must name the RESP ports of nodes, as in redis://db1,db2,db3.`);
+  if ((url.database ?? 0) !== 0)
+    throw invalid(`${source} must not name a database, because each client of the proxy selects its own.`);
+  const { tls, ca, cert, key } = settings;
+  if ((cert === undefined) !== (key === undefined))
+    throw invalid(`${label("cert")} and ${label("key")} must be used together.`);
+  const usesTls = url.tls === true || tls === true || (ca ?? cert) !== undefined;
+  if (usesTls && tls === false)
+    throw invalid(
+      `TLS is turned off, but ${url.tls === true ? `the scheme of ${source} requires it` : "certificates are set"}.`,
+    );
+  const user = settings.user ?? url.user;
+  const password = settings.password ?? url.password ?? fallback?.password;
+  if (user !== undefined && password === undefined) {
+    throw invalid(
+      `The user for ${source} needs a password. In a URL, a single word before the @ is a user. A password follows a colon, as in redis://:password@host.`,
+    );
+  }
+  return {
+    seeds: url.nodes,
+    tls: usesTls ? tlsFiles() : undefined,
+    credentials: password === undefined ? undefined : { user: user ?? fallback?.user, password },
+  };
+}
+
+/** A proxy that names itself would connect to itself, or take the port of a node that is down. */
+function checkNoLoop(ports: readonly TcpAddress[], site: SiteConfig, source: string, label: Label): void {
+  const plain = (host: string): string => (host === "localhost" ? HOST_DEFAULT : reachableHost(host));
+  const own = site.seeds.find((seed) =>
+    ports.some(({ host, port }) => port === seed.port && plain(host) === plain(seed.host)),
+  );
+  if (own !== undefined)
+    throw invalid(
+      `${source} names ${addressText(own)}, where the proxy itself would listen. Choose another address with ${label("listen")}.`,
+    );
+}
+
+function serverTlsOf(settings: ProxySettings): TlsSettings["clients"] {
+  const tls = tlsSettings(settings).clients;
+  if (tls === undefined) return undefined;
+  const { cert, key, ca } = tls.files;
+  return { ...tls, files: { cert: userPath(cert), key: userPath(key), ca: ca && userPath(ca) } };
+}
+
+async function firstBeyondLoopback(ports: readonly TcpAddress[]): Promise<TcpAddress | undefined> {
+  for (const address of ports) if (!(await isLoopback(address.host))) return address;
+  return undefined;
+}
+
+async function httpOf(settings: ProxySettings, hasTls: boolean, label: Label): Promise<ProxyConfig["http"]> {
+  const { httpListen, httpPassword, insecure } = settings;
+  if (httpListen === undefined) return undefined;
+  const address = parseTcpAddress(httpListen, label("httpListen"));
+  if (httpPassword !== undefined) return { ...address, details: { password: httpPassword } };
+  const isProtected = hasTls || insecure === true || (await isLoopback(address.host));
+  return { ...address, details: isProtected ? "anyone" : "nobody" };
+}
+
+/** Each client takes two descriptors: its own socket, and its connection to a node. */
+export function clientLimits(
+  wanted: number | undefined,
+  openFiles: number,
+  warn: (text: string) => void,
+): Pick<ProxyConfig, "clientsMax" | "socketsMax"> {
+  const socketsMax = Math.floor((openFiles - RESERVED_DESCRIPTORS) / 2);
+  const clientsMax = wanted ?? PROXY_LIMITS.clientsMax;
+  if (clientsMax <= socketsMax) return { clientsMax, socketsMax };
+  const advice = `raise it to ${2 * clientsMax + RESERVED_DESCRIPTORS}, with \`ulimit -n\` or LimitNOFILE`;
+  if (socketsMax < 1) throw invalid(`The limit of ${openFiles} open files leaves no room for clients: ${advice}.`);
+  warn(`the limit of ${openFiles} open files allows ${socketsMax} clients instead of ${clientsMax}; ${advice}`);
+  return { clientsMax: socketsMax, socketsMax };
+}
