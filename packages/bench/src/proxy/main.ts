@@ -1,0 +1,91 @@
+/**
+ * Runs the application loads against one cluster, directly and through `sherd proxy` in turns.
+ *
+ *   npm run bench -- proxy [--shards 1] [--seconds 2] [--rounds 3] [--loads PREFIX,...] [--publish proxy]
+ */
+import { parseArgs } from "node:util";
+import { cpuSecondsOf, memoryMib, type ProcessCluster, ProxyProcess } from "@sherd/testkit";
+import { median } from "sherd/core/base";
+import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
+import { APPLICATION_LOADS, type ApplicationLoad, fillSessions } from "../published/application-loads.ts";
+import { factor, figure } from "../published/figures.ts";
+import { untilLevel } from "../published/level.ts";
+import { gatherLeaders } from "../published/sherd.ts";
+import { table } from "../published/tables.ts";
+import { withCluster } from "../with-cluster.ts";
+
+const WARM_UP_WINDOW = 2;
+const WARM_UP_SAMPLES_MAX = 12;
+
+const { values } = parseArgs({
+  options: {
+    shards: { type: "string", default: "1" },
+    seconds: { type: "string", default: "2" },
+    rounds: { type: "string", default: "3" },
+    loads: { type: "string", default: "" },
+    publish: { type: "string" },
+  },
+});
+const seconds = wholeNumber("seconds", values.seconds, 1);
+const rounds = wholeNumber("rounds", values.rounds, 1);
+const loads = APPLICATION_LOADS.filter(({ name }) => values.loads.split(",").some((prefix) => name.startsWith(prefix)));
+const output = new Output("proxy", values.publish);
+
+interface Sample {
+  readonly perSecond: number;
+  readonly p99Ms: number | undefined;
+  /** The CPU time per operation, in microseconds. */
+  readonly nodesUs: number;
+  readonly proxyUs: number;
+}
+type Round = readonly [direct: Sample, proxied: Sample];
+
+async function measure(load: ApplicationLoad, cluster: ProcessCluster, proxy: ProxyProcess): Promise<Round[]> {
+  const sample = async (port: number, seed: number, forSeconds = seconds): Promise<Sample> => {
+    const [nodes, own] = [cpuSecondsOf(cluster.pids), cpuSecondsOf([proxy.pid])];
+    const { perSecond, p99Ms, operations } = await load.run(port, forSeconds, seed);
+    const since = (pids: readonly number[], before: number): number => ((cpuSecondsOf(pids) - before) * 1e6) / operations;
+    return { perSecond, p99Ms, nodesUs: since(cluster.pids, nodes), proxyUs: since([proxy.pid], own) };
+  };
+  const { respPort } = cluster.firstNode;
+  for (const port of [respPort, proxy.port])
+    await untilLevel(async () => (await sample(port, 0, seconds / 2)).perSecond, WARM_UP_WINDOW, WARM_UP_SAMPLES_MAX);
+  const results: Round[] = [];
+  for (let round = 1; round <= rounds; round += 1) results.push([await sample(respPort, round), await sample(proxy.port, round)]);
+  return results;
+}
+
+const ratioOf = (results: readonly Round[], field: "perSecond" | "nodesUs"): number =>
+  median(results.map(([direct, proxied]) => proxied[field] / direct[field]));
+
+function rowOf(name: string, results: readonly Round[]): string[] {
+  const middle = (side: 0 | 1, field: keyof Sample): string => figure(median(results.map((round) => round[side][field] ?? 0)));
+  const p99 = results[0]?.[0].p99Ms === undefined ? "" : `${middle(0, "p99Ms")} / ${middle(1, "p99Ms")} ms`;
+  const rates = [`${middle(0, "perSecond")}/s`, `${middle(1, "perSecond")}/s`];
+  return [name, ...rates, p99, factor(ratioOf(results, "nodesUs")), `${middle(1, "proxyUs")} µs`];
+}
+
+await withCluster({ shards: wholeNumber("shards", values.shards, 1), preset: "redis" }, async (cluster) => {
+  const { respPort } = cluster.firstNode;
+  await fillSessions(respPort);
+  // The proxy prefers a node that leads, so both paths then use the same one.
+  await gatherLeaders(cluster, () => APPLICATION_LOADS[0].run(respPort, seconds / 2, 0));
+  const proxy = await ProxyProcess.spawn(cluster);
+  try {
+    await proxy.ready;
+    const results = new Map<string, Round[]>();
+    for (const load of loads) results.set(load.name, await measure(load, cluster, proxy));
+    const mean = (field: "perSecond" | "nodesUs"): string =>
+      factor(Math.exp([...results.values()].reduce((sum, each) => sum + Math.log(ratioOf(each, field)), 0) / results.size));
+    const head = ["", "directly", "through the proxy", "p99", "nodes' CPU time, as a factor", "proxy's CPU time"];
+    output.print(table(head, Array.from(results, ([name, each]) => rowOf(name, each))));
+    output.print(
+      `\nThrough the proxy, the rate is ${mean("perSecond")} of the direct one, and the nodes use ${mean("nodesUs")} times the CPU time per operation (geometric means).`,
+    );
+    output.print(`The proxy's resident memory has peaked at ${Math.round(memoryMib(proxy.pid, "VmHWM"))} MiB.`);
+  } finally {
+    await proxy.signal("SIGTERM");
+  }
+});
+output.finish();
