@@ -102,19 +102,32 @@ test("a pop in doubt is not repeated for a client that has gone", () => {
   expect(producer.ask("LLEN jobs")).toEqual(["1"]);
 });
 
-test("a blocked client that disconnects takes nothing", () => {
+test("a blocked client that disconnects takes nothing, and its later commands do not run", () => {
   const { run, worker, producer } = start();
-  worker.send("BLPOP jobs 0");
+  worker.send("BLPOP jobs 0", "SET guarded 1");
   run.runFor(200);
   worker.events!.onEnd();
   producer.ask("RPUSH jobs a");
   run.runFor(500);
-  expect([worker.replies, worker.isClosed, producer.ask("LLEN jobs")]).toEqual([
-    [expect.stringContaining("has taken nothing")],
-    true,
-    ["1"],
-  ]);
+  expect([worker.replies, worker.isClosed, producer.ask("LLEN jobs", "GET guarded")]).toEqual([[], true, ["1", "nil"]]);
 });
+
+test("a client that disconnects during WAIT is freed", () => {
+  const { run, worker } = start();
+  worker.send("SET k 1", "WAIT 9 0");
+  run.runFor(200);
+  worker.events!.onClose();
+  expect(run.proxy.status.clients).toBe(1);
+});
+
+test.each([["BLOCK 1000 STREAMS a b c $ 0 0"], ["BLOCK 1 STREAMS a b $ 0"], ["BLOCK 50 STREAMS a b $ bad"]])(
+  "XREAD %s reads the streams beside `$`",
+  (options) => {
+    const { site, worker, producer } = start();
+    producer.ask("XADD b 1-1 f v", "XADD c 1-1 f v");
+    expect(worker.ask(`XREAD ${options}`)).toEqual(site.direct().ask(`XREAD ${options}`));
+  },
+);
 
 test("CLIENT UNBLOCK and a lost permission end the wait", () => {
   const { run, worker, producer } = start();

@@ -45,6 +45,11 @@ test("the proxy finds the other nodes with a client's credentials", () => {
   expect(run.proxy.status.nodesKnown).toBe(3);
   run.killNode();
   expect(client.ask("INCR n")).toEqual(["2"]);
+  // A node closes a connection that has not authenticated after some seconds.
+  const probes = (): number => site.wires.filter(({ sent }) => sent.includes("SHERD.VIEW")).length;
+  const before = probes();
+  run.runFor(25_000);
+  expect(probes()).toBe(before);
 });
 
 test("an address that leads to another cluster is not used, unless all seeds do", () => {
@@ -156,4 +161,17 @@ test("a proxy that starts while the primary is down waits for a promotion", () =
   expect(run.proxy.status).toMatchObject({ isReady: false, problem: expect.stringContaining("not promoted") });
   promote(standby);
   expect(run.connect().ask("INCR n")).toEqual(["1"]);
+});
+
+test("the loss of the probe's connection alone does not move the proxy, even from a slow node", () => {
+  const run = new ProxyScenario();
+  const subscriber = run.connect();
+  subscriber.ask("SUBSCRIBE c");
+  const { node } = run;
+  node.process!.pause();
+  run.site.wires.find(({ sent, isClosed }) => !isClosed && sent.includes("SHERD.VIEW"))!.break();
+  run.runFor(300);
+  node.process!.resume();
+  run.runFor(500);
+  expect([run.node, subscriber.isClosed]).toEqual([node, false]);
 });

@@ -1,3 +1,4 @@
+import { allCommands } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
@@ -111,4 +112,40 @@ test("a transaction that began without a node never runs in part", () => {
     expect.stringMatching(/^-EXECABORT/),
     "[nil nil]",
   ]);
+});
+
+test("a transaction with a command that is not safe to repeat is sent once", () => {
+  const { site, client } = start();
+  site.loseReply("EXEC", () => client.send("MULTI", "SLOWLOG RESET", "EXEC")).break();
+  expect(client.take(3).at(-1)).toMatch(/^-INDETERMINATE/);
+  expect(site.wires.filter(({ sent }) => sent.includes("SLOWLOG"))).toHaveLength(1);
+});
+
+test("WATCH-LOST holds one key at most, and none without authentication", () => {
+  const { run, site } = start();
+  const admin = site.direct();
+  admin.ask("ACL SETUSER default >pw", "AUTH pw", "MULTI");
+  run.runFor(500);
+  for (const client of [admin, site.direct()])
+    client.ask("SHERD.ROUND GUARD WATCH-LOST a", "SHERD.ROUND GUARD WATCH-LOST b");
+  expect(
+    site
+      .direct()
+      .ask("AUTH pw", "CLIENT LIST")[1]!
+      .match(/watch=[1-9]/g),
+  ).toEqual(["watch=1"]);
+});
+
+test("no local command makes a node throw inside a transaction", () => {
+  const { site } = start();
+  const local = allCommands.flatMap((spec) => spec.subcommands ?? spec).filter(({ opcode }) => opcode === 0);
+  for (const { name, arity } of local) {
+    for (const arg of ["1", "n1"]) {
+      const names = name.split("|");
+      const client = site.direct();
+      client.send("MULTI", [...names, ...Array.from({ length: Math.abs(arity) - names.length }, () => arg)], "EXEC");
+      expect(client.take(2), name).toHaveLength(2);
+      site.scenario.runFor(20);
+    }
+  }
 });

@@ -93,9 +93,8 @@ test.each([
   run.runFor(500);
   wire.break();
   expect(kindsOf(client.take(3))).toEqual(["-INDETERMINATE", "-CLUSTERDOWN", "-INDETERMINATE"]);
-  expect(client.ask("GET n")).toEqual(["2"]);
-  run.runFor(1_500);
   expect(site.wires.at(-1)!.sent).toContain("SHERD.CLOSESLOT");
+  expect(client.ask("GET n")).toEqual(["2"]);
 });
 
 test("a command's own error ends the doubt", () => {
@@ -173,10 +172,10 @@ test("a report of an administrator is repeated", () => {
 test("the writes of a client that has disconnected still run, but its pop does not", () => {
   const { run, client, admin } = start();
   admin.ask("RPUSH jobs a");
-  client.send("INCR n", "LRANGE jobs 0 -1", "BLPOP jobs 0", "INCR n");
+  client.send("HGETALL h", "INCR n", "BLPOP jobs 0", "INCR n");
   client.events!.onClose();
   run.runFor(500);
-  expect(admin.ask("GET n", "LLEN jobs")).toEqual(["2", "1"]);
+  expect(admin.ask("GET n", "LLEN jobs")).toEqual(["1", "1"]);
   expect(run.proxy.status.clients).toBe(0);
 });
 
@@ -253,4 +252,33 @@ test("operators see the client's own commands and address", () => {
   expect(statistics).toMatch(/cmdstat_incr:calls=1,/);
   expect(statistics).not.toMatch(/cmdstat_(exec|multi)/);
   expect(clients).toMatch(/addr=10\.0\.0\.7:5000 .*cmd=eval .* via=10\.0\.0\.7:40000/);
+});
+
+test.each([
+  [["INCR a", "INCR b"], "ERR the transaction is too large"],
+  [["INCR a"], "ERR SHERD_LEVEL_NOT_YET: later"],
+  [["INCR a"], "NEWREFUSAL why"],
+])("%j in doubt does not run again after %s", (pipeline, error) => {
+  const { site, client } = start();
+  const lost = site.loseReply("INCR", () => client.send(...pipeline));
+  site.before("INCR", (wire) => {
+    wire.delayed = [];
+    site.world.after(1, () => {
+      wire.delayed = undefined;
+      wire.inject(`${pipeline.length > 1 ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n" : ""}-${error}\r\n`);
+    });
+  });
+  lost.break();
+  expect(new Set(kindsOf(client.take(pipeline.length)))).toEqual(new Set(["-INDETERMINATE"]));
+  expect(client.ask("GET a")).toEqual(["1"]);
+});
+
+test("sessions are closed as a user who may write", () => {
+  const { run, site, client, admin } = start();
+  admin.ask("ACL SETUSER reader on >pw ~* +get");
+  run.runFor(500);
+  client.ask("INCR n", "AUTH reader pw");
+  run.proxy.beginShutdown();
+  site.waitUntil("the end", () => run.proxy.isDrained);
+  expect(site.wires.at(-1)!.sent).toMatch(/^\*4\r\n\$15\r\nSHERD.CLOSESLOT/);
 });

@@ -79,6 +79,11 @@ export class Wire implements Connection {
     this.close();
   }
 
+  /** Replies in the node's place. */
+  inject(text: string): void {
+    this.#toProxy(() => this.#handler.onData(latin1Bytes(text)));
+  }
+
   /** Lets the delayed writes reach the node. */
   deliver(): void {
     for (const bytes of this.delayed?.splice(0) ?? []) this.#toNode(() => this.#served?.onData(bytes));

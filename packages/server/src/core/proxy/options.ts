@@ -22,7 +22,7 @@ export interface ProxySite {
   /** The RESP ports of some of its nodes. The proxy finds the others. */
   readonly seeds: readonly { readonly host: string; readonly port: number }[];
   readonly network: Pick<Network, "dial">;
-  /** The user with which the proxy finds nodes and closes sessions. The default is that of a recent client. */
+  /** The user with which the proxy finds nodes. The default is that of a recent client. */
   readonly credentials?: { readonly user?: string | undefined; readonly password: string } | undefined;
 }
 

@@ -21,10 +21,13 @@ const ONCE_WORDS = 4;
 const BASE_MIN = 2 ** 32;
 const BASE_HIGH_BITS_MASK = 2 ** 17 - 1;
 
-/** A node can give these errors without asking the session, so they say nothing about earlier attempts. */
-const REFUSALS: ReadonlySet<string> = new Set(["EXECABORT", "MISCONF", "NOAUTH", "NOPERM", "OOM", "READONLY"]);
-const isRefusal = (error: Frame): boolean =>
-  REFUSALS.has(errorKindOf(error) as string) || startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
+/** The errors with which a command on keys fails after it has run. The session stores them like any reply. */
+const RESULTS: ReadonlySet<string> = new Set(["ERR", "WRONGTYPE", "BUSYGROUP", "NOGROUP", "BUSYKEY", "INVALIDOBJ"]);
+/** Whether the error is the command's own. A node can give any other without asking the session. */
+const isResult = (error: Frame): boolean =>
+  RESULTS.has(errorKindOf(error) as string) &&
+  !startsWith(error, "-ERR SHERD_") &&
+  !startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
 
 /**
  * - `final`: the reply is true for all attempts.
@@ -34,7 +37,13 @@ const isRefusal = (error: Frame): boolean =>
 export type Verdict = "final" | "repeat" | "unknown";
 
 /** How a request is protected against running twice. A read needs no protection. */
-export type Protection = "read" | "numbered" | "neverRepeated";
+type Protection = "read" | "numbered" | "neverRepeated";
+
+/** A session does not cover the local commands of a transaction, so one that is unrepeatable decides for all. */
+export function protectionOf(commands: readonly Command[]): Protection {
+  if (commands.some(({ kind }) => kind === "unrepeatable")) return "neverRepeated";
+  return commands.some(({ mayWrite }) => mayWrite) ? "numbered" : "read";
+}
 
 /** The slot whose shard keeps the session of these commands. Commands without keys run in that of slot 0. */
 export function sessionSlotOf(commands: readonly Command[], watchedKey?: Uint8Array): Slot {
@@ -91,7 +100,7 @@ export class Attempts {
     if (kind === undefined) {
       this.#session = pool.add(lineOf(reply), base, slot, shared.env.monotonicMs());
       this.#needsNewSession = false;
-      if (upstream.login !== undefined) site.offerLogin(upstream.login);
+      site.sessionLogin = upstream.login;
     } else {
       // A user who may not write gets the command's own error that way.
       this.sendUnnumbered();
@@ -153,8 +162,22 @@ export class Attempts {
       this.#needsNewSession = true;
       return this.#repeat(undefined);
     }
-    const isOpen = kind === "SESSIONACKED" || (this.isInDoubt && (kind === "SESSIONUNKNOWN" || isRefusal(reply)));
-    return isOpen ? this.#unknown(`the node replies ${lineOf(reply)}`) : this.#final();
+    // A transaction's result is an array or null. Even its ERR may be a refusal, for example because of its size.
+    const endsDoubt = queueReplies.length === 0 && isResult(reply);
+    const isUnknown = kind === "SESSIONACKED" || (this.isInDoubt && !endsDoubt);
+    return isUnknown ? this.#unknown(`the node replies ${lineOf(reply)}`) : this.#final();
+  }
+
+  /**
+   * Closes the session after the verdict `unknown`, so that a late attempt cannot overwrite the client's next write. If
+   * this fails too, the pool closes the session later.
+   */
+  *fence(slot: Slot): Task {
+    const { upstream } = this.#caller;
+    const session = this.#session;
+    if (!upstream.isCurrent || session === undefined || session.pool !== upstream.target?.site.sessions) return;
+    upstream.send(encodeCommand(["SHERD.CLOSESLOT", `${slot}`, session.id, `${session.base}`]));
+    yield* upstream.exchange(1);
   }
 
   /** Ends the request after the verdict `unknown` or the longest pause, and returns the reply for its writes. */

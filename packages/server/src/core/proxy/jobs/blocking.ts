@@ -1,14 +1,15 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { assert, latin1, latin1Bytes } from "../../base/index.ts";
-import { type CommandSpec, err } from "../../execution/commands/index.ts";
+import type { CommandSpec } from "../../execution/commands/index.ts";
 import type { Task } from "../client/index.ts";
-import { bulkOf, Command, elementsOf, errorFrame, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
+import { bulkOf, Command, elementsOf, type Frame, isError, isNil, isRetryable } from "../wire/index.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 import { Part, runParts } from "./round.ts";
 
 const NIL_BY_PROTOCOL = { 2: latin1Bytes("*-1\r\n"), 3: latin1Bytes("_\r\n") } as const;
-const NOTHING_TAKEN = errorFrame(err("the client has closed its side, so its blocking command has taken nothing"));
+/** A wait that has lasted this long was not refused, so a failure after it begins a new pause. */
+const HEALTHY_WAIT_MS = 1_000;
 
 /**
  * A blocking command, such as BRPOP. It alternates between a numbered attempt, which does not block, and SHERD.AWAIT,
@@ -39,15 +40,14 @@ class BlockingJob {
     if (before === undefined && (caller.isBusyWorker || keyConditions !== undefined)) this.#attempt = command;
   }
 
-  /** Returns the reply, or undefined if the client must be disconnected without one. */
+  /** Returns undefined if the input has ended first. As in Redis, the commands behind this one then never run. */
   *run(): Task<Frame | undefined> {
     const caller = this.#caller;
     while (caller.ending === undefined) {
       const reply = yield* this.#attempt === undefined ? this.#wait() : this.#take(this.#attempt);
       if (reply !== undefined) return reply;
     }
-    if (caller.ending === "draining") return undefined;
-    return this.#hasFoundNothing ? this.#nil : NOTHING_TAKEN;
+    return undefined;
   }
 
   get #nil(): Frame {
@@ -93,18 +93,12 @@ class BlockingJob {
     upstream.pause.end();
     if (isError(reply) || isNil(reply)) return reply;
     const [kind, ...args] = elementsOf(reply).map(bulkOf);
-    if (latin1(kind as Uint8Array) === "attempt") {
-      this.#attempt = new Command("blocking", this.#spec, args, encodeCommand([this.#spec.name, ...args]));
-    } else {
-      this.#args = args;
-      this.#hasFoundNothing = true;
-    }
+    // Once `$` is resolved, the other streams must still be read.
+    if (latin1(kind as Uint8Array) === "command") this.#args = args;
+    this.#attempt = new Command("blocking", this.#spec, args, encodeCommand([this.#spec.name, ...args]));
     return undefined;
   }
 }
-
-/** A wait that has lasted this long was not refused, so a failure after it begins a new pause. */
-const HEALTHY_WAIT_MS = 1_000;
 
 export function* runBlocking(caller: Caller, command: Command): Task {
   const reply = yield* new BlockingJob(caller, command).run();

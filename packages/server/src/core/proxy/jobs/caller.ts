@@ -10,7 +10,7 @@ export interface Caller {
   readonly ending: "ended" | "draining" | undefined;
   /** The job has sent a write whose reply the client lacks. Closing the client now could make it send the write again. */
   mustFinish: boolean;
-  /** The job waits in SHERD.AWAIT, which may be interrupted at any time by dropping the connection. */
+  /** The job waits in SHERD.AWAIT or WAIT, which may be interrupted at any time by dropping the connection. */
   isBlocked: boolean;
   /** The last blocking command has found an element, so the next one probably will too. */
   isBusyWorker: boolean;

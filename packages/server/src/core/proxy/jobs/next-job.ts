@@ -32,6 +32,8 @@ export function* runNextJob(caller: Caller): Task {
       return yield* runLookupsOrRound(caller, first);
     case "read":
       return yield* runReads(caller, gather(caller, [first], BATCH_COMMANDS_MAX, isRead));
+    case "wait":
+      return yield* runReads(caller, [first]);
     case "publish":
       return yield* runReads(caller, gather(caller, [first], BATCH_COMMANDS_MAX, isPublish));
     case "longWrite":

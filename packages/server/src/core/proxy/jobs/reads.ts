@@ -10,6 +10,7 @@ import type { Caller } from "./caller.ts";
  */
 export function* runReads(caller: Caller, commands: readonly Command[]): Task {
   const { upstream, shared } = caller;
+  const isWait = commands[0]?.kind === "wait";
   let done = 0;
   let failure: Frame | undefined;
   const take = (reply: Frame): void => {
@@ -26,12 +27,15 @@ export function* runReads(caller: Caller, commands: readonly Command[]): Task {
   while (upstream.isCurrent || (yield* upstream.connect())) {
     failure = undefined;
     for (let at = done; at < commands.length; at += 1) upstream.send((commands[at] as Command).bytes);
+    caller.isBlocked = isWait;
     yield* upstream.exchange(commands.length - done, false, take);
+    caller.isBlocked = false;
     if (done === commands.length) {
       upstream.pause.end();
       if (commands[done - 1]?.spec?.name !== "client|caching") upstream.clearCacheIfInDoubt();
       return;
     }
+    if (isWait && caller.ending !== undefined) return caller.close();
     if (!(yield* upstream.retry(failure))) break;
   }
   const error = upstream.pause.expire();

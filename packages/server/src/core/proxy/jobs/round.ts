@@ -8,7 +8,7 @@ import { coverageProbe, type Slot } from "../../base/index.ts";
 import { noEffectError, slotOfKey } from "../../execution/commands/index.ts";
 import type { Task } from "../client/index.ts";
 import { type Command, causeOf, elementsOf, errorFrame, errorKindOf, type Frame, isError } from "../wire/index.ts";
-import { Attempts, type Protection, sessionSlotOf, type Verdict } from "./attempts.ts";
+import { Attempts, protectionOf, sessionSlotOf, type Verdict } from "./attempts.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
@@ -84,12 +84,13 @@ export class Part {
     const request = this.#request;
     const isTransaction = this.#isTransaction;
     const reply = replies[isTransaction ? request.length + 1 : 0];
-    const refused = reply !== undefined && isError(reply) ? replies.slice(0, -1).filter(isError) : [];
+    const queueReplies = reply !== undefined && isError(reply) ? replies.slice(0, -1) : [];
+    const refused = queueReplies.filter(isError);
     // The node has discarded the transaction for a passing reason, such as a change of the user's rules.
     const isReadOnly = reply !== undefined && causeOf(refused[0] ?? reply) === "READONLY";
     if (reply !== undefined && errorKindOf(reply) === "EXECABORT" && refused.length === 0 && !isReadOnly)
       return "repeat";
-    const verdict = attempts.judge(reply, refused);
+    const verdict = attempts.judge(reply, queueReplies);
     if (verdict !== "final" || reply === undefined) return verdict;
     if (!isTransaction) this.replies.push(reply);
     else if (!isError(reply)) this.replies.push(...elementsOf(reply));
@@ -117,11 +118,6 @@ export class Part {
     this.#attempts?.release();
     this.#attempts = undefined;
   }
-}
-
-function protectionOf(request: readonly Command[]): Protection {
-  if (request[0]?.kind === "unrepeatable") return "neverRepeated";
-  return request.some(({ mayWrite }) => mayWrite) ? "numbered" : "read";
 }
 
 /**
@@ -157,8 +153,10 @@ function* attempt({ upstream }: Caller, parts: readonly Part[], mayAttempt?: () 
   let failed: Part | undefined;
   for (const [at, part] of parts.entries()) {
     const verdict = part.settle(replies.splice(0, counts[at]));
-    if (verdict === "unknown") part.giveUp();
-    else if (verdict === "repeat") failed = part;
+    if (verdict === "repeat") failed = part;
+    if (verdict !== "unknown") continue;
+    yield* part.attempts.fence(part.slot);
+    part.giveUp();
   }
   return failed;
 }

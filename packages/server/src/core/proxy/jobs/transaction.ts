@@ -10,7 +10,7 @@ import {
   type Link,
   REFUSED_BYTES,
 } from "../wire/index.ts";
-import { Attempts, sessionSlotOf, type Verdict } from "./attempts.ts";
+import { Attempts, protectionOf, sessionSlotOf, type Verdict } from "./attempts.ts";
 import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
@@ -76,9 +76,10 @@ class Transaction {
   *#send(batch: readonly Command[]): Task {
     const { upstream } = this.#caller;
     const isExec = nameOf(batch.at(-1)) === "exec";
-    const mayWrite =
-      isExec && !this.#isAborted && [this.#queued, batch].some((list) => list.some((one) => one.mayWrite));
-    const attempts = new Attempts(this.#caller, mayWrite ? "numbered" : "read");
+    const attempts = new Attempts(
+      this.#caller,
+      isExec && !this.#isAborted ? protectionOf([...this.#queued, ...batch]) : "read",
+    );
     this.#attempts = attempts;
     while (upstream.isCurrent || (yield* upstream.connect())) {
       const verdict = yield* this.#attempt(batch, attempts);
@@ -122,6 +123,7 @@ class Transaction {
       // The node has forgotten the watched keys, so a repetition must not commit.
       upstream.isWatchLost = upstream.watchedKey !== undefined;
       const verdict = attempts.judge(reply, replies);
+      if (verdict === "unknown") yield* attempts.fence(slot);
       if (verdict !== "final") return verdict;
     } else {
       attempts.error = replies.find((each) => isRetryable(each, shared.sites.hasStandby));

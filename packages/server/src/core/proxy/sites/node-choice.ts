@@ -79,8 +79,18 @@ export class NodeChoice {
     const probes = [...this.candidates.values()];
     const isComplete = probes.every(({ view, failure }) => view !== undefined || failure !== undefined);
     if (!isComplete && this.#searchedMs < COLLECT_MS) return;
+    if (this.#awaitsSameNode) return;
     const best = this.#bestOf(probes);
     if (best !== undefined && this.#rankOf(best) > rank) this.#use(best, rank !== Rank.unusable);
+  }
+
+  /** The node may have closed only the probe's connection. If it has died, it refuses the next one at once. */
+  get #awaitsSameNode(): boolean {
+    const { current } = this;
+    const again = current?.failure === undefined ? undefined : this.candidates.get(current.name);
+    return (
+      again !== undefined && again.view === undefined && again.failure === undefined && this.silentMs < PATIENCE_MS
+    );
   }
 
   /** Stops using the node, which has been silent for too long or belongs to a former cluster. */

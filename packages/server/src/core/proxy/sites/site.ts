@@ -34,6 +34,8 @@ export class Site implements ProbeOwner, ChoiceOwner {
   view: NodeView | undefined;
   knownVersion = -1;
   nodesKnown = 0;
+  /** The AUTH command of the client that has last opened a session, and so may close sessions. */
+  sessionLogin: Uint8Array | undefined;
   readonly #seeds: ReadonlyMap<string, Address>;
   readonly #env: ProxyEnv;
   readonly #log: RateLimitedLog;
@@ -98,15 +100,10 @@ export class Site implements ProbeOwner, ChoiceOwner {
     const { current, isServing } = this.choice;
     this.sessions.expire(nowMs);
     if (current === undefined || !isServing || !this.sessions.hasRetired || this.#closer?.isDone === false) return;
-    this.#closer = new SessionCloser(
-      this.network,
-      current.address,
-      this.#clientLogin ?? this.#ownLogin,
-      this.sessions.takeRetired(),
-    );
+    this.#closer = new SessionCloser(this.network, current.address, this.sessionLogin, this.sessions.takeRetired());
   }
 
-  /** A client has opened a session or has authenticated with this AUTH command, so the proxy can use it too. */
+  /** A client has authenticated with this AUTH command, so the proxy can use it too. */
   offerLogin(login: Uint8Array): void {
     this.#clientLogin = login;
     if (this.knownVersion < 0 && this.choice.current?.login === undefined) this.choice.current?.ask(login);
@@ -139,8 +136,9 @@ export class Site implements ProbeOwner, ChoiceOwner {
       // A recovery from a lost quorum can lower the map's version, so the node in use is believed while it serves.
       if (view.mapVersion >= (this.view?.mapVersion ?? 0) || (isCurrent && this.choice.isServing)) this.#adopt(view);
       const login = this.#ownLogin ?? this.#clientLogin;
-      const lacksTopology = this.knownVersion !== view.mapVersion && view.needsPassword && view.isMapCurrent;
-      if (isCurrent && lacksTopology && probe.login === undefined && login !== undefined) probe.ask(login);
+      // A node closes connections that never authenticate, and tells them no addresses.
+      const needsLogin = isCurrent && view.needsPassword && view.isMapCurrent && probe.login === undefined;
+      if (needsLogin && login !== undefined) probe.ask(login);
     }
     this.choice.review();
     this.#listener.onView();

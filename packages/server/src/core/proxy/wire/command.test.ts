@@ -55,6 +55,6 @@ test("the local commands that are repeated are those without an effect that a re
     latency|latest lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list ping
     pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey role scan
     script|exists script|kill script|load script|show sherd.compact|status sherd.expiry|status sherd.forward
-    sherd.scripts sherd.verify|list slowlog|get slowlog|len time unwatch wait waitaof watch`;
+    sherd.scripts sherd.verify|list slowlog|get slowlog|len time unwatch watch`;
   expect(repeated.map(({ name }) => name)).toEqual(expected.split(/\s+/));
 });

@@ -24,6 +24,7 @@ import { errorFrame, type Frame } from "./frames.ts";
 /**
  * - `read`: repeating it does no harm.
  * - `lookup`: a read with a small reply, which may join a round.
+ * - `wait`: a read that may last long, and is therefore interrupted when its client goes.
  * - `publish`: it is repeated like a read, but must not be repeated because of another command.
  * - `write`, `script`: they are numbered, and may share a round.
  * - `longWrite`: it is numbered and sent alone, because it can pause only outside a transaction.
@@ -37,6 +38,7 @@ import { errorFrame, type Frame } from "./frames.ts";
 export type CommandKind =
   | "read"
   | "lookup"
+  | "wait"
   | "publish"
   | "write"
   | "script"
@@ -129,6 +131,7 @@ function kindOf(spec: CommandSpec): CommandKind {
   if (spec.hasUndeclaredKeys === true) return "script";
   if (opcode > 0) return isWrite(spec) ? "write" : loggedReadOf(spec) === undefined ? "read" : "lookup";
   if (name === "multi" || name === "sync") return name;
+  if (name === "wait" || name === "waitaof") return "wait";
   if (SETTINGS.has(name)) return "setting";
   if (family === "pubsub" && name.endsWith("subscribe")) return "subscription";
   if (channels !== undefined) return "publish";

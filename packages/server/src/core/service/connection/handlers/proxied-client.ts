@@ -53,7 +53,7 @@ function stateOf(token: string, client: Client, { node, access, closedProxied }:
     isTracking: tracker !== undefined,
     isOrdered: orderedPipelines === undefined ? undefined : orderedPipelines === true,
     closesAtGap: client.isListening || (tracker !== undefined && !tracker.acceptsFullInvalidation),
-    restore: client.selectFailed || client.readsArchive ? null : commandsToRestore(client),
+    restore: client.selectFailed ? null : commandsToRestore(client),
   };
 }
 

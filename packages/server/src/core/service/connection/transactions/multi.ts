@@ -73,6 +73,8 @@ export class Multi {
   expensiveLocalCount = 0;
   /** A command could not be queued, so EXEC will fail. */
   aborted = false;
+  /** SHERD.ROUND has reported that a WATCH was lost. */
+  hasLostWatch = false;
   /** The internal command that carries the transaction. Its variant says whether it reads, writes, or may add data. */
   spec: CommandSpec = transactions.read;
   /** The transaction's first key. Its slot gets the multi-slot flag if other keys are in other slots. */

@@ -209,9 +209,16 @@ export class Transactions implements TransactionState {
     const isGuard = guard !== undefined && word(guard) === "guard" && rest.length === 0;
     if (isGuard && watchLost === undefined) return OK;
     const isLost = isGuard && key !== undefined && word(watchLost as Uint8Array) === "watch-lost";
-    const error = isLost ? this.#watches.addChanged(key, this.#client.database) : SYNTAX_ERROR;
+    const error = isLost ? this.#loseWatch(this.#multi as Multi, key) : SYNTAX_ERROR;
     if (error !== undefined) this.abort();
     return error ?? OK;
+  }
+
+  /** One key is enough to fail the transaction. The limit matters, because SHERD.ROUND needs no authentication. */
+  #loseWatch(multi: Multi, key: Uint8Array): Reply | undefined {
+    if (multi.aborted || multi.hasLostWatch) return undefined;
+    multi.hasLostWatch = true;
+    return this.#watches.addChanged(key, this.#client.database);
   }
 
   /**
