@@ -1,6 +1,7 @@
 /** `npm run bench -- PROGRAM [OPTIONS]` runs one of these benchmarks. */
 const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: string]>> = {
   published: ["./published/main.js", "rates and failover beside Valkey, Kvrocks and etcd, or beside another build"],
+  proxy: ["./proxy/main.js", "the application loads through sherd proxy, beside the same loads without it"],
   scale: ["./scale/main.js", "the estimated capacity of 3, 6 and 12 nodes, beside Valkey"],
   large: ["./large/main.js", "rates, memory and restarts with far more data than memory, or with many keys"],
   backup: ["./backup/main.js", "time and memory of export and import, beside Redis' RDB files"],

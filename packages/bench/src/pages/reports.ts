@@ -29,7 +29,7 @@ const COMPRESSION_ROWS = [
 
 /** The names that each program's `--publish` takes. */
 export const REPORT_NAMES: Readonly<
-  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate", readonly string[]>
+  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy", readonly string[]>
 > = {
   large: ["large", "large-latency", ...Object.keys(COMPRESSION_RUNS)],
   backup: ["backup", "backup-one-node"],
@@ -38,6 +38,7 @@ export const REPORT_NAMES: Readonly<
   standby: ["standby"],
   expiry: ["expiry"],
   operate: ["operate"],
+  proxy: ["proxy"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];

@@ -45,14 +45,16 @@ async function measure(load: ApplicationLoad, cluster: ProcessCluster, proxy: Pr
   const sample = async (port: number, seed: number, forSeconds = seconds): Promise<Sample> => {
     const [nodes, own] = [cpuSecondsOf(cluster.pids), cpuSecondsOf([proxy.pid])];
     const { perSecond, p99Ms, operations } = await load.run(port, forSeconds, seed);
-    const since = (pids: readonly number[], before: number): number => ((cpuSecondsOf(pids) - before) * 1e6) / operations;
+    const since = (pids: readonly number[], before: number): number =>
+      ((cpuSecondsOf(pids) - before) * 1e6) / operations;
     return { perSecond, p99Ms, nodesUs: since(cluster.pids, nodes), proxyUs: since([proxy.pid], own) };
   };
   const { respPort } = cluster.firstNode;
   for (const port of [respPort, proxy.port])
     await untilLevel(async () => (await sample(port, 0, seconds / 2)).perSecond, WARM_UP_WINDOW, WARM_UP_SAMPLES_MAX);
   const results: Round[] = [];
-  for (let round = 1; round <= rounds; round += 1) results.push([await sample(respPort, round), await sample(proxy.port, round)]);
+  for (let round = 1; round <= rounds; round += 1)
+    results.push([await sample(respPort, round), await sample(proxy.port, round)]);
   return results;
 }
 
@@ -60,7 +62,8 @@ const ratioOf = (results: readonly Round[], field: "perSecond" | "nodesUs"): num
   median(results.map(([direct, proxied]) => proxied[field] / direct[field]));
 
 function rowOf(name: string, results: readonly Round[]): string[] {
-  const middle = (side: 0 | 1, field: keyof Sample): string => figure(median(results.map((round) => round[side][field] ?? 0)));
+  const middle = (side: 0 | 1, field: keyof Sample): string =>
+    figure(median(results.map((round) => round[side][field] ?? 0)));
   const p99 = results[0]?.[0].p99Ms === undefined ? "" : `${middle(0, "p99Ms")} / ${middle(1, "p99Ms")} ms`;
   const rates = [`${middle(0, "perSecond")}/s`, `${middle(1, "perSecond")}/s`];
   return [name, ...rates, p99, factor(ratioOf(results, "nodesUs")), `${middle(1, "proxyUs")} µs`];
@@ -77,9 +80,16 @@ await withCluster({ shards: wholeNumber("shards", values.shards, 1), preset: "re
     const results = new Map<string, Round[]>();
     for (const load of loads) results.set(load.name, await measure(load, cluster, proxy));
     const mean = (field: "perSecond" | "nodesUs"): string =>
-      factor(Math.exp([...results.values()].reduce((sum, each) => sum + Math.log(ratioOf(each, field)), 0) / results.size));
+      factor(
+        Math.exp([...results.values()].reduce((sum, each) => sum + Math.log(ratioOf(each, field)), 0) / results.size),
+      );
     const head = ["", "directly", "through the proxy", "p99", "nodes' CPU time, as a factor", "proxy's CPU time"];
-    output.print(table(head, Array.from(results, ([name, each]) => rowOf(name, each))));
+    output.print(
+      table(
+        head,
+        Array.from(results, ([name, each]) => rowOf(name, each)),
+      ),
+    );
     output.print(
       `\nThrough the proxy, the rate is ${mean("perSecond")} of the direct one, and the nodes use ${mean("nodesUs")} times the CPU time per operation (geometric means).`,
     );
