@@ -156,6 +156,7 @@ const mayImport = {
     "acl",
     "admission",
     "node",
+    "pubsub",
     "keyspace",
     "dispatch",
     "resp",

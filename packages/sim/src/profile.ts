@@ -53,6 +53,7 @@ export interface Profile {
   readonly archive: boolean;
   readonly standby: boolean;
   readonly eviction: boolean;
+  readonly pubsub: "alone" | "beside" | undefined;
   /** See `ProfileKind`. */
   readonly drawsCluster: boolean;
   readonly hasLastingFault: boolean;
@@ -113,11 +114,13 @@ export function drawProfile(random: Random, name = "default"): Profile {
 function drawWorkloads(
   random: Random,
   kind: ProfileKind,
-): Pick<Profile, "commands" | "archive" | "standby" | "eviction"> {
+): Pick<Profile, "commands" | "archive" | "standby" | "eviction" | "pubsub"> {
   const eviction = random.chance(kind.eviction ?? 0);
   const archive = random.chance(kind.archive ?? 0) && !eviction;
   const standby = random.chance(kind.standby ?? 0) && archive;
-  return { commands: !eviction && kind.archive !== 1, archive, standby, eviction };
+  const hasPubsub = random.stream("pubsub").chance(kind.pubsub ?? 0);
+  const pubsub = kind.pubsub === 1 ? "alone" : hasPubsub ? "beside" : undefined;
+  return { commands: !eviction && kind.archive !== 1 && pubsub !== "alone", archive, standby, eviction, pubsub };
 }
 
 /**

@@ -47,6 +47,8 @@ export interface ProfileKind {
   readonly standby?: number;
   /** The share of runs with caches above `max-data-size`, instead of the other workloads. */
   readonly eviction?: number;
+  /** The share of runs with publishers and subscribers. With 1, they are the only workload, in the mode `single`. */
+  readonly pubsub?: number;
   /** The share of runs in which all limits of a node are tiny. */
   readonly tight?: number;
   /** The share of runs that do not slow writes down, so that they reach the hard limits of the memtable and LSM level 0. */
@@ -132,6 +134,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     leases: 0.25,
     eagerLeaders: 0.3,
     tight: 0.1,
+    pubsub: 0.6,
     archive: 0.35,
     standby: 0.5,
     eviction: 0.12,
@@ -420,6 +423,20 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     "keys and hash fields expire on a standby and are renewed, while nodes fail and slots move",
   ),
   fence: scripted("the write fence is set and lifted while clients write, nodes fail and slots move"),
+  pubsub: {
+    what: "publishers of all kinds and a subscriber on each node of a drawn cluster, under all fault kinds",
+    drawsCluster: true,
+    faults: FAULT_KINDS,
+    share: [0.12, 0.3],
+    network: "any",
+    leveldb: 0.1,
+    everyMs: [300, 3_000],
+    members: 0.15,
+    targeted: { "at a batch's step": 0.4, "deposed unawares": 0.4, "restart to lead": 0.4, "answers lost": 0.3 },
+    transactions: 1,
+    moves: 0.2,
+    pubsub: 1,
+  },
 };
 
 /** Returns each profile in turn, from seed 1 on. */

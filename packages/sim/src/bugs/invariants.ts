@@ -31,6 +31,8 @@ export const INVARIANTS = [
   "a replica becomes current while clients write",
   "nothing is resent over a connection that still has it",
   "a full link only slows its clients down",
+  "a connected subscriber misses no acknowledged message",
+  "a message arrives at most once",
   "a notification reports a write",
   "a read waits until the leadership is confirmed",
   "a rebuilt mirror equals the target",

@@ -5,11 +5,13 @@ import { Tracker, Tracking } from "sherd/core/service/tracking";
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
+import { pubsubBugs } from "./pubsub-bugs.ts";
 
 const CACHES = { commandNames: ["client", "set"], startsNew: true } as const;
 
-/** Bugs in keyspace notifications and client-side caching. */
+/** Bugs in pub/sub, keyspace notifications and client-side caching. */
 export const notificationBugs: readonly Bug[] = [
+  ...pubsubBugs,
   {
     name: "invalidation-overtakes-reply",
     what: "an invalidation that comes before the reply with the old value is not repeated after it",

@@ -7,6 +7,7 @@ import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
 import { drawProfile } from "../profile.ts";
+import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
 import { Resharding } from "../resharding.ts";
 import type { RunOptions } from "../run-options.ts";
@@ -52,6 +53,7 @@ export class GeneralRun {
     const needsNewest = hasTransactions(profile, options) || moves || profile.leases;
     const configuration = configurationOf(world.random, profile, options, needsNewest);
     const { plan, newDirectoryLevels, changesMembers } = configuration;
+    const ownMode = profile.pubsub === "alone" ? "single" : undefined;
     const cluster = new Cluster(world, {
       ...profile,
       plan,
@@ -61,7 +63,7 @@ export class GeneralRun {
       sabotage,
       engine,
       newDirectoryLevels,
-      ...(plan.settings !== undefined && { serverInfoOf: () => ({ respPortMode: undefined }) }),
+      ...((plan.settings ?? ownMode) !== undefined && { serverInfoOf: () => ({ respPortMode: ownMode }) }),
     });
     const hosts = [...cluster.hosts, ...cluster.spares];
     const intactHosts = () => (this.#members?.present ?? hosts).filter(({ mayHaveLostData }) => !mayHaveLostData);
@@ -75,6 +77,7 @@ export class GeneralRun {
     this.#workloads = [
       this.#commands ?? [],
       profile.eviction ? new EvictionWorkload(stage) : [],
+      profile.pubsub ? new PubSubWorkload(stage, (ownMode ?? plan.settings?.respPortMode) === "single") : [],
       // It comes last, because its check ends with FLUSHALL.
       profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],
     ].flat();
@@ -86,8 +89,8 @@ export class GeneralRun {
     const { network } = cluster;
     this.#faults = new Faults({ world, hosts, network, map: plan, plan: profile.faults, untilMs: FAULTS_MS_MAX, only });
 
-    const { commands, archive, standby, eviction, leases, sizes } = profile;
-    const parts = { commands, archive, standby, eviction, leases, moves, members: changesMembers };
+    const { commands, archive, standby, eviction, pubsub, leases, sizes } = profile;
+    const parts = { commands, archive, standby, eviction, pubsub, leases, moves, members: changesMembers };
     const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
     for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
       world.coverage.count(`run with ${what}`);

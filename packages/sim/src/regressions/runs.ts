@@ -8,7 +8,9 @@ import {
   lateCoordinator,
   lateReplica,
   lostChunks,
+  lostNodeMessages,
   lostRepairReplies,
+  lostShardMessages,
   sessionsExpiredAtSource,
   upgradeDuringSnapshot,
 } from "./timings.ts";
@@ -131,6 +133,20 @@ export const regressions: readonly Regression[] = [
     what: "a node gives up on a write to its WAL",
     run: { profile: "faulty-disks" },
     reaches: [probe("log: write hangs")],
+  },
+  {
+    name: "shard-messages-lost",
+    what: "nodes get no messages of scripts for longer than the leaders keep them",
+    run: { profile: "pubsub", startsNew: true },
+    timing: lostShardMessages,
+    reaches: [probe("pubsub: a group's leader is silent"), probe("pubsub: missing messages are no longer kept")],
+  },
+  {
+    name: "node-messages-lost",
+    what: "no node confirms a PUBLISH, and forwarded publish records are lost",
+    run: { profile: "pubsub", startsNew: true },
+    timing: lostNodeMessages,
+    reaches: [probe("pubsub: missing messages do not arrive"), probe("pubsub: publish not recorded")],
   },
 ];
 

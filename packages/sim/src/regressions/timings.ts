@@ -6,8 +6,10 @@ import {
   DESCRIBE_SHARD,
   encodeSessionNumber,
   REASSIGN_SLOTS,
+  RECORD_PUBLISH,
   SlotMoveFeature,
 } from "sherd/core/execution/state-machine";
+import { decodeMessage, MessageTag, type PeerMessage } from "sherd/core/replication/messages";
 import { decodeTransfer } from "sherd/core/replication/replica";
 import { patched } from "../bugs/index.ts";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
@@ -188,3 +190,25 @@ export const sessionsExpiredAtSource = (): Sabotage =>
       handOver.call(this, { ...changes, acquisition: { ...acquisition, sessions: [suspectForever] } });
     },
   }));
+
+/** Loses the chosen messages for longer than the nodes keep those of scripts. */
+const losing = (isLost: (message: PeerMessage) => boolean): Sabotage => ({
+  links: (links, { world }) => ({
+    ...links,
+    send(to, bytes, ...options) {
+      if (world.nowMs < 1_000 || world.nowMs > 16_000 || !isLost(decodeMessage(bytes)))
+        links.send(to, bytes, ...options);
+    },
+  }),
+});
+
+export const lostShardMessages = (): Sabotage =>
+  losing(({ tag }) => tag === MessageTag.shardPublished || tag === MessageTag.shardPositions);
+
+/** Only a shard's leader can still log publish records. */
+export const lostNodeMessages = (): Sabotage =>
+  losing((message) =>
+    message.tag === MessageTag.forward
+      ? message.forward.opcode === RECORD_PUBLISH.opcode
+      : message.tag === MessageTag.nodePublished,
+  );

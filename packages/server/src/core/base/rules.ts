@@ -301,6 +301,9 @@ const FIRST_LEVELS = {
   // Level 8: the proxy
   /** A script that calls one of the proxy's commands is told that it may not, instead of that it is unknown. */
   scriptsKnowProxyCommands: 8,
+  // Level 8: pub/sub
+  /** Groups and nodes number their pub/sub messages. Logs have publish records, and commit records have messages. */
+  numbersMessages: 8,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

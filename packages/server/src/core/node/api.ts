@@ -26,6 +26,7 @@ import type { KeyChanges } from "./key-changes/index.ts";
 import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryControl } from "./lost-quorum/recovery-agent.ts";
 import type { PeerClientsApi } from "./peer-clients.ts";
+import type { NumberedPubSubApi } from "./pubsub/index.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -121,8 +122,8 @@ export interface NodeApi {
 
   // --- Pub/sub
 
-  /** Sends a message to all other nodes that are reachable now. Delivery is in order and at most once. */
-  publish(published: Published): void;
+  /** Sends the messages of this node's clients to the other nodes. */
+  readonly pubsub: NumberedPubSubApi;
   /**
    * Registers a listener for the pub/sub messages that no local client has published: those from other nodes, those
    * from scripts, and keyspace notifications. The bytes of a message are valid only during the call. The listener

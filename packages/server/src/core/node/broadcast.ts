@@ -7,7 +7,7 @@ const MIB = 1024 * 1024;
 
 /**
  * Pub/sub messages to a peer are dropped while more than this many bytes are queued for it. The limit bounds the delay
- * of Raft messages on the same link. Pub/sub does not guarantee delivery.
+ * of Raft messages on the same link. `pubsub/` notices the loss of a numbered message.
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
@@ -41,17 +41,27 @@ export class Broadcast {
 
   /** `encodedFor` may give a node another encoding of the message. */
   publish(published: Published, encodedFor?: (node: NodeId) => Uint8Array | undefined): void {
-    const { self, env, links, map } = this.#deps;
     let plain: Uint8Array | undefined;
+    this.#sendToPeers((node) => {
+      const own = encodedFor?.(node);
+      if (own !== undefined) return own;
+      plain ??= encodePublished(published);
+      return plain;
+    });
+  }
+
+  /** Sends an encoded message, which the caller must never modify. */
+  send(message: Uint8Array): void {
+    this.#sendToPeers(() => message);
+  }
+
+  #sendToPeers(encodedFor: (node: NodeId) => Uint8Array): void {
+    const { self, env, links, map } = this.#deps;
     let message: Uint8Array | undefined;
     for (const node of map.current.nodes.keys()) {
       if (node === self) continue;
-      message = encodedFor?.(node);
-      if (message === undefined) {
-        plain ??= encodePublished(published);
-        message = plain;
-      }
-      links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX);
+      message = encodedFor(node);
+      links.send(node, message, PUBLISHED_QUEUE_BYTES_MAX, true);
     }
     if (message === undefined) return;
     this.#unwrittenBytes += message.length;

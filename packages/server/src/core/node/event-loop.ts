@@ -35,6 +35,7 @@ import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import { type MovedSlotRouter } from "./moved-slot-router.ts";
 import type { NetworkMonitor } from "./network-health/index.ts";
+import type { NumberedPubSub } from "./pubsub/index.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
@@ -89,6 +90,7 @@ interface EventLoopDependencies {
   readonly busyNodes: BusyNodes;
   readonly upgrade: Upgrade;
   readonly keyChanges: KeyChangeLinks;
+  readonly pubsub: NumberedPubSub;
   readonly recovery: Pick<RecoveryAgent, "isHalted">;
   /** In a new data directory, delays the replicas' start until peers confirm that the node is new and not wiped. */
   readonly bootstrapBarrier: BootstrapBarrier;
@@ -192,12 +194,13 @@ export class EventLoop {
 
   /** Writes what the iteration has produced to the clients and to the peers. */
   #writeOutput(): void {
-    const { host, hints, keyChanges, links } = this.#deps;
+    const { host, hints, keyChanges, pubsub, links } = this.#deps;
     // The flag is set when this node, as the meta group's leader, has applied a new cluster map. Leader hints include
     // the map's version, so sending them now makes the other nodes fetch the map at once.
     if (host.takeNewMapFlag()) hints.send();
     // This sends the keyspace notifications, and the names of changed keys for CLIENT TRACKING.
     keyChanges.endIteration();
+    if (pubsub.hasWork) pubsub.endIteration();
     // The client connections write their replies here.
     for (const listener of this.#endListeners) listener();
     // Replies to forwarded requests must not wait for the next iteration.
@@ -209,7 +212,7 @@ export class EventLoop {
    * node completes its disk writes and answers its connections, but runs no Raft group.
    */
   #runRecoveryIteration(): void {
-    const { env, log, store, links, admission } = this.#deps;
+    const { env, log, store, links, admission, pubsub } = this.#deps;
     if (this.#ticks.beginIteration()) {
       log.tick();
       this.#ticks.notifyListeners(env.monotonicMs());
@@ -217,6 +220,7 @@ export class EventLoop {
     log.startWrite();
     admission.runIteration();
     store.runIteration();
+    if (pubsub.hasWork) pubsub.endIteration();
     for (const listener of this.#endListeners) listener();
     links.writeQueued();
   }
@@ -266,6 +270,7 @@ export class EventLoop {
     if (ticksSinceStart % HINT_TICKS === 0) {
       hints.send();
       this.#deps.diskMonitor.sendReport();
+      this.#deps.pubsub.report();
       this.#deps.stoppedReplicas.tick();
       this.#deps.skipDecider.tick();
       this.#deps.membership.tick();

@@ -61,6 +61,7 @@ import type { ListingScope } from "./listing-scope/listing-scope.ts";
 import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NodeOptions } from "./options.ts";
 import type { PeerClientsApi } from "./peer-clients.ts";
+import type { NumberedPubSubApi } from "./pubsub/index.ts";
 import { decodeProgress, progressQueryOf, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { AtomicReadCounts, StatusModel } from "./status/model.ts";
@@ -75,8 +76,7 @@ import { type NodeComponents, wireNode } from "./wiring.ts";
  */
 const NO_COORDINATOR = noEffectError("CLUSTERDOWN", "The cluster has no coordinator yet");
 
-const clusterRules = ({ upgrade: { levels } }: NodeComponents): Rules =>
-  rulesAt(Math.max(levels.minPeerLevel, levels.inForce));
+const clusterRules = ({ upgrade }: NodeComponents): Rules => upgrade.clusterRules;
 
 /**
  * The facade of a node. It implements `NodeApi`, whose comments describe the methods, by delegating to the node's
@@ -119,6 +119,7 @@ export class Node implements NodeApi {
       fenceRepair.tick(nowMs);
       this.archive.tick(nowMs);
       this.components.peerClients.tick(nowMs);
+      this.components.pubsub.tick(nowMs);
       this.requestLimits = requestLimitsAt(this.components.upgrade.expectedLevel);
       // A tick listener may return a deadline for its next call. Returning none lets an idle node skip ticks.
       return undefined;
@@ -225,8 +226,8 @@ export class Node implements NodeApi {
 
   // --- Pub/sub
 
-  publish(published: Published): void {
-    this.components.broadcast.publish(published);
+  get pubsub(): NumberedPubSubApi {
+    return this.components.pubsub;
   }
 
   get peerClients(): PeerClientsApi {

@@ -13,15 +13,10 @@ import type { Broadcast } from "./broadcast.ts";
 import { QUERY_REPLY_BYTES_MAX } from "./peer-queries.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";
 
-const MIB = 1024 * 1024;
-
 /** The link to a host that has vanished goes down before this time, so such a host fails no query. */
 export const CLIENT_QUERY_MS_MAX = 7_000;
 /** A node that takes longer is not waited for again until it replies, so a hanging node delays publishers only once. */
 const PUBLISH_COUNT_MS_MAX = 1_000;
-/** While more than this awaits its counts, each connection has only one PUBLISH in flight. */
-const PUBLISH_IN_FLIGHT_BYTES_MAX = 4 * MIB;
-const PUBLISH_OVERHEAD_BYTES = 512;
 
 /** `silent` has the nodes that are still connected, but have not replied in time. */
 type Completion = (answers: readonly unknown[], silent: ReadonlySet<NodeId>) => void;
@@ -43,7 +38,7 @@ interface PeerClientsDependencies {
   readonly broadcast: Broadcast;
 }
 
-export type PeerClientsApi = Pick<PeerClients, "answerWith" | "obstacle" | "ask" | "publish" | "mayPipeline">;
+export type PeerClientsApi = Pick<PeerClients, "answerWith" | "obstacle" | "ask">;
 
 /**
  * Asks all other nodes about their clients, for `respPortMode: single`. A node without a link is left out: it has
@@ -53,7 +48,6 @@ export class PeerClients {
   readonly #deps: PeerClientsDependencies;
   readonly #rounds = new Map<number, Round>();
   readonly #late = new Set<NodeId>();
-  #publishBytes = 0;
   /** A node that is still starting has no clients, and replies null. */
   #answer: (query: unknown) => unknown = () => null;
 
@@ -86,30 +80,27 @@ export class PeerClients {
     return this.#await(id, peers, CLIENT_QUERY_MS_MAX, done);
   }
 
-  get mayPipeline(): boolean {
-    return this.#publishBytes < PUBLISH_IN_FLIGHT_BYTES_MAX;
-  }
-
-  /** Publishes a message, and counts the deliveries that the peers confirm. The result is like that of `ask`. */
-  publish(published: Published, done: (deliveries: number) => void): boolean {
+  /** Publishes a message without a number, and counts the deliveries that the peers confirm. `done` may be called at once. */
+  publish(published: Published, done: (deliveries: number) => void): void {
     const id = this.#deps.numbers.next();
     const counted = encodePublished(published, id);
     this.#deps.broadcast.publish(published, (node) => (this.#canAnswer(node) ? counted : undefined));
+    const onCounts: Completion = (counts) => done(counts.reduce<number>((sum, count) => sum + Number(count), 0));
+    if (!this.awaitDeliveries(id, onCounts)) done(0);
+  }
+
+  /** Collects the replies to a pub/sub message that has been sent with this id. The result is like that of `ask`. */
+  awaitDeliveries(id: number, done: Completion): boolean {
     const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node) && !this.#late.has(node));
-    const bytes = counted.length + PUBLISH_OVERHEAD_BYTES;
-    if (peers.length > 0) this.#publishBytes += bytes;
-    return this.#await(id, peers, PUBLISH_COUNT_MS_MAX, (counts) => {
-      this.#publishBytes -= bytes;
-      done(counts.reduce<number>((sum, count) => sum + Number(count), 0));
-    });
+    return this.#await(id, peers, PUBLISH_COUNT_MS_MAX, done);
   }
 
   onQuery(from: NodeId, { id, body }: QueryMessage): void {
-    this.#reply(from, id, this.#answer(body));
+    this.reply(from, id, this.#answer(body));
   }
 
   onPublished(from: NodeId, id: number, published: Published): void {
-    this.#reply(from, id, this.#deps.broadcast.receive(published));
+    this.reply(from, id, this.#deps.broadcast.receive(published));
   }
 
   onReply(from: NodeId, { id, body }: QueryMessage): void {
@@ -129,10 +120,10 @@ export class PeerClients {
     for (const [id, round] of this.#rounds) if (nowMs >= round.untilMs) this.#end(id, round);
   }
 
-  #reply(to: NodeId, id: number, body: unknown): void {
+  reply(to: NodeId, id: number, body: unknown): void {
     const reply = encodeQuery(MessageTag.clientReply, { id, body });
     if (reply.length <= QUERY_REPLY_BYTES_MAX) this.#deps.links.send(to, reply, QUERY_REPLY_BYTES_MAX);
-    else this.#reply(to, id, { error: `a node's reply exceeds ${QUERY_REPLY_BYTES_MAX} bytes; ask for less` });
+    else this.reply(to, id, { error: `a node's reply exceeds ${QUERY_REPLY_BYTES_MAX} bytes; ask for less` });
   }
 
   #await(id: number, peers: readonly NodeId[], msMax: number, done: Completion): boolean {

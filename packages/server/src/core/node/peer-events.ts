@@ -5,7 +5,13 @@ import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { CoordinatorSaturation } from "../replication/coordinator/index.ts";
 import type { BusyNodes, LeaderHints, Leadership } from "../replication/leadership/index.ts";
-import { decodeMessage, type KeyChangeMessage, MessageTag, type PeerMessage } from "../replication/messages/index.ts";
+import {
+  decodeMessage,
+  type KeyChangeMessage,
+  MessageTag,
+  type NumberedMessage,
+  type PeerMessage,
+} from "../replication/messages/index.ts";
 import type { Replica } from "../replication/replica/index.ts";
 import type { FullLinks, Routing } from "../replication/routing/index.ts";
 import type { Upgrade } from "../replication/upgrade/index.ts";
@@ -24,6 +30,7 @@ import type { RecoveryAgent } from "./lost-quorum/recovery-agent.ts";
 import type { NetworkMonitor } from "./network-health/index.ts";
 import type { PeerClients } from "./peer-clients.ts";
 import type { PeerQueries } from "./peer-queries.ts";
+import type { NumberedPubSub } from "./pubsub/index.ts";
 import type { RepeatedAppends } from "./repeated-appends.ts";
 
 export interface PeerEventsDependencies {
@@ -48,6 +55,7 @@ export interface PeerEventsDependencies {
   readonly keyChanges: KeyChangeLinks;
   readonly membership: MembershipController;
   readonly peerClients: PeerClients;
+  readonly pubsub: NumberedPubSub;
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
@@ -62,6 +70,7 @@ export interface PeerEventsDependencies {
 /** The messages that concern this node's connections instead of its replicas. */
 type MessageForClients =
   | KeyChangeMessage
+  | NumberedMessage
   | Extract<
       PeerMessage,
       { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply" | "writeLimit"] }
@@ -97,7 +106,11 @@ export class PeerEvents implements PeerLinksHandler {
     // Leader hints arrive twice a second from every peer, and an iteration for each would keep an idle node awake.
     // Unless requests are pending, any response to hints is therefore written without an iteration.
     const tag = message?.tag;
-    const isPeriodic = tag === MessageTag.hints || tag === MessageTag.diskReport || tag === MessageTag.linkReport;
+    const isPeriodic =
+      tag === MessageTag.hints ||
+      tag === MessageTag.diskReport ||
+      tag === MessageTag.linkReport ||
+      tag === MessageTag.shardPositions;
     if (isPeriodic && routing.waiting + routing.forwarded === 0) links.writeQueued();
     else env.requestIteration();
   }
@@ -107,6 +120,7 @@ export class PeerEvents implements PeerLinksHandler {
     const { env, bootstrapBarrier, hints, leadership, replicas, routing, mapChanges } = this.#deps;
     bootstrapBarrier.onHandshake(node);
     this.#deps.networkMonitor.sendReport(node);
+    this.#deps.pubsub.linkUp(node);
     hints.linkUp(node);
     this.#deps.dataSize.linkUp();
     leadership.campaignWherePreferred();
@@ -235,6 +249,11 @@ export class PeerEvents implements PeerLinksHandler {
         return void deps.broadcast.receive(message.published);
       case MessageTag.countedPublished:
         return deps.peerClients.onPublished(from, message.id, message.published);
+      case MessageTag.nodePublished:
+      case MessageTag.shardPublished:
+      case MessageTag.shardPositions:
+      case MessageTag.resendPublished:
+        return deps.pubsub.receive(from, message);
       case MessageTag.clientQuery:
         return deps.peerClients.onQuery(from, message.query);
       case MessageTag.clientReply:

@@ -33,6 +33,7 @@ import {
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
 import type { BusyNodes, CatchUp, LeaderEligibility, LeaderHints } from "../replication/leadership/index.ts";
 import { encodeTransferMessage } from "../replication/messages/index.ts";
+import type { ReplyGate } from "../replication/replica/index.ts";
 import {
   COPY_FAILURES,
   type CopyFailure,
@@ -56,6 +57,7 @@ import type { HistoryGuard } from "./history-guard.ts";
 import type { KeyChangeLinks } from "./key-changes/index.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist-queue.ts";
+import type { NumberedPubSub } from "./pubsub/index.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
 import { describeGroups } from "./status/names.ts";
 import { TransferLocks } from "./transfer-locks.ts";
@@ -88,6 +90,7 @@ interface HostDependencies {
   readonly catchUp: CatchUp;
   readonly busyNodes: BusyNodes;
   readonly broadcast: Broadcast;
+  readonly pubsub: NumberedPubSub;
   readonly comparison: ReplicaComparison;
   readonly keyChanges: KeyChangeLinks;
   readonly eviction: EvictionServices;
@@ -214,6 +217,7 @@ export class ReplicaHost implements HostingNode {
     const { hints, catchUp, onLeaderChange } = this.#deps;
     if (replica.leads) hints.send();
     catchUp.roleChanged(replica);
+    this.#deps.pubsub.shards.onRoleChanged(replica);
     onLeaderChange(replica.group);
   }
 
@@ -261,6 +265,10 @@ export class ReplicaHost implements HostingNode {
     return replica !== undefined && this.#deps.catchUp.isCaughtUp(replica);
   }
 
+  get replyGate(): ReplyGate | undefined {
+    return this.#deps.pubsub.replyGate;
+  }
+
   get eviction(): EvictionServices {
     return this.#deps.eviction;
   }
@@ -297,6 +305,7 @@ export class ReplicaHost implements HostingNode {
       lua: this.#options.scripts,
       shardOf: (slot: Slot) => map.firstShardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),
+      onMessage: (...numbered) => this.#deps.pubsub.shards.onApplied(...numbered),
       isTracing: () => routing.isTracing,
       meter: this.meter,
       exceptions: this.exceptions,

@@ -59,6 +59,7 @@ import { PeerClients } from "./peer-clients.ts";
 import { PeerEvents } from "./peer-events.ts";
 import { PeerQueries } from "./peer-queries.ts";
 import type { PersistQueue } from "./persist-queue.ts";
+import { NumberedPubSub } from "./pubsub/index.ts";
 import { RaftEventRouter } from "./raft-events.ts";
 import { RepeatedAppends } from "./repeated-appends.ts";
 import { ReplicaHost } from "./replica-host.ts";
@@ -102,6 +103,7 @@ export interface NodeComponents {
   readonly keyChanges: KeyChangeLinks;
   readonly mapChanges: MapChanges;
   readonly peerClients: PeerClients;
+  readonly pubsub: NumberedPubSub;
   readonly queries: PeerQueries;
   readonly stopReports: StopReports;
   readonly stoppedReplicas: StoppedReplicas;
@@ -264,6 +266,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     saturation,
     requests: () => routing,
     scripts: () => host.scripts,
+    replyGate: () => host.replyGate,
     proposeEdit: (edit, complete) => mapChanges.proposeEdit(edit, complete),
     ...coordinatorOptionsOf(options),
   });
@@ -288,7 +291,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...wireFailedCommands({ ...base, disk: options.disk, upgrade, hints, coordinator, mapChanges }),
     ...wireBackups({ ...base, mapChanges }),
     eviction: new ClusterEviction({ ...base, mapChanges }),
-    peerClients: new PeerClients({ ...base, upgrade }),
+    ...wirePubSub({ ...base, upgrade, hints, routing }),
     queries: new PeerQueries({ ...base, upgrade }),
     comparison: new ReplicaComparison({ ...base, disk: options.disk, hints, mapChanges }, options.comparisonLimits),
   };
@@ -309,6 +312,11 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
   const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
   return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };
+}
+
+function wirePubSub(deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "routing">) {
+  const peerClients = new PeerClients(deps);
+  return { peerClients, pubsub: new NumberedPubSub({ ...deps, peerClients }) };
 }
 
 function wireBackups(deps: ConstructorParameters<typeof ArchiveLeases>[0]) {

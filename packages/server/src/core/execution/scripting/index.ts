@@ -28,7 +28,7 @@ export {
 } from "./library-format.ts";
 export { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 export { LuaRuntimes } from "./lua-runtimes.ts";
-export type { ScriptEffect } from "./redis-calls.ts";
+export type { ScriptEffect, ShardMessage } from "./redis-calls.ts";
 export { NOSCRIPT_ERROR, type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { StoredLibraries } from "./stored-libraries.ts";
 export { mergeByRecency, type ScriptSources, ScriptTexts } from "./texts.ts";

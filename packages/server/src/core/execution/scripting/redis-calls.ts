@@ -78,12 +78,22 @@ export type ScriptEffect =
   /** See `ScriptCalls.databaseChanges`. Only the coordinator has this effect. */
   | { readonly type: "databaseChange"; readonly change: string }
   | { readonly type: "log"; readonly logLevel: number; readonly text: Uint8Array }
-  | {
-      readonly type: "publish";
-      readonly sharded: boolean;
-      readonly channel: Uint8Array;
-      readonly message: Uint8Array;
-    };
+  | PublishEffect;
+
+interface PublishEffect {
+  readonly type: "publish";
+  readonly sharded: boolean;
+  readonly channel: Uint8Array;
+  readonly message: Uint8Array;
+}
+
+/**
+ * What a group numbers and sends to all nodes: a script's message, or a *publish record*, which says that a node's
+ * process has published the message with this number.
+ */
+export type ShardMessage =
+  | PublishEffect
+  | { readonly type: "record"; readonly process: number; readonly number: number };
 
 /** The parameters of one run. */
 export interface ScriptRun {

@@ -1,5 +1,6 @@
 import {
   assert,
+  type GroupId,
   LEVEL_2_REPLY_BYTES_MAX,
   type Level,
   latin1,
@@ -44,7 +45,7 @@ import {
   SPECULATIVE_ROWS_MAX,
 } from "./limits.ts";
 import type { LuaRuntimes } from "./lua-runtimes.ts";
-import { RedisCalls, type ScriptEffect } from "./redis-calls.ts";
+import { RedisCalls, type ScriptEffect, type ShardMessage } from "./redis-calls.ts";
 import { isParsable, parseScriptReply, REPLY_TEXT_BYTES_MAX, withoutReservedPrefix } from "./reply-parser.ts";
 import type { CompiledScript, Program } from "./runtime.ts";
 import type { ScriptSources } from "./texts.ts";
@@ -75,6 +76,8 @@ export interface ScriptDependencies {
   readonly shardOf: ShardOf;
   /** Receives the side effects of the scripts that this node proposed or ran as reads. */
   readonly onEffect: (effect: ScriptEffect) => void;
+  /** Under the rule `numbersMessages`, this receives the messages instead, on every replica. It must copy their bytes. */
+  readonly onMessage?: (group: GroupId, number: number, message: ShardMessage, isProposer: boolean) => void;
   /**
    * Returns whether replies should list the commands that their scripts have called, for MONITOR and client-side
    * caching. This affects neither the stored state nor the work that a command is charged for.

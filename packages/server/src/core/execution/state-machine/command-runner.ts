@@ -14,6 +14,7 @@ import { NO_LIMITS } from "./command-limits.ts";
 import type { CommandState } from "./command-state.ts";
 import type { DecodedCommand } from "./entry.ts";
 import type { OperationHandler } from "./feature.ts";
+import type { MessageFeature } from "./features/messages.ts";
 import { Level1Check } from "./level-1/check.ts";
 import { runLoggedRead } from "./logged-read.ts";
 import { TransactionSlicer } from "./sliced-transaction.ts";
@@ -41,10 +42,14 @@ export class CommandRunner {
    * slice. That check resets the count.
    */
   workBytes = 0;
+  /** The last command has published a numbered message. `ShardStateMachine` resets this. */
+  hasPublished = false;
   readonly #state: CommandState;
+  readonly #messages: MessageFeature;
 
   /** A transaction checks for the end of its time slice after every `clockCheckBytes` of work. */
-  constructor(state: CommandState, clockCheckBytes: number) {
+  constructor(state: CommandState, messages: MessageFeature, clockCheckBytes: number) {
+    this.#messages = messages;
     this.#state = state;
     this.level1 = new Level1Check(state.context);
     this.transactions = new TransactionSlicer(state.context, state.scripts, clockCheckBytes);
@@ -117,9 +122,15 @@ export class CommandRunner {
   /** Stores the command's changes to the script cache, and performs its scripts' side effects, such as PUBLISH. */
   #commitScripts(spec: CommandSpec, reply: Reply): void {
     const effects = this.#state.scripts.commit();
-    // Only the replica that has proposed the entry performs the effects, so that they happen once. An EXEC whose reply
-    // is not an array was discarded, so the effects of its scripts are dropped too.
-    if (!this.#state.context.notifier.isProposer || (isExec(spec) && reply.type !== "array")) return;
-    for (const effect of effects) this.#state.onScriptEffect?.(effect);
+    // An EXEC whose reply is not an array was discarded, so the effects of its scripts are dropped too.
+    if (isExec(spec) && reply.type !== "array") return;
+    const { level, notifier } = this.#state.context;
+    for (const effect of effects) {
+      if (effect.type === "publish" && rulesAt(level).numbersMessages) {
+        this.#messages.add(effect);
+        this.hasPublished = true;
+        // Only the replica that has proposed the entry performs the other effects, so that they happen once.
+      } else if (notifier.isProposer) this.#state.onScriptEffect?.(effect);
+    }
   }
 }

@@ -17,6 +17,7 @@ export interface CommandState extends ShardState {
   readonly texts: ScriptTexts;
   readonly libraries: StoredLibraries;
   readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
+  readonly onMessage: ScriptDependencies["onMessage"];
   readonly exceptions: ExceptionHandler;
   readonly statistics: KeyspaceStatistics;
   readonly size: SizeMeter;

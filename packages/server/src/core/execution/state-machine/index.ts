@@ -33,6 +33,7 @@
  * nothing of Raft roles, and does not talk to clients.
  */
 
+export type { ShardMessage } from "../scripting/index.ts";
 export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
 export { type ApplyResult, type CacheMiss, ENTRY_APPLIED } from "./apply-result.ts";
 export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
@@ -122,6 +123,7 @@ export {
   PREPARE_DENY_OOM,
   RAISE_LEVEL,
   REASSIGN_SLOTS,
+  RECORD_PUBLISH,
   REFUSE,
   RELEASE_REPLY,
   SEAL,
@@ -213,6 +215,7 @@ export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { RestartTracker } from "./restart-tracker.ts";
 export { RowContext } from "./row-context.ts";
 export { RowLookups } from "./row-lookups.ts";
+export { readShardMessage, SHARD_MESSAGES_CODEC, writeShardMessage } from "./shard-messages.ts";
 export { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
 export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";

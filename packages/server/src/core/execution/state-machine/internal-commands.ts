@@ -67,6 +67,7 @@ export const COMPARE_PROGRESS: CommandSpec = internal("compare.progress", Opcode
 export const DESCRIBE_SHARD: CommandSpec = internal("recovery.describe", Opcode.describe, 3);
 export const REASSIGN_SLOTS: CommandSpec = internal("recovery.reassign", Opcode.reassign, 3);
 export const END_RECOVERY: CommandSpec = internal("recovery.end", Opcode.endRecovery, 3);
+export const RECORD_PUBLISH: CommandSpec = internal("publish.record", Opcode.recordPublish, 8);
 export const FETCH: CommandSpec = { ...LOCK, name: "batch.fetch", opcode: Opcode.fetch, flags: ["readonly"] };
 export const VALIDATE: CommandSpec = { ...internal("batch.validate", Opcode.validate, 6), flags: ["readonly"] };
 
@@ -121,6 +122,7 @@ const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
   snapshot: withArguments(1, CLUSTER_SNAPSHOT_STEP),
   describe: withArguments(1, DESCRIBE_SHARD),
   reassign: withArguments(1, REASSIGN_SLOTS),
+  recordPublish: withArguments(1, RECORD_PUBLISH),
   endRecovery: LEADER_ONLY,
   seal: LEADER_ONLY,
   compareRange: LEADER_ONLY,

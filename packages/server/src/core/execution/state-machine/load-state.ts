@@ -70,6 +70,7 @@ export function loadState(
     texts,
     libraries: new StoredLibraries(keyspace),
     onScriptEffect: dependencies?.onEffect,
+    onMessage: dependencies?.onMessage,
     exceptions: dependencies?.exceptions ?? RETHROW,
     statistics,
     size: new SizeMeter(() => state),

@@ -79,6 +79,8 @@ export const ShardOpcode = {
   compareRange: 0xff78,
   /** Stores how far the comparison of the replicas has got. */
   compareProgress: 0xff79,
+  /** Tells all nodes that a node has published a message which not all of them have confirmed. */
+  recordPublish: 0xff88,
 } as const;
 
 export type ShardOperation = keyof typeof ShardOpcode;

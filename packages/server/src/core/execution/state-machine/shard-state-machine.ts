@@ -89,7 +89,7 @@ export class ShardStateMachine implements StateMachine {
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#entryFeatures = this.#features.all.filter((feature) => "beginEntry" in feature || "endEntry" in feature);
-    this.#runner = new CommandRunner(this.#state, this.#clockCheckBytes);
+    this.#runner = new CommandRunner(this.#state, this.#features.messages, this.#clockCheckBytes);
     this.keyspace = new ShardKeyspaceView(keyspace, this.#state.counts, this.#state.databases);
     this.reads = new ShardReader(this.#state, this.#features.fence);
   }
@@ -110,6 +110,10 @@ export class ShardStateMachine implements StateMachine {
   /** The last cross-shard batch whose changes the shard has applied. */
   get lastAppliedBatch(): BatchId {
     return this.#state.participant.applied;
+  }
+
+  get lastMessage(): number {
+    return this.#features.messages.last;
   }
 
   get allowsLeases(): boolean {
@@ -267,7 +271,8 @@ export class ShardStateMachine implements StateMachine {
       }
 
       context.dropKeyLists();
-      if (replies !== undefined) replies.reply(applied.commandsApplied, reply);
+      if (replies !== undefined) replies.reply(applied.commandsApplied, reply, runner.hasPublished);
+      runner.hasPublished = false;
       applied.commandDone(nowMs);
       // Redis calls a key *ready* if it has just been written and a client is blocked on it, for example in BLPOP.
       if (context.readyKeys?.hasReadyKeys === true)

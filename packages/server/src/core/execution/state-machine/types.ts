@@ -46,7 +46,8 @@ export interface ShardLimits {
 
 /** Receives the replies of an entry, one for each command and in their order. */
 export interface ReplySink {
-  reply(position: number, reply: Reply): void;
+  /** `hasPublished` says that the command's scripts have published numbered messages. */
+  reply(position: number, reply: Reply, hasPublished?: boolean): void;
   /** Identifies the client that has sent the command at this position. */
   writerAt?(position: number): WriterId | undefined;
 }
@@ -164,6 +165,8 @@ export interface StateMachine {
   readonly comparison?: Pick<ComparisonFeature, "progress" | "takeRange">;
   /** The group's leaders may hold read leases. Only shards have this. */
   readonly allowsLeases?: boolean;
+  /** The number of the last pub/sub message in the applied entries. The meta group has none. */
+  readonly lastMessage?: number;
   /** Only shards have this. */
   readonly fence?: { readonly current: WriteFence | undefined };
   /** The state has more than its system rows: keys, or pages that wait for garbage collection. */

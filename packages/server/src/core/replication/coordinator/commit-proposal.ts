@@ -1,4 +1,4 @@
-import { coverageProbe, slot as toSlot } from "../../base/index.ts";
+import { coverageProbe, rulesAt, slot as toSlot } from "../../base/index.ts";
 import { type EventKind, type NewEvent, recordEvent } from "../../env/index.ts";
 import {
   type ErrorReply,
@@ -10,7 +10,7 @@ import {
   withDatabaseChanges,
 } from "../../execution/commands/index.ts";
 import type { RequestResult } from "../../execution/cross-shard/index.ts";
-import { DECIDE, DECISION_CODEC, type Decision } from "../../execution/state-machine/index.ts";
+import { DECIDE, DECISION_CODEC, type Decision, SHARD_MESSAGES_CODEC } from "../../execution/state-machine/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { isRejection } from "./participants.ts";
 import type { QueuedRequest } from "./request-queue.ts";
@@ -42,6 +42,8 @@ export class CommitProposal {
   readonly #requests: readonly QueuedRequest[];
   readonly #results: readonly RequestResult[];
   readonly #args: readonly Uint8Array[];
+  /** The record has the messages of the scripts, which every replica of the group can then send. */
+  readonly #logsMessages: boolean;
   #isInFlight = false;
   readonly #outcome = new Outcome("write");
   #hasLostLeadership = false;
@@ -60,7 +62,10 @@ export class CommitProposal {
     const replies = requests.flatMap(({ nodeSessionHeader: sessionHeader, slot }, at) =>
       sessionHeader === undefined ? [] : [{ sessionHeader, slot, reply: (results[at] as RequestResult).reply }],
     );
-    this.#args = [DECISION_CODEC.encode({ ...decision, replies })];
+    const record = DECISION_CODEC.encode({ ...decision, replies });
+    const messages = results.flatMap(({ effects }) => effects.filter((effect) => effect.type === "publish"));
+    this.#logsMessages = messages.length > 0 && rulesAt(replica.stateMachine.level).numbersMessages;
+    this.#args = this.#logsMessages ? [record, SHARD_MESSAGES_CODEC.encode(messages)] : [record];
     // The client's node learns of these changes only from the reply, which may be lost.
     for (const { effects } of results)
       for (const effect of effects)
@@ -96,18 +101,24 @@ export class CommitProposal {
 
   #replyToClients(): void {
     const scripts = this.#deps.scripts();
+    const gate = this.#deps.replyGate?.();
     this.isCommitted = true;
     for (const [at, { request }] of this.#requests.entries()) {
       const { reply: result, effects } = this.#results[at] as RequestResult;
       // The commit record has stored the reply, even if it began as a refusal, such as that of a stopped shard.
       const reply = isUnloggedError(result) ? { ...result } : result;
       let changes: Set<string> | undefined;
+      let hasPublished = false;
       for (const effect of effects) {
         if (effect.type === "databaseChange") changes = (changes ?? new Set<string>()).add(effect.change);
+        else if (effect.type === "publish" && this.#logsMessages) hasPublished = true;
         else scripts.onEffect(effect);
       }
       // The client's node records the changes, because only it knows the user and the address.
-      request.complete(changes === undefined ? reply : withDatabaseChanges(reply, [...changes]));
+      const forNode = changes === undefined ? reply : withDatabaseChanges(reply, [...changes]);
+      // These requests have no pipeline ids, so the replies to each node keep their order.
+      if (gate === undefined) request.complete(forNode);
+      else gate.complete(request, forNode, hasPublished, request.sender ?? "this node");
     }
     this.#deps.env.requestIteration();
   }

@@ -4,7 +4,7 @@ import { type ErrorReply, type Reply } from "../../execution/commands/index.ts";
 import type { ScriptDependencies } from "../../execution/scripting/index.ts";
 import type { CommandLimits } from "../../execution/state-machine/index.ts";
 import { type CurrentMap, type MapEdit } from "../cluster/index.ts";
-import type { MoveLimits, PendingRequest, Replica, Request } from "../replica/index.ts";
+import type { MoveLimits, PendingRequest, Replica, ReplyGate, Request } from "../replica/index.ts";
 import type { CoordinatorSaturation } from "./saturation.ts";
 
 /** What the coordinator needs of its node. */
@@ -23,6 +23,7 @@ export interface CoordinatorDependencies {
     retry(group: GroupId): void;
   };
   scripts(): ScriptDependencies;
+  replyGate?(): ReplyGate | undefined;
   /** Asks the meta group to change the map. */
   proposeEdit(edit: MapEdit, complete: (reply: Reply) => void): void;
   /** See `Timeouts`. The coordinator may wait for any group. */

@@ -17,6 +17,7 @@ export { laneOf, URGENT_LANE } from "./lanes.ts";
 export { encodeLinkReport, type LinkReport } from "./link-report.ts";
 export { encodeMessagePart, type MessagePart } from "./message-part.ts";
 export * from "./messages.ts";
+export * from "./numbered.ts";
 export { encodeQuery, type QueryMessage } from "./query.ts";
 export * from "./reply-transfer.ts";
 export { encodeReturnNotice, type ReturnNotice } from "./return-notice.ts";

@@ -37,6 +37,9 @@ export function laneOf(message: Uint8Array): number {
     }
     case MessageTag.published:
     case MessageTag.countedPublished:
+    case MessageTag.nodePublished:
+    case MessageTag.shardPublished:
+    case MessageTag.shardPositions:
     case MessageTag.clientQuery:
     case MessageTag.keyEvents:
       return MessageTag.published;

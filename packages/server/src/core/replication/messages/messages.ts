@@ -30,6 +30,7 @@ import { decodeHistory, type HistoryReport } from "./history.ts";
 import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeLinkReport, type LinkReport } from "./link-report.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
+import { decodeNumbered, isNumberedTag, type NumberedMessage } from "./numbered.ts";
 import { decodeQuery, type QueryMessage } from "./query.ts";
 import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } from "./reply-transfer.ts";
 import { decodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
@@ -101,6 +102,7 @@ export interface Published {
 /** A decoded message. */
 export type PeerMessage =
   | KeyChangeMessage
+  | NumberedMessage
   | { readonly tag: typeof MessageTag.raft; readonly group: GroupId; readonly message: Uint8Array }
   | {
       readonly tag: typeof MessageTag.transfer;
@@ -205,6 +207,7 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     case MessageTag.part:
       return { tag, part: decodeMessagePart(input) };
     default:
+      if (isNumberedTag(tag)) return decodeNumbered(tag, input);
       throw new RangeError(`message of kind ${tag}`);
   }
 }

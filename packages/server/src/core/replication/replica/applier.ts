@@ -175,7 +175,10 @@ export class Applier {
     // An entry may take several calls, but its proposal is looked up only in the first.
     if (this.#currentIndex !== entry.index) this.#proposal = this.#proposalOf(entry);
     // The proposal counts each reply in the node's per-slot load statistics.
-    if (this.#proposal !== undefined) this.#proposal.load = this.#node.slotLoad;
+    if (this.#proposal !== undefined) {
+      this.#proposal.load = this.#node.slotLoad;
+      this.#proposal.gate = this.#node.replyGate;
+    }
     this.#currentIndex = entry.index;
     if (entry.kind !== EntryKind.normal) {
       // The applied index does not advance yet. `onConfChangeApplied` changes it together with the configuration,

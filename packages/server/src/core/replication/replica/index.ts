@@ -66,6 +66,6 @@ export { SlotLoad } from "./slot-load.ts";
 export { COPY_FAILURES, type CopyFailure, RecentRate } from "./snapshot-progress.ts";
 export { SnapshotTransfers } from "./snapshot-transfers.ts";
 export { decodeTransfer, offersSnapshot } from "./transfer-codec.ts";
-export type { PendingRequest, Request, TermConfirmation, TransferHolder } from "./types.ts";
+export type { PendingRequest, ReplyGate, Request, TermConfirmation, TransferHolder } from "./types.ts";
 export { type ReplicaView } from "./types.ts";
 export { type PinnedPeer, WalPins } from "./wal-pins.ts";

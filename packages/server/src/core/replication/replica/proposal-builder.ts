@@ -10,7 +10,7 @@ import {
 } from "../../execution/state-machine/index.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import type { SlotLoad } from "./slot-load.ts";
-import type { PendingRequest, Request } from "./types.ts";
+import type { PendingRequest, ReplyGate, Request } from "./types.ts";
 
 const KIB = 1024;
 /** An entry that has reached this size takes no more commands. Its last command may take it far beyond this size. */
@@ -54,6 +54,8 @@ export class Proposal implements ReplySink {
   term: Term = 0 as Term;
   /** The per-slot load statistics, in which the replies are counted. It is set when the entry is applied. */
   load: SlotLoad | undefined = undefined;
+  /** It is set when the entry is applied, like `load`. */
+  gate: ReplyGate | undefined = undefined;
   #isCompleted = false;
   /** How many requests have received their replies while the entry is being applied. */
   #repliedCount = 0;
@@ -79,13 +81,14 @@ export class Proposal implements ReplySink {
   }
 
   /** The state machine calls this with the reply to the command at `position` in the entry. */
-  reply(position: number, reply: Reply): void {
+  reply(position: number, reply: Reply, hasPublished = false): void {
     if (this.#isCompleted) return;
     this.#repliedCount = position + 1;
     const request = this.requests[position];
     if (request === undefined) return;
     this.load?.countReply(request, reply);
-    request.complete(reply);
+    if (this.gate === undefined) request.complete(reply);
+    else this.gate.complete(request, reply, hasPublished);
   }
 
   /** Identifies the client of the command at `position`, if that client uses CLIENT TRACKING with NOLOOP. */

@@ -109,7 +109,13 @@ export interface PendingRequest {
   readonly arrivedMs: number;
 }
 
-/** The services of a node that the components of a replica use. */
+/** Completes requests, and may delay those whose scripts have published. */
+export interface ReplyGate {
+  /** Replies with the same `order` are completed in order. It defaults to the request's `pipelineId`. */
+  complete(request: Request, reply: Reply, hasPublished: boolean, order?: number | string): void;
+}
+
+/** The services of a node that the components of a replica use. Without a `replyGate`, no reply is delayed. */
 export interface NodeServices {
   readonly env: Env;
   readonly clock: Clock;
@@ -122,6 +128,7 @@ export interface NodeServices {
   readonly meter: WorkMeter;
   readonly largeRequests: LargeRequestLimits;
   readonly slotLoad: SlotLoad;
+  readonly replyGate?: ReplyGate | undefined;
   readonly exceptions: ExceptionHandler;
   /** Defaults to the production limits. */
   readonly moveLimits?: MoveLimits | undefined;

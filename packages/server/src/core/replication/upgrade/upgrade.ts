@@ -7,6 +7,7 @@ import {
   type Level,
   META_GROUP,
   type NodeId,
+  type Rules,
   rulesAt,
 } from "../../base/index.ts";
 import type { Env, PeerLinks } from "../../env/index.ts";
@@ -88,6 +89,11 @@ export class Upgrade {
   get levels(): NodeLevels {
     const { newest, recorded } = this.#directory;
     return { newest, ...recorded, inForce: this.#inForce() };
+  }
+
+  /** The rules that all nodes are known to support. */
+  get clusterRules(): Rules {
+    return rulesAt(Math.max(this.#directory.recorded.minPeerLevel, this.#inForce()));
   }
 
   #inForce(): Level {

@@ -448,7 +448,7 @@ export class CommandIntake {
       if (result.isWrite) result.sessionHeader = sessionHeader;
       return this.#sendOrHold(result);
     }
-    if (result instanceof PendingLocalCommand) return this.#awaitLocalReply(result);
+    if (result instanceof PendingLocalCommand) return this.#publishes.add(result) || this.#awaitLocalReply(result);
     if (result !== undefined) {
       this.#shared.timer.countLocal(spec, result);
       return this.#reply(result);

@@ -15,9 +15,9 @@ function busy(tookMs: number, options: FakeNodeOptions = {}): World {
   };
   const it = world(options, { cpu, uptimeMs: () => nowMs });
   const { node } = it;
-  const publish = node.publish.bind(node);
+  const publish = node.pubsub.publish.bind(node.pubsub);
   node.clockMs = () => nowMs;
-  node.publish = (published) => {
+  node.pubsub.publish = (published) => {
     nowMs += tookMs;
     publish(published);
   };

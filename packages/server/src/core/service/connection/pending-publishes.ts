@@ -3,8 +3,9 @@ import { type PendingLocalCommand, QueuedReply } from "./requests/index.ts";
 import { type Client, PUBLISHES, type SharedState } from "./state/index.ts";
 
 /**
- * One connection's PUBLISH commands that wait for the other nodes' counts. Their messages are already sent, so unlike
- * other local commands they let later commands start. Otherwise a pipeline would take one round trip per message.
+ * One connection's PUBLISH commands that wait for the other nodes, and its transactions without keys that do. Their
+ * messages are already sent, so unlike other local commands they let later commands start.
+ * Otherwise a pipeline would take one round trip per message.
  */
 export class PendingPublishes {
   readonly #client: Client;
@@ -19,15 +20,18 @@ export class PendingPublishes {
   /** Whether a local command may start although earlier replies are missing. It must not overtake a write. */
   allows({ name }: CommandSpec): boolean {
     const areAllPublishes = this.#count === this.#client.replies.length;
-    return areAllPublishes && PUBLISHES.has(name) && this.#shared.node.peerClients.mayPipeline;
+    return areAllPublishes && PUBLISHES.has(name) && this.#shared.node.pubsub.mayPipeline;
   }
 
   /** Queues the command's reply. Returns false, and does nothing, if the command does not publish. */
   add({ asyncReply, command, fromUs }: PendingLocalCommand): boolean {
-    if (!PUBLISHES.has(command.spec.name)) return false;
+    const isExec = command.spec.name === "exec";
+    if (!isExec && !PUBLISHES.has(command.spec.name)) return false;
     const { timer, node } = this.#shared;
     const item = new QueuedReply(undefined);
     this.#client.replies.enqueue(item);
+    // The transaction may have subscribed, and no message may arrive before that is confirmed.
+    if (isExec) this.#client.replies.holdMessagesAfter(item);
     this.#count += 1;
     asyncReply.await((reply) => {
       this.#count -= 1;

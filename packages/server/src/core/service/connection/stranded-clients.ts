@@ -10,7 +10,7 @@ const CUT_OFF = noEffectError("CLUSTERDOWN", "This node reaches no shard's leade
 function isStranded(client: Client): boolean {
   // No client can tell a node that is cut off from a quiet channel or an empty queue.
   if (client.blockedBy !== undefined || (client.subscriber?.total ?? 0) > 0) return true;
-  // PUBLISH still succeeds here, but the subscribers have left.
+  // PUBLISH reaches no other node from here, and the subscribers have left.
   if (client.lastCommand?.name === "publish") return true;
   // Cluster clients look for another node after an error, and the operator's tools mean this very node.
   if (client.redirect || client.knowsSherd) return false;

@@ -39,6 +39,8 @@ export interface PubSubClient extends Receiver {
   readonly redirect: boolean;
   /** The reply to PUBLISH waits for the counts of the other nodes. */
   readonly countsAllNodes: boolean;
+  /** A command in a transaction must reply at once. The EXEC waits for the other nodes instead. */
+  readonly isInExec: boolean;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
 }
@@ -102,9 +104,11 @@ function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): NodeHandler<P
     const [channel, message] = args as [Uint8Array, Uint8Array];
     const { keyBytesMax } = node.requestLimits;
     if (channel.length > keyBytesMax) return nameTooLong(channel.length, keyBytesMax);
-    if (client.countsAllNodes) return pubsub.publishAndCount(sharded, channel, message);
+    if (client.countsAllNodes) return pubsub.publishAndWait(sharded, channel, message, true);
     const moved = sharded ? redirected(node, client, [channel]) : undefined;
-    return moved ?? integer(pubsub.publish(sharded, channel, message));
+    if (moved !== undefined) return moved;
+    if (node.pubsub.confirms && !client.isInExec) return pubsub.publishAndWait(sharded, channel, message, false);
+    return integer(pubsub.publish(sharded, channel, message));
   };
 }
 

@@ -6,8 +6,8 @@
  * - Messages are kept only in subscribers' output buffers, which are bounded for each subscriber and in total.
  * - A subscriber that does not read is disconnected. It never delays publishers or other subscribers.
  *
- * It does not: send messages to other nodes (`node/broadcast` does), own connections (it sees only `Receiver`), or
- * guarantee delivery.
+ * It does not: send messages to other nodes or notice their loss (`node/pubsub` does), or own connections (it sees only
+ * `Receiver`).
  */
 export { channelList, type PubSubClient, pubsubHandlers, subscriberCounts } from "./handlers.ts";
 export {
@@ -16,6 +16,6 @@ export {
   SUBSCRIBER_UNREAD_SOFT_MS,
   type SubscriberOutputLimits,
 } from "./output-limits.ts";
-export { PubSub } from "./pubsub.ts";
+export { NOT_CONFIRMED, PubSub } from "./pubsub.ts";
 export { PushedMessage } from "./pushed-message.ts";
 export { type Receiver, Subscriber } from "./subscriber.ts";

@@ -1,6 +1,6 @@
 import { assert, Glob, keyOfMapKey, latin1, latin1Bytes, mapKeyOf } from "../../base/index.ts";
-import { AsyncReply, type ErrorReply, err, integer, type Reply } from "../../execution/commands/index.ts";
-import type { NodeApi } from "../../node/index.ts";
+import { AsyncReply, type ErrorReply, err, errorReply, integer, type Reply } from "../../execution/commands/index.ts";
+import type { LocalSubscribers, NodeApi } from "../../node/index.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage } from "./pushed-message.ts";
 import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
@@ -45,10 +45,17 @@ const PATTERNS_FULL = err(
   "this node has as many patterns as it can match messages against; use fewer patterns, or patterns with * only at the start or end",
 );
 
+/** The reply to a PUBLISH or an EXEC if a node has not confirmed a message, and no shard could record that. */
+export const NOT_CONFIRMED: ErrorReply = errorReply(
+  "INDETERMINATE",
+  "the command has run, but subscribers on other nodes may miss its message, because this node reaches no quorum",
+);
+
 /** The subscriptions of all connections of a node. Names are decoded as latin1. */
-export class PubSub {
+export class PubSub implements LocalSubscribers {
   readonly unread: SubscriberOutputLimits;
   readonly #node: NodeApi;
+  readonly #isSingleServer: () => boolean;
   /**
    * The keys of the channel maps come from `mapKeyOf`, which keeps very long names from colliding. Patterns do not need
    * that, because PATTERNS_STEPS_MAX allows only a few long ones.
@@ -62,14 +69,36 @@ export class PubSub {
   #patternSteps = 0;
 
   /** `outputBytes` is the share of the memory budget for unread output. */
-  constructor(node: NodeApi, outputBytes: number) {
+  constructor(node: NodeApi, outputBytes: number, isSingleServer: () => boolean) {
     this.#node = node;
+    this.#isSingleServer = isSingleServer;
+    node.pubsub.attach(this);
     this.unread = new SubscriberOutputLimits(node, outputBytes);
     node.onPublished(({ sharded, channel, message }) => this.#deliver(sharded, channel, message));
     node.onTick((nowMs) => {
       this.unread.onTick(nowMs);
       return undefined;
     });
+  }
+
+  // --- for the node, which notices lost messages
+
+  get missNothing(): boolean {
+    return this.#isSingleServer();
+  }
+
+  get isEmpty(): boolean {
+    return this.#bytes === 0;
+  }
+
+  closeAll(why: string): void {
+    const sets = [...this.#channels.values(), ...this.#shardChannels.values()];
+    for (const { subscribers } of this.#patterns.values()) sets.push(subscribers);
+    const all = new Set(sets.flatMap((set) => [...set]));
+    if (all.size === 0) return;
+    const message = "subscribers were closed, because they may have missed messages";
+    this.#node.warnRateLimited("missed messages", message, { subscribers: all.size, why });
+    for (const { receiver } of all) receiver.kill();
   }
 
   // --- for INFO and PUBSUB
@@ -193,16 +222,18 @@ export class PubSub {
 
   /** Sends the message to the subscribers on all nodes. Returns the number of matching subscriptions on this node. */
   publish(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
-    this.#node.publish({ sharded, channel, message });
+    this.#node.pubsub.publish({ sharded, channel, message });
     return this.#deliver(sharded, channel, message);
   }
 
-  /** Like `publish`, but the reply counts the subscriptions on all nodes. */
-  publishAndCount(sharded: boolean, channel: Uint8Array, message: Uint8Array): Reply | AsyncReply {
+  /** Like `publish`, but the reply waits for the other nodes. With `countsAll`, it counts their subscriptions too. */
+  publishAndWait(sharded: boolean, channel: Uint8Array, message: Uint8Array, countsAll: boolean): Reply | AsyncReply {
     const local = this.#deliver(sharded, channel, message);
     const reply = new AsyncReply();
-    const done = (remote: number): void => reply.complete(integer(local + remote));
-    return this.#node.peerClients.publish({ sharded, channel, message }, done) ? reply : integer(local);
+    this.#node.pubsub.publishAndWait({ sharded, channel, message }, (isSafe, remote) =>
+      reply.complete(isSafe ? integer(countsAll ? local + remote : local) : NOT_CONFIRMED),
+    );
+    return reply.reply ?? reply;
   }
 
   /**

@@ -12,6 +12,7 @@ import { EvictionFeature } from "./eviction.ts";
 import { expiryFeature } from "./expiry.ts";
 import { formatLevelFeature } from "./format-level.ts";
 import { LogTimeFeature } from "./log-time.ts";
+import { MessageFeature } from "./messages.ts";
 import { pageGcFeature } from "./page-gc.ts";
 import { ParticipantFeature } from "./participant.ts";
 import { PipelineOrderFeature } from "./pipelines.ts";
@@ -33,6 +34,7 @@ export interface Features {
   readonly snapshots: ClusterSnapshotFeature;
   readonly comparison: ComparisonFeature;
   readonly fence: WriteFenceFeature;
+  readonly messages: MessageFeature;
   readonly operationOf: (opcode: number) => OperationHandler | undefined;
 }
 
@@ -55,7 +57,8 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
   const participant = new ParticipantFeature(state, sessions, moves, fence);
   const snapshots = new ClusterSnapshotFeature(state, participant);
   const comparison = new ComparisonFeature(state);
-  const decisions = new DecisionFeature(state, sessions);
+  const messages = new MessageFeature(state, state.onMessage);
+  const decisions = new DecisionFeature(state, sessions, messages);
   const scripts: ShardFeature = { operations: {}, save: ({ put, remove }) => texts.writeChanges(put, remove) };
   const functions: ShardFeature = { operations: {}, save: ({ put, remove }) => libraries.writeChanges(put, remove) };
   // The guards run in this order. Sessions come first, so that a retry always gets its stored reply.
@@ -79,6 +82,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     scripts,
     functions,
     fence,
+    messages,
   ] as const;
   return {
     all,
@@ -90,6 +94,7 @@ export function featuresOf(state: CommandState, limits: ShardLimits): Features {
     snapshots,
     comparison,
     fence,
+    messages,
     operationOf: byOpcode(mergedOperations(all)),
   };
 }

@@ -7,6 +7,7 @@ import { RECOVERY_END_CODEC, RECOVERY_NUMBER_CODEC } from "../moves/recovery-for
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { DECISION_CODEC, type Decision } from "../two-phase/operations.ts";
 import { type BatchId, compareBatchIds, NO_BATCH, readBatchId, writeBatchId } from "../two-phase/wire.ts";
+import type { MessageFeature } from "./messages.ts";
 import type { SessionFeature } from "./sessions.ts";
 
 const ROW = "decisions";
@@ -45,11 +46,13 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
   nextValueId: number = FIRST_COORDINATOR_VALUE_ID + counterStart("value id of the coordinator", 10);
   readonly #state: ShardState;
   readonly #sessions: SessionFeature;
+  readonly #messages: MessageFeature;
   readonly #lastCommits: Map<GroupId, BatchId> = new Map();
   #last: BatchId = NO_BATCH;
   #isDirty = false;
 
-  constructor(state: ShardState, sessions: SessionFeature) {
+  constructor(state: ShardState, sessions: SessionFeature, messages: MessageFeature) {
+    this.#messages = messages;
     this.#state = state;
     this.#sessions = sessions;
     const recovered = state.keyspace.system(RECOVERED_ROW);
@@ -65,7 +68,8 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
   readonly operations: ShardFeature<"decide" | "endRecovery">["operations"] = {
     endRecovery: ({ args }) =>
       withDecoded(RECOVERY_END_CODEC, args[0] as Uint8Array, (end) => this.endRecovery(end.number, end.highestValueId)),
-    decide: ({ args }) => withDecoded(DECISION_CODEC, args[0] as Uint8Array, (decision) => this.decide(decision)),
+    decide: ({ args }) =>
+      withDecoded(DECISION_CODEC, args[0] as Uint8Array, (decision) => this.decide(decision, args[1])),
   };
 
   get lastCommit(): BatchId {
@@ -84,7 +88,8 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
     return this.#sessions.peekForNode(sessionHeader, pending);
   }
 
-  decide({ batch, participants, nextValueId, replies }: Decision): Reply {
+  /** `messages` has what the batch's scripts have published. */
+  decide({ batch, participants, nextValueId, replies }: Decision, messages?: Uint8Array): Reply {
     // A new coordinator aborts every batch that has no commit record when its own term begins. A batch of an earlier
     // term must therefore not commit any more.
     if (batch.term !== this.#state.applied.term) return OTHER_TERM;
@@ -95,6 +100,7 @@ export class DecisionFeature implements ShardFeature<"decide" | "endRecovery">, 
     for (const group of participants) this.#lastCommits.set(group, batch);
     for (const reply of replies) this.#sessions.recordForNode(reply);
     this.#isDirty = true;
+    if (messages !== undefined) this.#messages.addEncoded(messages);
     return OK;
   }
 

@@ -7,7 +7,7 @@ import { assert } from "../../../base/index.ts";
 export const RequestState = {
   /** The request has been built, but not sent. It is not in the reply queue yet. */
   held: 1,
-  /** A shard or the coordinator has the request. An EXEC stays in this state until its local commands have run. */
+  /** A shard or the coordinator has the request. An EXEC stays in this state until its local commands have run, and their messages are confirmed. */
   running: 2,
   /** A read is running, but an earlier read runs again and may see newer data. Its result will be dropped. */
   outdated: 4,

@@ -107,7 +107,7 @@ export class SharedState {
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
-    this.pubsub = new PubSub(node, this.budget.outputBytes);
+    this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single");
     this.primary = new SentinelPrimary(node, this.pubsub, this.serverInfo);
     const { outputBytes } = this.budget;
     this.tracking = new Tracking({ node, unread: this.pubsub.unread, settings: this.settings, outputBytes });

@@ -377,19 +377,23 @@ export class FakeNode implements NodeApi {
   };
 
   readonly peerClients: NodeApi["peerClients"] = {
-    mayPipeline: true,
     answerWith: () => {},
     obstacle: () => undefined,
     ask: () => false,
-    publish: (published) => {
-      this.publish(published);
-      return false;
-    },
   };
 
-  publish({ sharded, channel, message }: Published): void {
-    this.published.push({ sharded, channel: latin1(channel), message: latin1(message) });
-  }
+  readonly pubsub: NodeApi["pubsub"] = {
+    confirms: false,
+    mayPipeline: true,
+    attach: () => {},
+    confirm: (done) => done(true),
+    publish: ({ sharded, channel, message }) =>
+      void this.published.push({ sharded, channel: latin1(channel), message: latin1(message) }),
+    publishAndWait: (published, done) => {
+      this.pubsub.publish(published);
+      done(true, 0);
+    },
+  };
 
   onPublished(listener: (published: Published) => void): void {
     this.#onPublished.push(listener);

@@ -10,7 +10,9 @@ import {
   transactions,
   withScriptCalls,
 } from "../../../execution/commands/index.ts";
+import type { NodeApi } from "../../../node/index.ts";
 import { type TransactionEvents } from "../../event-log/index.ts";
+import { NOT_CONFIRMED } from "../../pubsub/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { isLocal, type Queued } from "./queued.ts";
@@ -34,6 +36,9 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
   selects = false;
   /** The queued commands that the event log records. */
   events: TransactionEvents | undefined;
+  /** Set if the transaction has a PUBLISH, until the confirmation of its messages has begun. */
+  pubsub: NodeApi["pubsub"] | undefined;
+  #areMessagesSafe = true;
   #localReplies: readonly Reply[] | undefined;
   /** The shard's reply, while the local commands wait for admission control. */
   #shardReply: Reply | undefined;
@@ -89,6 +94,16 @@ export class ExecRequest extends InFlightRequest implements ScheduledWork {
       this.#shardReply = reply;
       return undefined;
     }
+    const { pubsub } = this;
+    this.pubsub = undefined;
+    if (pubsub?.confirms === true) {
+      pubsub.confirm((isSafe) => {
+        this.#areMessagesSafe = isSafe;
+        this.complete(reply);
+      });
+      return undefined;
+    }
+    if (!this.#areMessagesSafe) return NOT_CONFIRMED;
     const calls = this.traced || databaseChangesOf(reply) !== undefined ? scriptCallsOf(reply) : undefined;
     return withScriptCalls(mergeReplies(this.#queue, reply.items, this.#localReplies), calls);
   }

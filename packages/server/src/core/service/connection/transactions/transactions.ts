@@ -1,5 +1,6 @@
 import { assert, handlingWorkOf, LEVEL_NEWEST, withDatabaseNumber } from "../../../base/index.ts";
 import {
+  AsyncReply,
   arityFits,
   type CommandSpec,
   checkArguments,
@@ -23,6 +24,7 @@ import { movedTo } from "../../../node/index.ts";
 import { CoordinatorRoute, type ShardCommand, scriptIdOf, withAclRules } from "../../dispatch/index.ts";
 import { TransactionEvents } from "../../event-log/index.ts";
 import { isReadOnlyFor } from "../../keyspace/index.ts";
+import { NOT_CONFIRMED } from "../../pubsub/index.ts";
 import {
   allowsSubscriptions,
   discardedBecauseOf,
@@ -374,7 +376,7 @@ export class Transactions implements TransactionState {
     return !watches.isInFlight;
   }
 
-  #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
+  #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | PendingLocalCommand | undefined {
     if (!arityFits(spec, args.length)) {
       this.end();
       return discardedBecauseOf(wrongArity(spec.name));
@@ -399,7 +401,7 @@ export class Transactions implements TransactionState {
     for (const keyLocation of locations) multi.addLocation(keyLocation);
     const { node, dispatcher } = this.#shared;
     if (multi.crossSlotError !== undefined && !dispatcher.mayCoordinate(this.#client)) return multi.crossSlotError;
-    if (multi.location === undefined || !needsShard) return runLocalAndMerge(multi.queue, []);
+    if (multi.location === undefined || !needsShard) return this.#execLocally(spec, multi);
     const isCoordinated =
       multi.crossSlotError !== undefined || multi.needsCoordinator || dispatcher.scripts.skipsShard(multi.scriptId);
     const group = isCoordinated ? TO_COORDINATOR : node.shardOf(multi.location.slot);
@@ -424,9 +426,20 @@ export class Transactions implements TransactionState {
     );
     request.isRound = isRound;
     request.selects = multi.selects;
+    if (multi.publishes) request.pubsub = node.pubsub;
     request.events = multi.events;
     if (multi.events !== undefined) this.#shared.commandEvents.onTransactionStart(this.#client, multi.events);
     request.scriptId = multi.scriptId;
     return request;
+  }
+
+  #execLocally(spec: CommandSpec, multi: Multi): Reply | PendingLocalCommand {
+    const { node, timer } = this.#shared;
+    const reply = runLocalAndMerge(multi.queue, []);
+    if (!multi.publishes || !node.pubsub.confirms) return reply;
+    const asyncReply = new AsyncReply();
+    node.pubsub.confirm((isSafe) => asyncReply.complete(isSafe ? reply : NOT_CONFIRMED));
+    const command = { spec, args: [], spelling: this.#client.spelling, owner: this.#client };
+    return new PendingLocalCommand(asyncReply, command, timer.nowUs());
   }
 }

@@ -1,0 +1,188 @@
+import { type GroupId, META_GROUP, type NodeId } from "../../base/index.ts";
+import type { PeerLinks } from "../../env/index.ts";
+import { type ClusterMap, placementsOf } from "../../replication/cluster/index.ts";
+import {
+  decodeMessage,
+  encodeNumbered,
+  MessageTag,
+  NO_CONFIRMATION,
+  type NumberedMessage,
+  type Published,
+} from "../../replication/messages/index.ts";
+import type { Replica, ReplyGate } from "../../replication/replica/index.ts";
+import type { Upgrade } from "../../replication/upgrade/index.ts";
+import { type Broadcast, PUBLISHED_QUEUE_BYTES_MAX } from "../broadcast.ts";
+import type { PeerClients } from "../peer-clients.ts";
+import { HeldReplies } from "./held-replies.ts";
+import { type Confirmation, type PublishCompletion, Publisher, type PublisherDependencies } from "./publisher.ts";
+import { type LocalSubscribers, MessageReceiver } from "./receiver.ts";
+import { ShardSender } from "./shard-sender.ts";
+
+const MIB = 1024 * 1024;
+/** While more than this awaits its confirmation, each connection has only one PUBLISH in flight. */
+const PUBLISH_IN_FLIGHT_BYTES_MAX = 4 * MIB;
+const PUBLISH_OVERHEAD_BYTES = 512;
+
+const NO_SUBSCRIBERS: LocalSubscribers = { missNothing: false, isEmpty: true, closeAll: () => {} };
+
+interface Dependencies extends PublisherDependencies {
+  readonly links: Pick<PeerLinks, "send" | "queuedBytes">;
+  readonly map: { readonly current: ClusterMap; onChange(listener: () => void): void };
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly broadcast: Broadcast;
+  readonly peerClients: PeerClients;
+  readonly upgrade: Pick<Upgrade, "clusterRules">;
+}
+
+export type NumberedPubSubApi = Pick<
+  NumberedPubSub,
+  "attach" | "confirms" | "publish" | "publishAndWait" | "confirm" | "mayPipeline"
+>;
+
+/** Connects the parts of this folder to each other, to the links and to the event loop. */
+export class NumberedPubSub {
+  readonly shards: ShardSender;
+  readonly #replies: HeldReplies;
+  readonly #deps: Dependencies;
+  readonly #publisher: Publisher;
+  readonly #receiver: MessageReceiver;
+  #subscribers: LocalSubscribers = NO_SUBSCRIBERS;
+  #groups: readonly GroupId[] = [];
+  #isMember: boolean;
+  #hasRule = false;
+  #inFlightBytes = 0;
+
+  constructor(deps: Dependencies) {
+    const { self, links, map, replicas, broadcast } = deps;
+    this.#deps = deps;
+    this.#publisher = new Publisher(deps);
+    this.#replies = new HeldReplies((done) => this.#publisher.roundTrip(done));
+    this.#receiver = new MessageReceiver({
+      broadcast,
+      subscribers: () => this.#subscribers,
+      ownProcess: () => this.#publisher.process,
+      askForResend: (from, group, number) =>
+        this.#send(from, encodeNumbered({ tag: MessageTag.resendPublished, group, number })),
+    });
+    this.shards = new ShardSender({
+      replicas,
+      send: (to, message) => this.#send(to, message),
+      sendToAll: (message) => {
+        broadcast.send(message);
+        this.#send(self, message);
+      },
+      queuedBytes: (to) => (to === self ? 0 : links.queuedBytes(to, MessageTag.published)),
+    });
+    this.#isMember = map.current.nodes.has(self);
+    map.onChange(() => this.#onMap());
+    this.#onMap();
+  }
+
+  // --- For the node's clients
+
+  attach(subscribers: LocalSubscribers): void {
+    this.#subscribers = subscribers;
+  }
+
+  /** Whether this node's messages are acknowledged only when they are safe. */
+  get confirms(): boolean {
+    const { self, map } = this.#deps;
+    const isAlone = map.current.nodes.size === 1 && map.current.nodes.has(self);
+    return !isAlone && this.#subscribers.missNothing && this.#isNumbered;
+  }
+
+  /** Sends a message to all other nodes that are reachable now, in order and at most once. */
+  publish(published: Published): void {
+    if (this.confirms) this.#publisher.publish(published);
+    else this.#deps.broadcast.publish(published);
+  }
+
+  /** Like `publish`, but waits for the other nodes and counts their deliveries. `done` may be called at once. */
+  publishAndWait(published: Published, done: PublishCompletion): void {
+    const bytes = published.channel.length + published.message.length + PUBLISH_OVERHEAD_BYTES;
+    this.#inFlightBytes += bytes;
+    const end: PublishCompletion = (isSafe, deliveries) => {
+      this.#inFlightBytes -= bytes;
+      done(isSafe, deliveries);
+    };
+    if (this.confirms) this.#publisher.publishAndConfirm(published, end);
+    else this.#deps.peerClients.publish(published, (deliveries) => end(true, deliveries));
+  }
+
+  /** See `Publisher.confirm`. `confirms` must be true. */
+  confirm(done: (isSafe: boolean) => void): void {
+    this.#publisher.confirm(done);
+  }
+
+  get mayPipeline(): boolean {
+    return this.#inFlightBytes < PUBLISH_IN_FLIGHT_BYTES_MAX;
+  }
+
+  // --- For the node
+
+  get replyGate(): ReplyGate | undefined {
+    return this.confirms ? this.#replies : undefined;
+  }
+
+  receive(from: NodeId, message: NumberedMessage): void {
+    switch (message.tag) {
+      case MessageTag.nodePublished: {
+        const confirmation: Confirmation = [this.#receiver.onNodePublished(message), this.#deps.map.current.version];
+        if (message.id !== NO_CONFIRMATION) this.#deps.peerClients.reply(from, message.id, confirmation);
+        return;
+      }
+      case MessageTag.shardPublished:
+        return this.#receiver.onShardPublished(from, message);
+      case MessageTag.shardPositions:
+        for (const position of message.positions) this.#receiver.onShardPosition(from, position);
+        return;
+      case MessageTag.resendPublished:
+        return this.shards.resend(from, message.group, message.number);
+    }
+  }
+
+  linkUp(node: NodeId): void {
+    const { position } = this.#publisher;
+    if (position !== undefined) this.#send(node, position);
+    if (this.#isNumbered) this.shards.report([node]);
+  }
+
+  report(): void {
+    if (this.#isNumbered) this.shards.report(this.#deps.map.current.nodes.keys());
+  }
+
+  get hasWork(): boolean {
+    return this.shards.hasNewLeaders || this.#replies.isWaitingForRound || this.#publisher.hasTransactions;
+  }
+
+  endIteration(): void {
+    if (this.shards.takeNewLeaders()) this.report();
+    this.#replies.endIteration();
+    this.#publisher.endIteration();
+  }
+
+  tick(nowMs: number): void {
+    this.shards.tick(nowMs);
+    if (this.#isNumbered) this.#receiver.tick(nowMs, this.#groups);
+  }
+
+  get #isNumbered(): boolean {
+    this.#hasRule ||= this.#deps.upgrade.clusterRules.numbersMessages;
+    return this.#hasRule;
+  }
+
+  /** The iteration or the event that causes the message also writes it. */
+  #send(to: NodeId, message: Uint8Array): void {
+    const { self, links } = this.#deps;
+    if (to === self) return this.receive(self, decodeMessage(message) as NumberedMessage);
+    links.send(to, message, PUBLISHED_QUEUE_BYTES_MAX, true);
+  }
+
+  #onMap(): void {
+    const map = this.#deps.map.current;
+    this.#groups = placementsOf(map).flatMap(({ group }) => (group === META_GROUP ? [] : [group]));
+    if (this.#isMember || !map.nodes.has(this.#deps.self)) return;
+    this.#isMember = true;
+    this.#receiver.closeSubscribers("the subscribers came before this node had joined the cluster");
+  }
+}

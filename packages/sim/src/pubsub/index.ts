@@ -1,0 +1,68 @@
+/** The workload that publishes in all ways, with a subscriber on each host. */
+
+import { rulesAt } from "sherd/core/base";
+import { placementsOf } from "sherd/core/replication/cluster";
+import type { SimHost } from "../node/index.ts";
+import type { Stage, Workload } from "../stage.ts";
+import type { Ledger, Message } from "./ledger.ts";
+import { Publisher } from "./publisher.ts";
+import { Subscriber } from "./subscriber.ts";
+
+/** After the faults, a node has this long to deliver a message or to close its subscribers. It allows for slow clocks. */
+const SETTLING_MS = 20_000;
+const CHECK_MS = 250;
+/** As the only workload, it publishes for this long. */
+const ALONE_MS = 15_000;
+
+export class PubSubWorkload implements Workload, Ledger {
+  readonly favouriteSlot = undefined;
+  readonly messages: Map<string, Message> = new Map();
+  readonly #stage: Stage;
+  readonly #isSingleServer: boolean;
+  readonly #publishers: readonly Publisher[];
+  readonly #subscribers: readonly Subscriber[];
+  #isUpgraded = false;
+
+  /** Without `isSingleServer`, it is only checked that no message arrives twice. */
+  constructor(stage: Stage, isSingleServer: boolean) {
+    const { world, hosts, profile } = stage;
+    this.#stage = stage;
+    this.#isSingleServer = isSingleServer;
+    const names = profile.pubsub === "alone" ? ["p1", "p2", "p3", "p4"] : ["p1"];
+    this.#publishers = names.map((name) => new Publisher(name, world, hosts, this));
+    this.#subscribers = hosts.map((host) => new Subscriber(world, host, this));
+  }
+
+  /** The promise needs the format level in all groups. A node that was declared dead may not know it yet. */
+  isPromisedOn({ node }: SimHost): boolean {
+    if (!this.#isSingleServer || node?.components.upgrade.clusterRules.numbersMessages !== true) return false;
+    this.#isUpgraded ||= placementsOf(node.map).every(({ group }) =>
+      this.#stage.hosts.some((host) => rulesAt(host.node?.replicaOf(group)?.stateMachine.level ?? 1).numbersMessages),
+    );
+    return this.#isUpgraded;
+  }
+
+  get hasDoneEnough(): boolean {
+    return this.#stage.profile.pubsub !== "alone" || this.#stage.world.nowMs >= ALONE_MS;
+  }
+
+  start(): void {
+    for (const client of [...this.#subscribers, ...this.#publishers]) client.start();
+  }
+
+  stop(): void {
+    for (const publisher of this.#publishers) publisher.stop();
+  }
+
+  finish(): void {
+    const { world } = this.#stage;
+    const untilMs = world.nowMs + SETTLING_MS;
+    while (world.nowMs < untilMs && this.#subscribers.some(({ missing }) => missing.length > 0))
+      world.run(world.nowMs + CHECK_MS);
+    for (const subscriber of this.#subscribers) subscriber.check();
+    for (const { isAcknowledged, isPromised } of this.messages.values())
+      if (isAcknowledged && isPromised) world.coverage.count("message acknowledged with the preset's promise");
+  }
+
+  check(): void {}
+}

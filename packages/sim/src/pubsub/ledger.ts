@@ -1,0 +1,21 @@
+import type { SimHost } from "../node/index.ts";
+
+export const CHANNEL = "news";
+
+export interface Message {
+  readonly text: string;
+  readonly sentMs: number;
+  /** The promise of the preset held when the message was sent. */
+  readonly isPromised: boolean;
+  /** The message before this one that its connection has sent by PUBLISH, which must arrive first if it is acknowledged. */
+  readonly after: Message | undefined;
+  /** How often it may arrive. A PUBLISH in a numbered transaction runs with each attempt, and a script only once. */
+  copiesMax: number;
+  isAcknowledged: boolean;
+}
+
+/** What the publishers have sent, by the text of the message. */
+export interface Ledger {
+  readonly messages: Map<string, Message>;
+  isPromisedOn(host: SimHost): boolean;
+}

@@ -1,0 +1,108 @@
+import { concatBytes, latin1 } from "sherd/core/base";
+import type { Reply } from "sherd/core/execution/commands";
+import type { SimHost } from "../node/index.ts";
+import { ClientConnection, encode } from "../workload/index.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { CHANNEL, type Ledger, type Message } from "./ledger.ts";
+
+const MISSES_NOTHING = "a connected subscriber misses no acknowledged message";
+
+const RETRY_MS = [20, 400] as const;
+
+const textOf = (reply: Reply | undefined): string => (reply?.type === "bulk" ? latin1(reply.bytes) : "");
+
+/** Stays with one host, and subscribes again whenever its connection ends. */
+export class Subscriber {
+  readonly #world: World;
+  readonly #host: SimHost;
+  readonly #ledger: Ledger;
+  readonly #random: Random;
+  #connection: ClientConnection | undefined;
+  /** When the present connection's subscriptions were confirmed. */
+  #sinceMs = Number.POSITIVE_INFINITY;
+  /** The first time at which the promise held for the present connection's node. */
+  #promisedMs = Number.POSITIVE_INFINITY;
+  readonly #copies = new Map<Message, number>();
+
+  constructor(world: World, host: SimHost, ledger: Ledger) {
+    this.#world = world;
+    this.#host = host;
+    this.#ledger = ledger;
+    this.#random = world.random.stream(`subscriber ${host.name}`);
+  }
+
+  start(): void {
+    this.#world.after(this.#random.between(...RETRY_MS), () => this.#connect());
+  }
+
+  /** The acknowledged messages that the present connection is still owed. */
+  get missing(): Message[] {
+    return [...this.#ledger.messages.values()].filter((message) => this.#lacks(message));
+  }
+
+  check(): void {
+    const [first, ...more] = this.missing;
+    if (first !== undefined) throw this.#violation(`${first.text} and ${more.length} more`);
+  }
+
+  #lacks(message: Message): boolean {
+    const isOwed = message.isPromised && message.sentMs > Math.max(this.#sinceMs, this.#promisedMs);
+    return isOwed && message.isAcknowledged && !this.#copies.has(message);
+  }
+
+  #violation(what: string): Violation {
+    return new Violation(
+      MISSES_NOTHING,
+      `the subscriber on ${this.#host.name} since ${this.#sinceMs} ms lacks ${what}`,
+    );
+  }
+
+  #connect(): void {
+    const onEnd = (): void => {
+      if (this.#connection === connection) this.#reconnect();
+    };
+    const connection = ClientConnection.open(this.#world, this.#random, this.#host, false, {
+      onReply: (reply) => {
+        if (this.#connection === connection) this.#onReply(reply);
+      },
+      onBroken: onEnd,
+      onClosed: onEnd,
+      onDestroyed: () => {
+        this.#world.coverage.count("subscriber closed by its node");
+        this.#world.after(0, onEnd);
+      },
+    });
+    this.#connection = connection;
+    if (connection === undefined) return this.start();
+    connection.send(concatBytes([encode(["subscribe", CHANNEL]), encode(["ssubscribe", CHANNEL])]));
+  }
+
+  #reconnect(): void {
+    this.#connection?.close();
+    this.#connection = undefined;
+    this.#sinceMs = Number.POSITIVE_INFINITY;
+    this.#promisedMs = Number.POSITIVE_INFINITY;
+    this.#copies.clear();
+    this.start();
+  }
+
+  #onReply(reply: Reply): void {
+    if (reply.type !== "array") return this.#reconnect();
+    const { nowMs, coverage } = this.#world;
+    const [kind, , text] = reply.items.map(textOf);
+    if (this.#ledger.isPromisedOn(this.#host)) this.#promisedMs = Math.min(this.#promisedMs, nowMs);
+    if (kind === "ssubscribe") this.#sinceMs = nowMs;
+    if (kind !== "message" && kind !== "smessage") return;
+    const message = this.#ledger.messages.get(text as string) as Message;
+    const copies = (this.#copies.get(message) ?? 0) + 1;
+    this.#copies.set(message, copies);
+    coverage.count("message delivered");
+    if (copies > message.copiesMax)
+      throw new Violation(
+        "a message arrives at most once",
+        `${text} has arrived ${copies} times on ${this.#host.name}`,
+      );
+    const { after } = message;
+    if (after !== undefined && this.#lacks(after)) throw this.#violation(`${after.text}, which came before ${text}`);
+  }
+}
