@@ -4,6 +4,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { valkeyVersion } from "../../packages/server/src/core/execution/commands/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
+import { startTestProxy } from "../harness/proxy.ts";
 import { startRedis } from "../harness/redis.ts";
 
 /**
@@ -58,10 +59,11 @@ class Wire {
   }
 }
 
-/** Runs the scenario against Valkey, and then through each node. */
+/** Runs the scenario against Valkey, and then through each node and through a proxy. */
 async function compare(scenario: (port: number) => Promise<unknown>): Promise<void> {
   const expected = await scenario((await startRedis("valkey-server")).port);
   for (const { name, respPort } of cluster.file.nodes) expect(await scenario(respPort), name).toEqual(expected);
+  expect(await scenario((await startTestProxy(cluster)).port), "proxy").toEqual(expected);
 }
 
 const script = (text: string, name = "eval"): Command => [name, text, "1", "{k}a"];
@@ -79,6 +81,8 @@ compared("a client's own messages follow the reply of the command that published
       await wire.send("multi", script("redis.call('publish', 'c', 1) return 7"), "exec"),
       await wire.send("client reply skip", "publish c 1"),
       await new Wire(port).send("multi", "subscribe e", "publish e 1", "unsubscribe e", "exec"),
+      // The proxy uses one of the nodes, where this subscriber would still count.
+      await wire.send("reset"),
     ];
   }),
 );

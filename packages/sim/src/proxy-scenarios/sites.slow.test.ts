@@ -45,11 +45,8 @@ test("the proxy finds the other nodes with a client's credentials", () => {
   expect(run.proxy.status.nodesKnown).toBe(3);
   run.killNode();
   expect(client.ask("INCR n")).toEqual(["2"]);
-  // A node closes a connection that has not authenticated after some seconds.
-  const probes = (): number => site.wires.filter(({ sent }) => sent.includes("SHERD.VIEW")).length;
-  const before = probes();
-  run.runFor(25_000);
-  expect(probes()).toBe(before);
+  // A node that is short of connections closes those that have not authenticated.
+  expect(site.wires.find(({ sent, isClosed }) => !isClosed && sent.includes("SHERD.VIEW"))!.sent).toContain("AUTH");
 });
 
 test("an address that leads to another cluster is not used, unless all seeds do", () => {

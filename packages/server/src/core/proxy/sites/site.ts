@@ -136,7 +136,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
       // A recovery from a lost quorum can lower the map's version, so the node in use is believed while it serves.
       if (view.mapVersion >= (this.view?.mapVersion ?? 0) || (isCurrent && this.choice.isServing)) this.#adopt(view);
       const login = this.#ownLogin ?? this.#clientLogin;
-      // A node closes connections that never authenticate, and tells them no addresses.
+      // A node tells a connection that has not authenticated no addresses, and may close it.
       const needsLogin = isCurrent && view.needsPassword && view.isMapCurrent && probe.login === undefined;
       if (needsLogin && login !== undefined) probe.ask(login);
     }
