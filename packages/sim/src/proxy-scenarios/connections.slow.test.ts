@@ -1,5 +1,5 @@
 import { latin1Bytes } from "sherd/core/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
 function start(options = {}) {
@@ -121,6 +121,21 @@ test("a client that cannot be told to drop its cache is closed", () => {
   expect([client.isClosed, redirected.isClosed]).toEqual([true, true]);
 });
 
+test("caches are dropped when no node answers, although the proxy stays with its node", () => {
+  const { run, site, client } = start();
+  const [lettuce, plain] = [run.connect(), run.connect()];
+  client.ask("HELLO 3", "CLIENT TRACKING ON", "GET k");
+  lettuce.ask("HELLO 3", "CLIENT SETINFO LIB-NAME Lettuce", "CLIENT TRACKING ON");
+  for (const wire of site.wires) wire.isDeaf = true;
+  site.onWrite = (wire) => {
+    wire.isDeaf = true;
+  };
+  site.direct().ask("SET k new");
+  run.runFor(2_000);
+  expect([client.replies, client.isClosed, lettuce.isClosed]).toEqual([[">[invalidate nil]"], false, true]);
+  expect([plain.replies, plain.isClosed, run.proxy.counts.nodeChanges]).toEqual([[], false, 0]);
+});
+
 test("CLIENT KILL closes the client after its write is resolved, but a reset of its connection does not", () => {
   const { run, site, client, admin } = start();
   const [idle, reset] = [run.connect(), run.connect()];
@@ -132,6 +147,13 @@ test("CLIENT KILL closes the client after its write is resolved, but a reset of 
   for (const id of ids) expect(admin.ask(`CLIENT KILL ID ${id}`)).toEqual(["1"]);
   run.runFor(200);
   expect([client.replies, client.isClosed, idle.isClosed, reset.ask("GET n")]).toEqual([["1"], true, true, ["1"]]);
+});
+
+test("a connection that never opens is replaced", () => {
+  const { run, site } = start();
+  const silent = { remote: "nowhere", write: () => true, pause() {}, resume() {}, close() {} };
+  vi.spyOn(site.network, "dial").mockReturnValueOnce(silent);
+  expect(run.connect().ask("INCR n")).toEqual(["1"]);
 });
 
 test("CLIENT PAUSE is not taken for a hang", () => {

@@ -29,6 +29,7 @@ export class RedisProxy {
   #memoryCheckedMs = 0;
   /** When the connections to a former node are closed. */
   #graceEndsMs: number = Number.POSITIVE_INFINITY;
+  #isNodeSilent = false;
   #isShuttingDown = false;
   /** When a shutdown has finished with its last client. */
   #emptySinceMs: number = Number.POSITIVE_INFINITY;
@@ -72,6 +73,7 @@ export class RedisProxy {
     sites.tick(Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX), limits.pauseMsMax);
     this.#tickedMs = nowMs;
     if (nowMs >= this.#graceEndsMs) this.#onChange("abrupt");
+    this.#noticeSilence();
     const sleeping = [...sleepers];
     sleepers.clear();
     for (const client of sleeping) client.resume();
@@ -131,6 +133,17 @@ export class RedisProxy {
     for (const client of this.#clients) {
       if (change === "dataLost") client.upstream.abandon("the new cluster may lack its writes");
       client.leaveNode(change === "graceful");
+    }
+  }
+
+  /** The proxy stays with a silent node if no other answers, and its clients must not trust their caches meanwhile. */
+  #noticeSilence(): void {
+    const wasSilent = this.#isNodeSilent;
+    this.#isNodeSilent = this.#shared.sites.active?.choice.isSilent === true;
+    if (wasSilent || !this.#isNodeSilent) return;
+    for (const client of this.#clients) {
+      client.upstream.onSilence();
+      client.resume();
     }
   }
 

@@ -138,6 +138,13 @@ export class Upstream implements LinkHandler {
     this.isCacheInDoubt = false;
   }
 
+  /** The node does not answer, so its invalidations may not arrive either. The connection itself may still recover. */
+  onSilence(): void {
+    this.#clearCache();
+    if (this.state?.isTracking === true && this.state.closesAtGap)
+      this.#owner.dismiss("it may miss invalidations while its node does not answer");
+  }
+
   #clearCache(): void {
     const { state } = this;
     if (state?.isTracking === true && state.resp === 3 && !state.closesAtGap) this.#owner.output.push(INVALIDATE_ALL);
@@ -171,8 +178,9 @@ export class Upstream implements LinkHandler {
     this.#exchange = exchange;
     for (const command of commands) link.add(command);
     for (const untilMs = env.monotonicMs() + OPEN_MS_MAX; !exchange.isComplete && !link.isClosed; yield) {
-      if (!link.isOpen && env.monotonicMs() > untilMs) link.close();
-      else if (!link.isOpen) this.pause.wakeAtTick();
+      if (link.isOpen) continue;
+      this.pause.wakeAtTick();
+      if (env.monotonicMs() > untilMs) link.close();
     }
     this.#exchange = undefined;
     const [first, ...others] = exchange.replies;

@@ -51,6 +51,10 @@ export class NodeChoice {
     return current.failure === undefined ? current.silentMs : current.silentMs + current.idleMs;
   }
 
+  get isSilent(): boolean {
+    return this.silentMs >= PATIENCE_MS;
+  }
+
   get isServing(): boolean {
     return this.#rankOf(this.current) >= Rank.limited;
   }
