@@ -1,4 +1,5 @@
 import { allCommands } from "sherd/core/execution/commands";
+import { COMMAND_LIMITS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
@@ -112,6 +113,24 @@ test("a transaction that began without a node never runs in part", () => {
     expect.stringMatching(/^-EXECABORT/),
     "[nil nil]",
   ]);
+});
+
+test("a transaction that is given up fails at EXEC, as on a node", () => {
+  const { run, site, client } = start(1, { pauseMsMax: 2_000 });
+  const other = run.connect();
+  for (const host of site.hosts) host.process!.crash("process");
+  expect(client.ask("MULTI", "INCR a", "EXEC")).toEqual(["OK", "QUEUED", expect.stringMatching(/^-CLUSTERDOWN/)]);
+  expect(other.ask("MULTI", "INCR a")[1]).toMatch(/^-CLUSTERDOWN/);
+  expect(other.ask("EXEC")[0]).toMatch(/^-EXECABORT/);
+});
+
+test("a transaction in doubt that exceeds the limits of a command gets that error", () => {
+  const site = new ProxiedSite(1, {}, undefined, { command: { ...COMMAND_LIMITS, rowsMax: 16 } });
+  const client = new ProxyScenario(site).connect();
+  const costly = Array.from({ length: 20 }, (_, at) => `INCR n${at}`);
+  site.loseReply("EXEC", () => client.send("MULTI", ...costly, "EXEC")).break();
+  expect(client.take(costly.length + 2).at(-1)).toMatch(/^-ERR SHERD_TRANSACTION_TOO_COSTLY/);
+  expect(client.ask("GET n0")).toEqual(["nil"]);
 });
 
 test("a transaction with a command that is not safe to repeat is sent once", () => {

@@ -5,7 +5,7 @@ import type { Connection, ConnectionHandler } from "sherd/core/env";
 import { PROXY_TICK_MS, type ProxyOptions, type ProxySite, RedisProxy } from "sherd/core/proxy";
 import { type ClusterSettings, PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import type { ClientSocket, Connection as NodeConnection } from "sherd/core/service/connection";
-import type { SimHost, SimProcess } from "../node/index.ts";
+import type { SimHost, SimProcess, Sizes } from "../node/index.ts";
 import { makePlan } from "../plan.ts";
 import { Scenario } from "./scenario.ts";
 
@@ -196,7 +196,12 @@ export class ProxiedSite implements ProxySite {
   resolved: readonly SimHost[];
 
   /** Sites that share a proxy must share its world, so later ones pass the first as `beside`. */
-  constructor(shards: number, settings: Partial<ClusterSettings> = {}, beside?: ProxiedSite) {
+  constructor(
+    shards: number,
+    settings: Partial<ClusterSettings> = {},
+    beside?: ProxiedSite,
+    limits: Partial<Sizes> = {},
+  ) {
     const id = clusterId((beside === undefined ? "a" : "b").repeat(40));
     const plan = { ...makePlan(3, shards), clusterId: id, settings: { ...PRESET_SETTINGS.redis, ...settings } };
     let draws = 0;
@@ -211,7 +216,7 @@ export class ProxiedSite implements ProxySite {
             .subarray(0, count),
       },
     });
-    this.scenario = new Scenario(beside?.world ?? 97n, undefined, LOG, 0, undefined, {}, shards, () => ({
+    this.scenario = new Scenario(beside?.world ?? 97n, undefined, LOG, 0, undefined, limits, shards, () => ({
       plan,
       serverInfoOf,
     }));

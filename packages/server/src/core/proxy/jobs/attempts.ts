@@ -28,6 +28,9 @@ const isResult = (error: Frame): boolean =>
   RESULTS.has(errorKindOf(error) as string) &&
   !startsWith(error, "-ERR SHERD_") &&
   !startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
+/** A request exceeds these limits only while it runs, so the session stores the error, even for a transaction. */
+const isOverLimits = (error: Frame): boolean =>
+  startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") || startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
 
 /**
  * - `final`: the reply is true for all attempts.
@@ -163,7 +166,7 @@ export class Attempts {
       return this.#repeat(undefined);
     }
     // A transaction's result is an array or null. Even its ERR may be a refusal, for example because of its size.
-    const endsDoubt = queueReplies.length === 0 && isResult(reply);
+    const endsDoubt = isOverLimits(reply) || (queueReplies.length === 0 && isResult(reply));
     const isUnknown = kind === "SESSIONACKED" || (this.isInDoubt && !endsDoubt);
     return isUnknown ? this.#unknown(`the node replies ${lineOf(reply)}`) : this.#final();
   }

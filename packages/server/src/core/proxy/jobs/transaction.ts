@@ -17,6 +17,7 @@ import type { Caller } from "./caller.ts";
 const GUARD = encodeCommand(["SHERD.ROUND", "GUARD"]);
 const OK = latin1Bytes("+OK\r\n");
 const QUEUED = latin1Bytes("+QUEUED\r\n");
+const ABORTED = latin1Bytes("-EXECABORT Transaction discarded because of previous errors.\r\n");
 
 const nameOf = (command: Command | undefined): string | undefined => command?.spec?.name;
 /** These commands run at once inside a transaction, and end it. */
@@ -86,14 +87,13 @@ class Transaction {
       if (verdict === "final") return upstream.pause.end();
       if (verdict === "unknown" || !(yield* upstream.retry(attempts.error))) break;
     }
-    // An error for MULTI alone would let the following commands run one by one.
     const error = attempts.giveUp();
-    for (const command of batch)
-      deliver(
-        this.#caller,
-        command,
-        command === this.#multi ? OK : attempts.isInDoubt && command !== batch.at(-1) ? QUEUED : error,
-      );
+    for (const command of batch) {
+      // An error for MULTI alone would let the following commands run one by one.
+      if (command === this.#multi) deliver(this.#caller, command, OK);
+      else if (isExec && command !== batch.at(-1)) deliver(this.#caller, command, QUEUED);
+      else deliver(this.#caller, command, isExec && this.#isAborted ? ABORTED : error);
+    }
     if (this.#link !== undefined) upstream.drop();
     this.#abort();
     if (isExec || nameOf(batch.at(-1)) === "discard") this.#end(true);
