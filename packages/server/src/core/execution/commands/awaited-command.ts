@@ -1,7 +1,8 @@
 import { parseInt64 } from "./machinery/arguments/integer-text.ts";
 import { isWord } from "./machinery/arguments/keywords.ts";
+import { array, bulk, bulkText } from "./machinery/replies/replies.ts";
 import { commandByName } from "./table.ts";
-import type { CommandSpec } from "./types.ts";
+import type { CommandSpec, Reply } from "./types.ts";
 
 /** The arguments of SHERD.AWAIT. */
 export interface AwaitedCommand {
@@ -21,3 +22,7 @@ export function parseAwait([waited, ...rest]: readonly Uint8Array[]): AwaitedCom
   if (waitedMs === undefined || waitedMs < 0n || spec?.blocks === undefined) return undefined;
   return { waitedMs: Number(waitedMs), isResumed, spec, args };
 }
+
+/** Builds the reply to SHERD.AWAIT that has the arguments which its client must send next. */
+export const awaitReply = (kind: "attempt" | "command", args: readonly Uint8Array[]): Reply =>
+  array([bulkText(kind), ...args.map((arg) => bulk(arg))]);

@@ -26,7 +26,7 @@
  */
 
 export { abortCommand } from "../../storage/btree/index.ts";
-export { type AwaitedCommand, parseAwait } from "./awaited-command.ts";
+export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.ts";
 export { Packer, packer } from "./families/collections/packer.ts";
 export { type ConnectionState, type NodeView, proxyCommands, type Topology } from "./families/connection/proxy.ts";
 export { closeSession, once, openSession } from "./families/connection/sessions.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { slot, withMultiSlotFlag } from "../../base/index.ts";
 import { commandsOf } from "../../execution/acl/index.ts";
-import type { CommandSpec } from "../../execution/commands/index.ts";
+import { type CommandSpec, proxyCommands } from "../../execution/commands/index.ts";
 import { SlotLoad } from "../../replication/replica/index.ts";
 import { FakeNode } from "../connection/testing/fake-node.ts";
 import { CommandStatistics } from "../statistics/index.ts";
@@ -32,7 +32,8 @@ test("a sample has the rates and latencies of its own interval, without the time
     statistics.record(GET, "ok", 3);
     slotLoad.countRequest({ spec: GET, slot: 130 as never }, []);
   }
-  for (let calls = 0; calls < 10; calls += 1) statistics.record(BLPOP, "ok", 5_000_000);
+  for (let calls = 0; calls < 10; calls += 1)
+    statistics.record(calls < 5 ? BLPOP : proxyCommands.await, "ok", 5_000_000);
   statistics.recordError("MOVED");
   statistics.recordError("WRONGTYPE");
   sample(19_999);

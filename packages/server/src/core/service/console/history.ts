@@ -68,7 +68,7 @@ interface Totals {
 
 /** Blocking commands are left out of the latency, because their duration shows only how long the client waited. */
 const waitsOnPurpose = (name: string): boolean =>
-  name.startsWith("wait") || commandsOf(name)?.[0]?.flags.includes("blocking") === true;
+  name.startsWith("wait") || name === "sherd.await" || commandsOf(name)?.[0]?.flags.includes("blocking") === true;
 
 /** The last hour of one node, as differences between readings of its counters. It is lost when the node stops. */
 export class History {

@@ -12,10 +12,8 @@ import {
   AsyncReply,
   type AwaitedCommand,
   allCommands,
-  array,
+  awaitReply,
   type BlockingRequest,
-  bulk,
-  bulkText,
   type CommandSpec,
   commandByName,
   dependsOnTime,
@@ -155,6 +153,8 @@ class BlockedClient implements Poller {
 
   /** Ends SHERD.AWAIT with the arguments that its client must send next. */
   #handBack(kind: "attempt" | "command", args: readonly Uint8Array[], offer?: Offer): void {
+    // A client that was unblocked with an error during its first read must not go on.
+    if (this.#unblocked?.type === "error") return this.#finish(this.#unblocked);
     const { client } = this;
     if (offer !== undefined && isWrite(this.#spec)) {
       const isTimed = this.#blocking.keyConditions?.some(dependsOnTime) === true;
@@ -164,14 +164,11 @@ class BlockedClient implements Poller {
       };
     }
     this.#end();
-    this.asyncReply.complete(array([bulkText(kind), ...args.map((arg) => bulk(arg))]));
+    this.asyncReply.complete(awaitReply(kind, args));
   }
 
   #attempt(args: readonly Uint8Array[], offer?: Offer): void {
-    if (this.#awaited !== undefined) {
-      // A client that was unblocked with an error during the probe must not pop.
-      return this.#unblocked?.type === "error" ? this.#finish(this.#unblocked) : this.#handBack("attempt", args, offer);
-    }
+    if (this.#awaited !== undefined) return this.#handBack("attempt", args, offer);
     this.#execute(this.#spec, args, offer, (reply, isCoordinated) => {
       const isReplaced = this.#meansReplacedKey(reply);
       this.#hasCheckedTypes = true;

@@ -1,4 +1,4 @@
-import { type AsyncReply, err, parseAwait, type Reply } from "../../../execution/commands/index.ts";
+import { type AsyncReply, awaitReply, err, parseAwait, type Reply } from "../../../execution/commands/index.ts";
 import { USE_HANDLER } from "../../dispatch/index.ts";
 import { checkReadOnly } from "../../keyspace/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -16,5 +16,7 @@ export function awaitCommand(
   const { spec, args } = awaited;
   const route = checkReadOnly(client, node, spec, args) ?? dispatcher.route(spec, args, client, true);
   if (route === USE_HANDLER) return dispatcher.blockedClients.begin(spec, args, client, awaited);
-  return typeof route !== "number" && "type" in route ? route : NOT_BLOCKING;
+  if (typeof route !== "number" && "type" in route) return route;
+  // XREAD does not block with an invalid ID, or without BLOCK. The attempt gets its reply.
+  return awaitReply("attempt", args);
 }
