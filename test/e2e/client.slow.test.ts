@@ -1,6 +1,6 @@
 /** Tests the behaviour of @sherd/client's `connect` that depends on real nodes. */
 
-import { bytesCodec, type Client, connect } from "@sherd/client";
+import { bytesCodec, type Client, connect, RespConnection } from "@sherd/client";
 import { Cluster } from "ioredis";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -74,7 +74,61 @@ test("a command that waits for others lets no other call wait", async () => {
   await client.command(["RPUSH", "queue", "first"]);
   expect(await popped).toEqual(["queue", "first"]);
   const waiting = client.command(["BLPOP", "queue", "0"], { timeoutMs: 1_000 });
-  await expect(waiting).rejects.toMatchObject({ name: "Timeout", mayHaveHappened: true });
+  await expect(waiting).rejects.toMatchObject({ name: "Timeout", mayHaveHappened: false });
+});
+
+const WAITS: readonly (readonly [wait: string, write: string, reply: unknown])[] = [
+  ["BLPOP a b c 0", "RPUSH c x", ["c", "x"]],
+  ["BRPOP {a}1 {a}2 0", "RPUSH {a}2 x", ["{a}2", "x"]],
+  ["BLMOVE a {c}to LEFT LEFT 0", "RPUSH a x", "x"],
+  ["BRPOPLPUSH a {a}to 0", "RPUSH a x", "x"],
+  ["BLMPOP 0 2 a b LEFT COUNT 2", "RPUSH b x y", ["b", ["x", "y"]]],
+  ["BZPOPMIN a b 0", "ZADD b 1 x", ["b", "x", "1"]],
+  ["BZPOPMAX a 0", "ZADD a 1 x", ["a", "x", "1"]],
+  ["BZMPOP 0 2 a b MIN", "ZADD b 1 x", ["b", [["x", "1"]]]],
+  ["XREAD BLOCK 0 STREAMS {a}s {b}s $ $", "XADD {b}s * f v", [["{b}s", [[expect.any(String), ["f", "v"]]]]]],
+  ["XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XADD s * f v", [["s", [[expect.any(String), ["f", "v"]]]]]],
+];
+
+async function blockedClients(): Promise<number> {
+  const counts = cluster.file.nodes.map(async ({ host, respPort: port }) => {
+    await using connection = await RespConnection.open({ host, port });
+    const info = Buffer.from((await connection.call(["INFO", "clients"])) as Uint8Array).toString();
+    return Number(/blocked_clients:(\d+)/.exec(info)?.[1]);
+  });
+  return (await Promise.all(counts)).reduce((sum, count) => sum + count);
+}
+
+test.each(["respPort", "clusterPort"] as const)("every blocking command waits, through the %s", async (port) => {
+  await using own = await connect({ addresses: cluster.file.nodes.map((node) => `${node.host}:${node[port]}`) });
+  const ask = (line: string) => own.command(line.split(" "));
+  await ask("DEL s");
+  await ask("XGROUP CREATE s g $ MKSTREAM");
+  for (const [wait, write, reply] of WAITS) {
+    expect(await ask(wait.replace(/BLOCK 0/, "BLOCK 10").replace(/ 0( |$)/, " 0.01$1")), wait).toBeNull();
+    const waiting = ask(wait);
+    // XREAD also counts as blocked while its `$` is resolved, so its write is repeated.
+    await expect.poll(blockedClients).toBe(1);
+    await ask(write);
+    const repeating = setInterval(() => void (wait.includes("$") && ask(write)), 1_000);
+    expect(await waiting.finally(() => clearInterval(repeating)), wait).toEqual(reply);
+  }
+  expect(await ask("XREADGROUP GROUP g c STREAMS s >")).toBeNull();
+  await expect(ask("XREAD BLOCK 0 STREAMS s {s}2 $ bad")).rejects.toThrow(/Invalid stream ID/);
+  await expect(ask("BLPOP s 0")).rejects.toThrow(/WRONGTYPE/);
+});
+
+test("blocking commands are served in the order in which they began to wait", async () => {
+  const waiting: Promise<unknown>[] = [];
+  const elements = numbered("", 4);
+  for (const _ of elements) {
+    waiting.push(client.command(["BLMOVE", "turns", "done", "LEFT", "RIGHT", "0"]));
+    await expect.poll(blockedClients).toBe(waiting.length);
+    // The first look at the keys is a read, which ends before this write.
+    await client.put("{turns}", "");
+  }
+  await client.command(["RPUSH", "turns", ...elements]);
+  expect(await Promise.all(waiting)).toEqual(elements);
 });
 
 test("messages reach a subscription wherever they are published", async () => {

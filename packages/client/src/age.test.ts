@@ -7,10 +7,10 @@ import { FakeServer, OK, slotsReply } from "./testing/fake-server.ts";
 const HOST = "127.0.0.1";
 const DAY_MS = 86_400_000;
 
-/** Starts a node that has all slots, and never answers BLPOP. */
+/** Starts a node that has all slots, and never answers SHERD.AWAIT. */
 async function start(onBlocked = (): undefined => {}): Promise<FakeServer> {
   const server: FakeServer = await FakeServer.start(([name, subcommand]) => {
-    if (name === "BLPOP") return onBlocked();
+    if (name === "SHERD.AWAIT") return onBlocked();
     return subcommand === "SLOTS" ? slotsReply([0, 16_383, server.port]) : OK;
   });
   onTestFinished(() => server.stop());
@@ -46,7 +46,8 @@ test("a blocking command without a timeout waits for a year", async () => {
   await router.nodes.refresh();
   useFakeTimers();
   const onEnd = vi.fn();
-  new BlockingCommands(router).run("list", ["BLPOP", "list", "0"], {}).then(onEnd, onEnd);
+  const command = { args: ["BLPOP", "list", "0"], keys: ["list"], writes: true, keysOf: vi.fn() };
+  new BlockingCommands(router, 15_000).run(command, {}).then(onEnd, onEnd);
   while (onBlocked.mock.calls.length + onEnd.mock.calls.length === 0) await new Promise(setImmediate);
   // The connection's handshake must end before its timeout is reached.
   await router.nodes.refresh();

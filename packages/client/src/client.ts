@@ -310,8 +310,9 @@ export class Client<V = string> implements AsyncDisposable {
    * Runs any Redis command that the server supports and returns its reply. Bulk strings are decoded as UTF-8 unless
    * `options.bytes` is true; the client's codec is not used. The command's keys can be in any shards.
    *
-   * A blocking command such as BLPOP gets a dedicated connection (at most 256 at a time), has no default timeout, and
-   * is never retried.
+   * A blocking command such as BLPOP gets a dedicated connection (at most 256 at a time), and has no default timeout.
+   * It goes on waiting through another node if its node fails, and loses no popped element. If its timeout or its
+   * signal finds a pop in flight, the call still resolves with that element.
    *
    * @throws `Refused` if the server replies with an error.
    * @throws `TypeError` for a command that changes connection state, such as MULTI, SUBSCRIBE or SELECT.
@@ -373,8 +374,9 @@ export class Client<V = string> implements AsyncDisposable {
   }
 
   /**
-   * Stops accepting calls, waits for the pending ones, and closes all sessions and connections. Subscriptions end and
-   * blocking commands fail. This also closes every client that is related to this one through `as`.
+   * Stops accepting calls, waits for the pending ones, and closes all sessions and connections. Subscriptions end, and
+   * blocking commands fail unless they are popping an element. This also closes every client that is related to this
+   * one through `as`.
    *
    * @example
    * ```ts

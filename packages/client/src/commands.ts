@@ -5,6 +5,7 @@ import { Deadline } from "./deadline.ts";
 import { RespError, RespMap, RespPush, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
+import { STREAM_READS, withoutBlock } from "./stream-reads.ts";
 
 /** Options of `Client.command`. */
 export interface CommandOptions extends CallOptions {
@@ -49,6 +50,9 @@ const CLUSTER_WIDE_COMMANDS: ReadonlySet<string> = new Set([
 const COMMANDS_WITH_KEY_OPTIONS: ReadonlySet<string> = new Set(["SORT", "SORT_RO", "GEORADIUS", "GEORADIUSBYMEMBER"]);
 const KEY_OPTIONS = /^(?:BY|GET|STORE|STOREDIST)$/i;
 
+const mayBlock = (name: string, { flags }: CommandInfo, args: Args): boolean =>
+  flags.has("blocking") && (!STREAM_READS.has(name) || withoutBlock(args) !== undefined);
+
 /**
  * Implements `Client.command`. To route a command, it needs the command's key positions and flags, which it fetches
  * from the server once, with COMMAND.
@@ -62,7 +66,7 @@ export class CommandTable {
 
   constructor(requests: Requests) {
     this.#requests = requests;
-    this.#blocking = new BlockingCommands(requests.router);
+    this.#blocking = new BlockingCommands(requests.router, requests.timeoutMs);
   }
 
   async run(args: Args, options: CommandOptions): Promise<RespValue> {
@@ -87,7 +91,10 @@ export class CommandTable {
     const isReadOnly = info?.flags.has("readonly") ?? false;
     const keys = info === undefined || info.flags.has("pubsub") ? [] : await this.#keysOf(info, args, remaining());
     const [key] = keys;
-    if (key !== undefined && info?.flags.has("blocking")) return () => this.#blocking.run(key, args, remaining());
+    if (key !== undefined && info !== undefined && mayBlock(name, info, args)) {
+      const keysOf = (other: Args): Promise<readonly Key[]> => this.#keysOf(info, other, {});
+      return () => this.#blocking.run({ args, keys, writes: !isReadOnly, keysOf }, remaining());
+    }
     if (key !== undefined) {
       const slot = slotOf(key);
       const spansSlots = COMMANDS_WITH_KEY_OPTIONS.has(name)

@@ -86,5 +86,9 @@ export const LAG_POLL_INTERVAL_MS = 1_000;
 export const CLIENT_INFLIGHT_MAX = 65_536;
 /** Maximum concurrent blocking commands, such as BLPOP. Each has its own connection. */
 export const BLOCKING_COMMANDS_MAX = 256;
+/** Interval at which the client pings the nodes at which blocking commands wait. It is also how late a ping may be. */
+export const WAIT_PING_INTERVAL_MS = 500;
+/** A wait that gets an error after this time had been accepted, because a node without a leader refuses within 3 s. */
+export const HEALTHY_WAIT_MS = 5_000;
 /** A timeout that never ends. Only `Timer` supports it. */
 export const NO_TIMEOUT_MS: number = Number.POSITIVE_INFINITY;

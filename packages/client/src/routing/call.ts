@@ -23,6 +23,8 @@ export interface Request {
    * the session in that key's shard.
    */
   readonly spansSlots?: boolean | undefined;
+  /** True for a write that would block without a session. It fails with `Unsupported` if the shard opens none. */
+  readonly needsSession?: boolean | undefined;
   /** For a transaction, the commands between MULTI and EXEC. `args` is then unused. */
   readonly transaction?: readonly Args[] | undefined;
   /** Set for a transaction that has watched keys. */
@@ -61,6 +63,7 @@ export class Call extends Attempts {
   readonly key: Key;
   readonly slot: number;
   readonly spansSlots: boolean;
+  readonly needsSession: boolean;
   readonly done: ResultHandler;
   args: Args;
   transaction: readonly Args[] | undefined;
@@ -91,7 +94,7 @@ export class Call extends Attempts {
   #sentAtMs = 0;
 
   constructor(
-    { key, args, writes, spansSlots, transaction, watched }: Request,
+    { key, args, writes, spansSlots, needsSession, transaction, watched }: Request,
     timeoutMs: number,
     done: ResultHandler,
   ) {
@@ -99,6 +102,7 @@ export class Call extends Attempts {
     this.key = key;
     this.slot = slotOf(key);
     this.spansSlots = spansSlots === true;
+    this.needsSession = needsSession === true;
     this.done = done;
     this.args = args;
     this.transaction = transaction;

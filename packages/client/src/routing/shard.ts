@@ -1,5 +1,5 @@
 import { isOutcomeUnknown, RETRYABLE_ERRORS } from "../attempts.ts";
-import { errorFromReply, Indeterminate, rejectedLoginOf, Timeout, Unavailable } from "../call-errors.ts";
+import { errorFromReply, Indeterminate, rejectedLoginOf, Timeout, Unavailable, Unsupported } from "../call-errors.ts";
 import type { CommandResult, RespConnection } from "../connection.ts";
 import { ClientError, type Outcome } from "../errors.ts";
 import { REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, SHARD_INFLIGHT_MAX, SLOW_CALL_MS } from "../limits.ts";
@@ -216,6 +216,10 @@ export class Shard implements CallOwner {
   }
 
   #send(call: Call): void {
+    if (call.needsSession && call.session === undefined) {
+      this.#finish(call, new Unsupported("The shard has opened no session for this client.", call.context));
+      return;
+    }
     if (call.watched !== undefined) {
       this.#sendOn(call, call.watched.connection, false);
       return;
