@@ -57,6 +57,12 @@ test("a wait leaves a node that hangs for the new leader", async () => {
   expect(await client.command(BLPOP)).toEqual(["jobs", "x"]);
 });
 
+test("a wait returns to a leader that has failed once, if the other nodes are down", async () => {
+  const { client, store } = await start({ "SHERD.AWAIT": ["lost before", NIL] }, 2);
+  await store.nodes[1]?.stop();
+  expect(await client.command(BLPOP, { timeoutMs: 10_000 })).toBeNull();
+});
+
 test("a wait fails with an error reply, or after 15 s in which no node has accepted it", async () => {
   const refuseLater = (): string => {
     const nowMs = performance.now() + 4_000;

@@ -90,7 +90,10 @@ export class LeaderRoutes {
 
   /** Returns the node to which a dedicated connection for `leader` should go, and whether that node must forward. */
   targetFor(leader: Address): { readonly node: Address; readonly forwards: boolean } {
-    const forwarder = this.#failed.has(addressName(leader)) ? this.#forwarder(leader) : undefined;
+    const name = addressName(leader);
+    // A client that only waits makes no other call that would find out that the leader is back.
+    if (this.#failed.has(name) && this.#nodes.connection(leader).open) this.#failed.delete(name);
+    const forwarder = this.#failed.has(name) ? this.#forwarder(leader) : undefined;
     return { node: forwarder ?? leader, forwards: forwarder !== undefined };
   }
 
