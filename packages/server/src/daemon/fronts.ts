@@ -72,6 +72,7 @@ function connectionLimits({ logger }: NodeConfig) {
 const configuredServerInfo = (config: NodeConfig) => ({
   ...processServerInfo(VERSION, { directory: config.dataDirectory, debugCommand: config.debugCommand ?? "no" }),
   reportedRole: config.reportedRole,
+  openSentinel: config.openSentinel,
   respPortMode: config.respPortMode,
   closeWhenCutOff: config.closeWhenCutOff,
 });

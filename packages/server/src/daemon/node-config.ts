@@ -38,6 +38,8 @@ export interface GivenSettings {
   /** The mode that the RESP port reports. The default is the cluster's setting. */
   readonly respPortMode?: RespPortMode | undefined;
   readonly reportedRole?: ReportedRole | undefined;
+  /** Whether clients may use this node as a sentinel without logging in. */
+  readonly openSentinel?: boolean | undefined;
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
   readonly closeWhenCutOff?: boolean | undefined;
   /** The size up to which the WAL may grow for an absent replica or archiver. */

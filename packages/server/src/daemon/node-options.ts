@@ -30,6 +30,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
     users: { aclFile: values.aclFile, requirePass: values.requirePass },
     insecure: values.insecure === true,
     reportedRole: values.reportedRole,
+    openSentinel: values.openSentinel,
     respPortMode: values.respPortMode,
     walRetentionBytes: values.walRetentionMib === undefined ? undefined : values.walRetentionMib * MIB,
     closeWhenCutOff: values.closeWhenCutOff,

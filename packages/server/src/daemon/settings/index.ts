@@ -35,7 +35,7 @@ export {
   SETTINGS,
   type Setting,
   type SettingName,
-  type SettingValues,
   settingNames,
   variableName,
 } from "./table.ts";
+export type { SettingValues } from "./values.ts";

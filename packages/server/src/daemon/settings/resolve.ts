@@ -13,10 +13,10 @@ import {
   SETTINGS,
   type Setting,
   type SettingName,
-  type SettingValues,
   settingNames,
   variableName,
 } from "./table.ts";
+import type { SettingValues } from "./values.ts";
 
 /** The origin of a setting's value. */
 export type Source =

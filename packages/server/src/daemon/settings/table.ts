@@ -11,55 +11,7 @@ import { DEFAULT_PORTS } from "../../planning/cluster-file.ts";
 import { PRESET_HELP, SHARDS_DEFAULT } from "../../planning/preset.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT } from "../local-cluster.ts";
 import { flagOf, words } from "./names.ts";
-
-/** The type of each setting's value. `SETTINGS` has a row for each property. */
-export interface SettingValues {
-  readonly cluster?: string;
-  readonly name?: string;
-  readonly zone?: string;
-  readonly machine?: string;
-  readonly join?: readonly string[];
-  readonly joinToken?: string;
-  readonly stopWaitSeconds?: number;
-  readonly closeWhenCutOff?: boolean;
-  readonly data?: string;
-  readonly preset?: "redis";
-  readonly nodes?: number;
-  readonly shards?: number;
-  readonly replicas?: number;
-  readonly host?: string;
-  readonly listen?: string;
-  readonly respPort?: number;
-  readonly clusterPort?: number;
-  readonly grpcPort?: number;
-  readonly peerPort?: number;
-  readonly httpPort?: number;
-  readonly proxyPort?: number;
-  readonly seeds?: readonly string[];
-  readonly respPortMode?: "cluster" | "standalone" | "single";
-  readonly reportedRole?: "all" | "elected";
-  readonly memoryMib?: number;
-  readonly cacheMib?: number;
-  readonly walRetentionMib?: number;
-  readonly grpcDeadlineMs?: number;
-  readonly maxInflight?: number;
-  readonly logRequests?: boolean;
-  readonly logLevel?: "debug" | "info" | "warn" | "error";
-  readonly logFormat?: "text" | "json";
-  readonly tlsCert?: string;
-  readonly tlsKey?: string;
-  readonly tlsCa?: string;
-  readonly tlsClientAuth?: "no" | "optional" | "require";
-  readonly peerTlsCert?: string;
-  readonly peerTlsKey?: string;
-  readonly peerTlsCa?: string;
-  readonly aclFile?: string;
-  readonly requirePass?: string;
-  readonly insecure?: boolean;
-  readonly console?: "no" | "protected" | "yes";
-  readonly consoleHosts?: string;
-  readonly enableDebugCommand?: "no" | "local" | "yes";
-}
+import type { SettingValues } from "./values.ts";
 
 export type SettingName = keyof SettingValues;
 /** The commands that take settings. */
@@ -401,6 +353,13 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
     commands: NODES_AND_SUPERVISORS,
     defaultText: "none",
     secret: true,
+  },
+  openSentinel: {
+    type: "boolean",
+    group: "Security",
+    help: "let clients use SENTINEL and subscribe to its events without logging in, which shows them the nodes' addresses but no data",
+    commands: NODES_AND_SUPERVISORS,
+    default: false,
   },
   insecure: {
     type: "boolean",

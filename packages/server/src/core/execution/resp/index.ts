@@ -17,6 +17,7 @@ export {
   INPUT_BYTES_EXEMPT,
   type InputBudget,
   type LimitsSource,
+  OPEN_SENTINEL_ARGS_MAX,
 } from "./input-limits.ts";
 export { ReplyStream } from "./reply-stream.ts";
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";

@@ -15,6 +15,8 @@ export const SKIPPED_BYTES_MAX: number = 512 * MIB;
 export const SKIPPED_ARGS_MAX: number = 64 * 1024 * 1024;
 /** The maximum number of arguments from an unauthenticated client, as in Redis. */
 export const UNAUTHENTICATED_ARGS_MAX = 10;
+/** The same with `openSentinel`. Lettuce subscribes to 13 channels of a sentinel in one command. */
+export const OPEN_SENTINEL_ARGS_MAX = 20;
 /** The maximum length of an argument from an unauthenticated client, as in Redis. */
 export const UNAUTHENTICATED_ARG_BYTES_MAX: number = 16 * KIB;
 /** This much of each connection's buffer is exempt from `InputBudget`. It is the size of one socket read. */

@@ -70,6 +70,7 @@ const DIGITS_MAX = 10;
 export class RequestParser {
   /** The client has not authenticated, so smaller limits apply. */
   unauthenticated = false;
+  unauthenticatedArgsMax: number = UNAUTHENTICATED_ARGS_MAX;
   /** Limits the memory that the parsers of all connections together use for incomplete commands. */
   readonly #budget: InputBudget;
   readonly #auth: AuthState;
@@ -268,7 +269,7 @@ export class RequestParser {
         }
         this.#argsLeft = count;
         this.#argCount = 0;
-        if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX)
+        if (this.unauthenticated && count > this.unauthenticatedArgsMax)
           return this.#rejectUnauthenticated("unauthenticated multibulk length");
         const limits = this.#limits.requestLimits;
         if (count > limits.argumentsMax) return this.#rejectAndSkip(tooManyArguments(count, limits));

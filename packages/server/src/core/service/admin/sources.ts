@@ -60,6 +60,8 @@ export interface ServerInfo {
   /** Whether a node that reaches no shard's leader closes the connections that need one. */
   readonly closeWhenCutOff?: boolean | undefined;
   readonly reportedRole?: ReportedRole | undefined;
+  /** Whether clients may use this node as a sentinel without logging in. */
+  readonly openSentinel?: boolean | undefined;
   /** The highest `maxclients` that the limit on open files allows. */
   readonly clientsMax?: number;
   /** Undefined where the node has no real sockets, as in the simulator. */
@@ -121,6 +123,8 @@ export interface Caller {
   readonly id: number;
   /** Undefined if the client has not authenticated and does not have to. */
   readonly user: User | undefined;
+  /** From CLIENT SETINFO, or empty. */
+  readonly libraryName: string;
   /** True if the client is connected to the cluster port. */
   readonly redirect: boolean;
   /** Unlike `redirect`, this stays true after SHERD.FORWARD. */

@@ -9,6 +9,7 @@
  * It does not: validate the arguments of individual commands (`commands` does).
  */
 export { concernsKeys, NO_DATABASE_SELECTED, parseDatabase } from "./database.ts";
+export { isDiscoveryOpen } from "./discovery.ts";
 export {
   allowsSubscriptions,
   authenticate,

@@ -12,6 +12,7 @@ import {
 import type { Subscriber } from "../../pubsub/index.ts";
 import type { InFlightRequest } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
+import { mayDiscover } from "./discovery.ts";
 
 export const NOT_AUTHENTICATED: ErrorReply = errorReply("NOAUTH", "Authentication required.");
 const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
@@ -51,8 +52,11 @@ export function checkPermission(
   args: readonly Uint8Array[],
 ): ErrorReply | undefined {
   const user = client.user ?? (isRecoveryStep(spec, args) ? userForRecovery(client, shared) : undefined);
+  const [first] = args;
+  const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
+    if (mayDiscover(client, shared, named, args)) return undefined;
     if (!shared.access.isAnonymousAccessUnknown) return NOT_AUTHENTICATED;
     // MULTI, EXEC and DISCARD are accepted while the users are loading. If MULTI were rejected and the users then
     // finished loading, the transaction's commands would run one by one.
@@ -64,8 +68,6 @@ export function checkPermission(
     const awaited = parseAwait(args);
     return awaited && checkPermission(client, shared, awaited.spec, awaited.args);
   }
-  const [first] = args;
-  const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
   // An unknown command gets its own error later.
   if (named === undefined) return undefined;
   let denial: ReturnType<typeof denialOf>;

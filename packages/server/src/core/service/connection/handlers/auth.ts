@@ -17,7 +17,7 @@ import {
 } from "../../../execution/commands/index.ts";
 import { originalIdOf } from "../../../replication/cluster/index.ts";
 import { MODULE_LIST, modeFor, REDIS_COMPATIBLE_VERSION, seesReplica } from "../../admin/index.ts";
-import { authenticate } from "../checks/index.ts";
+import { authenticate, isDiscoveryOpen } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 
@@ -65,7 +65,9 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
     }
   }
   // While the ACL users are loading, a client may already negotiate the protocol, as it may while Redis is loading.
-  if (user === undefined && !shared.access.isAnonymousAccessUnknown) return HELLO_UNAUTHENTICATED;
+  // So may a client of an open sentinel, because many use RESP3.
+  const mayBeAnonymous = shared.access.isAnonymousAccessUnknown || (isDiscoveryOpen(client, shared) && !withPorts);
+  if (user === undefined && !mayBeAnonymous) return HELLO_UNAUTHENTICATED;
   // The connection changes only after all arguments have been validated.
   client.user = user;
   client.resp = version;

@@ -6,6 +6,7 @@ import {
   type AuthState,
   type InputBudget,
   type LimitsSource,
+  OPEN_SENTINEL_ARGS_MAX,
   RequestParser,
   type RespVersion,
 } from "../../../execution/resp/index.ts";
@@ -180,6 +181,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access, node);
+    if (shared.serverInfo.openSentinel === true) this.parser.unauthenticatedArgsMax = OPEN_SENTINEL_ARGS_MAX;
     this.requests = new RequestCounts(shared);
     this.replies = new ReplyQueue(socket, replyMemory, timer);
     this.user = access.anonymousUser;
