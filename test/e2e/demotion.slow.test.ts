@@ -55,6 +55,9 @@ test("a demotion ends gRPC connections, shows on both ports, and leaves the tool
   await askAt(respPort, "SHERD.STANDBY FENCE");
   expect(await askAt(respPort, "SHERD.STANDBY DEMOTE DRYRUN")).toBe("OK");
   await expect(askAt(respPort, "SHERD.STANDBY DEMOTE DRY")).rejects.toThrow("syntax");
+  for (const nodes of ["", " host", " host 0", " host 65536", " host port", " h\u00f6st 1", " host 1".repeat(17)])
+    await expect(askAt(respPort, `SHERD.STANDBY DEMOTE NODES${nodes}`)).rejects.toThrow("NODES takes 1 to 16");
+  expect(await askAt(respPort, "SHERD.STANDBY DEMOTE DRYRUN NODES host 1")).toBe("OK");
   expect(await askAt(respPort, "HELLO 2")).toContain("master");
   for (let demotions = 0; demotions < 2; demotions += 1) {
     const session = connectHttp2(`http://${urlAt(grpcPort)}`);

@@ -206,7 +206,7 @@ function describeArchive({ restorableToMs }: ClusterStatus): string[] {
 function describeReadOnly({ readOnly, demoted, standby }: ClusterStatus): string[] {
   if (readOnly === undefined) return [];
   const demotion = demoted
-    ? ["It is demoted: its nodes report the role of a replica, and name no Sentinel master."]
+    ? ["It is demoted: its nodes report the role of a replica, and send Sentinel clients to the other site."]
     : [];
   if (standby === undefined) {
     const advice =

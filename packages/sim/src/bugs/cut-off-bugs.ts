@@ -1,4 +1,5 @@
 import { ServingMonitor } from "sherd/core/node";
+import { MasterGuesses } from "sherd/core/service/admin";
 import { Connection } from "sherd/core/service/connection";
 import { CUT_OFF } from "../cut-off/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -27,5 +28,20 @@ export const cutOffBugs: readonly Bug[] = withProfile(CUT_OFF, [
         },
       })),
     breaks: "the probe tells where clients are served",
+  },
+  {
+    name: "sentinel-repeats-guess",
+    what: "a node that is cut off always names the same other node",
+    make: () =>
+      patched(MasterGuesses, ({ next }) => {
+        const first = new WeakMap<MasterGuesses, ReturnType<MasterGuesses["next"]>>();
+        return {
+          next() {
+            if (!first.has(this)) first.set(this, next.call(this));
+            return first.get(this);
+          },
+        };
+      }),
+    breaks: "a sentinel names a node that is worth trying",
   },
 ]);

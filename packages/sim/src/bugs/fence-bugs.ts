@@ -1,9 +1,9 @@
 import { OK } from "sherd/core/execution/commands";
 import { BatchContext, CrossShardBatch } from "sherd/core/execution/cross-shard";
 import { ParticipantFeature, WriteFenceFeature } from "sherd/core/execution/state-machine";
-import { FenceRepair, LoadGuard, StandbyRelease } from "sherd/core/node";
+import { FenceRepair, LoadGuard, ReadOnlySwitch, StandbyRelease } from "sherd/core/node";
 import { Connection } from "sherd/core/service/connection";
-import { EXPIRY_RESUMED, FENCE, FOLLOWER_FENCED, LOAD_HIDDEN, SENDS_AWAY } from "../fence/index.ts";
+import { EXPIRY_RESUMED, FENCE, FOLLOWER_FENCED, LOAD_HIDDEN, NAMES_OTHER_SITE, SENDS_AWAY } from "../fence/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -87,5 +87,19 @@ export const fenceBugs: readonly Bug[] = withProfile(FENCE, [
         },
       })),
     breaks: SENDS_AWAY,
+  },
+  {
+    name: "demotion-keeps-old-site",
+    what: "a repeated demotion replicates the nodes of the first one",
+    make: () => {
+      let first: Parameters<ReadOnlySwitch["demote"]>[0] | undefined;
+      return patched(ReadOnlySwitch, ({ demote }) => ({
+        demote(otherSite, done) {
+          first ??= otherSite;
+          demote.call(this, first, done);
+        },
+      }));
+    },
+    breaks: NAMES_OTHER_SITE,
   },
 ]);

@@ -94,6 +94,8 @@ export const INVARIANTS = [
   "a follower overwrites no client's write",
   "an opened standby expires keys",
   "a demoted cluster sends its clients away",
+  "a demoted cluster names the other site",
+  "a sentinel names a node that is worth trying",
   "nothing expires while expiry is suspended",
   "nothing is evicted unless the settings ask for it",
   "one machine cannot set the time",

@@ -38,6 +38,7 @@ const COPIES = 3;
 const SHARD = groupId(1);
 const ASK_SENTINEL = "sentinel get-master-addr-by-name mymaster";
 const LETS_GO = "a node that is cut off lets its clients go";
+const WORTH_TRYING = "a sentinel names a node that is worth trying";
 const KEEPS = "no connection is closed needlessly";
 const ANSWERS = "a connection closes only after its replies";
 const PROBE = "the probe tells where clients are served";
@@ -252,12 +253,14 @@ class Run {
     check(KEEPS, kept, ({ isClosed }) => !isClosed);
   }
 
-  /** Only the connected nodes name a master, which is one of them. */
+  /** All nodes name only connected ones. The others do so in rotation, because they cannot know which of them work. */
   #checkSentinels(cutOff: readonly SimHost[]): void {
     const addresses = this.#others(...cutOff).map(({ info }) => `${info.addresses.host} ${info.addresses.respPort}`);
     for (const host of this.#cluster.hosts) {
-      const expected = cutOff.includes(host) ? ["nil"] : addresses;
-      check(LETS_GO, [this.#ask(host, ASK_SENTINEL)], ({ replies }) => expected.includes(replies[0] ?? ""));
+      const clients = addresses.map(() => this.#ask(host, ASK_SENTINEL));
+      check(WORTH_TRYING, clients, ({ replies }) => addresses.includes(replies[0] ?? ""));
+      const named = new Set(clients.map(({ replies }) => replies[0]));
+      check(WORTH_TRYING, clients, () => named.size === (cutOff.includes(host) ? addresses.length : 1));
     }
   }
 

@@ -304,6 +304,9 @@ const FIRST_LEVELS = {
   // Level 8: pub/sub
   /** Groups and nodes number their pub/sub messages. Logs have publish records, and commit records have messages. */
   numbersMessages: 8,
+  // Level 8: standbys
+  /** A demotion records the nodes of the other site, which the cluster's sentinels then name. */
+  namesOtherSite: 8,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

@@ -42,6 +42,7 @@ export type { NodeApi } from "./api.ts";
 export { onDemotion } from "./archive/demotions.ts";
 export { FenceRepair } from "./archive/fence-repair.ts";
 export { LoadGuard } from "./archive/load-guard.ts";
+export { ReadOnlySwitch } from "./archive/read-only-switch.ts";
 export { ArchiveSource } from "./archive/source.ts";
 export { StandbyRelease } from "./archive/standby-release.ts";
 export { WriteLimiter } from "./catch-up/index.ts";

@@ -9,7 +9,7 @@ import type { ObjectStore } from "../objects/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { readCheckpoint, type StandbyCheckpoint } from "./checkpoint.ts";
-import { demoteOnce } from "./demotion.ts";
+import { demoteOnce, siteOfSource } from "./demotion.ts";
 import { type Notify, ProgressReporter } from "./follow-progress.ts";
 import { openMirror } from "./mirror.ts";
 import type { ArchiveMirror, MirrorPosition, MirrorRound } from "./mirror-types.ts";
@@ -127,7 +127,7 @@ class Follower {
   }
 
   async #resume(store: Store): Promise<FollowEnd> {
-    const { notify, demotes } = this.#options;
+    const { notify, demotes, objects } = this.#options;
     const startsOver = this.#options.startsOver && this.#epoch === 0;
     const found = startsOver ? undefined : await readCheckpoint(store);
     if (found !== undefined) {
@@ -147,7 +147,8 @@ class Follower {
       this.#epoch = await setUpTarget(store, first, { ...this.#options, owner: this.#owner, startsOver });
       this.#hasSeenCheckpoint = true;
     }
-    if (demotes === true) await demoteOnce(store);
+    if (demotes === true)
+      await demoteOnce(store, await siteOfSource(objects, (this.#mirror as ArchiveMirror).position), notify);
     const target = await StandbyTarget.claim(store, this.#owner, (latest) => {
       if (this.#endAt(latest) !== undefined) throw new StaleCheckpoint(`Another process has claimed ${store.name}.`);
       // Another mirror may have the keys in another order.

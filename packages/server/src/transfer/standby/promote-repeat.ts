@@ -5,7 +5,7 @@ import { type ClusterMap, clusterSettingsOf } from "../../core/replication/clust
 import { Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { checkpointKeyOf, readCheckpoint } from "./checkpoint.ts";
-import { demote } from "./demotion.ts";
+import { demote, siteOfTarget } from "./demotion.ts";
 import { newestStart } from "./mirror-start.ts";
 import { notPromoted } from "./promote-errors.ts";
 import { checkedExtras, mustAllowOpening, withArchivedUsers } from "./promote-extras.ts";
@@ -41,6 +41,8 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
       `The source accepts writes too, and ${store.name} does not get them.`,
       "Choose one site, and send CONFIG SET read-only yes to the other.",
     );
+  // The command's own user may lose its rights on the target.
+  const site = await siteOfTarget(store);
   let users = 0;
   if (objects !== undefined && (wanted.users || wanted.settings)) {
     if (job.isForced) {
@@ -53,7 +55,7 @@ export async function repeatPromotion(store: Store, job: PromotionJob): Promise<
   if (source !== undefined && objects !== undefined && job.demotes)
     await Store.using(source, retry, async (one) => {
       await new PromotionSource(one).identifiedMap(identityOf(await archivedMapOf(objects)), false);
-      await demote(one);
+      await demote(one, site, (line) => monitor.warn(`${line}\n`));
     });
   return users;
 }

@@ -12,7 +12,7 @@ import { ownUserOf, Store } from "../data/index.ts";
 import type { ObjectStore } from "../objects/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import { completeToMs, doubtOf, type StandbyCheckpoint, whyIncomplete, whyInexact } from "./checkpoint.ts";
-import { demote, mustAllowDemotion } from "./demotion.ts";
+import { demote, mustAllowDemotion, siteOfTarget } from "./demotion.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { archiveEnd, Drain, mustBeNewestTimeline, promotableCheckpoint } from "./promote-drain.ts";
 import { advising, callOrThrow, FORCE_PROMOTES, notPromoted } from "./promote-errors.ts";
@@ -70,15 +70,17 @@ class Promotion {
   }
 
   async #attempt(): Promise<Promoted> {
-    const { source, objects, retry, demotes } = this.#job;
+    const { source, objects, retry, demotes, monitor } = this.#job;
     const found = await this.#check();
     if (objects === undefined) return this.#release(await this.#claimAsItIs(found));
     if (source === undefined) return this.#release(await this.#claimAfterLoss(found, objects));
     return Store.using(source, retry, async (store) => {
       this.#closeOnAbort(store);
       const old = new PromotionSource(store);
+      // The command's own user may lose its rights on the target.
+      const site = await siteOfTarget(this.#store);
       const promoted = await this.#release(await this.#claimAfterFence(found, objects, old));
-      if (demotes) await demote(store);
+      if (demotes) await demote(store, site, (line) => monitor.warn(`${line}\n`));
       return promoted;
     });
   }

@@ -13,7 +13,13 @@ import {
   type Reply,
   SET_FENCE,
 } from "../../execution/commands/index.ts";
-import { type ClusterMap, type ClusterSettings, coordinatorOf, type MapEdit } from "../../replication/cluster/index.ts";
+import {
+  type ClusterMap,
+  type ClusterSettings,
+  coordinatorOf,
+  type MapEdit,
+  type RespEndpoint,
+} from "../../replication/cluster/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
 import type { LocalMap } from "../cluster-map/local-map.ts";
 import type { MapChanges } from "../cluster-map/map-changes.ts";
@@ -24,6 +30,9 @@ export const CANNOT_BE_READ_ONLY: Reply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
 );
 const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);
+const CANNOT_NAME_NODES = err(
+  new SherdError("SHERD_LEVEL_NOT_YET", "Naming the nodes of another site needs format level 8.").message,
+);
 const STILL_WRITABLE = "this cluster accepts writes, and only a read-only cluster can be demoted";
 const LOADED_AGAIN =
   "a follower has just begun to load this cluster, which stays read-only; check that the follower still runs";
@@ -108,21 +117,25 @@ export class ReadOnlySwitch {
   }
 
   /** Returns OK if the cluster can be demoted once it is read-only. */
-  checkDemotion(): Reply {
-    return this.#deps.rules.recordsDemotion ? OK : CANNOT_DEMOTE;
+  checkDemotion(otherSite: readonly RespEndpoint[]): Reply {
+    const { recordsDemotion, namesOtherSite } = this.#deps.rules;
+    if (!recordsDemotion) return CANNOT_DEMOTE;
+    return namesOtherSite || otherSite.length === 0 ? OK : CANNOT_NAME_NODES;
   }
 
   /** Replies with OK once this node has the map with the demotion, and has sent it to the others. */
-  demote(done: Done): void {
+  demote(otherSite: readonly RespEndpoint[], done: Done): void {
     const deps = this.#deps;
-    if (!deps.rules.recordsDemotion) return done(CANNOT_DEMOTE);
+    const checked = this.checkDemotion(otherSite);
+    if (checked !== OK) return done(checked);
+    const demotion = { demote: true, ...(deps.rules.namesOtherSite && { otherSite }) } as const;
     let firstVersion: number | undefined;
     deps.mapChanges.edit(
-      ({ version, settings, demotedAt = 0 }) => {
+      ({ version, settings, demotedAt = 0, otherSite: named = [] }) => {
         firstVersion ??= version;
         // A proposal whose reply was lost may have been applied, and a second one would close the connections again.
-        if (demotedAt > firstVersion) return undefined;
-        return settings?.readOnly === true ? { expected: version, demote: true } : STILL_WRITABLE;
+        if (demotedAt > firstVersion && JSON.stringify(named) === JSON.stringify(otherSite)) return undefined;
+        return settings?.readOnly === true ? { expected: version, ...demotion } : STILL_WRITABLE;
       },
       (reply) => {
         if (reply === OK) deps.sendMapToPeers();

@@ -101,6 +101,7 @@ export {
   setReplicaCount,
   undrainNode,
 } from "./operator-commands.ts";
+export { isOtherSite, OTHER_SITE_NODES_MAX, type RespEndpoint } from "./other-site.ts";
 export { OUTDATED } from "./outdated.ts";
 export { placeGroups } from "./placement.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";

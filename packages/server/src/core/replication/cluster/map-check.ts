@@ -5,6 +5,7 @@ import { MISMATCH_OUTCOMES } from "./comparison.ts";
 import { type Check, isCount, isText, listOf, objectWith, optional } from "./json.ts";
 import { areAssignments, firstLayoutOf, layoutOf } from "./layout.ts";
 import { isMembership } from "./membership.ts";
+import { isOtherSite } from "./other-site.ts";
 import { areSettings } from "./settings.ts";
 import type { ClusterMap, ShardInfo } from "./types.ts";
 import { isUserList } from "./users.ts";
@@ -72,7 +73,7 @@ const PARTS: Readonly<Record<string, Check>> = {
   users: objectWith({ users: optional(objectWith({ version: Number.isSafeInteger, list: isUserList })) }),
   members: objectWith({ membership: optional(isMembership) }),
   mismatches: objectWith({ comparison: optional(isComparisonRecord) }),
-  "a demotion": objectWith({ demotedAt: optional(isCount) }),
+  "a demotion": objectWith({ demotedAt: optional(isCount), otherSite: optional(isOtherSite) }),
   settings: objectWith({ settings: optional(areSettings) }),
   "skipped commands": objectWith({ skips: optional(areSkips) }),
   "a recovery": objectWith({

@@ -16,6 +16,7 @@ import { areAssignments, withMovedSlots } from "./layout.ts";
 import type { GroupKind } from "./loads.ts";
 import { areSkips, isComparisonRecord } from "./map-check.ts";
 import { allShardsOf, lastGroupOf, membershipOf, placementsOf } from "./membership.ts";
+import { isOtherSite, type RespEndpoint } from "./other-site.ts";
 import { placeGroups } from "./placement.ts";
 import { isRecoveryProgress, type RecoveryProgress, withRecoveryProgress } from "./recovery-progress.ts";
 import { areSettings, type ClusterSettings } from "./settings.ts";
@@ -71,6 +72,8 @@ export interface MapEdit {
   readonly standby?: NonNullable<ClusterMap["standby"]> | null;
   /** Records a demotion, which lasts until an edit turns `read-only` off. It needs format level 7. */
   readonly demote?: true;
+  /** Goes with `demote`. It needs format level 8. */
+  readonly otherSite?: readonly RespEndpoint[];
 }
 
 interface NewShard {
@@ -128,8 +131,8 @@ export function editMap(
     ...(archives !== undefined && rulesAt(level).hasArchive && { archives: archives ?? undefined }),
     ...(edit.comparison !== undefined && { comparison: edit.comparison }),
     ...(edit.standby !== undefined && standbyFields(map, edit.standby)),
-    ...(edit.demote === true && { demotedAt: version }),
-    ...(settings?.readOnly === false && map.demotedAt !== undefined && { demotedAt: undefined }),
+    ...(edit.demote === true && { demotedAt: version, otherSite: edit.otherSite }),
+    ...(settings?.readOnly === false && map.demotedAt !== undefined && { demotedAt: undefined, otherSite: undefined }),
     ...(reshard !== undefined && { reshard: reshard ?? undefined }),
     ...(settings !== undefined && { settings: { ...map.settings, ...settings } }),
   };
@@ -200,6 +203,7 @@ export function decodeMapEdit(bytes: Uint8Array): MapEdit | undefined {
   }
   if ("standby" in plain && plain.standby !== null && !isStandby(Object(plain.standby))) return undefined;
   if ("demote" in plain && plain.demote !== true) return undefined;
+  if ("otherSite" in plain && !isOtherSite(plain.otherSite)) return undefined;
   if ("skips" in plain && !areSkips(plain.skips)) return undefined;
   if ("comparison" in plain && !isComparisonRecord(plain.comparison)) return undefined;
   if (!Number.isSafeInteger(lastBackupAtMs) || !areArchives(archives ?? [])) return undefined;

@@ -54,6 +54,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
       standby: map.standby,
       wasStandby: map.wasStandby,
       demotedAt: map.demotedAt,
+      otherSite: map.otherSite,
     }),
   );
 }
@@ -103,6 +104,7 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
       standby: plain.standby,
       wasStandby: plain.wasStandby,
       demotedAt: plain.demotedAt,
+      otherSite: plain.otherSite,
       recovery: plain.recovery,
       skips: plain.skips,
     }),

@@ -10,6 +10,7 @@ import type {
   SlotRange,
 } from "../../base/index.ts";
 import type { ComparisonRecord } from "./comparison.ts";
+import type { RespEndpoint } from "./other-site.ts";
 import type { ClusterSettings } from "./settings.ts";
 
 /** The addresses of a node. `host` is the host name or IP address that clients should use. */
@@ -240,6 +241,8 @@ export interface ClusterMap {
   readonly wasStandby?: true | undefined;
   /** The map version of the latest SHERD.STANDBY DEMOTE, until `read-only` is turned off. It needs format level 7. */
   readonly demotedAt?: number | undefined;
+  /** The nodes to which a demoted cluster sends its Sentinel clients. Every demotion from format level 8 on sets it. */
+  readonly otherSite?: readonly RespEndpoint[] | undefined;
   /**
    * The destinations of continuous backups, each with a recent value of its newest restorable time, or 0 if there is none
    * yet. Undefined unless the cluster is archived, which needs format level 4.

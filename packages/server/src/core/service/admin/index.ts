@@ -33,6 +33,7 @@ import { verifyHandlers } from "./verify.ts";
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { MODULE_LIST } from "./modules.ts";
 export { seesReplica } from "./roles.ts";
+export { MasterGuesses } from "./sentinel-guesses.ts";
 export { type ReportedRole, SentinelPrimary } from "./sentinel-primary.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
 export type { ClientBuffers, ClientStatisticsSource, DebugCommand, ServerInfo } from "./sources.ts";

@@ -12,6 +12,7 @@ function start(leader: number, serverInfo: Partial<ServerInfo> = {}, hosts = ["a
   const nodes = hosts.map((host) => ({ host, clusterPort: 7379 }));
   const { node, client, another } = world({ nodes, shards: 1 }, { reportedRole: "elected", ...serverInfo });
   Object.assign(node.map.shards[0]!, { replicas: [1, 2, 3].map((n) => ({ node: hexId(n), replica: replicaId(n) })) });
+  Object.assign(node.map, { metaReplicas: node.map.shards[0]!.replicas });
   const down = new Set<NodeId>();
   node.isUp = (id) => !down.has(id);
   node.leaderOf = () => ({ node: hexId(leader), term: term(4), keys: 0 });
@@ -59,14 +60,18 @@ test("by default, every node is a master", () => {
   expect(start(2, { reportedRole: undefined }).roles()).toEqual(MASTER);
 });
 
-test.each(["during an election", "on a master that is cut off"])("%s, no reply names a master", (when) => {
-  const isCutOff = when !== "during an election";
-  const { node, down, info, roles, sentinel } = start(isCutOff ? 1 : 2, { closeWhenCutOff: true });
-  expect(sentinel("GET-MASTER-ADDR-BY-NAME")).not.toBe(null);
-  down.add(hexId(2));
-  Object.assign(node, { isCutOff });
-  expect(roles()).toEqual(REPLICA);
-  expect(info()).toMatchObject({ master_host: "?", master_link_status: "down" });
-  expect(sentinel("GET-MASTER-ADDR-BY-NAME")).toBe(null);
-  expect(field(sentinel("MASTER"), "role-reported")).toBe("slave");
-});
+test.each(["during an election", "on a master that is cut off"])(
+  "%s, a node is a replica and names another node",
+  (when) => {
+    const isCutOff = when !== "during an election";
+    const { node, down, info, roles, sentinel } = start(isCutOff ? 1 : 2, { closeWhenCutOff: true });
+    expect(sentinel("GET-MASTER-ADDR-BY-NAME")).not.toBe(null);
+    down.add(hexId(2));
+    Object.assign(node, { isCutOff });
+    expect(roles()).toEqual(REPLICA);
+    expect(info()).toMatchObject({ master_host: "?", master_link_status: "down" });
+    const named = [1, 2].map(() => sentinel("GET-MASTER-ADDR-BY-NAME")[0]);
+    expect(named).toEqual(["c", "b"]);
+    expect(sentinel("REPLICAS")).toEqual([]);
+  },
+);

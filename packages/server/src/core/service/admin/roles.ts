@@ -15,7 +15,7 @@ interface ShownReplica {
 }
 
 /** Redis Sentinel shows an unknown master in this way. */
-export const UNKNOWN_MASTER = { host: "?", respPort: 0 } as const;
+const UNKNOWN_MASTER = { host: "?", respPort: 0 } as const;
 
 /** Cluster clients write to the leader of each shard, so `reportedRole` does not apply to the cluster port. */
 const seesOneMaster = ({ isOnClusterPort }: Port, { primary }: Sources): boolean =>

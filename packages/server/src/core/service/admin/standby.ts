@@ -1,5 +1,7 @@
+import { latin1 } from "../../base/index.ts";
 import {
   AsyncReply,
+  err,
   NOT_AN_INTEGER,
   type NodeHandlers,
   OK,
@@ -9,7 +11,24 @@ import {
   word,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
+import { isOtherSite, OTHER_SITE_NODES_MAX, type RespEndpoint } from "../../replication/cluster/index.ts";
 import type { Caller } from "./sources.ts";
+
+const INVALID_NODES = err(
+  `NODES takes 1 to ${OTHER_SITE_NODES_MAX} nodes of the other site; give each as a host without spaces, and then its RESP port`,
+);
+
+/** Parses `[NODES host port [host port ...]]`. */
+function parseOtherSite([option, ...pairs]: readonly Uint8Array[]): RespEndpoint[] | Reply {
+  if (option === undefined) return [];
+  if (word(option) !== "nodes") return SYNTAX_ERROR;
+  if (pairs.length === 0 || pairs.length % 2 === 1 || pairs.length > 2 * OTHER_SITE_NODES_MAX) return INVALID_NODES;
+  const nodes = Array.from({ length: pairs.length / 2 }, (_, at) => ({
+    host: latin1(pairs[2 * at] as Uint8Array),
+    respPort: Number(parseInt64(pairs[2 * at + 1] as Uint8Array)),
+  }));
+  return isOtherSite(nodes) ? nodes : INVALID_NODES;
+}
 
 export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
   /** The map version at each connection's last reply to SHERD.STANDBY. */
@@ -26,12 +45,14 @@ export function standbyHandlers(node: NodeApi): NodeHandlers<Caller> {
 
   return {
     "sherd.standby|begin": (_args, client) => replyLater(client, (done) => node.readOnly.beginStandby(done)),
-    "sherd.standby|demote"([option, ...rest], client) {
-      if (option !== undefined)
-        return rest.length === 0 && word(option) === "dryrun" ? node.readOnly.checkDemotion() : SYNTAX_ERROR;
+    "sherd.standby|demote"(args, client) {
+      const isDryRun = args[0] !== undefined && word(args[0]) === "dryrun";
+      const otherSite = parseOtherSite(args.slice(isDryRun ? 1 : 0));
+      if (!Array.isArray(otherSite)) return otherSite;
+      if (isDryRun) return node.readOnly.checkDemotion(otherSite);
       return replyLater(client, (done) => {
         client.sparedUpTo = Number.POSITIVE_INFINITY;
-        node.readOnly.demote((reply) => {
+        node.readOnly.demote(otherSite, (reply) => {
           // The connections may hear of the new map only after this reply.
           client.sparedUpTo = node.map.version;
           done(reply);

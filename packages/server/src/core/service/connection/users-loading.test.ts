@@ -150,3 +150,14 @@ test("only a user that may change users may recover the cluster", () => {
     expect(client.ask("CLUSTER", "RECOVER", "step")).toEqual(reply);
   }
 });
+
+test("with closeWhenCutOff, a node that starts while it is cut off closes the connections that get LOADING", () => {
+  const { node, client, another, after } = world({ mapIsCurrent: false }, { closeWhenCutOff: true });
+  const idle = another();
+  node.isCutOff = true;
+  after(LEADER_WAIT_MS);
+  expect(client.ask("PING")).toEqual(LOADING);
+  after(1_000);
+  node.iterate();
+  expect([client.closed, idle.closed]).toEqual([true, false]);
+});

@@ -10,6 +10,9 @@ import { PendingLocalCommand } from "./pending-local-command.ts";
 import { RequestState } from "./request-state.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
 
+/** A node that starts while it is cut off answers LOADING. Redisson repeats its handshake until that ends, or the connection does. */
+const REFUSALS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "INDETERMINATE", "LOADING"]);
+
 const MIB = 1024 * 1024;
 /** While a client has more bytes of unread replies than this, its connection starts no commands. */
 export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
@@ -39,7 +42,7 @@ export class ReplyQueue {
   #largeWaitingBytes = 0;
   /** The client has too much unread output, or a large reply is being sent. No command starts meanwhile. */
   isBackedUp = false;
-  /** A command has failed because its shard was unavailable. `StrandedClients` reads and resets this. */
+  /** A command has failed because its shard or the users were unavailable. `StrandedClients` reads and resets this. */
   wasRefused = false;
   /** The items whose replies have not been encoded, oldest first. */
   #first: QueuedReply | undefined;
@@ -287,7 +290,7 @@ export class ReplyQueue {
 
   /** Encodes a reply, and returns its size for COMMANDLOG. Returns 0 for pub/sub output and for a suppressed reply. */
   #encode(reply: Reply): number {
-    if (reply.type === "error") this.wasRefused ||= reply.kind === "CLUSTERDOWN" || reply.kind === "INDETERMINATE";
+    if (reply.type === "error") this.wasRefused ||= REFUSALS.has(reply.kind);
     // As in Redis, CLIENT REPLY does not suppress pub/sub output.
     if (isPubSubOutput(reply)) {
       this.out.reply(reply);

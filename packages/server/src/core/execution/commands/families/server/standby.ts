@@ -27,9 +27,9 @@ export const standbyCommands: readonly CommandSpec[] = defineCommands("server", 
       {
         ...OWN,
         name: "sherd.standby|demote",
-        syntax: "SHERD.STANDBY DEMOTE [DRYRUN]",
+        syntax: "SHERD.STANDBY DEMOTE [DRYRUN] [NODES host port [host port ...]]",
         summary:
-          "Makes a read-only cluster close its clients' connections, report a replica's role, and name no master. DRYRUN checks only the format level.",
+          "Makes a read-only cluster close its clients' connections and report a replica's role. Its sentinels then name the given nodes of the other site, at most 16. DRYRUN checks only the arguments and the format level.",
         arity: -2,
         repliesAsync: true,
       },
