@@ -1,17 +1,17 @@
 /** Installs the clients of docs/guide/connecting.md that are not dependencies of this repository. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { newDirectory } from "./directory.ts";
 import { goMissing, NO_MODULES, NO_PYPI, pythonMissing, run } from "./external-programs.ts";
 import { classPathOf } from "./maven.ts";
 import { installedCopyOf } from "./npm.ts";
-import type { WritingProgram } from "./writing-program.ts";
+import { spawnWriter, type WritingProgram, watchWriter } from "./writing-program.ts";
 
 type Skip = (why: string) => void;
 type Install = (skip: Skip) => Promise<WritingProgram>;
 
-export const compatPath = (path: string): string => fileURLToPath(new URL(`../compat/${path}`, import.meta.url));
+const compatPath = (path: string): string => fileURLToPath(new URL(`../compat/${path}`, import.meta.url));
 
 /** Returns the path of a Python that has redis-py. */
 export async function pythonWithRedis(skip: Skip): Promise<string> {
@@ -82,5 +82,65 @@ export const GUIDE_PROGRAMS: Readonly<Record<string, Install>> = {
     if ((await run("sidekiq", ["--version"])).code !== 0) skip("not run: it needs Debian's ruby-sidekiq");
     return { command: ["sidekiq", "-r", compatPath("sentinel/jobs.rb"), "-c", "2"], inEnvironment: true };
   },
+  Predis: async (skip) => {
+    if ((await run("php", ["-r", "require 'Predis/Autoloader.php';"])).code !== 0)
+      skip("not run: it needs Debian's php-cli and php-predis");
+    return { command: ["php", compatPath("sentinel/client.php")] };
+  },
   "valkey-glide as a cluster client": glide("writer.mjs"),
 };
+
+/** The suite `network` has programs of its own for these clients, which use TLS. */
+export const SCRIPT_PROGRAMS: Readonly<Record<string, Install>> = {
+  ioredis: async () => ({ command: [process.execPath, compatPath("sentinel/client.mjs")] }),
+  "node-redis": async () => ({ command: [process.execPath, compatPath("sentinel/node-redis.mjs")] }),
+  "redis-py": async (skip) => ({ command: [await pythonWithRedis(skip), compatPath("sentinel/client.py")] }),
+};
+
+/** All clients of Sentinel that the guide names, in groups that two cores can run at once. */
+export const SENTINEL_CLIENTS: Readonly<Record<string, readonly string[]>> = {
+  "Clients outside Java": [...Object.keys(SCRIPT_PROGRAMS), "go-redis", "Sidekiq", "Predis"],
+  "Jedis, Redisson and Lettuce 7": ["Jedis", "Redisson", "Lettuce 7", "Lettuce 7 with readFrom"],
+  "Lettuce 6 and Spring 3": [
+    "Lettuce 6",
+    "Lettuce 6 with readFrom",
+    "Spring Data Redis 3",
+    "Spring Data Redis 3 with readFrom",
+  ],
+  "Clients of Spring 4": ["Spring Data Redis 4", "Spring Data Redis 4 with readFrom"],
+};
+
+export async function installSentinelClients(
+  names: readonly string[],
+  skip: Skip,
+): Promise<Record<string, WritingProgram>> {
+  const programs: Record<string, WritingProgram> = {};
+  for (const name of names) programs[name] = await ((SCRIPT_PROGRAMS[name] ?? GUIDE_PROGRAMS[name]) as Install)(skip);
+  return programs;
+}
+
+/** Starts programs that end with the test, and waits until all of them write. */
+export async function startClients(
+  programs: Readonly<Record<string, WritingProgram>>,
+  nodes: Parameters<typeof spawnWriter>[1],
+  env: Readonly<Record<string, string>> = {},
+): Promise<{ writeAgain(when: string): Promise<void>; stop(): void }> {
+  const clients = Object.entries(programs).map(([name, program]) =>
+    watchWriter(spawnWriter(program, nodes, env), name),
+  );
+  const stop = (): void => {
+    for (const client of clients) client.stop();
+  };
+  onTestFinished(stop);
+  const writeAgain = async (when: string): Promise<void> => {
+    const startMs = performance.now();
+    await Promise.all(
+      clients.map(async (client) => {
+        await client.writesAgain();
+        console.log(`${client.name} ${when}: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+      }),
+    );
+  };
+  await writeAgain("from its start");
+  return { writeAgain, stop };
+}

@@ -1,6 +1,6 @@
 /**
  * A cluster with TLS keeps serving while its network fails in part (needs root, iproute2, nftables, PyPI, Go,
- * Maven and `ruby-sidekiq`).
+ * Maven, `ruby-sidekiq` and `php-predis`).
  *
  * Each node has a network namespace of its own. The simulator's checkers verify the histories of the clients.
  */

@@ -1,15 +1,15 @@
 /**
- * Clients that are configured for Sentinel go on while their node is killed (needs PyPI, Go, Maven and `ruby-sidekiq`).
+ * Clients that are configured for Sentinel go on while their node is killed (needs PyPI, Go, Maven,
+ * `ruby-sidekiq` and `php-predis`).
  *
  * Each unmodified client knows three nodes, writes numbered keys, and has no code to reconnect, except for
  * valkey-glide's standalone client. Its node is killed twice.
  */
-import { execPath } from "node:process";
 import { createInterface } from "node:readline";
 import { RespConnection, type RespValue } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { compatPath, GUIDE_PROGRAMS, ONE_MASTER_PROGRAMS, pythonWithRedis } from "../harness/guide-clients.ts";
+import { GUIDE_PROGRAMS, ONE_MASTER_PROGRAMS, SCRIPT_PROGRAMS } from "../harness/guide-clients.ts";
 import { eventually } from "../harness/wait.ts";
 import { spawnWriter, type WritingProgram } from "../harness/writing-program.ts";
 
@@ -25,12 +25,10 @@ async function ask(cluster: TestCluster, command: readonly string[]): Promise<Re
 }
 
 async function primaryOf(cluster: TestCluster): Promise<string> {
-  const command = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"];
-  const [, port] = (await eventually(
-    "a master",
-    STEP_MS,
-    async () => (await ask(cluster, command)) ?? undefined,
-  )) as Uint8Array[];
+  // Without a quorum, a sentinel only guesses.
+  const hasQuorum = async () => typeof (await ask(cluster, ["SENTINEL", "CKQUORUM", "mymaster"])) === "string";
+  await eventually("a master", STEP_MS, async () => (await hasQuorum()) || undefined);
+  const [, port] = (await ask(cluster, ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"])) as Uint8Array[];
   return cluster.names.find(
     (name) => `${cluster.node(name).respPort}` === Buffer.from(port ?? []).toString(),
   ) as string;
@@ -77,13 +75,7 @@ async function survivesKills(program: WritingProgram, args?: readonly string[]):
   expect(await ask(cluster, ["EXISTS", ...acknowledged])).toBe(acknowledged.length);
 }
 
-test("ioredis", TIMEOUT, () => survivesKills({ command: [execPath, compatPath("sentinel/client.mjs")] }));
-
-test("redis-py", TIMEOUT, async ({ skip }) => {
-  await survivesKills({ command: [await pythonWithRedis(skip), compatPath("sentinel/client.py")] });
-});
-
-test.for(Object.entries(GUIDE_PROGRAMS))("%s", TIMEOUT, async ([, install], { skip }) => {
+test.for(Object.entries({ ...SCRIPT_PROGRAMS, ...GUIDE_PROGRAMS }))("%s", TIMEOUT, async ([, install], { skip }) => {
   await survivesKills(await install(skip));
 });
 

@@ -195,6 +195,7 @@ test("with --demote, clients that list both sites' sentinels use only the writab
   expect(await client.set("before", "x")).toBe("OK");
 
   expect(await outputOf(promote(source, port, "--source", urlAt(source.port), "--demote"))).toContain("is demoted");
+  expect(await askAt(source.port, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")).toEqual(["127.0.0.1", `${port}`]);
   await askAt(port, "SET site b");
   await expect.poll(() => client.mget("site", "before"), PATIENT).toEqual(["b", "x"]);
   await expect.poll(() => askAt(port, "PUBLISH news b").then(() => heard), PATIENT).toContain("b");

@@ -10,7 +10,7 @@ import redis.clients.jedis.exceptions.JedisException;
 public class WithJedis {
   public static void main(String[] args) throws InterruptedException {
     var nodes = Arrays.stream(args).skip(1).map(HostAndPort::from).collect(Collectors.toSet());
-    var config = DefaultJedisClientConfig.builder().connectionTimeoutMillis(1000).build();
+    var config = DefaultJedisClientConfig.builder().connectionTimeoutMillis(1000).password(System.getenv("PASSWORD")).build();
     var client = args[0].equals("cluster")
         ? RedisClusterClient.builder().nodes(nodes).clientConfig(config).build()
         : RedisSentinelClient.builder().masterName("mymaster").sentinels(nodes).clientConfig(config).build();

@@ -18,7 +18,8 @@ import java.util.concurrent.CancellationException;
 public class WithLettuce {
   public static void main(String[] args) throws InterruptedException {
     var sentinels = String.join(",", Arrays.copyOfRange(args, 1, args.length));
-    var commands = connect(RedisURI.create("redis-sentinel://" + sentinels + "?timeout=2s#mymaster"), args[0]).sync();
+    var login = System.getenv("PASSWORD") == null ? "" : System.getenv("PASSWORD") + "@";
+    var commands = connect(RedisURI.create("redis-sentinel://" + login + sentinels + "?timeout=2s#mymaster"), args[0]).sync();
     for (int number = 1; ; number += 1) {
       var key = "written:" + number;
       try {

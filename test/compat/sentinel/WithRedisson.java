@@ -6,6 +6,7 @@ import org.redisson.config.Config;
 public class WithRedisson {
   public static void main(String[] args) throws InterruptedException {
     var config = new Config();
+    config.setPassword(System.getenv("PASSWORD"));
     var servers = config.useSentinelServers().setMasterName("mymaster").setConnectTimeout(1000).setTimeout(1000).setRetryAttempts(0);
     for (String address : args) servers.addSentinelAddress("redis://" + address);
     var client = Redisson.create(config);

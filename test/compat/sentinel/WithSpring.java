@@ -22,7 +22,9 @@ public class WithSpring {
         .commandTimeout(Duration.ofSeconds(2));
     if (!args[0].equals("unset")) client.readFrom(ReadFrom.valueOf(args[0]));
     var sentinels = new LinkedHashSet<>(List.of(args).subList(1, args.length));
-    var factory = new LettuceConnectionFactory(new RedisSentinelConfiguration("mymaster", sentinels), client.build());
+    var servers = new RedisSentinelConfiguration("mymaster", sentinels);
+    servers.setPassword(System.getenv("PASSWORD"));
+    var factory = new LettuceConnectionFactory(servers, client.build());
     factory.afterPropertiesSet();
     var values = new StringRedisTemplate(factory).opsForValue();
     for (int number = 1; ; number += 1) {

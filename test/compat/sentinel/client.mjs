@@ -9,6 +9,7 @@ const sentinels = process.argv.slice(2).map((address) => {
 const redis = new Redis({
   sentinels,
   name: "mymaster",
+  password: process.env.PASSWORD,
   socketTimeout: 4000,
   connectTimeout: 1000,
   sentinelCommandTimeout: 1000,

@@ -15,7 +15,7 @@ end
 
 Sidekiq.configure_server do |config|
   sentinels = ENV.fetch("SENTINELS").split.map { |address| %i[host port].zip(address.split(":")).to_h }
-  config.redis = { url: "redis://mymaster", sentinels: sentinels, role: :master, connect_timeout: 1, network_timeout: 2 }
+  config.redis = { url: "redis://mymaster", sentinels: sentinels, role: :master, password: ENV["PASSWORD"], connect_timeout: 1, network_timeout: 2 }
   config.logger.level = Logger::WARN
   config.on(:startup) do
     Thread.new do

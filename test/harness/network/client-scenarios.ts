@@ -2,9 +2,9 @@
 import { ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import type { WritingProgram } from "../writing-program.ts";
+import type { WritingClient } from "../writing-program.ts";
 import { servesEverything, withHistories } from "./checks.ts";
-import { startClients, startProgram, type WritingClient } from "./clients.ts";
+import { givenPrograms, startClients, startProgram } from "./clients.ts";
 import { type Lab, measure, PORTS, type Scenario, until } from "./lab.ts";
 import { addressOf, sentBy, withPeers } from "./router.ts";
 
@@ -60,9 +60,8 @@ export const powerLoss: Scenario = {
 export const powerLossUnderPrograms: Scenario = {
   plaintext: true,
   async run(lab) {
-    const programs = Object.entries(JSON.parse(process.env["PROGRAMS"] as string) as Record<string, WritingProgram>);
     const { lost, recovered } = await powerOffUnder(lab, (hosts, label) =>
-      programs.map(([name, program]) => startProgram(program, hosts, `${name}, ${label}`)),
+      givenPrograms().map(([name, program]) => startProgram(program, hosts, `${name}, ${label}`)),
     );
     const writes = (host: string, tag: string): Promise<void> =>
       until(`SET ${tag} on ${host}`, async () => (await lab.call(host, "SET", tag, "1")) === "OK");

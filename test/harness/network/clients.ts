@@ -5,19 +5,11 @@ import { fileURLToPath } from "node:url";
 import { connect } from "@sherd/client";
 import { Cluster, Redis } from "ioredis";
 import { createSentinel } from "redis";
-import { spawnWriter, type WritingProgram } from "../writing-program.ts";
+import { spawnWriter, type WritingClient, type WritingProgram, watchWriter } from "../writing-program.ts";
 import { type Lab, PORTS, until } from "./lab.ts";
 import { addressOf } from "./router.ts";
 
 const ROUND_INTERVAL_MS = 500;
-
-/** A client that writes in rounds, each of which has one write for each shard. */
-export interface WritingClient {
-  readonly name: string;
-  /** Resolves when a round that began after this call has succeeded, and no earlier round still hangs. */
-  writesAgain(): Promise<void>;
-  stop(): void;
-}
 
 /** As in a web server, a round does not wait for the previous one. A timeout for idle sockets thus never expires. */
 function inThisProcess(lab: Lab, name: string, write: (key: string) => Promise<unknown>): WritingClient {
@@ -59,34 +51,18 @@ function inPython(lab: Lab, name: string, mode: string, addresses: readonly stri
   };
 }
 
-/** A series of this many keys has some in each shard. */
-const KEYS_IN_SERIES = 20;
+/** Returns the programs in the variable PROGRAMS, which has them by name, in JSON. */
+export const givenPrograms = (): [string, WritingProgram][] =>
+  Object.entries(JSON.parse(process.env["PROGRAMS"] as string) as Record<string, WritingProgram>);
 
-/** Starts a program, which counts as writing when a series of its numbered keys has had no failure. */
-export function startProgram(program: WritingProgram, hosts: readonly string[], name: string): WritingClient {
-  const child = spawnWriter(
-    program,
-    hosts.map((host) => ({ host: addressOf(host), ...PORTS })),
-  );
-  const written: number[] = [];
-  for (const input of [child.stdout, child.stderr]) {
-    createInterface({ input }).on("line", (line) => {
-      if (/^written:\d+$/.test(line)) written.push(Number(line.split(":")[1]));
-      else if (!line.startsWith("\t")) console.error(`[${name}] ${line}`);
-    });
-  }
-  return {
+export const startProgram = (program: WritingProgram, hosts: readonly string[], name: string): WritingClient =>
+  watchWriter(
+    spawnWriter(
+      program,
+      hosts.map((host) => ({ host: addressOf(host), ...PORTS })),
+    ),
     name,
-    writesAgain() {
-      const first = written.length;
-      return until(`${name} to write`, () => {
-        const last = written.slice(first).slice(-KEYS_IN_SERIES);
-        return last.length === KEYS_IN_SERIES && Math.max(...last) - Math.min(...last) < KEYS_IN_SERIES;
-      });
-    },
-    stop: () => void child.kill("SIGKILL"),
-  };
-}
+  );
 
 /** Starts one client of each kind, which knows the hosts in the given order. `label` ends their names. */
 export async function startClients(lab: Lab, hosts: readonly string[], label: string): Promise<WritingClient[]> {

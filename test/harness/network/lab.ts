@@ -109,11 +109,9 @@ export class Lab {
     return (await this.groupsLedBy(host)).some((group) => group >= 1 && group <= this.tags.length);
   }
 
-  async sentinelMaster(): Promise<string> {
-    await until("an elected master", async () =>
-      Boolean(await this.call("node-2", "SENTINEL", "CKQUORUM", "mymaster")),
-    );
-    const [address] = (await this.call("node-2", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")) as [Uint8Array];
+  async sentinelMaster(asked = "node-2"): Promise<string> {
+    await until("an elected master", async () => Boolean(await this.call(asked, "SENTINEL", "CKQUORUM", "mymaster")));
+    const [address] = (await this.call(asked, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")) as [Uint8Array];
     return this.hostAt(Buffer.from(address).toString());
   }
 

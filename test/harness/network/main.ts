@@ -5,6 +5,7 @@ import { cutOffNode, operatorFirewall, powerLoss, powerLossUnderPrograms, shardD
 import { Lab, type Scenario } from "./lab.ts";
 import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
 import { distantNode, droppedLargePackets, lostPackets } from "./poor-link-scenarios.ts";
+import { firstSentinelFails, firstSentinelFailsWithRoles } from "./sentinel-scenarios.ts";
 
 const SCENARIOS = {
   fullLink,
@@ -15,6 +16,8 @@ const SCENARIOS = {
   powerLoss,
   powerLossUnderPrograms,
   cutOffNode,
+  firstSentinelFails,
+  firstSentinelFailsWithRoles,
   shardDown,
   operatorFirewall,
   lostPackets,

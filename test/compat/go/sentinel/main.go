@@ -18,7 +18,7 @@ func connect(mode string, addresses []string) redis.Cmdable {
 		})
 	}
 	return redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: addresses,
+		MasterName: "mymaster", SentinelAddrs: addresses, Password: os.Getenv("PASSWORD"),
 		DialTimeout: time.Second, DialerRetries: 1, ReadTimeout: 2 * time.Second, MaxRetries: -1,
 	})
 }
