@@ -57,6 +57,29 @@ test("it serves on a port and a Unix socket, also after it was killed", async ()
   expect(existsSync(path)).toBe(false);
 });
 
+test("the connections on both sides have TCP keepalive", async () => {
+  const proxy = await startTestProxy(cluster());
+  await ask(await open(proxy), "SET key value");
+  const hex = (port: number): string => `0100007F:${port.toString(16).toUpperCase().padStart(4, "0")}`;
+  // These are the timers of the established sockets with these ends, and 02 is that of keepalive.
+  const timersOf = (local: string, remote: string): Set<string> =>
+    new Set(readFileSync("/proc/net/tcp", "utf8").match(new RegExp(`(?<=: ${local} ${remote} 01 \\S+ )\\d\\d`, "g")));
+  await expect.poll(() => timersOf(hex(proxy.port), "\\S+"), WAIT).toEqual(new Set(["02"]));
+  await expect.poll(() => timersOf("\\S+", hex(cluster().firstNode.respPort)), WAIT).toEqual(new Set(["02"]));
+});
+
+test("--buffer-mib and --standby-url take effect", async () => {
+  const [small, undecided] = await Promise.all([
+    startTestProxy(cluster(), { http: true, args: ["--buffer-mib", "1"] }),
+    spawnProxy(cluster(), { http: true, standby: cluster() }),
+  ]);
+  const socket = connect(small.port, small.host).on("error", () => socket.destroy());
+  onTestFinished(() => void socket.destroy());
+  socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3000000\r\n${"x".repeat(2_000_000)}`);
+  await expect.poll(() => metric(small, "evicted_clients_total"), WAIT).toBe(1);
+  await expect.poll(() => get(undecided, "/readyz"), WAIT).toMatch(/^503 not ready: both sites are writable/);
+});
+
 test("wrong options give the exit code 3, and name their variable but not its password", async () => {
   const env = { SHERD_URL: "redis://:secret@127.0.0.1:1/2" };
   const { code, output } = await run(process.execPath, [SHERD_CLI, "proxy", "--log-format", "json"], { env });
