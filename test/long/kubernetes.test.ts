@@ -1,6 +1,6 @@
 /**
- * On a real Kubernetes with five hosts, the manual's commands, refused changes, a restore and an upgrade from 0.6.0 lose
- * no write (needs root, Debian, cgroup v1, iproute2, nftables and micromamba).
+ * On a real Kubernetes with five hosts, the manual's commands, refused changes, a restore, an upgrade from 0.6.0 and
+ * the proxy's sidecar lose no write (needs root, Debian, cgroup v1, iproute2, nftables and micromamba).
  *
  * With SHERD_KUBE_LAB=running, the tests use a lab that is already up and has the images (see `beforeAll`).
  */
@@ -200,6 +200,33 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
       await archived(site);
       await backUp(site, "upgraded");
     });
+  });
+
+  test("an application with the proxy's sidecar counts on through the loss of each pod", async (context) => {
+    const { expect } = context;
+    const site = await Site.create(context);
+    await site.must(manual("Installing"));
+    const program = readFileSync(join(ROOT, "test/harness/kubernetes/sidecar-program.cjs"), "utf8");
+    const manifest = readFileSync(join(ROOT, "deploy/proxy-sidecar.yaml"), "utf8")
+      .replace(
+        "registry.example/app",
+        `sherd:${version}\n          command: ${JSON.stringify(["node", "--eval", program])}`,
+      )
+      .replace("registry.example/", "");
+    await site.must(`k apply -f - <<'END'\n${manifest}END\nk rollout status deployment/app --timeout 200s`);
+    const valueOf = async (key: string): Promise<number> => Number(await site.must(`${SHERD} get ${key}`));
+    // The proxy uses one of the pods, and the test need not know which.
+    for (const pod of ["db-sherd-0", "db-sherd-1", "db-sherd-2"]) {
+      await site.must(`k delete pod ${pod} --grace-period 1; k wait --for create pod/${pod}
+        k wait --for condition=Ready pod/${pod} --timeout 200s; ${SHERD} wait --ready`);
+      await site.until(`${SHERD} get counter`, new RegExp(`^(?!${await valueOf("counter")}$)`));
+    }
+    expect(await site.must("k logs deployment/app -c proxy")).toMatch(/"level":"warn"/);
+    // The application would have exited if it had started before the proxy, or had seen an error or a wrong count.
+    const restarts = "{.items[*].status['initContainerStatuses','containerStatuses'][*].restartCount}";
+    expect(await site.must(`k get pods -l app=app -o jsonpath="${restarts}"`)).toBe("0 0");
+    await site.must("k delete deployment app --cascade=foreground --timeout 120s");
+    expect(await valueOf("finished")).toBe(await valueOf("counter"));
   });
 
   test("the manual has no commands besides those that run above", ({ expect }) => {
