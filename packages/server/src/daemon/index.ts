@@ -20,5 +20,4 @@ export { LocalProxy } from "./local-proxy.ts";
 export { runNode } from "./node-process.ts";
 export { checkPortsFree } from "./ports.ts";
 export { checkSharedSettings } from "./shared-settings.ts";
-export { onStopSignals } from "./stop-signals.ts";
 export { EXIT_REFUSED } from "./supervision.ts";

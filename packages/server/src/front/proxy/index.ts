@@ -9,5 +9,4 @@
  * It does not: connect to nodes, or decide which addresses are safe to listen on.
  */
 export { type ClientAddress, ClientPorts } from "./client-ports.ts";
-export type { DetailsAccess, ProxyHttpOptions } from "./http.ts";
-export { startProxyHttp } from "./http.ts";
+export { type DetailsAccess, startProxyHttp } from "./http.ts";
