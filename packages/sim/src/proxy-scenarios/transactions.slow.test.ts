@@ -124,6 +124,15 @@ test("a transaction that is given up fails at EXEC, as on a node", () => {
   expect(other.ask("EXEC")[0]).toMatch(/^-EXECABORT/);
 });
 
+test("a transaction of which only MULTI has found no node still commits", () => {
+  const { run, site, client } = start(1, { pauseMsMax: 2_000 });
+  for (const host of site.hosts) host.process!.crash("process");
+  expect(client.ask("MULTI")).toEqual(["OK"]);
+  for (const host of site.hosts) host.start();
+  site.waitUntil("a node", () => run.proxy.status.isReady);
+  expect(client.ask("INCR a", "EXEC")).toEqual(["QUEUED", "[1]"]);
+});
+
 test("a transaction in doubt that exceeds the limits of a command gets that error", () => {
   const site = new ProxiedSite(1, {}, undefined, { command: { ...COMMAND_LIMITS, rowsMax: 16 } });
   const client = new ProxyScenario(site).connect();

@@ -95,7 +95,7 @@ class Transaction {
       else deliver(this.#caller, command, isExec && this.#isAborted ? ABORTED : error);
     }
     if (this.#link !== undefined) upstream.drop();
-    this.#abort();
+    if (batch.at(-1) !== this.#multi) this.#abort();
     if (isExec || nameOf(batch.at(-1)) === "discard") this.#end(true);
   }
 
