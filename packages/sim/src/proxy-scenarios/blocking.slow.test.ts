@@ -156,3 +156,22 @@ test("a shutdown delivers the replies in flight, starts no pop, and closes its s
   expect(admin.ask("LRANGE jobs 0 -1")).toEqual(["[b]"]);
   expect(site.wires.at(-1)!.sent).toContain("CLOSESLOT");
 });
+
+test("a crowd of blocked clients reconnects a few at a time, and after a client that has work", () => {
+  const { run, site, producer } = start();
+  const crowd = Array.from({ length: 300 }, () => run.connect());
+  for (const worker of crowd) worker.send("BLPOP jobs 0");
+  producer.ask("PING");
+  run.runFor(500);
+  const { node } = run;
+  const from = site.wires.length;
+  node.process!.crash("process");
+  site.waitUntil("another node", () => run.node !== node);
+  const opened = () => site.wires.slice(from).filter(({ host, sent }) => host !== node && !sent.includes("VIEW"));
+  producer.send("ECHO work");
+  expect(opened().length).toBeLessThan(30);
+  producer.take(1);
+  expect(opened().length).toBeLessThan(100);
+  producer.ask(["RPUSH", "jobs", ...crowd.map((_, at) => `${at}`)]);
+  expect(new Set(crowd.flatMap((worker) => worker.take(1))).size).toBe(300);
+});

@@ -282,3 +282,30 @@ test("sessions are closed as a user who may write", () => {
   site.waitUntil("the end", () => run.proxy.isDrained);
   expect(site.wires.at(-1)!.sent).toMatch(/^\*4\r\n\$15\r\nSHERD.CLOSESLOT/);
 });
+
+test.each([
+  ["all nodes are dead", 3, "crash"],
+  ["all nodes hang", 3, "pause"],
+  ["the quorum hangs", 2, "pause"],
+] as const)("a client that times out and resends while %s has its write run once", (_name, count, fault) => {
+  const { run, site } = start();
+  const { node } = run;
+  const failing = [...site.hosts.filter((host) => host !== node), node].slice(0, count);
+  for (const { process } of failing) fault === "crash" ? process!.crash("process") : process!.pause();
+  run.runFor(4_000);
+  const resend = () => {
+    const client = run.connect();
+    client.send("INCR n");
+    return client;
+  };
+  for (let timeouts = 0; timeouts < 2; timeouts += 1) {
+    const client = resend();
+    run.runFor(5_000);
+    client.events!.onEnd();
+  }
+  const last = resend();
+  for (const host of failing) fault === "crash" ? host.start() : host.process!.resume();
+  expect(last.take(1)).toEqual(["1"]);
+  run.runFor(2_000);
+  expect([last.ask("GET n"), run.proxy.status.clients]).toEqual([["1"], 2]);
+});

@@ -14,7 +14,7 @@ export interface ProxyClient {
   onDrain(): void;
   /** The client has closed its side. */
   onEnd(): void;
-  /** The socket is closed. The writes that the client has sent still run. */
+  /** The socket is closed. The writes that the client has sent still run, unless they meet a pause. */
   onClose(): void;
 }
 
@@ -54,6 +54,14 @@ export class Client implements ProxyClient, Caller {
     return this.input.bufferedBytes + this.upstream.bufferedBytes + this.output.unreadBytes;
   }
 
+  get hasEnded(): boolean {
+    return this.ending === "ended";
+  }
+
+  get isUrgent(): boolean {
+    return !this.isBlocked && this.input.bufferedBytes > 0;
+  }
+
   *#serve(): Task {
     const { input, output, upstream } = this;
     while (!this.#isClosing) {
@@ -75,11 +83,20 @@ export class Client implements ProxyClient, Caller {
   resume(): void {
     if (this.#isRunning || this.#isDone) return;
     this.#isRunning = true;
-    const isOver = (): boolean => this.#isClosing && !this.mustFinish;
-    const isDone = isOver() || this.#task.next().done === true || isOver();
+    const isDone = this.#isOver || this.#task.next().done === true || this.#isOver;
     this.#isRunning = false;
     if (isDone) this.#finish();
     else this.flush();
+  }
+
+  /**
+   * A client that disconnects during a pause has probably timed out, and will send its commands again. They must not run
+   * from here as well, although those of any other client that has disconnected do.
+   */
+  get #isOver(): boolean {
+    if (this.hasEnded && (this.upstream.pause.isActive || this.shared.sites.active?.choice.isSilent === true))
+      return true;
+    return this.#isClosing && !this.mustFinish;
   }
 
   flush(): void {

@@ -1,6 +1,6 @@
 import { RateLimitedLog } from "../base/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
-import type { Shared } from "./client/index.ts";
+import { Handshakes, type Shared } from "./client/index.ts";
 import {
   PROXY_LIMITS,
   PROXY_TICK_MS,
@@ -51,6 +51,7 @@ export class RedisProxy {
       limits: { clientsMax, bufferBytesMax, pauseMsMax },
       sites: new Sites(env, options, counts, (change) => this.#onChange(change)),
       sleepers: new Set(),
+      handshakes: new Handshakes(),
     };
   }
 

@@ -5,6 +5,15 @@ import type { Sites } from "../sites/index.ts";
 /** A part of a client's work that may wait for input, for a node or for time. */
 export type Task<Result = void> = Generator<void, Result, void>;
 
+/** A client, as far as the things that it waits for know it. */
+export interface Waiter {
+  /** It has a command to run, and not just one that waits for an element. */
+  readonly isUrgent: boolean;
+  /** It has closed its side of the socket. */
+  readonly hasEnded: boolean;
+  resume(): void;
+}
+
 /** What all clients of a proxy share. */
 export interface Shared {
   readonly env: ProxyEnv;
@@ -14,5 +23,9 @@ export interface Shared {
   readonly sites: Sites;
   readonly requiresPassword: boolean;
   /** The clients that wait for time to pass. The next tick removes and resumes each. */
-  readonly sleepers: Set<{ resume(): void }>;
+  readonly sleepers: Set<Waiter>;
+  readonly handshakes: {
+    /** Runs the handshake when it is the waiter's turn. */
+    run(waiter: Waiter, handshake: () => Task): Task;
+  };
 }

@@ -9,6 +9,7 @@
  */
 
 export type { Shared, Task } from "./context.ts";
+export { Handshakes } from "./handshakes.ts";
 export { Input } from "./input.ts";
 export { Output } from "./output.ts";
 export { Upstream } from "./upstream.ts";

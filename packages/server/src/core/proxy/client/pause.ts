@@ -1,21 +1,24 @@
 import { noEffectError } from "../../execution/commands/index.ts";
-import { errorFrame, type Frame } from "../wire/index.ts";
-import type { Shared, Task } from "./context.ts";
+import type { Target } from "../sites/index.ts";
+import { errorFrame, errorKindOf, type Frame } from "../wire/index.ts";
+import type { Shared, Task, Waiter } from "./context.ts";
 
 /** The delay between attempts doubles from the first to the longest. A change of the node ends it. */
 const DELAY_MS_FIRST = 20;
 const DELAY_MS_MAX = 250;
+/** The longest delay while a shard has no leader. The proxy cannot tell whether that is the request's shard. */
+const LEADERLESS_DELAY_MS_MAX = 10_000;
 
 /** The time during which one client's attempts keep failing. */
 export class Pause {
   /** The latest error of a node, which is the reply if the pause lasts too long. */
   lastError: Frame | undefined;
   readonly #shared: Shared;
-  readonly #client: { resume(): void };
+  readonly #client: Waiter;
   #sinceMs: number = Number.POSITIVE_INFINITY;
   #delayMs = 0;
 
-  constructor(shared: Shared, client: { resume(): void }) {
+  constructor(shared: Shared, client: Waiter) {
     this.#shared = shared;
     this.#client = client;
   }
@@ -43,9 +46,26 @@ export class Pause {
     const { target } = sites;
     const dueMs = Math.min(untilMs, nowMs + this.#delayMs);
     this.#delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_FIRST, 2 * this.#delayMs));
-    while (env.monotonicMs() < dueMs && sites.target === target) yield this.wakeAtTick();
+    // A client that has ended is dropped during a pause, which needs a yield.
+    while (this.#client.hasEnded || (env.monotonicMs() < dueMs && sites.target === target)) yield this.wakeAtTick();
+    yield* this.#awaitLeader(
+      target,
+      Math.min(untilMs, nowMs + LEADERLESS_DELAY_MS_MAX, this.#sinceMs + limits.pauseMsMax),
+    );
     if (target !== undefined) counts.repeats += 1;
     return true;
+  }
+
+  /**
+   * A node holds a write for some seconds while its shard has no leader, and would run it even if the client had timed
+   * out and sent it again. So the write waits here instead, where it is dropped with its client.
+   */
+  *#awaitLeader(target: Target | undefined, untilMs: number): Task {
+    const { env, sites } = this.#shared;
+    if (target === undefined || this.lastError === undefined || errorKindOf(this.lastError) !== "CLUSTERDOWN") return;
+    const leaderless = (): number => target.site.choice.current?.view?.shardsWithoutLeader ?? 0;
+    for (const before = leaderless(); before > 0 && leaderless() === before; yield this.wakeAtTick())
+      if (sites.target !== target || env.monotonicMs() >= untilMs) return;
   }
 
   wakeAtTick(): void {

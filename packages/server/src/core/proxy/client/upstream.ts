@@ -3,7 +3,7 @@ import { coverageProbe, latin1Bytes } from "../../base/index.ts";
 import type { ConnectionState } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
 import { type Frame, isError, isRetryable, jsonOf, Link, type LinkHandler, lineOf, startsWith } from "../wire/index.ts";
-import type { Shared, Task } from "./context.ts";
+import type { Shared, Task, Waiter } from "./context.ts";
 import { Exchange } from "./exchange.ts";
 import type { Output } from "./output.ts";
 import { Pause } from "./pause.ts";
@@ -14,9 +14,8 @@ const INVALIDATE_ALL = latin1Bytes(">2\r\n$10\r\ninvalidate\r\n_\r\n");
 const TCP_ADDRESS = /^([\d.]{7,15}|\[[\w:.%]{2,64}\]):\d{1,5}$/;
 
 /** What the connection needs of its client. */
-export interface UpstreamOwner {
+export interface UpstreamOwner extends Waiter {
   readonly output: Output;
-  resume(): void;
   /** Writes the output, and applies backpressure. */
   flush(): void;
   /** The client must be disconnected as soon as no write of it is in doubt. */
@@ -80,8 +79,7 @@ export class Upstream implements LinkHandler {
   *connect(untilMs?: number): Task<boolean> {
     while (!this.isCurrent) {
       this.drop();
-      const { target } = this.#shared.sites;
-      if (target !== undefined && !this.#isUnusable) yield* this.#open(target);
+      yield* this.#shared.handshakes.run(this.#owner, () => this.#open());
       if (this.isCurrent) break;
       if (this.#isUnusable || !(yield* this.pause.backOff(untilMs))) return false;
     }
@@ -167,8 +165,10 @@ export class Upstream implements LinkHandler {
   }
 
   /** A node that is not the expected one must not get any command, so the handshake is never pipelined with them. */
-  *#open(target: Target): Task {
+  *#open(): Task {
     const { env, sites } = this.#shared;
+    const { target } = sites;
+    if (target === undefined || this.#isUnusable) return;
     const link = new Link(target.site.network, target.address, this);
     const restore = (this.state?.restore ?? []).map((words) => encodeCommand(words.map(latin1Bytes)));
     const commands = [this.#via, ...(this.login === undefined ? [] : [this.login]), ...restore];

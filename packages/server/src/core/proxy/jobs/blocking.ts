@@ -58,12 +58,11 @@ class BlockingJob {
     const caller = this.#caller;
     const part = new Part(caller, [attempt]);
     // A repetition may be the attempt that pops. That is right while the client is there to get the element.
-    const mayAttempt = (): boolean => {
-      if (caller.ending === undefined || (caller.ending === "draining" && part.attempts.isInDoubt)) return true;
-      if (!part.isDone && part.attempts.isInDoubt) part.giveUp();
-      return false;
-    };
-    yield* runParts(caller, [part], mayAttempt);
+    yield* runParts(
+      caller,
+      [part],
+      () => caller.ending === undefined || (caller.ending === "draining" && part.attempts.isInDoubt),
+    );
     const [reply] = part.replies;
     if (reply !== undefined && !isNil(reply)) return reply;
     caller.mustFinish = false;
@@ -76,7 +75,10 @@ class BlockingJob {
     const caller = this.#caller;
     const { upstream, shared } = caller;
     const mayTimeOut = this.#hasFoundNothing;
-    if (!upstream.isCurrent && !(yield* upstream.connect(mayTimeOut ? this.#untilMs : undefined)))
+    caller.isBlocked = true;
+    const isConnected = upstream.isCurrent || (yield* upstream.connect(mayTimeOut ? this.#untilMs : undefined));
+    caller.isBlocked = false;
+    if (!isConnected)
       return mayTimeOut && shared.env.monotonicMs() >= this.#untilMs ? this.#nil : upstream.pause.expire();
     if (caller.ending !== undefined) return undefined;
     const sentMs = shared.env.monotonicMs();

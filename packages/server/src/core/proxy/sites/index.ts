@@ -12,6 +12,5 @@
  * It does not: know about clients.
  */
 
-export type { Session, SessionPool } from "./session-pool.ts";
-export type { Site } from "./site.ts";
+export type { Session } from "./session-pool.ts";
 export { type Change, Sites, type Target } from "./sites.ts";

@@ -19,7 +19,7 @@ const Rank = { unusable: 0, notServing: 1, limited: 2, healthy: 3 } as const;
 
 export interface ChoiceOwner {
   readonly addresses: ReadonlyMap<string, Address>;
-  openProbe(address: Address): Probe;
+  openProbe(address: Address, earlierFailure?: string): Probe;
   /** Whether the node belongs to the site's cluster. */
   accepts(view: NodeView): boolean;
   random32(): number;
@@ -112,11 +112,12 @@ export class NodeChoice {
 
   #search(): void {
     const { addresses } = this.#owner;
-    for (const [name, probe] of this.candidates) {
+    for (const [name, probe] of Array.from(this.candidates)) {
       const isOver = probe.failure === undefined ? probe.silentMs >= SILENT_REDIAL_MS : probe.idleMs >= REDIAL_MS;
       if (!isOver && addresses.has(name)) continue;
-      probe.close();
       this.candidates.delete(name);
+      if (addresses.has(name)) this.candidates.set(name, this.#owner.openProbe(probe.address, probe.failure));
+      probe.close();
     }
     for (const [name, address] of addresses) {
       if (!this.candidates.has(name)) this.candidates.set(name, this.#owner.openProbe(address));

@@ -40,6 +40,8 @@ export class Probe implements LinkHandler {
   view: NodeView | undefined;
   /** Why the probe has ended. */
   failure: string | undefined;
+  /** Why the previous probe of this address has failed. */
+  readonly earlierFailure: string | undefined;
   /** For how long a question has had no answer. */
   silentMs = 0;
   /** For how long the probe has been idle, or has been over. */
@@ -50,7 +52,8 @@ export class Probe implements LinkHandler {
   readonly #link: Link;
   #awaited: "login" | "view" | undefined;
 
-  constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner) {
+  constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner, earlierFailure?: string) {
+    this.earlierFailure = earlierFailure;
     this.address = address;
     this.name = addressText(address);
     this.#owner = owner;

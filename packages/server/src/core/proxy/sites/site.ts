@@ -72,8 +72,9 @@ export class Site implements ProbeOwner, ChoiceOwner {
     return `no node serves${reasons.length === 0 ? " yet" : ` (${reasons.join("; ")})`}`;
   }
 
-  #problemOf({ failure, view, silentMs }: Probe): string {
+  #problemOf({ failure, earlierFailure, view, silentMs }: Probe): string {
     if (failure !== undefined) return failure;
+    if (view === undefined && earlierFailure !== undefined && silentMs < PATIENCE_MS) return earlierFailure;
     if (view === undefined || silentMs >= PATIENCE_MS) return "it does not answer";
     if (!this.accepts(view)) return `it belongs to the cluster ${view.clusterId}, and other addresses to another`;
     return `it reports ${view.notServing.join(", ") || "an outdated map"}`;
@@ -117,8 +118,8 @@ export class Site implements ProbeOwner, ChoiceOwner {
 
   // --- For the probes and the choice of a node
 
-  openProbe(address: Address): Probe {
-    return new Probe(this.network, address, this);
+  openProbe(address: Address, earlierFailure?: string): Probe {
+    return new Probe(this.network, address, this, earlierFailure);
   }
 
   accepts({ clusterId }: NodeView): boolean {
