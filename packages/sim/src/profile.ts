@@ -48,6 +48,8 @@ export interface Profile {
   readonly moves: boolean;
   /** An operator switches read leases on and off. */
   readonly leases: boolean;
+  /** Clients of the RESP port use proxies. */
+  readonly proxies: boolean;
   /** The workloads of the run. A standby needs the archive, and eviction excludes the others. */
   readonly commands: boolean;
   readonly archive: boolean;
@@ -188,6 +190,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     upgradesFrom: kind.upgradesFrom,
     startsNew: random.stream("starts new").chance(0.7),
     leases,
+    proxies: random.stream("proxies").chance(kind.proxies ?? 0),
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
     // All writes that the clients can have in flight together must fit into the smallest WAL frame.

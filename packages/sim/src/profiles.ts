@@ -63,6 +63,8 @@ export interface ProfileKind {
   readonly moves?: number;
   /** The share of runs in which an operator switches read leases on and off. Their clocks drift by at most 5 %. */
   readonly leases?: number;
+  /** The share of runs in which clients of the RESP port use proxies. */
+  readonly proxies?: number;
   /** The share of runs in which a few requests are enough to attract a leader. */
   readonly eagerLeaders?: number;
   /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
@@ -138,6 +140,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     archive: 0.35,
     standby: 0.5,
     eviction: 0.12,
+    proxies: 0.4,
   },
   default: {
     what: "each fault kind in about half of the runs, with retries and competing membership changes",

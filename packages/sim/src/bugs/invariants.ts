@@ -28,6 +28,7 @@ export const INVARIANTS = [
   "only a node with worse links than the others gives way",
   "a full link causes no election",
   "a lagging replica gets no needless copy",
+  "a proxy hides faults from its clients",
   "a replica becomes current while clients write",
   "nothing is resent over a connection that still has it",
   "a full link only slows its clients down",

@@ -4,6 +4,7 @@ import type { Request } from "sherd/core/replication/replica";
 import { REFUSAL_NOT_LOGGED } from "sherd/core/replication/routing";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
+import { proxyBugs } from "./proxy-bugs.ts";
 
 /** A node that retries several writes gives each the sequence number of the first. A single retry works correctly. */
 const retriesRenumbered: Sabotage = {
@@ -105,7 +106,7 @@ const unloggedRefusalDropped: Sabotage = {
     }),
 };
 
-/** Bugs in the handling of writes that a node or a client retries in a session. */
+/** Bugs in the handling of writes that a node, a client or a proxy retries in a session. */
 export const retryBugs: readonly Bug[] = [
   {
     name: "retries-renumbered",
@@ -137,4 +138,5 @@ export const retryBugs: readonly Bug[] = [
     startsNew: true,
     breaks: "the cluster recovers after the faults",
   },
+  ...proxyBugs,
 ];

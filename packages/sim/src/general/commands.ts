@@ -55,6 +55,10 @@ export const hasTransactions = ({ transactions }: Profile, { commandNames }: Run
 export const hasMoves = ({ moves, commands }: Profile, { commandNames, profile }: RunOptions): boolean =>
   moves && (!commands || commandNames === undefined || profile === "moves");
 
+/** A run with a fixed command list has proxies if the list includes SHERD.VIA. */
+export const hasProxies = ({ proxies }: Profile, { commandNames }: RunOptions): boolean =>
+  commandNames?.includes("sherd.via") ?? proxies;
+
 /** The clients of `workload/` and `transactions/`, whose histories must be linearizable or strictly serializable. */
 export class CommandWorkload implements Workload {
   /** The number of keys whose history was too complex for the checker to decide. */
@@ -224,7 +228,9 @@ export class CommandWorkload implements Workload {
       if (this.#stage.profile.isFaultFree) this.#checkLiveness(this.#recorder.of(key));
       checkAborts(
         this.#recorder.of(key),
-        (watched, ...span) => this.#stage.cluster.handovers.hasMoved(slotOf(watched), ...span),
+        (watched, ...span) =>
+          this.#stage.cluster.handovers.hasMoved(slotOf(watched), ...span) ||
+          this.#recorder.hasLostWatch(watched, ...span),
         (since, until) =>
           !this.#stage.profile.isFaultFree || this.#stage.cluster.elections.some((at) => at >= since && at < until),
       );

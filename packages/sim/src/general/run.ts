@@ -7,6 +7,7 @@ import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
 import { drawProfile } from "../profile.ts";
+import { Proxies } from "../proxy/index.ts";
 import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
 import { Resharding } from "../resharding.ts";
@@ -14,7 +15,7 @@ import type { RunOptions } from "../run-options.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { RollingUpgrade } from "../upgrade.ts";
 import type { Violation, World } from "../world/index.ts";
-import { CommandWorkload, hasMoves, hasTransactions } from "./commands.ts";
+import { CommandWorkload, hasMoves, hasProxies, hasTransactions } from "./commands.ts";
 import { configurationOf, describeConfiguration } from "./configuration.ts";
 
 /** Fault injection stops after this virtual time, even if fewer than `steps` commands were sent. */
@@ -45,6 +46,7 @@ export class GeneralRun {
   readonly #members: Members | undefined;
   readonly #resharding: Resharding | undefined;
   readonly #leases: LeaseOperator | undefined;
+  readonly #proxies: Proxies | undefined;
 
   constructor(world: World, options: RunOptions) {
     const profile = drawProfile(world.random.stream("profile"), options.profile);
@@ -73,6 +75,8 @@ export class GeneralRun {
     const level = newDirectoryLevels.directoryLevel;
     this.#stage = stage;
 
+    const proxies = hasProxies(profile, options);
+    if (proxies) this.#proxies = new Proxies(stage, sabotage);
     if (profile.commands) this.#commands = new CommandWorkload(stage, options, level);
     this.#workloads = [
       this.#commands ?? [],
@@ -90,7 +94,7 @@ export class GeneralRun {
     this.#faults = new Faults({ world, hosts, network, map: plan, plan: profile.faults, untilMs: FAULTS_MS_MAX, only });
 
     const { commands, archive, standby, eviction, pubsub, leases, sizes } = profile;
-    const parts = { commands, archive, standby, eviction, pubsub, leases, moves, members: changesMembers };
+    const parts = { commands, archive, standby, eviction, pubsub, leases, moves, proxies, members: changesMembers };
     const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
     for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
       world.coverage.count(`run with ${what}`);
@@ -121,7 +125,7 @@ export class GeneralRun {
 
   #injectFaults(): void {
     const { world, cluster, profile, steps } = this.#stage;
-    const operators = [this.#upgrade, this.#members, this.#leases];
+    const operators = [this.#upgrade, this.#members, this.#leases, this.#proxies];
     cluster.start();
     this.#faults.start();
     for (const operator of operators) operator?.start();
@@ -148,14 +152,20 @@ export class GeneralRun {
     const { recovery, profile, intactHosts } = this.#stage;
     if (this.#members !== undefined) recovery.restartMembers(this.#members);
     if (profile.hasLastingFault)
-      this.#faults.whileOneNodeFails(intactHosts(), (others) => recovery.awaitWrites(others));
+      this.#faults.whileOneNodeFails(intactHosts(), (others) => {
+        recovery.awaitWrites(others);
+        this.#proxies?.awaitWrites();
+      });
     recovery.awaitService();
+    this.#proxies?.awaitWrites();
+    this.#proxies?.detach();
     recovery.awaitNewestLevel(this.#upgrade);
     recovery.awaitRebuilt();
     recovery.awaitTime();
     this.#resharding?.finish(intactHosts());
     if (profile.sizes.traffic !== undefined) recovery.attractLeader();
     for (const workload of this.#workloads) workload.finish();
+    this.#proxies?.shutDown();
     recovery.awaitUnlocked();
     recovery.verify();
     recovery.awaitEqualReplicas();

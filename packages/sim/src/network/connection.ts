@@ -5,7 +5,7 @@ import type { Endpoint } from "./endpoint.ts";
 import type { Link } from "./link.ts";
 
 /** The send buffer: how many bytes a connection accepts before the peer has read them. */
-const BUFFER_BYTES = 256 * 1024;
+const BUFFER_BYTES: number = 256 * 1024;
 const WHOLE_PROBABILITY = 0.8;
 /** The timeout doubles with each further loss of the same packet. */
 const RETRANSMISSION_MS = 200;
@@ -31,6 +31,7 @@ export class SimConnection implements Connection {
   readonly link: Link;
   /** The items in flight. The first one arrives next. */
   readonly #parcels: Parcel[] = [];
+  readonly #bufferBytes: number;
   #inFlightBytes = 0;
   /** The stream waits for a retransmission until this time. */
   #heldUntilMs = 0;
@@ -43,7 +44,15 @@ export class SimConnection implements Connection {
   /** Whether the end of the stream has been sent or suppressed. */
   #finished = false;
 
-  constructor(world: World, random: Random, endpoint: Endpoint, link: Link, remote: string) {
+  constructor(
+    world: World,
+    random: Random,
+    endpoint: Endpoint,
+    link: Link,
+    remote: string,
+    bufferBytes: number = BUFFER_BYTES,
+  ) {
+    this.#bufferBytes = bufferBytes;
     this.#world = world;
     this.#random = random;
     this.endpoint = endpoint;
@@ -59,7 +68,7 @@ export class SimConnection implements Connection {
     assert(!this.#full && !this.closed, "nothing is written before the drain, nor after the end");
     if (this.#broken) return true;
     this.#inFlightBytes += bytes.length;
-    this.#full = this.#inFlightBytes > BUFFER_BYTES;
+    this.#full = this.#inFlightBytes > this.#bufferBytes;
     // The connection owns the bytes until the drain, so they are not copied. A checksum exposes a caller that changes
     // them.
     this.#send({ bytes: this.#full ? bytes : bytes.slice() });

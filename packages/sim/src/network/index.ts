@@ -14,5 +14,6 @@
  * - No callback runs synchronously inside a call from the process.
  * - A process never receives data that was sent to an earlier process of its node.
  */
+export { SimConnection } from "./connection.ts";
 export { faultyLinks, withoutHistory } from "./messages.ts";
 export { type NetworkOptions, SimNetwork } from "./network.ts";

@@ -16,6 +16,8 @@ export interface NetworkOptions {
   readonly duplicateProbability: number;
   /** The probability that a connection's data in flight still arrives completely after its process is killed. */
   readonly lateProbability: number;
+  /** Replaces the size of each connection's send buffer. */
+  readonly sendBufferBytes?: number | undefined;
 }
 
 /** The probability that dialling an unused address fails with an error instead of silence. */
@@ -177,7 +179,7 @@ export class SimNetwork {
   #dial(from: Endpoint, address: string, handler: ConnectionHandler): Connection {
     const node = this.#endpoints.get(address)?.node ?? this.#gone.get(address)?.node;
     const link = this.#link(from.node, node ?? from.node);
-    const here = new SimConnection(this.#world, this.#random, from, link, address);
+    const here = new SimConnection(this.#world, this.#random, from, link, address, this.options.sendBufferBytes);
     here.handler = handler;
     here.hasDialed = true;
     if (node !== undefined) link.attempt(() => this.#receiveSyn(here, address));
@@ -195,7 +197,8 @@ export class SimNetwork {
       return;
     }
     if (target.node !== here.link.to) return;
-    const there = new SimConnection(this.#world, this.#random, target, back, here.endpoint.address);
+    const { sendBufferBytes } = this.options;
+    const there = new SimConnection(this.#world, this.#random, target, back, here.endpoint.address, sendBufferBytes);
     here.other = there;
     there.other = here;
     target.take(there);

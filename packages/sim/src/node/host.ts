@@ -11,7 +11,7 @@ import type { ComparisonLimits } from "sherd/core/replication/comparison";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import type { MoveLimits } from "sherd/core/replication/replica";
 import type { ServerInfo } from "sherd/core/service/admin";
-import { Connections } from "sherd/core/service/connection";
+import { type ClientSocket, type Connection, Connections } from "sherd/core/service/connection";
 import type { Store, StoreOptions } from "sherd/core/storage/store";
 import type { LogOptions } from "sherd/core/storage/wal";
 import { SimDisk } from "../disk/index.ts";
@@ -77,6 +77,12 @@ export interface SimHostOptions {
   readonly sabotage: Sabotage | undefined;
 }
 
+/** A proxy, as its clients see it. */
+export interface HostProxy {
+  readonly process: SimProcess;
+  accept(socket: ClientSocket): Pick<Connection, "onData" | "onClose"> | undefined;
+}
+
 /** Placeholder values for INFO, which simulated clients never send. */
 const FACTS: ServerInfo = {
   version: "0.0.0",
@@ -136,6 +142,8 @@ export class SimHost {
   releaseLevel: Level = LEVEL_NEWEST;
   /** The error with which the last process refused its data directory, if any. */
   refusal: SherdError | undefined;
+  /** The proxy that applications use instead of this host's RESP port. */
+  proxy: HostProxy | undefined;
   /** Called after each exit of a process. */
   onEnded: (() => void) | undefined;
   /** Each is called with the node of every new process, before that accepts clients. */

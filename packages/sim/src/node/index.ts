@@ -10,10 +10,10 @@
  */
 
 export { drawComparisonLimits } from "./comparisons.ts";
-export { SimHost, type Sizes } from "./host.ts";
+export { type HostProxy, SimHost, type Sizes } from "./host.ts";
 export { isAboutSnapshotLease } from "./level-checker.ts";
 export { replaceMethods } from "./observed-raft.ts";
-export { type CrashKind, PlantedException, type SimProcess } from "./process.ts";
+export { type CrashKind, PlantedException, SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";
 export {
   ESCALATED,

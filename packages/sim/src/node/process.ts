@@ -34,7 +34,7 @@ export class SimProcess {
   readonly #host: ProcessHost;
   #alive = true;
   #deferred: (() => void)[] | undefined;
-  readonly #onEnd: (() => void)[] = [];
+  readonly #onEnd: ((kind: CrashKind) => void)[] = [];
   /** The number of calls to `env` until the process crashes, or undefined if no crash is planned. */
   #requestsLeft: number | undefined;
   #crashKind: CrashKind = "process";
@@ -73,7 +73,7 @@ export class SimProcess {
     }
   }
 
-  onEnd(listener: () => void): void {
+  onEnd(listener: (kind: CrashKind) => void): void {
     this.#onEnd.push(listener);
   }
 
@@ -148,6 +148,6 @@ export class SimProcess {
     this.#world.coverage.count(`crash (${kind})`);
     this.#world.trace.event(`${this.name} ${why} (${kind})`);
     this.#host.ended(kind);
-    for (const listener of this.#onEnd) listener();
+    for (const listener of this.#onEnd) listener(kind);
   }
 }

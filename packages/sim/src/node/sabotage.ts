@@ -1,4 +1,4 @@
-import type { Disk, Engine, PeerLinks } from "sherd/core/env";
+import type { Disk, Engine, Network, PeerLinks } from "sherd/core/env";
 import type { CommandSpec } from "sherd/core/execution/commands";
 import type { Node } from "sherd/core/node";
 import type { RaftCore } from "sherd/core/raft";
@@ -33,6 +33,8 @@ export interface Sabotage {
   commands?(commandOf: CommandOf, wallMs: () => number, at: Sabotaged): CommandOf;
   /** Wraps the node that client connections use. */
   node?(node: Node, at: Sabotaged): Node;
+  /** Wraps a proxy's connections to the nodes. */
+  proxyNetwork?(network: Pick<Network, "dial">): Pick<Network, "dial">;
   /** Replaces a method of a production class for the duration of the run. Returns the function that restores it. */
   patch?(): () => void;
   /** Changes the rows that the host's next process finds. Applies only to the in-memory engine. */

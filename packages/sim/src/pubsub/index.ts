@@ -29,7 +29,11 @@ export class PubSubWorkload implements Workload, Ledger {
     this.#stage = stage;
     this.#isSingleServer = isSingleServer;
     const names = profile.pubsub === "alone" ? ["p1", "p2", "p3", "p4"] : ["p1"];
-    this.#publishers = names.map((name) => new Publisher(name, world, hosts, this));
+    const proxied = hosts.filter(({ proxy }) => proxy !== undefined);
+    this.#publishers = [
+      ...names.map((name) => new Publisher(name, world, hosts, this)),
+      ...(proxied.length > 0 ? [new Publisher("proxied", world, proxied, this, true)] : []),
+    ];
     this.#subscribers = hosts.map((host) => new Subscriber(world, host, this));
   }
 
@@ -40,6 +44,11 @@ export class PubSubWorkload implements Workload, Ledger {
       this.#stage.hosts.some((host) => rulesAt(host.node?.replicaOf(group)?.stateMachine.level ?? 1).numbersMessages),
     );
     return this.#isUpgraded;
+  }
+
+  get isPromisedThroughProxy(): boolean {
+    const running = this.#stage.hosts.filter(({ node }) => node !== undefined);
+    return running.length > 0 && running.every((host) => this.isPromisedOn(host));
   }
 
   get hasDoneEnough(): boolean {

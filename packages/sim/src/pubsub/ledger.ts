@@ -9,7 +9,7 @@ export interface Message {
   readonly isPromised: boolean;
   /** The message before this one that its connection has sent by PUBLISH, which must arrive first if it is acknowledged. */
   readonly after: Message | undefined;
-  /** How often it may arrive. A PUBLISH in a numbered transaction runs with each attempt, and a script only once. */
+  /** How often it may arrive. A PUBLISH runs with each attempt of its client or proxy, and a script only once. */
   copiesMax: number;
   isAcknowledged: boolean;
 }
@@ -18,4 +18,6 @@ export interface Message {
 export interface Ledger {
   readonly messages: Map<string, Message>;
   isPromisedOn(host: SimHost): boolean;
+  /** A proxy may use any running node. */
+  readonly isPromisedThroughProxy: boolean;
 }

@@ -33,6 +33,8 @@ export class Publisher {
   readonly #hosts: readonly SimHost[];
   readonly #ledger: Ledger;
   readonly #random: Random;
+  /** The proxy numbers and repeats the requests instead. */
+  readonly #usesProxy: boolean;
   #host: SimHost | undefined;
   #connection: ClientConnection | undefined;
   #onReply: (reply: Reply | undefined) => void = () => {};
@@ -42,7 +44,8 @@ export class Publisher {
   #count = 0;
   #isStopped = false;
 
-  constructor(name: string, world: World, hosts: readonly SimHost[], ledger: Ledger) {
+  constructor(name: string, world: World, hosts: readonly SimHost[], ledger: Ledger, usesProxy = false) {
+    this.#usesProxy = usesProxy;
     this.#name = name;
     this.#world = world;
     this.#hosts = hosts;
@@ -70,7 +73,8 @@ export class Publisher {
     if (this.#random.chance(0.02)) this.#hangUp();
     if (this.#connection !== undefined) return true;
     this.#host = this.#random.pick(this.#hosts);
-    this.#connection = ClientConnection.open(this.#world, this.#random, this.#host, false, {
+    this.#connection = ClientConnection.openForApplication(this.#world, this.#random, this.#host, {
+      isDirect: !this.#usesProxy,
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#hangUp(),
     });
@@ -97,12 +101,13 @@ export class Publisher {
   }
 
   #next(): void {
-    if (this.#session === undefined && this.#random.chance(0.3)) return this.#openSession();
+    if (!this.#usesProxy && this.#session === undefined && this.#random.chance(0.3)) return this.#openSession();
     if (this.#session !== undefined && this.#random.chance(0.3)) {
       this.#sequence += 1;
       return this.#attempt(this.#onShards(["sherd.once", this.#session, `${this.#sequence}`, `${this.#sequence}`]), 1);
     }
     const publication = this.#random.chance(0.4) ? this.#withoutKeys() : this.#onShards([]);
+    if (this.#usesProxy) for (const message of publication.repeated) message.copiesMax = Number.POSITIVE_INFINITY;
     this.#send(publication.commands, (reply) => {
       acknowledge(publication, reply);
       this.start();
@@ -143,7 +148,9 @@ export class Publisher {
     const message = {
       text: `${this.#name}:${this.#count}`,
       sentMs: this.#world.nowMs,
-      isPromised: this.#ledger.isPromisedOn(this.#host as SimHost),
+      isPromised: this.#usesProxy
+        ? this.#ledger.isPromisedThroughProxy
+        : this.#ledger.isPromisedOn(this.#host as SimHost),
       after: byPublish ? this.#lastPublished : undefined,
       copiesMax: 1,
       isAcknowledged: false,
@@ -161,7 +168,11 @@ export class Publisher {
     const messages = [this.#message(true)];
     if (this.#random.chance(0.3)) messages.push(this.#message(true));
     const commands = messages.map(({ text }): Command => [this.#verb(), CHANNEL, text]);
-    return { commands: commands.length === 1 ? commands : [["multi"], ...commands, ["exec"]], messages, repeated: [] };
+    return {
+      commands: commands.length === 1 ? commands : [["multi"], ...commands, ["exec"]],
+      messages,
+      repeated: messages,
+    };
   }
 
   /** `once` is empty, or SHERD.ONCE with its numbers. */

@@ -11,7 +11,7 @@ const RETRY_MS = [20, 400] as const;
 
 const textOf = (reply: Reply | undefined): string => (reply?.type === "bulk" ? latin1(reply.bytes) : "");
 
-/** Stays with one host, and subscribes again whenever its connection ends. */
+/** Stays with one host or its proxy, and subscribes again whenever its connection ends. */
 export class Subscriber {
   readonly #world: World;
   readonly #host: SimHost;
@@ -61,7 +61,7 @@ export class Subscriber {
     const onEnd = (): void => {
       if (this.#connection === connection) this.#reconnect();
     };
-    const connection = ClientConnection.open(this.#world, this.#random, this.#host, false, {
+    const connection = ClientConnection.openForApplication(this.#world, this.#random, this.#host, {
       onReply: (reply) => {
         if (this.#connection === connection) this.#onReply(reply);
       },
@@ -90,7 +90,9 @@ export class Subscriber {
     if (reply.type !== "array") return this.#reconnect();
     const { nowMs, coverage } = this.#world;
     const [kind, , text] = reply.items.map(textOf);
-    if (this.#ledger.isPromisedOn(this.#host)) this.#promisedMs = Math.min(this.#promisedMs, nowMs);
+    const isProxied = this.#connection?.isProxied === true;
+    if (isProxied ? this.#ledger.isPromisedThroughProxy : this.#ledger.isPromisedOn(this.#host))
+      this.#promisedMs = Math.min(this.#promisedMs, nowMs);
     if (kind === "ssubscribe") this.#sinceMs = nowMs;
     if (kind !== "message" && kind !== "smessage") return;
     const message = this.#ledger.messages.get(text as string) as Message;

@@ -21,6 +21,8 @@ export interface TransactionClient {
   readonly name: string;
   /** The first commands of each connection. It may be used only if all of them reply OK, which needs a coordinator. */
   readonly setup: readonly Argv[];
+  /** The client has sessions of its own or is an operator's tool, so it never uses a proxy. */
+  readonly isDirect?: boolean;
   /** Returns the client's next piece of work. The previous one must have ended. */
   next(): Program;
 }
@@ -30,6 +32,8 @@ export const setupOf = (database: number, isOrdered = false): Argv[] => [
   ["sherd.option", "atomic-multi-key-commands", "yes"],
   ["sherd.option", "ordered-pipelines", isOrdered ? "yes" : "no"],
 ];
+
+const direct = (client: TransactionClient): TransactionClient => ({ ...client, isDirect: true });
 
 /** The clients of all multi-key workloads. They use the databases 7 and 11 to 13, which nobody else may change. */
 export class TransactionWorkloads {
@@ -63,9 +67,11 @@ export class TransactionWorkloads {
     this.#bank = bank;
     this.#deployments = deployments;
     const exports = new Exports(options, LIST_DATABASE);
-    this.exporter = client("exports", setupOf(LIST_DATABASE), (_name, own) => exports.next(own));
+    this.exporter = direct(client("exports", setupOf(LIST_DATABASE), (_name, own) => exports.next(own)));
     this.#migrations = new Migrations(options);
-    this.migrator = client("migrations", setupOf(MIGRATION_DATABASE), (_name, own) => this.#migrations.next(own));
+    this.migrator = direct(
+      client("migrations", setupOf(MIGRATION_DATABASE), (_name, own) => this.#migrations.next(own)),
+    );
     this.#pipelines = new Pipelines(options);
     this.pipeliners = [true, false, false].map((isOrdered, at) =>
       client(`pipelines-${at + 1}`, setupOf(LIST_DATABASE, isOrdered), (name, own) =>
@@ -78,7 +84,7 @@ export class TransactionWorkloads {
           own.chance(WATCH_PROBABILITY) ? lists.watch(name, own) : lists.pipeline(name, own, at === 0),
         ),
       ),
-      client("retries", setupOf(LIST_DATABASE), (name, own) => lists.retry(name, own, session)),
+      direct(client("retries", setupOf(LIST_DATABASE), (name, own) => lists.retry(name, own, session))),
       ...Array.from({ length: BANK_CLIENTS }, (_, at) =>
         client(`bank-${at + 1}`, setupOf(BANK_DATABASES[0]), (_name, own) => {
           if (own.chance(SORT_PROBABILITY)) return bank.sort(own);

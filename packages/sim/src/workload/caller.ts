@@ -16,6 +16,8 @@ const MOVE_PROBABILITY = 0.03;
 export abstract class Caller {
   readonly name: string;
   protected readonly random: Random;
+  /** See `ConnectionHandler`. */
+  protected readonly isDirect: boolean = false;
   readonly #thinkMs: readonly [number, number];
   readonly #world: World;
   readonly #hosts: readonly SimHost[];
@@ -64,7 +66,8 @@ export abstract class Caller {
       this.#connection?.close();
       this.#connection = undefined;
     }
-    this.#connection ??= ClientConnection.open(this.#world, this.random, this.random.pick(this.#hosts), false, {
+    this.#connection ??= ClientConnection.openForApplication(this.#world, this.random, this.random.pick(this.#hosts), {
+      isDirect: this.isDirect,
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });

@@ -85,10 +85,10 @@ export class Client {
 
   #connect(): ClientConnection | undefined {
     if (this.#connection?.broken === false) return this.#connection;
-    const connection = ClientConnection.open(this.#world, this.#random, this.#host, this.#habits.redirect, {
-      onReply: (reply) => this.#onReply(reply),
-      onBroken: () => this.#onBroken(),
-    });
+    const handler = { onReply: (reply: Reply) => this.#onReply(reply), onBroken: () => this.#onBroken() };
+    const connection = this.#habits.redirect
+      ? ClientConnection.open(this.#world, this.#random, this.#host, true, handler)
+      : ClientConnection.openForApplication(this.#world, this.#random, this.#host, handler);
     if (connection !== undefined) this.#connection = connection;
     return connection;
   }

@@ -67,6 +67,7 @@ export const OWN_CLIENTS: readonly string[] = [
   "sherd.expiry",
   "sherd.once",
   "sherd.option",
+  "sherd.via",
   "watch",
 ];
 

@@ -1,7 +1,7 @@
 import { RespError, RespMap, RespPush, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { NEEDS_COORDINATOR, type Reply } from "sherd/core/execution/commands";
 import type { ClientSocket, Connection } from "sherd/core/service/connection";
-import type { SimHost, SimProcess } from "../node/index.ts";
+import type { HostProxy, SimHost, SimProcess } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
 const LATENCY_MS = [0.05, 0.6] as const;
@@ -10,6 +10,8 @@ export interface ConnectionHandler {
   onReply(reply: Reply): void;
   /** The node's process has exited. Replies in flight are lost. */
   onBroken(): void;
+  /** The client has sessions of its own or is an operator's tool, so it never uses a proxy. */
+  readonly isDirect?: boolean | undefined;
   /** The node has dropped the connection. */
   readonly onDestroyed?: () => void;
   /** The node has closed its side, and all its replies have arrived. */
@@ -21,11 +23,12 @@ export interface ConnectionHandler {
  */
 export class ClientConnection {
   readonly process: SimProcess;
+  readonly isProxied: boolean;
   readonly #world: World;
   readonly #random: Random;
   readonly #handler: ConnectionHandler;
   readonly #replies: RespReplyParser = new RespReplyParser();
-  #served: Connection | undefined;
+  #served: Pick<Connection, "onData" | "onClose"> | undefined;
   #broken = false;
   /** The arrival time of the last chunk in each direction. Later chunks must not overtake it. */
   #toServerMs = 0;
@@ -44,6 +47,19 @@ export class ClientConnection {
     return new ClientConnection(world, random, host, process, redirect, handler);
   }
 
+  /** Connects as an application would: to the host's proxy if it has one, and otherwise to its RESP port. */
+  static openForApplication(
+    world: World,
+    random: Random,
+    host: SimHost,
+    handler: ConnectionHandler,
+  ): ClientConnection | undefined {
+    const { proxy } = host;
+    if (proxy === undefined || handler.isDirect === true)
+      return ClientConnection.open(world, random, host, false, handler);
+    return new ClientConnection(world, random, host, proxy.process, false, handler, proxy);
+  }
+
   private constructor(
     world: World,
     random: Random,
@@ -51,14 +67,17 @@ export class ClientConnection {
     process: SimProcess,
     redirect: boolean,
     handler: ConnectionHandler,
+    proxy?: HostProxy,
   ) {
+    this.isProxied = proxy !== undefined;
     this.#world = world;
     this.#random = random;
     this.#handler = handler;
     this.process = process;
     process.onEnd(() => world.after(random.between(...LATENCY_MS), () => this.#break()));
     this.#toServer(() => {
-      this.#served = host.connections?.open(this.#socket(host), redirect);
+      const socket = this.#socket(host);
+      this.#served = proxy === undefined ? host.connections?.open(socket, redirect) : proxy.accept(socket);
     });
   }
 
@@ -97,7 +116,8 @@ export class ClientConnection {
     // With this setting or after a demotion, any client must expect the end of its connection. Otherwise it would miss a reply.
     const onEnd = (): void => {
       const mayClose = node?.map.settings?.closeWhenCutOff === true || node?.map.demotedAt !== undefined;
-      if (!mayClose || this.#broken) return;
+      // The proxy's monitor judges whether it may close a connection.
+      if ((!mayClose && !this.isProxied) || this.#broken) return;
       this.#break();
       this.close();
     };

@@ -83,7 +83,7 @@ export class KeyspaceScanner {
   }
 
   #connect(): ClientConnection | undefined {
-    return ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#hosts), false, {
+    return ClientConnection.openForApplication(this.#world, this.#random, this.#random.pick(this.#hosts), {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });

@@ -50,21 +50,27 @@ export class MovingKeyClients {
       isMoving: () => hosts.some((host) => this.#isMovedBy(host)),
       handovers: () => this.handovers,
       hasMoved: (key) => handovers.ownersOf(slotOf(key)).length > 1,
+      hasLostWatch: (key) => recorder.hasLostWatch(key),
       isStopped: () => this.#isStopped,
     });
-    const runner = (name: string, database: number, next: (own: Random) => Program): ProgramRunner => {
+    const runner = (
+      name: string,
+      database: number,
+      next: (own: Random) => Program,
+      isDirect = false,
+    ): ProgramRunner => {
       const own = random.stream(name);
       const setup = [
         ["select", String(database)],
         ["sherd.option", "atomic-multi-key-commands", "yes"],
       ];
-      return new ProgramRunner(world, { name, setup, next: () => next(own) }, () => this.#hosts);
+      return new ProgramRunner(world, { name, setup, isDirect, next: () => next(own) }, () => this.#hosts);
     };
     this.#runners = [
       runner("moving counter", DATABASE, (own) => keys.increment(own, "copy")),
       runner("moving burst", DATABASE, (own) => keys.increment(own, "handover")),
       runner("moving list", DATABASE, (own) => keys.editList(own)),
-      runner("moving session", DATABASE, (own) => keys.retry(own)),
+      runner("moving session", DATABASE, (own) => keys.retry(own), true),
       runner("moving bystander", DATABASE, () => keys.watch()),
       runner("moving markers", CLEARED_DATABASE, () => keys.writeMarker()),
     ];

@@ -24,6 +24,8 @@ export interface SlotMoves {
   handovers(): number;
   /** Whether the slot of any key has ever been handed over. */
   hasMoved(key: string): boolean;
+  /** Whether a proxy has lost a WATCH of the key. */
+  hasLostWatch(key: string): boolean;
   /** Whether the clients should end their work without waiting for another move. */
   isStopped(): boolean;
 }
@@ -144,6 +146,7 @@ export class MovingKeys {
     if (written.outcome !== "done" || (yield* watchAndRead(this.#options, [key], [])) === undefined) return;
     const result = yield* sendOne(this.#options, multi([["del", key]]), { when: this.#isIdle, continues: true });
     if (result.outcome !== "done" || result.reply !== null || this.#moves.hasMoved(key)) return;
+    if (this.#moves.hasLostWatch(key)) return;
     throw new Violation("EXEC aborts only if a watched key may have changed", `${key} has neither changed nor moved`);
   }
 

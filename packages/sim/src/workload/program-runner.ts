@@ -81,7 +81,8 @@ export class ProgramRunner {
     if (this.#connection !== undefined) return connected();
     const again = (): void => this.#world.after(CONNECT_AGAIN_MS, () => this.#connect(connected));
     this.#host = this.random.pick(hosts);
-    const connection = ClientConnection.open(this.#world, this.random, this.#host, false, {
+    const connection = ClientConnection.openForApplication(this.#world, this.random, this.#host, {
+      isDirect: this.#client.isDirect,
       onReply: (reply) =>
         this.#connection === connection && this.#onReply({ reply: seenOf(reply), moment: this.#world.moment() }),
       onBroken: () => this.disconnect(),

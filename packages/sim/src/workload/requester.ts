@@ -72,7 +72,7 @@ export class Requester {
     if (this.#connection !== undefined) return this.#write(pipeline);
     const { world, hosts } = this.#dependencies;
     this.#host = this.#random.pick(hosts);
-    this.#connection = ClientConnection.open(world, this.#random, this.#host, false, {
+    this.#connection = ClientConnection.openForApplication(world, this.#random, this.#host, {
       onReply: (reply) => this.#onReply(seenOf(reply)),
       onBroken: () => this.close(),
     });

@@ -73,10 +73,15 @@ export class StreamClient {
       this.#connection?.close();
       this.#connection = undefined;
     }
-    this.#connection ??= ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#hosts), false, {
-      onReply: (reply) => this.#onReply(reply),
-      onBroken: () => this.#onBroken(),
-    });
+    this.#connection ??= ClientConnection.openForApplication(
+      this.#world,
+      this.#random,
+      this.#random.pick(this.#hosts),
+      {
+        onReply: (reply) => this.#onReply(reply),
+        onBroken: () => this.#onBroken(),
+      },
+    );
     if (this.#connection === undefined) return this.#later(RETRY_MS);
     this.#recorder.countUnrecorded(1);
     const [name = "", ...args] = this.#choose().split(" ");

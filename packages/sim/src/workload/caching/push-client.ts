@@ -13,7 +13,7 @@ export abstract class PushClient {
   protected readonly counters: Counters;
   protected readonly random: Random;
   protected connection: ClientConnection | undefined;
-  /** The name of the host of the latest connection. */
+  /** The name of the host of the latest connection. Each connection to a proxy may lead to another host. */
   protected hostName = "";
   protected isStopped = false;
   /** The handlers of the outstanding replies. */
@@ -55,8 +55,8 @@ export abstract class PushClient {
     if (this.isStopped) return;
     const { world, hosts } = this.counters;
     const host = this.random.pick(hosts);
-    this.hostName = host.name;
-    this.connection = ClientConnection.open(world, this.random, host, false, {
+    this.hostName = host.proxy === undefined ? host.name : `a proxy at ${world.nowMs} ms`;
+    this.connection = ClientConnection.openForApplication(world, this.random, host, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#reconnect(),
     });

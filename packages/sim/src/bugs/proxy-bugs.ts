@@ -1,0 +1,143 @@
+import { latin1, latin1Bytes } from "sherd/core/base";
+import type { ConnectionHandler } from "sherd/core/env";
+import { Output, Upstream } from "sherd/core/proxy/client";
+import { replaceMethods, type Sabotage } from "../node/index.ts";
+import { type Bug, withProfile } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+
+type Edit = (text: string) => string;
+
+const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+/** The header of SHERD.ONCE, with its word count, its session and its sequence number. */
+const ONCE = String.raw`\*(\d+)\r\n\$10\r\nSHERD\.ONCE\r\n\$\d+\r\n(\d+)\r\n\$\d+\r\n(\d+)\r\n\$\d+\r\n\d+\r\n`;
+const INVALIDATE_ALL = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
+
+/** Edits the bytes between a proxy and its nodes. An edit misses whatever a chunk's end divides. */
+const onWire = (requests: Edit, replies: Edit = (text) => text): Sabotage => ({
+  proxyNetwork: (network) => ({
+    dial(host, port, handler) {
+      const edited = replaceMethods<ConnectionHandler>(handler, {
+        onData: (bytes) => handler.onData(latin1Bytes(replies(latin1(bytes)))),
+      });
+      const connection = network.dial(host, port, edited);
+      return replaceMethods(connection, { write: (bytes) => connection.write(latin1Bytes(requests(latin1(bytes)))) });
+    },
+  }),
+});
+
+function repeatRenumbered(): Sabotage {
+  const lastOf = new Map<string, number>();
+  return onWire((text) =>
+    text.replace(new RegExp(ONCE, "g"), (_, words: string, session: string, sequence: string) => {
+      // A session's id is unique only in its shard, but the high bits of its numbers are random.
+      const name = `${session} ${Math.floor(Number(sequence) / 2 ** 32)}`;
+      const next = Math.max(Number(sequence), (lastOf.get(name) ?? 0) + 1);
+      lastOf.set(name, next);
+      return `*${words}\r\n${["SHERD.ONCE", session, `${next}`, `${next}`].map(bulk).join("")}`;
+    }),
+  );
+}
+
+const popUnnumbered = (): Sabotage =>
+  onWire((text) =>
+    text.replace(
+      new RegExp(String.raw`${ONCE}(?=\$\d+\r\nb\w*pop)`, "gi"),
+      (_, words: string) => `*${Number(words) - 4}\r\n`,
+    ),
+  );
+
+const watchForgotten = (): Sabotage =>
+  onWire((text) =>
+    text.replace(/\*4(\r\n\$11\r\nSHERD\.ROUND\r\n\$5\r\nGUARD\r\n)\$10\r\nWATCH-LOST\r\n\$\d+\r\n.*\r\n/g, "*2$1"),
+  );
+
+const orderIgnored = (): Sabotage =>
+  onWire(
+    (text) => text,
+    (text) => text.replaceAll('"isTracking":false,"isOrdered":true', '"isTracking":null,"isOrdered":false'),
+  );
+
+/** The invalidations of the nodes still arrive. */
+function gapNotInvalidated(): Sabotage {
+  const fromNodes = new WeakSet<Uint8Array>();
+  const parts = [
+    patched(Upstream, ({ onFrame }) => ({
+      onFrame(frame) {
+        fromNodes.add(frame);
+        onFrame.call(this, frame);
+      },
+    })),
+    patched(Output, ({ push }) => ({
+      push(frame) {
+        if (fromNodes.has(frame) || latin1(frame) !== INVALIDATE_ALL) push.call(this, frame);
+      },
+    })),
+  ];
+  return {
+    patch() {
+      const undos = parts.map((part) => part.patch?.());
+      return () => {
+        for (const undo of undos) undo?.();
+      };
+    },
+  };
+}
+
+const givesUpEarly = (): Sabotage =>
+  patched(Upstream, () => ({
+    *retry() {
+      yield* [];
+      return false;
+    },
+  }));
+
+const proxied = (...commandNames: string[]): Pick<Bug, "commandNames" | "startsNew"> => ({
+  commandNames: ["sherd.via", ...commandNames],
+  startsNew: true,
+});
+
+/** Bugs in the proxy. */
+export const proxyBugs: readonly Bug[] = withProfile("crashes", [
+  {
+    name: "proxy-renumbers-repeat",
+    what: "the proxy repeats a write under a new sequence number",
+    make: repeatRenumbered,
+    ...proxied("xadd"),
+    breaks: ["linearizability", "a delivered entry is pending until XACK"],
+  },
+  {
+    name: "proxy-pops-unnumbered",
+    what: "the proxy sends a blocking pop without a sequence number, and repeats it",
+    make: popUnnumbered,
+    ...proxied("blpop"),
+    breaks: ["blocked clients get each element once", "no client stays blocked while its key has an element"],
+  },
+  {
+    name: "proxy-forgets-watch",
+    what: "a transaction commits although its WATCH was lost with a connection",
+    make: watchForgotten,
+    ...proxied("watch"),
+    breaks: ["EXEC aborts if a watched key has changed", "linearizability"],
+  },
+  {
+    name: "proxy-splits-ordered-round",
+    what: "the proxy splits the round of an ordered pipeline by shard, so that commands overtake each other",
+    make: orderIgnored,
+    ...proxied("sherd.option"),
+    breaks: "strict serializability",
+  },
+  {
+    name: "proxy-hides-gap",
+    what: "a client's cache is not invalidated after its connection to the node was lost",
+    make: gapNotInvalidated,
+    ...proxied("client"),
+    breaks: "no client keeps a stale value unnoticed",
+  },
+  {
+    name: "proxy-gives-up-early",
+    what: "the proxy reports the first failed attempt to its client",
+    make: givesUpEarly,
+    ...proxied(),
+    breaks: "a proxy hides faults from its clients",
+  },
+]);

@@ -1,0 +1,105 @@
+import { latin1, type NodeId } from "sherd/core/base";
+import type { Connection } from "sherd/core/env";
+import { SimConnection, type SimNetwork } from "../network/index.ts";
+import type { Random, World } from "../world/index.ts";
+import type { SimProxy } from "./sim-proxy.ts";
+
+/** The time between two faults. A run draws one of these ranges. */
+const EVERY_MS = [
+  [20, 300],
+  [100, 1_000],
+  [500, 4_000],
+] as const;
+/** A proxy leaves a silent node after a second, so about half of the faults last longer. */
+const DURATION_MS = [10, 2_500] as const;
+/** A connection is reset this long after a write, so that the request or its reply is in flight. */
+const RESET_AFTER_MS = [0, 12] as const;
+
+interface Target {
+  readonly proxy: SimProxy;
+  /** The proxy's end of the connection on which it is writing. */
+  readonly connection: SimConnection;
+  readonly forMs: number;
+}
+
+/** The faults of the proxies and their network. Each strikes when a proxy writes, most often a numbered request. */
+export class ProxyFaults {
+  readonly #world: World;
+  readonly #network: SimNetwork;
+  readonly #nodes: readonly NodeId[];
+  readonly #random: Random;
+  readonly #everyMs: readonly [number, number];
+  readonly #kinds: readonly (readonly [string, (target: Target) => void])[];
+  #dueMs: number;
+  #awaitsNumbered = false;
+
+  constructor(world: World, network: SimNetwork, nodes: readonly NodeId[]) {
+    const random = world.random.stream("proxy faults");
+    this.#world = world;
+    this.#network = network;
+    this.#nodes = nodes;
+    this.#random = random;
+    this.#everyMs = random.pick(EVERY_MS);
+    this.#dueMs = random.between(...this.#everyMs);
+    this.#kinds = Object.entries(this.#allKinds()).filter(
+      ([kind]) => kind === "reset" || random.stream(kind).chance(0.5),
+    );
+  }
+
+  #allKinds(): Record<string, (target: Target) => void> {
+    const network = this.#network;
+    return {
+      reset: ({ connection }) => this.#reset(connection),
+      "zombie request": ({ connection, forMs }) => {
+        connection.other?.pause();
+        this.#world.after(forMs, () => connection.other?.resume());
+        this.#reset(connection);
+      },
+      "all connections reset": ({ connection: { link } }) =>
+        this.#world.after(this.#random.between(...RESET_AFTER_MS), () => network.cut(link.from, link.to)),
+      "requests held": ({ connection: { link }, forMs }) => this.#block(link.from, link.to, forMs),
+      "replies held": ({ connection: { link }, forMs }) => this.#block(link.to, link.from, forMs),
+      "cut off": ({ proxy, forMs }) => {
+        for (const node of this.#nodes) {
+          this.#block(proxy.id, node, 2 * forMs);
+          this.#block(node, proxy.id, 2 * forMs);
+        }
+      },
+      "slow replies": ({ connection: { link }, forMs }) => {
+        network.slow(link.to, link.from, this.#random.pick([0, 200]), this.#random.pick([5, 50]));
+        this.#world.after(forMs, () => network.slow(link.to, link.from, 0, Number.POSITIVE_INFINITY));
+      },
+      pause: ({ proxy: { process }, forMs }) => {
+        process.pause();
+        this.#world.after(forMs, () => process.resume());
+      },
+    };
+  }
+
+  #reset(connection: SimConnection): void {
+    this.#world.after(this.#random.between(...RESET_AFTER_MS), () => connection.break());
+  }
+
+  #block(from: NodeId, to: NodeId, forMs: number): void {
+    this.#network.block(from, to);
+    this.#world.after(forMs, () => this.#network.unblock(from, to));
+  }
+
+  onWrite(proxy: SimProxy, connection: Connection, bytes: Uint8Array): void {
+    const [world, random] = [this.#world, this.#random];
+    if (world.nowMs < this.#dueMs || !(connection instanceof SimConnection)) return;
+    if (this.#awaitsNumbered && !latin1(bytes).includes("SHERD.ONCE")) return;
+    this.#dueMs = world.nowMs + random.between(...this.#everyMs);
+    this.#awaitsNumbered = random.chance(0.7);
+    const [kind, inject] = random.pick(this.#kinds);
+    const forMs = random.between(...DURATION_MS);
+    world.trace.event(`fault of ${proxy.process.name} at ${connection.remote}: ${kind}, ${Math.round(forMs)} ms`);
+    world.coverage.count(`proxy fault: ${kind}`);
+    inject({ proxy, connection, forMs });
+  }
+
+  /** Starts no further fault. Those in progress end within seconds. */
+  end(): void {
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,118 @@
+import type { NodeId } from "sherd/core/base";
+import type { Network } from "sherd/core/env";
+import { PROXY_LIMITS, PROXY_TICK_MS, type ProxyClient, type ProxyEnv, RedisProxy } from "sherd/core/proxy";
+import type { ClientSocket } from "sherd/core/service/connection";
+import { type HostProxy, type SimHost, SimProcess } from "../node/index.ts";
+import type { World } from "../world/index.ts";
+import { type Circumstances, ClientMonitor } from "./client-monitor.ts";
+import { RespNetwork } from "./resp-network.ts";
+
+/** Some proxies give up early, because the faults of a run are shorter than the production limit. */
+const SHORT_PAUSE_MS = [1_500, 5_000] as const;
+const SHORT_PAUSE_PROBABILITY = 0.2;
+
+/** The process of one proxy. */
+export class SimProxy implements HostProxy, Circumstances {
+  readonly world: World;
+  readonly id: NodeId;
+  readonly process: SimProcess;
+  readonly pauseMsMax: number;
+  readonly hasSmallSessions: boolean;
+  isShuttingDown = false;
+  #proxy: RedisProxy | undefined;
+  #clients = 0;
+  #readyMs = 0;
+  /** The last time at which the proxy had not been ready for the longest pause. */
+  #expiredMs: number = Number.NEGATIVE_INFINITY;
+
+  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean) {
+    const random = world.random.stream(`limits of ${name}`);
+    this.world = world;
+    this.id = id;
+    this.process = new SimProcess(name, world, { ended() {}, mayEnd: () => false });
+    this.pauseMsMax = random.chance(SHORT_PAUSE_PROBABILITY)
+      ? random.between(...SHORT_PAUSE_MS)
+      : PROXY_LIMITS.pauseMsMax;
+    this.hasSmallSessions = hasSmallSessions;
+  }
+
+  start(network: Pick<Network, "dial">, hosts: readonly SimHost[]): void {
+    const { world, process, pauseMsMax } = this;
+    const random = world.random.stream(process.name);
+    const env: ProxyEnv = {
+      monotonicMs: () => world.age.uptimeMs + world.nowMs,
+      random32: () => random.u32(),
+      log(_level, message, fields) {
+        world.coverage.count(`proxy log: ${message.replace(/\d+/g, "#").slice(0, 40)}`);
+        world.trace.event(`${process.name}: ${message} ${JSON.stringify(fields ?? {})}`);
+      },
+    };
+    const proxy = new RedisProxy(env, { site: { seeds: hosts.map(RespNetwork.seedOf), network }, pauseMsMax });
+    this.#proxy = proxy;
+    const tick = (): void => {
+      if (this.#proxy === undefined) return;
+      this.#observe();
+      proxy.tick();
+      if (proxy.status.isReady) this.#readyMs = world.nowMs;
+      world.after(PROXY_TICK_MS, () => process.run(tick));
+    };
+    tick();
+  }
+
+  #observe(): void {
+    if (this.world.nowMs - this.#readyMs >= this.pauseMsMax) this.#expiredMs = this.world.nowMs;
+  }
+
+  hasExpired(sinceMs: number): boolean {
+    this.#observe();
+    return this.#expiredMs >= sinceMs;
+  }
+
+  accept(socket: ClientSocket): Pick<ProxyClient, "onData" | "onClose"> | undefined {
+    this.#clients += 1;
+    const remoteAddress = `10.0.0.1:${this.#clients % 2 ** 16}`;
+    const monitor = new ClientMonitor(`client ${this.#clients} of ${this.process.name}`, this);
+    const closing = (close: () => void) => (): void => {
+      monitor.onClosed();
+      close();
+    };
+    const client = this.#proxy?.accept({
+      ...socket,
+      remoteAddress,
+      write(bytes) {
+        monitor.onOutput(bytes);
+        return socket.write(bytes);
+      },
+      close: closing(() => socket.close()),
+      destroy: closing(() => socket.destroy()),
+    });
+    if (client === undefined) {
+      socket.close();
+      return undefined;
+    }
+    return {
+      onData(chunk) {
+        monitor.onInput(chunk);
+        client.onData(chunk);
+      },
+      onClose() {
+        monitor.onLeft();
+        client.onClose();
+      },
+    };
+  }
+
+  beginShutdown(): void {
+    this.isShuttingDown = true;
+    this.process.run(() => this.#proxy?.beginShutdown());
+  }
+
+  get isDrained(): boolean {
+    return this.#proxy?.isDrained === true;
+  }
+
+  close(): void {
+    this.process.run(() => this.#proxy?.close());
+    this.#proxy = undefined;
+  }
+}
