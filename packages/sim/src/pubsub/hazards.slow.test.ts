@@ -227,6 +227,19 @@ test("a read-only cluster acknowledges messages while a node is down", () => {
   expect([client.ask("SET a 1"), client.ask("PUBLISH c m")]).toEqual([expect.stringContaining("READONLY"), "0"]);
 });
 
+test("concurrent publishers of all kinds wait for a hanging follower only once", () => {
+  const { scenario, leader, second, third, open } = start();
+  const kinds = [["PUBLISH c m"], [script("m", "a")], ["MULTI", "INCR a", "PUBLISH c m", "EXEC"]];
+  const clients = [leader, second].flatMap((host) => kinds.map((commands) => ({ ...open(host), commands })));
+  third.process?.pause();
+  for (const { send, commands } of clients) {
+    send(...commands);
+    scenario.runFor(10);
+  }
+  scenario.runFor(1_100);
+  for (const { replies, commands } of clients) expect(replies).toHaveLength(commands.length);
+});
+
 test("transactions and scripts without messages do not wait for a hanging node", () => {
   const { scenario, second, third, open, elapsedMs } = start();
   const [publisher, other] = [open(second), open(second)];
