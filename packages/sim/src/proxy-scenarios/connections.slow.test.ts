@@ -112,10 +112,10 @@ test("a read whose CLIENT CACHING was lost is followed by an invalidation", () =
   expect(client.take(2)).toEqual(["nil", ">[invalidate nil]"]);
 });
 
-test("a client that cannot be told to drop its cache is closed", () => {
+test.each([["Lettuce"], ["node-redis"]])("a client that cannot be told to drop its cache is closed (%s)", (library) => {
   const { run, client } = start();
   const [redirected, target] = [run.connect(), run.connect()];
-  client.ask("HELLO 3", "CLIENT SETINFO LIB-NAME Lettuce", "CLIENT TRACKING ON");
+  client.ask("HELLO 3", `CLIENT SETINFO LIB-NAME ${library}`, "CLIENT TRACKING ON");
   expect(redirected.ask(`CLIENT TRACKING ON REDIRECT ${target.ask("CLIENT ID")[0]}`)).toEqual(["OK"]);
   run.killNode();
   expect([client.isClosed, redirected.isClosed]).toEqual([true, true]);

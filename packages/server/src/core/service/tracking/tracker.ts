@@ -114,7 +114,15 @@ export class Tracker {
 
   /** Whether an invalidation without keys, sent on the client's own connection, makes it drop its cache. */
   get acceptsFullInvalidation(): boolean {
-    return this.options.redirect === undefined && !this.#isLettuce;
+    return this.options.redirect === undefined && !this.#isLettuce && !this.needsKeyNames;
+  }
+
+  /**
+   * After an invalidation without keys, node-redis stores the replies to its reads in flight without their keys, and no
+   * later invalidation removes them. That is rare with FLUSHALL, but must not happen at every failover.
+   */
+  get needsKeyNames(): boolean {
+    return this.options.mode !== "bcast" && this.client.libraryName.startsWith("node-redis");
   }
 
   get #isLettuce(): boolean {

@@ -144,6 +144,13 @@ test.each(["lost", "allChanged"] as const)(
   },
 );
 
+test("node-redis gets the names of its keys instead of a full invalidation when changes may have been missed", () => {
+  const { client, feed, change } = tracking();
+  run(client, "CLIENT SETINFO lib-name node-redis; GET a; GET b");
+  feed.lost();
+  expect(change("a")).toEqual([invalidation("a", "b")]);
+});
+
 test("a full table invalidates its oldest key, and a client that leaves takes its keys along", () => {
   const { client, another } = tracking();
   const operator = another();

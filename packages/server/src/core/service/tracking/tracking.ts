@@ -1,4 +1,4 @@
-import { coverageProbe, latin1 } from "../../base/index.ts";
+import { coverageProbe, keyOfMapKey, latin1 } from "../../base/index.ts";
 import { isExec, isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
 import type { SubscriberOutputLimits } from "../pubsub/index.ts";
@@ -193,6 +193,12 @@ export class Tracking implements ChangeListener {
   lost(): void {
     const { keyChanges, nowMs } = this.#deps.node;
     this.#lostMs = nowMs;
+    for (const tracker of this.#trackers) {
+      if (!tracker.needsKeyNames || tracker.keys.size === 0) continue;
+      const names = Array.from(tracker.keys, keyOfMapKey);
+      this.#keys.forget(tracker);
+      tracker.invalidate(names);
+    }
     this.#invalidateAll(({ keys, prefixes }) => keys.size + prefixes.size > 0);
     if (keyChanges.coversAll) this.#runReadyCallbacks(Number.POSITIVE_INFINITY);
   }
