@@ -177,3 +177,22 @@ test("no local command makes a node throw inside a transaction", () => {
     }
   }
 });
+
+test("a shutdown does not close a client between WATCH and EXEC, and starts no WATCH", () => {
+  const { run, site, client } = start();
+  const forgetful = run.connect();
+  for (const each of [client, forgetful]) each.ask("WATCH n");
+  run.proxy.beginShutdown();
+  run.runFor(100);
+  client.send("MULTI", "INCR n", "EXEC", "GET n", "WATCH n");
+  expect([client.take(5), client.isClosed]).toEqual([["OK", "QUEUED", "[1]", "1"], true]);
+  site.waitUntil("the end", () => run.proxy.isDrained, 1_500);
+});
+
+test("a round keeps nothing without authentication, even if its commands are open to all", () => {
+  const { run, site } = start();
+  site.direct().ask("ACL SETUSER default >pw");
+  run.runFor(500);
+  site.direct().ask("SHERD.ROUND", "SHERD.ROUND GUARD WATCH-LOST key");
+  expect(site.direct().ask("AUTH pw", "CLIENT LIST")[1]).not.toMatch(/multi-mem=[1-9]/);
+});

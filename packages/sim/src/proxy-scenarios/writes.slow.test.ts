@@ -309,3 +309,12 @@ test.each([
   run.runFor(2_000);
   expect([last.ask("GET n"), run.proxy.status.clients]).toEqual([["1"], 2]);
 });
+
+test("a client that has closed its side but still reads gets all its replies through a failover", () => {
+  const { run, client } = start();
+  client.send(...Array.from({ length: 100 }, () => ["INCR n", "HGETALL h"]).flat());
+  client.events!.onEnd();
+  client.take(2);
+  run.killNode();
+  expect(client.take(198).at(-2)).toBe("100");
+});

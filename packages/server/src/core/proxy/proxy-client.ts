@@ -37,6 +37,10 @@ export class Client implements ProxyClient, Caller {
   /** No further job starts, and the current one is abandoned unless it must finish. */
   #isClosing = false;
   #isDone = false;
+  /** A job has completed since the client closed its side. Had it closed the whole socket, the replies would reset it. */
+  #readsAfterEnd = false;
+  /** The proxy is stopping, and the input ends as soon as the client watches no key. */
+  #isToDrain = false;
   #isSocketPaused = false;
 
   /** `onDone` is called when the client has no work left, and its socket is closed or closing. */
@@ -54,8 +58,8 @@ export class Client implements ProxyClient, Caller {
     return this.input.bufferedBytes + this.upstream.bufferedBytes + this.output.unreadBytes;
   }
 
-  get hasEnded(): boolean {
-    return this.ending === "ended";
+  get mayBeGone(): boolean {
+    return this.output.isClosed || (this.ending === "ended" && !this.#readsAfterEnd);
   }
 
   get isUrgent(): boolean {
@@ -65,6 +69,7 @@ export class Client implements ProxyClient, Caller {
   *#serve(): Task {
     const { input, output, upstream } = this;
     while (!this.#isClosing) {
+      if (this.#isToDrain && upstream.watchedKey === undefined) this.ending ??= "draining";
       if (upstream.needsConnection && this.ending === undefined) {
         // Without a connection, a client's cache would no longer be invalidated.
         if (!(yield* upstream.connect()) && upstream.state?.isTracking === true) this.dismiss("no node serves");
@@ -73,6 +78,7 @@ export class Client implements ProxyClient, Caller {
       else if (input.peek() !== undefined) {
         yield* runNextJob(this);
         this.mustFinish = false;
+        this.#readsAfterEnd = this.ending === "ended";
         input.takenBytes = 0;
       } else if (this.ending !== undefined) return;
       else yield upstream.pause.end();
@@ -83,7 +89,7 @@ export class Client implements ProxyClient, Caller {
   resume(): void {
     if (this.#isRunning || this.#isDone) return;
     this.#isRunning = true;
-    const isDone = this.#isOver || this.#task.next().done === true || this.#isOver;
+    const isDone = this.#isOver() || this.#task.next().done === true || this.#isOver();
     this.#isRunning = false;
     if (isDone) this.#finish();
     else this.flush();
@@ -93,10 +99,11 @@ export class Client implements ProxyClient, Caller {
    * A client that disconnects during a pause has probably timed out, and will send its commands again. They must not run
    * from here as well, although those of any other client that has disconnected do.
    */
-  get #isOver(): boolean {
-    if (this.hasEnded && (this.upstream.pause.isActive || this.shared.sites.active?.choice.isSilent === true))
-      return true;
-    return this.#isClosing && !this.mustFinish;
+  #isOver(): boolean {
+    const isPaused = this.upstream.pause.isActive || this.shared.sites.active?.choice.isSilent === true;
+    if (!isPaused || !this.mayBeGone) return this.#isClosing && !this.mustFinish;
+    if (this.isUrgent) this.dismiss("it has closed its side during a pause, so its remaining commands are dropped");
+    return true;
   }
 
   flush(): void {
@@ -119,6 +126,16 @@ export class Client implements ProxyClient, Caller {
     this.flush();
     if (!this.output.isClosed) this.#socket.close();
     this.#onDone(this);
+  }
+
+  /**
+   * Ends the input after the current job. Some clients continue a transaction on a new connection without its WATCH, so
+   * one that watches keys may finish first. The caller must bound that with `end`.
+   */
+  drain(): void {
+    this.#isToDrain = true;
+    if (this.isBlocked) this.end("draining");
+    else this.resume();
   }
 
   /** Ends the input. A blocking command stops waiting. */

@@ -17,6 +17,8 @@ const TICK_GAP_MS_MAX = 5 * PROXY_TICK_MS;
 /** After the proxy has left a node that still answers, the requests in flight there have this long to complete. */
 const GRACE_MS = 500;
 const MEMORY_CHECK_MS = 100;
+/** A shutdown gives the clients this long to finish their transactions. */
+const TRANSACTIONS_END_MS = 1_000;
 /** A shutdown waits this long for its sessions to be closed. */
 const CLOSE_SESSIONS_MS = 1_000;
 
@@ -31,6 +33,8 @@ export class RedisProxy {
   #graceEndsMs: number = Number.POSITIVE_INFINITY;
   #isNodeSilent = false;
   #isShuttingDown = false;
+  /** When a shutdown stops taking the input of the remaining clients. */
+  #inputEndsMs: number = Number.POSITIVE_INFINITY;
   /** When a shutdown has finished with its last client. */
   #emptySinceMs: number = Number.POSITIVE_INFINITY;
 
@@ -74,6 +78,7 @@ export class RedisProxy {
     sites.tick(Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX), limits.pauseMsMax);
     this.#tickedMs = nowMs;
     if (nowMs >= this.#graceEndsMs) this.#onChange("abrupt");
+    if (nowMs >= this.#inputEndsMs) for (const client of this.#clients) client.end("draining");
     this.#noticeSilence();
     const sleeping = [...sleepers];
     sleepers.clear();
@@ -109,7 +114,8 @@ export class RedisProxy {
   /** Lets each client finish the commands that it has sent, except blocking ones, and then closes it. */
   beginShutdown(): void {
     this.#isShuttingDown = true;
-    for (const client of this.#clients) client.end("draining");
+    this.#inputEndsMs = this.#shared.env.monotonicMs() + TRANSACTIONS_END_MS;
+    for (const client of this.#clients) client.drain();
   }
 
   /** After `beginShutdown`: all clients have finished, and their sessions are closed. */

@@ -9,8 +9,8 @@ export type Task<Result = void> = Generator<void, Result, void>;
 export interface Waiter {
   /** It has a command to run, and not just one that waits for an element. */
   readonly isUrgent: boolean;
-  /** It has closed its side of the socket. */
-  readonly hasEnded: boolean;
+  /** It has disconnected, or has closed its side and may not be reading any more. */
+  readonly mayBeGone: boolean;
   resume(): void;
 }
 

@@ -46,8 +46,8 @@ export class Pause {
     const { target } = sites;
     const dueMs = Math.min(untilMs, nowMs + this.#delayMs);
     this.#delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_FIRST, 2 * this.#delayMs));
-    // A client that has ended is dropped during a pause, which needs a yield.
-    while (this.#client.hasEnded || (env.monotonicMs() < dueMs && sites.target === target)) yield this.wakeAtTick();
+    // A client that may be gone is dropped during a pause, which needs a yield.
+    while (this.#client.mayBeGone || (env.monotonicMs() < dueMs && sites.target === target)) yield this.wakeAtTick();
     yield* this.#awaitLeader(
       target,
       Math.min(untilMs, nowMs + LEADERLESS_DELAY_MS_MAX, this.#sinceMs + limits.pauseMsMax),
@@ -58,11 +58,13 @@ export class Pause {
 
   /**
    * A node holds a write for some seconds while its shard has no leader, and would run it even if the client had timed
-   * out and sent it again. So the write waits here instead, where it is dropped with its client.
+   * out and sent it again. So the write waits here instead, where it is dropped with its client. So does a PUBLISH that
+   * could not be confirmed, because each attempt delivers it again.
    */
   *#awaitLeader(target: Target | undefined, untilMs: number): Task {
     const { env, sites } = this.#shared;
-    if (target === undefined || this.lastError === undefined || errorKindOf(this.lastError) !== "CLUSTERDOWN") return;
+    const kind = this.lastError && errorKindOf(this.lastError);
+    if (target === undefined || (kind !== "CLUSTERDOWN" && kind !== "INDETERMINATE")) return;
     const leaderless = (): number => target.site.choice.current?.view?.shardsWithoutLeader ?? 0;
     for (const before = leaderless(); before > 0 && leaderless() === before; yield this.wakeAtTick())
       if (sites.target !== target || env.monotonicMs() >= untilMs) return;

@@ -18,10 +18,18 @@ const isLookup = ({ kind }: Command): boolean => kind === "lookup";
 const isPublish = ({ kind }: Command): boolean => kind === "publish";
 const mayJoinRound = (command: Command): boolean => isWrite(command) || isLookup(command);
 
+/** A proxy that is stopping would close the client between this WATCH and its EXEC. */
+const startsTooLate = ({ ending }: Caller, { spec }: Command): boolean =>
+  ending === "draining" && spec?.name === "watch";
+
+const withReads = (caller: Caller, batch: Command[]): Command[] =>
+  gather(caller, batch, BATCH_COMMANDS_MAX, (next) => isRead(next) && !startsTooLate(caller, next));
+
 /** Takes the client's next commands, and runs them. At least one must have arrived. */
 export function* runNextJob(caller: Caller): Task {
   const { state } = caller.upstream;
   const first = caller.input.take();
+  if (startsTooLate(caller, first)) return caller.close();
   if (caller.jobsWithoutLookups > 0) caller.jobsWithoutLookups -= 1;
   if (state?.isSubscribed === true && state.resp === 2 && !WHILE_SUBSCRIBED.has(first.kind))
     return yield* runReads(caller, [first]);
@@ -31,7 +39,7 @@ export function* runNextJob(caller: Caller): Task {
     case "script":
       return yield* runLookupsOrRound(caller, first);
     case "read":
-      return yield* runReads(caller, gather(caller, [first], BATCH_COMMANDS_MAX, isRead));
+      return yield* runReads(caller, withReads(caller, [first]));
     case "wait":
       return yield* runReads(caller, [first]);
     case "publish":
@@ -62,7 +70,5 @@ function runLookupsOrRound(caller: Caller, first: Command): Task {
   const lookupsJoin = caller.jobsWithoutLookups === 0 && caller.upstream.state?.isTracking !== true;
   const batch = [first];
   if (lookupsJoin || isWrite(first)) gather(caller, batch, ROUND_COMMANDS_MAX, lookupsJoin ? mayJoinRound : isWrite);
-  return batch.some(isWrite)
-    ? runRound(caller, batch)
-    : runReads(caller, gather(caller, batch, BATCH_COMMANDS_MAX, isRead));
+  return batch.some(isWrite) ? runRound(caller, batch) : runReads(caller, withReads(caller, batch));
 }

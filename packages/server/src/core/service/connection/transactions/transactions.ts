@@ -195,6 +195,8 @@ export class Transactions implements TransactionState {
     const { input, serverInfo, node } = this.#shared;
     this.#multi = new Multi(this.#client, input, this.#shardOf, () => serverInfo.uptimeMs(), node.requestLimits);
     this.#isRound = isRound;
+    // SHERD.ROUND needs no authentication, so without one its transaction must keep nothing.
+    if (isRound && !this.#client.isAuthenticated) this.abort();
     return OK;
   }
 
