@@ -62,3 +62,11 @@ test("paged-scans applies to scripts and transactions", async () => {
     expect(keys.length).toBeCloseTo(size, -1);
   }
 });
+
+test("a script over several shards is refused if its messages would not fit into the commit record", async () => {
+  const client = await dial(cluster, "node-1");
+  const script =
+    "local text = string.rep('x', 8e6) for i = 1, 34 do redis.call('publish', 'c', text) end redis.call('incr', KEYS[1])";
+  expect(await ask(client, "EVAL", script, "4", "n1", "n2", "n3", "n4")).toContain("its reply and messages");
+  expect(await ask(client, "EXISTS", "n1")).toBe("0");
+});

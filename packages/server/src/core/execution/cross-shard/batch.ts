@@ -65,7 +65,7 @@ const STALE_RUNS_MAX = 4;
 const SCRIPT_MISSES_MAX = 65_536;
 
 const WRITES_TOO_LARGE = err(
-  `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply; nothing was done. Give its keys one hash tag, or write less at once.`,
+  `a request over several shards may write ${CROSS_SHARD_WRITE_BYTES_MAX} bytes, including its reply and messages; nothing was done. Give its keys one hash tag, or write less at once.`,
 );
 const shardDown = (group: GroupId): ErrorReply =>
   errorReply(
@@ -323,13 +323,14 @@ export class CrossShardBatch {
     if (reply === ABORTED) return this.#undoAndReply(running.hasMissed ? NOT_RUN : this.#abortError(), true);
     const bytes = replyBytes(reply);
     const { events } = this.context;
-    // The reply of a write is stored for retries, so it counts as written.
-    const written = this.rows.writtenBytes - writtenBytes + (isWrite(request.spec) ? bytes : 0);
+    // The commit record has the reply of a write, for retries, and the messages of scripts. So both count as written.
+    const published = this.#scriptRunner.publishedBytes;
+    const written = this.rows.writtenBytes - writtenBytes + published + (isWrite(request.spec) ? bytes : 0);
     const rejection = written > CROSS_SHARD_WRITE_BYTES_MAX ? WRITES_TOO_LARGE : this.#diskFullError();
     if (rejection !== undefined) return this.#undoAndReply(rejection, true);
     // A transaction that does not reply with an array was aborted, and must have no effect.
     if (isExec(request.spec) && reply.type !== "array") return this.#undoAndReply(reply, true);
-    this.#replyBytes += bytes;
+    this.#replyBytes += bytes + published;
     // Keyspace notifications count towards the batch's size, but not towards the request's limit. They have their own.
     this.rows.writtenBytes += events?.bytes ?? 0;
     const effects = this.#scriptRunner.ran ? this.#scriptRunner.commit() : NO_EFFECTS;

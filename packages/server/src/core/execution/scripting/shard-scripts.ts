@@ -175,6 +175,14 @@ export class ShardScripts implements Scripts {
     return this.#runs > 0;
   }
 
+  /** The size of the messages that the command's scripts have published. */
+  get publishedBytes(): number {
+    let bytes = 0;
+    for (const effect of this.#effects)
+      if (effect.type === "publish") bytes += effect.channel.length + effect.message.length;
+    return bytes;
+  }
+
   /** The side effects of the command's scripts. */
   get effects(): readonly ScriptEffect[] {
     return this.#effects;

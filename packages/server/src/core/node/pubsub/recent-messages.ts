@@ -7,37 +7,55 @@ const RECENT_BYTES_MAX: number = 16 * MIB;
 /** A running node has received a message or closed its subscribers by then. */
 const RECENT_MS_MAX: number = GROUP_SILENCE_MS_MAX + MISSING_MS_MAX;
 const OVERHEAD_BYTES = 320;
+const EVICTED_BYTES = 64 * 1024;
 
 interface RecentMessage {
-  readonly group: GroupId;
   readonly number: number;
   readonly bytes: Uint8Array;
   readonly addedMs: number;
   next: RecentMessage | undefined;
 }
 
-/** The encoded messages that this node's replicas have applied last, oldest first. Any replica may be the next leader. */
+/** One group's messages, oldest first. It is never empty. */
+interface Queue {
+  first: RecentMessage;
+  last: RecentMessage;
+  bytes: number;
+}
+
+/**
+ * The encoded messages that this node's replicas have applied last. Any replica may be the next leader. The group with
+ * the most bytes loses its oldest first, so a busy group does not evict those that a quiet one needs after its election.
+ */
 export class RecentMessages {
-  #first: RecentMessage | undefined;
-  #last: RecentMessage | undefined;
+  readonly #queues: Map<GroupId, Queue> = new Map();
   #bytes = 0;
   #nowMs = 0;
 
   add(group: GroupId, number: number, bytes: Uint8Array): void {
-    const message = { group, number, bytes, addedMs: this.#nowMs, next: undefined };
-    if (this.#last === undefined) this.#first = message;
-    else this.#last.next = message;
-    this.#last = message;
-    this.#bytes += bytes.length + OVERHEAD_BYTES;
-    while (this.#bytes > RECENT_BYTES_MAX) this.#dropFirst();
+    const message = { number, bytes, addedMs: this.#nowMs, next: undefined };
+    const size = bytes.length + OVERHEAD_BYTES;
+    const queue = this.#queues.get(group);
+    if (queue === undefined) this.#queues.set(group, { first: message, last: message, bytes: size });
+    else {
+      queue.last.next = message;
+      queue.last = message;
+      queue.bytes += size;
+    }
+    this.#bytes += size;
+    while (this.#bytes > RECENT_BYTES_MAX) this.#evictFromLargest();
   }
 
   /** Returns the group's consecutive messages from `number` on, up to the one that reaches `bytesMax`. */
   from(group: GroupId, number: number, bytesMax: number): Uint8Array[] {
     const found: Uint8Array[] = [];
     let bytes = 0;
-    for (let message = this.#first; message !== undefined && bytes < bytesMax; message = message.next) {
-      if (message.group !== group || message.number !== number + found.length) continue;
+    for (
+      let message = this.#queues.get(group)?.first;
+      message !== undefined && bytes < bytesMax;
+      message = message.next
+    ) {
+      if (message.number !== number + found.length) continue;
       found.push(message.bytes);
       bytes += message.bytes.length;
     }
@@ -46,13 +64,23 @@ export class RecentMessages {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    while (this.#first !== undefined && nowMs - this.#first.addedMs > RECENT_MS_MAX) this.#dropFirst();
+    for (const [group, queue] of this.#queues)
+      while (queue.bytes > 0 && nowMs - queue.first.addedMs > RECENT_MS_MAX) this.#dropFirst(group, queue);
   }
 
-  #dropFirst(): void {
-    const { bytes, next } = this.#first as RecentMessage;
+  /** It frees EVICTED_BYTES at a time if it can, so that the search for the largest queue is rare. */
+  #evictFromLargest(): void {
+    const [group, queue] = [...this.#queues].reduce((most, each) => (each[1].bytes > most[1].bytes ? each : most));
+    const untilBytes = queue.bytes - EVICTED_BYTES;
+    do this.#dropFirst(group, queue);
+    while (queue.bytes > untilBytes && queue.first !== queue.last);
+  }
+
+  #dropFirst(group: GroupId, queue: Queue): void {
+    const { bytes, next } = queue.first;
     this.#bytes -= bytes.length + OVERHEAD_BYTES;
-    this.#first = next;
-    if (next === undefined) this.#last = undefined;
+    queue.bytes -= bytes.length + OVERHEAD_BYTES;
+    if (next === undefined) this.#queues.delete(group);
+    else queue.first = next;
   }
 }
