@@ -19,6 +19,7 @@ test("each element reaches one worker, although the leader is killed and then ha
   onTestFinished(() => client.destroy());
   const [pushed, popped, errors]: [string[], string[], unknown[]] = [[], [], []];
   let isProducing = true;
+  let onPop = (): void => {};
   const producer = (async () => {
     while (isProducing) {
       if (Number(await client.command(["LLEN", "jobs"])) >= BACKLOG_MAX) await sleep(5);
@@ -35,7 +36,10 @@ test("each element reaches one worker, although the leader is killed and then ha
       const job = (reply as string[] | undefined)?.[1];
       if (job === "end") return;
       if (job === undefined) await sleep(50);
-      else popped.push(job);
+      else {
+        popped.push(job);
+        onPop();
+      }
     }
   });
   const popsMore = async (): Promise<void> => {
@@ -46,6 +50,10 @@ test("each element reaches one worker, although the leader is killed and then ha
   for (let kill = 0; kill < 2; kill += 1) {
     await popsMore();
     const leader = await cluster.leaderOf(1);
+    // An early element of a push has just arrived, so the pops of the others are in flight.
+    await new Promise<void>((resolve) => {
+      onPop = () => void (Number(popped.at(-1)) % WORKERS === 1 && resolve());
+    });
     await cluster.kill(leader);
     await popsMore();
     await cluster.start(leader);
