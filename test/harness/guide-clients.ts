@@ -11,31 +11,34 @@ import { spawnWriter, type WritingProgram, watchWriter } from "./writing-program
 type Skip = (why: string) => void;
 type Install = (skip: Skip) => Promise<WritingProgram>;
 
-const compatPath = (path: string): string => fileURLToPath(new URL(`../compat/${path}`, import.meta.url));
+export const compatPath = (path: string): string => fileURLToPath(new URL(`../compat/${path}`, import.meta.url));
 
-/** Returns the path of a Python that has redis-py. */
-export async function pythonWithRedis(skip: Skip): Promise<string> {
+/** Returns the path of a Python that has redis-py, and any other packages of the list. */
+export async function pythonWithRedis(skip: Skip, list = "python/requirements.txt"): Promise<string> {
   const why = await pythonMissing();
   if (why !== undefined) skip(`not run: there is no ${why}`);
   const venv = newDirectory();
   expect(await run("python3", ["-m", "venv", venv])).toMatchObject({ code: 0 });
-  const requirements = compatPath("python/requirements.txt");
+  const requirements = compatPath(list);
   const installed = await run(join(venv, "bin", "pip"), ["install", "--quiet", "-r", requirements]);
   if (installed.code !== 0 && NO_PYPI.test(installed.output)) skip("not run: PyPI is unreachable here");
   expect(installed, installed.output).toMatchObject({ code: 0 });
   return join(venv, "bin", "python");
 }
 
+/** Builds a package of `test/compat/go`, and returns the program's path. */
+export async function goProgram(skip: Skip, folder: string): Promise<string> {
+  const why = await goMissing();
+  if (why !== undefined) skip(`not run: there is no ${why}`);
+  const program = join(newDirectory(), "client");
+  const built = await run("go", ["build", "-o", program, folder], { cwd: compatPath("go") });
+  if (built.code !== 0 && NO_MODULES.test(built.output)) skip("not run: go-redis cannot be fetched here");
+  expect(built, built.output).toMatchObject({ code: 0 });
+  return program;
+}
+
 function go(mode: string): Install {
-  return async (skip) => {
-    const why = await goMissing();
-    if (why !== undefined) skip(`not run: there is no ${why}`);
-    const program = join(newDirectory(), "client");
-    const built = await run("go", ["build", "-o", program, "./sentinel"], { cwd: compatPath("go") });
-    if (built.code !== 0 && NO_MODULES.test(built.output)) skip("not run: go-redis cannot be fetched here");
-    expect(built, built.output).toMatchObject({ code: 0 });
-    return { command: [program, mode] };
-  };
+  return async (skip) => ({ command: [await goProgram(skip, "./sentinel"), mode] });
 }
 
 function java(folder: string, source: string, ...args: readonly string[]): Install {

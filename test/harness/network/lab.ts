@@ -19,6 +19,7 @@ export interface Scenario {
   /** The defaults are three nodes and three shards. */
   readonly nodes?: number;
   readonly shards?: number;
+  readonly preset?: "redis";
   readonly flags?: readonly string[];
   /** Turns TLS off, for programs that have no certificates. `Lab.sherd` and the history checks need TLS. */
   readonly plaintext?: boolean;
@@ -53,7 +54,7 @@ export class Lab {
   readonly #security: { readonly tls?: Lab["tls"] };
   readonly #connections = new Map<string, RespConnection>();
 
-  constructor(directory: string, { nodes = 3, shards = 3, flags = [], plaintext = false }: Scenario) {
+  constructor(directory: string, { nodes = 3, shards = 3, preset, flags = [], plaintext = false }: Scenario) {
     this.hosts = HOSTS.slice(0, nodes);
     this.router = new Router(this.hosts);
     const read = (name: string): Buffer => readFileSync(join(directory, name));
@@ -61,7 +62,7 @@ export class Lab {
     this.#security = plaintext ? {} : { tls: this.tls };
     const specs = this.hosts.map((name) => ({ name, host: addressOf(name), ...PORTS }));
     this.cluster = new ProcessCluster(
-      { cluster: "5".repeat(40), shards, replicas: 3, nodes: specs },
+      { cluster: "5".repeat(40), preset, shards, replicas: 3, nodes: specs },
       {
         directory,
         runner: (host) => this.router.runner(host),

@@ -5,6 +5,7 @@ import { cutOffNode, operatorFirewall, powerLoss, powerLossUnderPrograms, shardD
 import { Lab, type Scenario } from "./lab.ts";
 import { brokenLink, closedPeerPort, flappingNode } from "./peer-scenarios.ts";
 import { distantNode, droppedLargePackets, lostPackets } from "./poor-link-scenarios.ts";
+import { queuesThroughProxy, queuesWithoutProxy } from "./queue-scenarios.ts";
 import { firstSentinelFails, firstSentinelFailsWithRoles } from "./sentinel-scenarios.ts";
 
 const SCENARIOS = {
@@ -23,6 +24,8 @@ const SCENARIOS = {
   lostPackets,
   droppedLargePackets,
   distantNode,
+  queuesThroughProxy,
+  queuesWithoutProxy,
 };
 export type ScenarioName = keyof typeof SCENARIOS;
 
