@@ -29,7 +29,10 @@ const COMPRESSION_ROWS = [
 
 /** The names that each program's `--publish` takes. */
 export const REPORT_NAMES: Readonly<
-  Record<"large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy", readonly string[]>
+  Record<
+    "large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy" | "queue",
+    readonly string[]
+  >
 > = {
   large: ["large", "large-latency", ...Object.keys(COMPRESSION_RUNS)],
   backup: ["backup", "backup-one-node"],
@@ -39,6 +42,7 @@ export const REPORT_NAMES: Readonly<
   expiry: ["expiry"],
   operate: ["operate"],
   proxy: ["proxy"],
+  queue: ["queue"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];

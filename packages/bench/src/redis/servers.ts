@@ -106,17 +106,21 @@ export class RedisServers {
     );
   }
 
-  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    const running = this.#servers.filter(
-      ({ pid, exitCode, signalCode }) => pid !== undefined && exitCode === null && signalCode === null,
-    );
-    const ended = running.map((server) => once(server, "exit"));
-    for (const server of running) server.kill(signal);
-    await Promise.all(ended);
+  stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    return stopAll(this.#servers, signal);
   }
 }
 
-function startServer(flavor: Flavor, data: string, port: number, more: Options): ChildProcess {
+export async function stopAll(servers: readonly ChildProcess[], signal: NodeJS.Signals): Promise<void> {
+  const running = servers.filter(
+    ({ pid, exitCode, signalCode }) => pid !== undefined && exitCode === null && signalCode === null,
+  );
+  const ended = running.map((server) => once(server, "exit"));
+  for (const server of running) server.kill(signal);
+  await Promise.all(ended);
+}
+
+export function startServer(flavor: Flavor, data: string, port: number, more: Options): ChildProcess {
   const directory = join(data, String(port));
   mkdirSync(directory, { recursive: true });
   const [program, syncing] = PROGRAMS[flavor];
@@ -129,7 +133,7 @@ function startServer(flavor: Flavor, data: string, port: number, more: Options):
 }
 
 /** Polls until the client's output contains `expected`. On timeout, throws an error with the last output. */
-async function until(flavor: Flavor, port: number, command: readonly string[], expected: string): Promise<void> {
+export async function until(flavor: Flavor, port: number, command: readonly string[], expected: string): Promise<void> {
   const endMs = Date.now() + START_MS_MAX;
   for (;;) {
     const output = await run("redis-cli", ["-p", String(port), ...command]).then(
