@@ -291,7 +291,10 @@ test.each([
   const { run, site } = start();
   const { node } = run;
   const failing = [...site.hosts.filter((host) => host !== node), node].slice(0, count);
-  for (const { process } of failing) fault === "crash" ? process!.crash("process") : process!.pause();
+  for (const { process } of failing) {
+    if (fault === "crash") process!.crash("process");
+    else process!.pause();
+  }
   run.runFor(4_000);
   const resend = () => {
     const client = run.connect();
@@ -304,7 +307,10 @@ test.each([
     client.events!.onEnd();
   }
   const last = resend();
-  for (const host of failing) fault === "crash" ? host.start() : host.process!.resume();
+  for (const host of failing) {
+    if (fault === "crash") host.start();
+    else host.process!.resume();
+  }
   expect(last.take(1)).toEqual(["1"]);
   run.runFor(2_000);
   expect([last.ask("GET n"), run.proxy.status.clients]).toEqual([["1"], 2]);
