@@ -169,7 +169,7 @@ export class RedisProxy {
       if (excess <= 0) break;
       const { address, bufferedBytes } = client;
       const message =
-        "a client is disconnected, because the proxy's buffers are full and it has the largest; it must read its replies, or the limit must be raised";
+        "a client is disconnected, because the proxy's buffers are full and it has the largest; it sends or leaves unread too much, or the limit is too low for its values";
       log.log(env.monotonicMs(), "warn", "evicted", message, {
         client: address,
         bufferedBytes,

@@ -106,7 +106,11 @@ export class Probe implements LinkHandler {
   }
 
   onClose(reason: keyof typeof CLOSE_TEXTS): void {
-    this.#fail(CLOSE_TEXTS[reason]);
+    const advice =
+      reason === "ended" && this.view === undefined
+        ? " without a reply; check that both sides use TLS, or neither"
+        : "";
+    this.#fail(CLOSE_TEXTS[reason] + advice);
   }
 
   #fail(reason: string): void {

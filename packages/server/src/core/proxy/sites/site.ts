@@ -160,7 +160,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
 
   onChoice(previous: Probe | undefined, isGraceful: boolean): void {
     const { current } = this.choice;
-    const fields = { site: this.name, node: current?.name, previous: previous?.name };
+    const fields = { site: this.name, address: current?.name, previous: previous?.name };
     if (previous === undefined) this.#env.log("info", "the proxy has found a node", fields);
     else if (current === undefined) this.#env.log("error", "the proxy has no node", fields);
     else this.#env.log("warn", "the proxy has moved to another node", { ...fields, why: this.#whyLeft(previous) });
