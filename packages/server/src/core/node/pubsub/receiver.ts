@@ -65,7 +65,7 @@ export class MessageReceiver {
 
   onShardPublished(from: NodeId, { group, number, published }: ShardPublished): void {
     const source = this.#group(group, number - 1);
-    // A request for the missing messages is under way if the gap is not new.
+    // A request for the missing messages is in flight if the gap is not new.
     if (number > source.delivered + 1) this.onGap(from, group, source, number - 1, source.known === source.delivered);
     if (number === source.delivered + 1) this.#deliver(source, published);
     else this.#learn(source, number);
