@@ -5,8 +5,11 @@ import { Violation, type World } from "../world/index.ts";
 const INVARIANT = "a proxy hides faults from its clients";
 /** The errors that report an unknown outcome, ask for a retry, or belong to the proxy's own sessions. */
 const HIDDEN = /^(EXECABORT Transaction discarded because of: )?(INDETERMINATE|CLUSTERDOWN|TRYAGAIN|LOADING|SESSION)/;
-/** A node with a full disk or too much data refuses the repetition of a write without asking its session. */
-const REFUSED_IN_DOUBT = /^INDETERMINATE .*: the node replies (MISCONF|OOM) /;
+/**
+ * A node refuses the repetition of a write without asking its session if it has a full disk or too much data, or if the
+ * keys are in several shards. They may have been in one at the first attempt, because slots move.
+ */
+const REFUSED_IN_DOUBT = /^INDETERMINATE .*: the node replies (MISCONF|OOM|CROSSSLOT) /;
 const FORGOTTEN_IN_DOUBT = /^INDETERMINATE .*: the node replies SESSION(UNKNOWN|ACKED) /;
 /** The reply of a read in a round whose writes have an unknown outcome, which is judged with their replies. */
 const LOST_WITH_WRITES = /^CLUSTERDOWN The reply was lost with those of the writes/;
