@@ -196,3 +196,12 @@ test("a round keeps nothing without authentication, even if its commands are ope
   site.direct().ask("SHERD.ROUND", "SHERD.ROUND GUARD WATCH-LOST key");
   expect(site.direct().ask("AUTH pw", "CLIENT LIST")[1]).not.toMatch(/multi-mem=[1-9]/);
 });
+
+test("a transaction in doubt names the refusal that has discarded its repetition", () => {
+  const { run, site, client } = start();
+  const wire = site.loseReply("EXEC", () => client.send("MULTI", "INCR n", "EXEC"));
+  site.direct().ask("ACL SETUSER default -incr");
+  run.runFor(500);
+  wire.break();
+  expect(client.take(3).at(-1)).toMatch(/^-INDETERMINATE .*: the node replies NOPERM /);
+});

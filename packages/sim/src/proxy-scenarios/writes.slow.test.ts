@@ -1,3 +1,4 @@
+import { CLIENT_SESSION_LIMITS } from "sherd/core/execution/state-machine";
 import { expect, test } from "vitest";
 import { ProxiedSite, ProxyScenario } from "../testing/proxy-scenario.ts";
 
@@ -323,4 +324,13 @@ test("a client that has closed its side but still reads gets all its replies thr
   client.take(2);
   run.killNode();
   expect(client.take(198).at(-2)).toBe("100");
+});
+
+test("a write that gets no session is sent once, and says why if its reply is lost", () => {
+  const site = new ProxiedSite(1, {}, undefined, { clientSessions: { ...CLIENT_SESSION_LIMITS, sessionsMax: 1 } });
+  const client = new ProxyScenario(site, {}).connect();
+  site.direct().ask(`SHERD.OPENSLOT 0 ${2 ** 32}`);
+  site.loseReply("INCR", () => client.send("INCR n")).break();
+  expect(client.take(1)[0]).toMatch(/^-INDETERMINATE .* its session was refused with SESSIONLIMIT /);
+  expect(client.ask("GET n")).toEqual(["1"]);
 });

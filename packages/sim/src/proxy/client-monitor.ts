@@ -11,6 +11,7 @@ const HIDDEN = /^(EXECABORT Transaction discarded because of: )?(INDETERMINATE|C
  */
 const REFUSED_IN_DOUBT = /^INDETERMINATE .*: the node replies (MISCONF|OOM|CROSSSLOT) /;
 const FORGOTTEN_IN_DOUBT = /^INDETERMINATE .*: the node replies SESSION(UNKNOWN|ACKED) /;
+const WITHOUT_SESSION = /^INDETERMINATE .*: it cannot be repeated, because its session was refused with SESSIONLIMIT /;
 /** The reply of a read in a round whose writes have an unknown outcome, which is judged with their replies. */
 const LOST_WITH_WRITES = /^CLUSTERDOWN The reply was lost with those of the writes/;
 /** The commands of the simulator's clients that have an effect, but cannot be numbered. */
@@ -86,6 +87,7 @@ export class ClientMonitor {
     if (UNREPEATABLE.has(command) && error.startsWith("INDETERMINATE")) return "command cannot be repeated";
     if (REFUSED_IN_DOUBT.test(error)) return "write in doubt refused";
     if (this.#circumstances.hasSmallSessions && FORGOTTEN_IN_DOUBT.test(error)) return "small session limits reached";
+    if (this.#circumstances.hasSmallSessions && WITHOUT_SESSION.test(error)) return "no session left";
     return this.#pauseExcuse;
   }
 

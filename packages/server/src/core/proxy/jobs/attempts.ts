@@ -64,6 +64,8 @@ export class Attempts {
   #session: Session | undefined;
   /** The shard does not know a session of the pool, whose map must be outdated. */
   #needsNewSession = false;
+  /** The error with which the node has refused a session to a user who may write. */
+  #sessionRefusal: string | undefined;
   /** Why the outcome is unknown. */
   #why = "no node has answered in time";
   readonly #caller: Caller;
@@ -108,8 +110,10 @@ export class Attempts {
       // A user who may not write gets the command's own error that way.
       this.sendUnnumbered();
       const message = "a session cannot be opened, so a write that loses its node fails with INDETERMINATE";
-      if (kind !== "NOAUTH" && kind !== "NOPERM")
-        shared.log.log(shared.env.monotonicMs(), "warn", "session", message, { error: lineOf(reply) });
+      if (kind !== "NOAUTH" && kind !== "NOPERM") {
+        this.#sessionRefusal = lineOf(reply);
+        shared.log.log(shared.env.monotonicMs(), "warn", "session", message, { error: this.#sessionRefusal });
+      }
     }
     return upstream.isCurrent ? undefined : this.#repeat(undefined);
   }
@@ -152,6 +156,8 @@ export class Attempts {
     if (reply === undefined || kind === "INDETERMINATE") {
       this.isInDoubt = this.#protection !== "read";
       if (this.#protection !== "neverRepeated") return this.#repeat(undefined);
+      if (this.#sessionRefusal !== undefined)
+        return this.#unknown(`it cannot be repeated, because its session was refused with ${this.#sessionRefusal}`);
       return reply === undefined ? this.#unknown("its node was lost, and it is not safe to repeat") : this.#final();
     }
     const { hasStandby } = this.#caller.shared.sites;
@@ -168,7 +174,9 @@ export class Attempts {
     // A transaction's result is an array or null. Even its ERR may be a refusal, for example because of its size.
     const endsDoubt = isOverLimits(reply) || (queueReplies.length === 0 && isResult(reply));
     const isUnknown = kind === "SESSIONACKED" || (this.isInDoubt && !endsDoubt);
-    return isUnknown ? this.#unknown(`the node replies ${lineOf(reply)}`) : this.#final();
+    if (!isUnknown) return this.#final();
+    const cause = kind === "EXECABORT" ? (queueReplies.find(isError) ?? reply) : reply;
+    return this.#unknown(`the node replies ${lineOf(cause)}`);
   }
 
   /**
