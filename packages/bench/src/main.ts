@@ -14,6 +14,7 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
     "times of repairs, a split and a backup in a large cluster, and client latency meanwhile",
   ],
   queue: ["./queue/main.js", "lost and doubled jobs under kills: Valkey and sherd with Sentinel, and the proxy"],
+  "busy-day": ["./busy-day/main.js", "a quiet client beside large backlogs, large collections and many connections"],
   idle: ["./idle.js", "CPU usage of idle nodes"],
   client: ["./client/main.js", "client libraries on one cluster: @sherd/client, ioredis and node-redis"],
   log: ["./log.js", "the write-ahead log beside raw writes"],

@@ -13,12 +13,14 @@ const REPLY_TIMEOUT_MS = 120_000;
 /** Transient errors. They are not wrong results, and the request can be retried. */
 const TRANSIENT_ERRORS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
+type Target = Pick<NodeSpec, "host" | "respPort">;
+
 /**
  * Well-behaved background clients, spread over the given nodes. Each writes increasing numbers to its own keys, reads
  * them back, and records the latencies.
  */
 export class Bystanders {
-  readonly #nodes: readonly NodeSpec[];
+  readonly #nodes: readonly Target[];
   readonly #loops: Promise<void>[] = [];
   readonly #connections: RespConnection[] = [];
   readonly #keysEach: number;
@@ -33,7 +35,7 @@ export class Bystanders {
   readonly refused: Map<string, number> = new Map();
   acknowledged = 0;
 
-  constructor(nodes: readonly NodeSpec[], count: number, keysEach = 1) {
+  constructor(nodes: readonly Target[], count: number, keysEach = 1) {
     this.#nodes = nodes;
     this.#keysEach = keysEach;
     for (let id = 0; id < count; id += 1) this.#loops.push(this.#run(id));
@@ -86,7 +88,7 @@ export class Bystanders {
   }
 
   async #run(id: number): Promise<void> {
-    const node = this.#nodes[id % this.#nodes.length] as NodeSpec;
+    const node = this.#nodes[id % this.#nodes.length] as Target;
     const connection = new RespConnection({ host: node.host, port: node.respPort, replyTimeoutMs: REPLY_TIMEOUT_MS });
     this.#connections.push(connection);
     for (let value = 1; !this.#stopped; value += 1) {

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { Results as BusyDay } from "../busy-day/results.ts";
 import type { Results as Parts } from "../published/results.ts";
 import type { Results as Shapes } from "../scale/results.ts";
 import type { Reports } from "./reports.ts";
@@ -13,6 +14,7 @@ export interface Stored {
   readonly published: Parts;
   readonly scale: Shapes;
   readonly reports: Reports;
+  readonly "busy-day": BusyDay;
   /** The table that a test of the simulator records. */
   readonly waits: string;
 }
@@ -32,7 +34,13 @@ export function storedIn(out: string): Stored {
     return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : {};
   };
   const waits = readFileSync(`${ROOT}packages/sim/src/request-waits.txt`, "utf8");
-  return { published: read("published"), scale: read("scale"), reports: read("reports"), waits } as Stored;
+  return {
+    published: read("published"),
+    scale: read("scale"),
+    reports: read("reports"),
+    "busy-day": read("busy-day"),
+    waits,
+  } as Stored;
 }
 
 /** Replaces these results, and keeps the others in their file. */

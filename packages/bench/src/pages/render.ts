@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { busyDayBlockOf } from "../busy-day/results.ts";
 import { chartOf } from "../published/chart.ts";
 import { blocksOf } from "../published/tables.ts";
 import { capacityBlocksOf, capacityChartOf } from "../scale/pages.ts";
@@ -30,11 +31,13 @@ function markdownOf(table: string): string {
 }
 
 /** Returns the content of every file that shows the results, by its path. */
-export function pagesOf({ published = {}, scale = {}, reports = {}, waits }: Partial<Stored>): Map<string, string> {
+export function pagesOf(stored: Partial<Stored>): Map<string, string> {
+  const { published = {}, scale = {}, reports = {}, waits } = stored;
   const blocks = {
     ...blocksOf(published, RATES_CHART),
     ...capacityBlocksOf(scale, CAPACITY_CHART),
     ...reportBlocksOf(reports),
+    "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
     waits: waits === undefined ? "" : markdownOf(waits),
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];

@@ -1,0 +1,150 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { memoryMib, type NodeSpec, type ProcessCluster } from "@sherd/testkit";
+import { dropFromPageCache } from "../large/files.ts";
+import { firstReplyMs } from "../large/first-reply.ts";
+import { kvrocks as largeKvrocks, type Server as Process } from "../large/servers.ts";
+import { type Build, requireBundle, sherdVersion, versionOf } from "../published/programs.ts";
+import { RedisServers } from "../redis/servers.ts";
+import { withCluster } from "../with-cluster.ts";
+import type { Ports } from "./load.ts";
+
+export interface Server extends Ports {
+  processIds(): number[];
+  /** Ends all processes, and starts them with none of their data in the page cache. Resolves when a write succeeds. */
+  restart(): Promise<void>;
+  /** Describes the elections and the excess memory since the last start. */
+  faults(): Promise<string[]>;
+}
+
+export interface System {
+  /** The heading of its column. */
+  readonly name: string;
+  readonly version: string;
+  run(directory: string, use: (server: Server) => Promise<void>): Promise<void>;
+}
+
+const POLL_MS = 100;
+const ELECTION_MS_MAX = 60_000;
+const FIRST_WRITE = ["SET", "started", "1"];
+
+/** Returns the samples of a node's metric, by their labels. */
+async function samplesOf({ host, httpPort }: NodeSpec, metric: string): Promise<Map<string, number>> {
+  const text = await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
+  const samples = text.matchAll(new RegExp(`^${metric}\\{(.*)\\} (\\S+)$`, "gm"));
+  return new Map([...samples].map(([, labels, value]) => [labels as string, Number(value)]));
+}
+
+/** Three nodes with one shard. The loads connect to its leader, so it has no reason to move. */
+class SherdServer implements Server {
+  port = 0;
+  otherPort = 0;
+  readonly #cluster: ProcessCluster;
+  readonly #budgetMib: number;
+  #termAtStart = 0;
+
+  constructor(cluster: ProcessCluster, budgetMib: number) {
+    this.#cluster = cluster;
+    this.#budgetMib = budgetMib;
+  }
+
+  processIds(): number[] {
+    return this.#cluster.pids;
+  }
+
+  async findLeader(): Promise<void> {
+    const { nodes } = this.#cluster.file;
+    await firstReplyMs(this.#cluster.firstNode.respPort, FIRST_WRITE, performance.now());
+    for (const endMs = performance.now() + ELECTION_MS_MAX; performance.now() < endMs; await delay(POLL_MS)) {
+      this.#termAtStart = await this.#term();
+      const roles = await Promise.all(nodes.map((node) => samplesOf(node, "sherd_raft_role")));
+      const at = roles.findIndex((samples) => samples.get('shard="1",role="leader"') === 1);
+      if (at < 0) continue;
+      this.port = (nodes[at] as NodeSpec).respPort;
+      this.otherPort = (nodes[(at + 1) % nodes.length] as NodeSpec).respPort;
+      return;
+    }
+    throw new Error(`the shard has no leader after ${ELECTION_MS_MAX} ms`);
+  }
+
+  async restart(): Promise<void> {
+    await this.#cluster.killAll();
+    dropFromPageCache(this.#cluster.directory);
+    await this.#cluster.startAll();
+    await this.findLeader();
+  }
+
+  async faults(): Promise<string[]> {
+    const cluster = this.#cluster;
+    const ended = cluster.names.filter((name) => !cluster.isRunning(name));
+    if (ended.length > 0) return ended.map((name) => `${name} has ended: ${cluster.output(name)}`);
+    const faults = cluster.names.flatMap((name) => {
+      const peakMib = Math.ceil(memoryMib(cluster.process(name).pid, "VmHWM"));
+      return peakMib > this.#budgetMib ? `${name} has used ${peakMib} MiB of a budget of ${this.#budgetMib}` : [];
+    });
+    const elections = (await this.#term()) - this.#termAtStart;
+    return elections === 0 ? faults : [...faults, `elections have raised the terms by ${elections}`];
+  }
+
+  /** The sum of the terms of all Raft groups. */
+  async #term(): Promise<number> {
+    const terms = await Promise.all(this.#cluster.file.nodes.map((node) => samplesOf(node, "sherd_raft_term")));
+    const groups = new Set(terms.flatMap((samples) => [...samples.keys()]));
+    if (groups.size === 0) throw new Error("no node reports sherd_raft_term");
+    return [...groups].reduce((sum, group) => sum + Math.max(...terms.map((samples) => samples.get(group) ?? 0)), 0);
+  }
+}
+
+export function sherd(budgetMib: number, other?: Build): System {
+  requireBundle();
+  const options = { shards: 1, args: ["--memory-mib", `${budgetMib}`], ...(other && { cli: other.cli }) };
+  return {
+    name: other?.title ?? "sherd",
+    version: sherdVersion(other?.cli),
+    run: (directory, use) =>
+      withCluster({ directory, preset: "redis", ...options }, async (cluster) => {
+        const server = new SherdServer(cluster, budgetMib);
+        await server.findLeader();
+        await use(server);
+      }),
+  };
+}
+
+const serverOf = (single: Process): Server => ({
+  port: single.port,
+  otherPort: single.port,
+  processIds: () => [single.pid()],
+  async restart() {
+    await single.kill();
+    dropFromPageCache(single.directory);
+    single.respawn();
+    await firstReplyMs(single.port, FIRST_WRITE, performance.now());
+  },
+  faults: async () => [],
+});
+
+export function kvrocks(budgetMib: number): System {
+  const system = largeKvrocks({ memoryMib: budgetMib, compresses: true });
+  return {
+    name: "Kvrocks",
+    version: versionOf("kvrocks"),
+    run: (directory, use) => system.run(directory, (single) => use(serverOf(single))),
+  };
+}
+
+export function valkey(): System {
+  return {
+    name: "Valkey",
+    version: versionOf("valkey-server"),
+    async run(directory, use) {
+      const servers = await RedisServers.single("valkey", directory);
+      const pid = (): number => servers.processIds()[0] as number;
+      // After SIGKILL, a child that rewrites the append-only file would live on.
+      const kill = (): Promise<void> => servers.stop("SIGTERM");
+      try {
+        await use(serverOf({ port: servers.port, directory, pid, kill, respawn: () => servers.respawn() }));
+      } finally {
+        await kill();
+      }
+    },
+  };
+}
