@@ -11,7 +11,7 @@ import {
   type Reply,
 } from "sherd/core/execution/commands";
 import type { Request } from "sherd/core/node";
-import { BlockedClients } from "sherd/core/replication/replica";
+import { BlockedClients, Offers } from "sherd/core/replication/replica";
 import { IDLE_WORKERS } from "../idle-workers/index.ts";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
@@ -102,5 +102,16 @@ export const idleWorkerBugs: readonly Bug[] = withProfile(IDLE_WORKERS, [
         }),
     }),
     breaks: "blocked clients get each element once",
+  },
+  {
+    name: "overtaken-offer-not-released",
+    what: "a leader ignores that a client declines its offer, if another client's pop has overtaken it",
+    make: () =>
+      patched(Offers, ({ release }) => ({
+        release(pollId) {
+          release.call(this, pollId, true);
+        },
+      })),
+    breaks: "no client stays blocked while its key has an element",
   },
 ]);

@@ -57,6 +57,7 @@ export const INVARIANTS = [
   "an acknowledged membership change is not lost",
   "an exception fails no other request",
   "an expired key never reappears",
+  "a crowd of blocked clients shares its log entries",
   "an idle worker causes no log entry",
   "an old copy is refused",
   "at most one leader per term",

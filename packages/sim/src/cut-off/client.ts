@@ -37,6 +37,10 @@ export class ScriptedClient {
     return this;
   }
 
+  close(): void {
+    this.#connection.close();
+  }
+
   get history(): string {
     return `[${this.#sent.join("; ")}] got [${this.replies.join("; ")}] and is ${this.isClosed ? "closed" : "open"}`;
   }

@@ -1,5 +1,6 @@
 import { LEVEL_NEWEST } from "sherd/core/base";
 import { expect, test } from "vitest";
+import { SITUATIONS } from "../idle-workers/index.ts";
 import { drawProfile } from "../profile.ts";
 import { PROFILES, profileOf } from "../profiles.ts";
 import { Random } from "../world/index.ts";
@@ -43,5 +44,5 @@ test("everything gets half of a block of seeds, and each other profile one seed"
 
 test("a driver's seeds select all its situations", () => {
   const own = seeds(10_000).filter((seed) => profileOf(seed) === "idle-workers");
-  expect(new Set(own.map((seed) => seed % 8n)).size).toBe(8);
+  expect(new Set(own.map((seed) => seed % BigInt(SITUATIONS.length))).size).toBe(SITUATIONS.length);
 });

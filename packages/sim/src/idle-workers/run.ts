@@ -8,6 +8,7 @@ import { Cluster } from "../cluster.ts";
 import { ScriptedClient } from "../cut-off/index.ts";
 import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
+import { Crowds } from "./crowds.ts";
 
 export const IDLE_WORKERS = "idle-workers";
 
@@ -21,6 +22,9 @@ export const SITUATIONS = [
   "an element moves between the keys",
   "the coordinator runs a pop after its node is cut off",
   "the probe changes no reply",
+  "crowds are served together",
+  "overtaken workers disconnect",
+  "the leader crashes while a crowd is served",
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
@@ -217,6 +221,9 @@ class Run {
       this.#send(leader, "get missing");
       this.#expect(AS_REDIS, subscriber, "message __keyevent@0__:keymiss missing");
     },
+    "crowds are served together": () => this.#withCrowds((crowds) => crowds.serveEachKind()),
+    "overtaken workers disconnect": () => this.#withCrowds((crowds) => crowds.loseOvertakenWorkers()),
+    "the leader crashes while a crowd is served": () => this.#withCrowds((crowds) => crowds.crashLeader()),
   };
 
   /** The commands wait at the coordinator for a shard that the victim has led, and then take what was added meanwhile. */
@@ -240,6 +247,12 @@ class Run {
     const witness = this.#send(leader, "lindex a 0", "xreadgroup group g c streams {a}s 0");
     this.#expect("the pop has taken effect", witness, "nil", "{a}s 1-1 f v");
     for (const client of [worker, consumer]) this.#expect(ONCE, client, "INDETERMINATE");
+  }
+
+  #withCrowds(play: (crowds: Crowds) => void): void {
+    const crowds = new Crowds(this.#world, this.#cluster);
+    play(crowds);
+    this.#checked += crowds.clients.filter(({ replies }) => replies.length > 0).length;
   }
 
   #shardOf(key: string): GroupId {

@@ -60,7 +60,13 @@ export {
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
 export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";
-export { dependsOnTime, entriesReady, servesAllWaiters } from "./families/streams/blocking.ts";
+export {
+  dependsOnTime,
+  entriesReady,
+  groupOfCondition,
+  onlyGroupChangedBy,
+  servesAllWaiters,
+} from "./families/streams/blocking.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
 export { hasOtherShards, ONE_SHARD } from "./machinery/arguments/derived-keys.ts";

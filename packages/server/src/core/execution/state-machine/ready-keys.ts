@@ -1,4 +1,5 @@
 import type { Slot } from "../../base/index.ts";
+import type { CommandSpec } from "../commands/index.ts";
 
 /**
  * Finds the keys that may unblock a client, which Redis calls ready keys. A leader has a tracker for as long as clients
@@ -13,7 +14,7 @@ export interface ReadyKeyTracker {
   readonly hasReadyKeys: boolean;
   /**
    * Serves the clients that are blocked on the written keys. It is called between the command that wrote the keys and
-   * the next one, and may run reads. `isBlockingCommand` says whether that command was itself a blocking one.
+   * the next one, and may run reads. `spec` and `args` are those of that command. A log operation has no `spec`.
    */
-  serveBlocked(isBlockingCommand: boolean): void;
+  serveBlocked(spec: CommandSpec | undefined, args: readonly Uint8Array[]): void;
 }

@@ -355,11 +355,15 @@ export class ShardStateMachine implements StateMachine {
   }
 
   /** Serving blocked clients may run reads, which change the clock and level in `context`. Both are restored. */
-  #wakeBlockedClients(tracker: ReadyKeyTracker, { opcode }: DecodedCommand, replies: ReplySink | undefined): void {
+  #wakeBlockedClients(
+    tracker: ReadyKeyTracker,
+    { opcode, args }: DecodedCommand,
+    replies: ReplySink | undefined,
+  ): void {
     const { context } = this.#state;
     const { nowMs, level } = context;
     this.#countExpired(replies);
-    tracker.serveBlocked(this.#commandOf(opcode)?.blocks !== undefined);
+    tracker.serveBlocked(this.#commandOf(opcode), args);
     context.setClock(nowMs, nowMs);
     context.level = level;
   }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes, type Slot, slot, withMultiSlotFlag } from "../../base/index.ts";
+import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type BlockingRequest,
   commandByName,
@@ -10,7 +11,9 @@ import {
 } from "../../execution/commands/index.ts";
 import { Rows } from "../../execution/commands/testing/rows.ts";
 import { decodeKeyOffer, encodeKeyWait, type StateMachine } from "../../execution/state-machine/index.ts";
-import { BlockedClients, KEY_WAIT_MS } from "./blocked-clients.ts";
+import { BlockedClients, KEY_WAIT_MS, ORDERED_CLIENTS_MAX } from "./blocked-clients.ts";
+import { OFFERS_MAX } from "./offers.ts";
+import { POLL_REPLIES_PER_STEP } from "./poll-replies.ts";
 
 /** Rows that report the written keys, as the state machine does. */
 class WatchedRows extends Rows {
@@ -33,7 +36,12 @@ class Leader {
   hasMoved = false;
   readonly rows: WatchedRows = new WatchedRows();
   readonly #said: string[] = [];
-  readonly waits: BlockedClients = new BlockedClients({ monotonicMs: () => this.nowMs }, () => {
+  readonly #queued: ScheduledWork[] = [];
+  readonly #services = {
+    env: { monotonicMs: () => this.nowMs },
+    admission: { enqueue: (work: ScheduledWork) => void this.#queued.push(work) },
+  };
+  readonly waits: BlockedClients = new BlockedClients(this.#services, () => {
     const read: StateMachine["reads"]["run"] = ({ run }, at, args) => {
       this.reads += 1;
       return this.hasMoved ? NEEDS_COORDINATOR : (run?.(this.rows, at, args) as Reply);
@@ -50,10 +58,22 @@ class Leader {
     return this.#said.splice(0);
   }
 
-  ask(name: string, line: string, waitedMs = 0, leftMs?: number): void {
+  /** Returns the replies of each time slice. */
+  runTimeSlices(): string[][] {
+    const slices: string[][] = [];
+    while (this.#queued.shift()?.runTimeSlice(Number.POSITIVE_INFINITY) === true) slices.push(this.said);
+    return slices;
+  }
+
+  /** The clients are named by their numbers from 0, and the id of each poll is one more. */
+  askMany(count: number, lineOf: (at: number) => string): void {
+    for (let at = 0; at < count; at += 1) this.ask(`${at}`, lineOf(at), 0, undefined, at + 1);
+  }
+
+  ask(name: string, line: string, waitedMs = 0, leftMs?: number, pollId?: number): void {
     const [command = "", ...args] = line.split(" ").map(latin1Bytes);
     const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as BlockingRequest;
-    this.waits.add(withMultiSlotFlag(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
+    this.waits.add(withMultiSlotFlag(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs, pollId), (reply) => {
       const told = decodeKeyOffer(reply);
       const sent = told === undefined ? ["again"] : blocking.from(told.at, told.countMax).map(latin1);
       this.#said.push(`${name}: ${sent.join(" ")}`);
@@ -63,7 +83,8 @@ class Leader {
   /** Runs one command or a transaction, and then serves the blocked clients. */
   run(...lines: readonly string[]): string[] {
     for (const line of lines) this.rows.ask(line);
-    if (this.waits.hasReadyKeys) this.waits.serveBlocked(lines.length === 1 && /^(b|xread)/.test(lines[0] as string));
+    const [name, ...args] = (lines.length === 1 ? (lines[0] as string) : "exec").split(" ").map(latin1Bytes);
+    if (this.waits.hasReadyKeys) this.waits.serveBlocked(commandByName(name as Uint8Array), args);
     this.waits.sendHeldReplies();
     return this.said;
   }
@@ -238,6 +259,7 @@ function microsPerTake(clients: number, keys: string, most = Number.POSITIVE_INF
   const began = process.cpuUsage();
   const micros = (): number => process.cpuUsage(began).user / elements;
   const told = leader.run(`rpush k${" a".repeat(elements)}`);
+  told.push(...leader.runTimeSlices().flat());
   for (let taken = 0; taken < elements && micros() < most; taken += 1) told.push(...leader.run("blpop k 0"));
   const spent = micros();
   if (spent < most) expect(told).toEqual(Array.from({ length: elements }, (_, at) => `${at}: k 0`));
@@ -257,4 +279,83 @@ test("all clients of a key that has moved are woken", () => {
   leader.hasMoved = true;
   leader.waits.allWritten();
   expect(leader.run()).toEqual(["first: k 0", "second: k 0"]);
+});
+
+const namesOf = (said: readonly string[]): number[] => said.map((line) => Number.parseInt(line, 10));
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+test.each([
+  ["blpop k 0", "rpush k", () => " a"],
+  ["blmove k to left left 0", "rpush k", () => " a"],
+  ["blmpop 0 1 k left", "rpush k", () => " a"],
+  ["bzpopmin k 0", "zadd k", (at: number) => ` 1 m${at}`],
+])("%s wakes a few clients in turn, and a crowd at once, but no more clients than elements", (line, push, element) => {
+  const woken = (elements: number): number[] => {
+    const leader = new Leader();
+    leader.askMany(100, () => line);
+    return namesOf(leader.run(push + upTo(elements).map(element).join("")));
+  };
+  expect(woken(ORDERED_CLIENTS_MAX)).toEqual([0]);
+  expect(woken(ORDERED_CLIENTS_MAX + 1)).toEqual(upTo(ORDERED_CLIENTS_MAX + 1));
+});
+
+test("beyond the limit on offers, each pop wakes the next client, up to the last of the crowd", () => {
+  const leader = new Leader();
+  leader.askMany(OFFERS_MAX + 5, () => "blpop k 0");
+  const first = leader.run(`rpush k${" a".repeat(OFFERS_MAX + 2)}`);
+  expect(namesOf([...first, ...leader.runTimeSlices().flat()])).toEqual(upTo(OFFERS_MAX));
+  expect(upTo(3).map(() => namesOf(leader.run("blpop k 0")))).toEqual([[OFFERS_MAX], [OFFERS_MAX + 1], []]);
+});
+
+test("a client that declines after others have overtaken it frees one element, and only once", () => {
+  const leader = new Leader();
+  leader.askMany(30, () => "blpop k 0");
+  leader.run(`rpush k${" a".repeat(20)}`);
+  for (let taken = 0; taken < 5; taken += 1) expect(leader.run("blpop k 0")).toEqual([]);
+  leader.ask("declined", "blpop k 0", 0, 0, 1);
+  expect(leader.said.sort()).toEqual(["20: k 0", "declined: again"]);
+  leader.ask("declined", "blpop k 0", 0, 0, 1);
+  expect(leader.said).toEqual(["declined: again"]);
+});
+
+test.each<[string, (leader: Leader) => unknown]>([
+  ["an entry", (leader) => leader.rows.ask("xadd s 1 f v") && leader.waits.serveBlocked(undefined, [])],
+  ["the end of their polls", (leader) => leader.waits.tick(KEY_WAIT_MS)],
+  ["a change of leader", (leader) => leader.waits.onStepDown()],
+])("thousands of readers learn of %s in time slices, in order", (_, happen) => {
+  const leader = new Leader();
+  leader.askMany(2_000, () => "xread block 0 streams s 0");
+  happen(leader);
+  leader.waits.sendHeldReplies();
+  const steps = [leader.said, ...leader.runTimeSlices()];
+  expect(Math.max(...steps.map(({ length }) => length))).toBe(POLL_REPLIES_PER_STEP);
+  expect(namesOf(steps.flat())).toEqual(upTo(2_000));
+});
+
+test("the work for a stream's entries grows linearly with its groups", () => {
+  const leader = new Leader();
+  const groups = upTo(100);
+  const read = (at: number): string => `xreadgroup group g${at} c block 0 streams s >`;
+  for (const at of groups) leader.run(`xgroup create s g${at} $ mkstream`);
+  leader.askMany(groups.length, read);
+  leader.reads = 0;
+  expect(namesOf(upTo(20).flatMap((at) => leader.run(`xadd s ${at + 1} f v`)))).toEqual(groups);
+  for (const at of groups) {
+    leader.run(read(at));
+    leader.ask(`${at}`, read(at));
+    leader.run(`xack s g${at} 1`);
+  }
+  expect(leader.reads).toBeLessThanOrEqual(4 * groups.length);
+  expect(namesOf(leader.run("xadd s 99 f v"))).toEqual(groups);
+});
+
+test("a consumer that leaves entries behind does not keep its offer", () => {
+  const leader = new Leader();
+  const read = "xreadgroup group g c count 1 block 0 streams s >";
+  leader.run("xgroup create s g $ mkstream");
+  leader.askMany(1, () => read);
+  expect(namesOf([...leader.run("xadd s 1 f v"), ...leader.run("xadd s 2 f v")])).toEqual([0]);
+  leader.run(read);
+  leader.askMany(1, () => read);
+  expect(namesOf(leader.said)).toEqual([0]);
 });

@@ -1,14 +1,17 @@
 import { counterStart, hashSlotOf, latin1, latin1Bytes, mapKeyOf, type Slot } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
+import type { AdmissionControl } from "../../execution/admission/index.ts";
 import {
   ABORTED,
   type CommandSpec,
   commandByName,
   dependsOnTime,
   entriesReady,
+  groupOfCondition,
   integer,
   isInternalError,
   needsCoordinator,
+  onlyGroupChangedBy,
   type Reply,
   servesAllWaiters,
 } from "../../execution/commands/index.ts";
@@ -21,6 +24,8 @@ import {
   type StateMachine,
 } from "../../execution/state-machine/index.ts";
 import { RowKind } from "../../storage/store/index.ts";
+import { OFFERS_MAX, Offers } from "./offers.ts";
+import { PollReplies } from "./poll-replies.ts";
 import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
 
 /**
@@ -28,8 +33,11 @@ import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
  * clients that have gone, and keeps the forwarded request from timing out.
  */
 export const KEY_WAIT_MS = 1_000;
-/** A client that was offered elements must take them within this time. Then they are offered to other clients. */
-const OFFER_TIMEOUT_MS = 2_000;
+/**
+ * Up to this many clients take a key's elements one after the other, so that each gets the element that Redis would give
+ * it. Each then waits for the commit of the previous one's pop. More clients take theirs concurrently.
+ */
+export const ORDERED_CLIENTS_MAX = 16;
 
 const FOR_ALL = Number.POSITIVE_INFINITY;
 const NOT_YET = integer(0);
@@ -45,13 +53,6 @@ interface Waiter extends QueuedClient {
   assignedKey: WaitedKey | undefined;
 }
 
-/** Elements that have been offered to one client. They are offered to no other until they are taken. */
-interface Offer {
-  readonly pollId: number;
-  countMax: number;
-  readonly offeredMs: number;
-}
-
 interface WaitedKey extends BlockingKey {
   readonly name: string;
   readonly kind: number;
@@ -61,13 +62,29 @@ interface WaitedKey extends BlockingKey {
   readonly unassigned: WaitQueue<Waiter>;
   /** The clients for which this key has enough elements, and that wait for earlier clients to take theirs. */
   readonly assigned: WaitQueue<Waiter>;
-  /** The offers that have not been taken yet, oldest first. */
-  readonly offers: Offer[];
-  /** The number of elements in `offers`. */
-  offeredCount: number;
-  /** The number of elements that the key had when it was last checked. */
+  readonly offers: Offers;
+  /** The number of elements that the key had when it was last checked, or infinity after a write that was not. */
   count: number;
 }
+
+/** The waited keys with the same bytes. They differ in their database, type or condition. */
+interface Namesakes {
+  readonly all: Set<WaitedKey>;
+  /** Those whose condition is about a consumer group, by the group's name. */
+  readonly byGroup: Map<string, Set<WaitedKey>>;
+}
+
+interface Services {
+  readonly env: Pick<Env, "monotonicMs">;
+  readonly admission: Pick<AdmissionControl, "enqueue">;
+}
+
+function groupNameOf({ condition }: BlockingKey): string | undefined {
+  const name = condition && groupOfCondition(condition);
+  return name && mapKeyOf(latin1(name));
+}
+
+const isTimed = ({ condition }: BlockingKey): boolean => condition !== undefined && dependsOnTime(condition);
 
 /**
  * The leader's side of blocking commands such as BLPOP. The node of a blocked client sends a long poll (KEY_WAIT). When
@@ -75,14 +92,15 @@ interface WaitedKey extends BlockingKey {
  * them.
  *
  * Elements are offered as Redis would serve them: in the order in which the keys were written and the clients blocked,
- * whichever nodes the clients use. A poll is only a long-running read. Nothing about it is logged, and a new leader
- * learns of the client when its node polls again.
+ * whichever nodes the clients use. In a crowd, the same clients are served, but they may get each other's elements. A
+ * poll is only a long-running read. Nothing about it is logged, and a new leader learns of the client when its node
+ * polls again.
  */
 export class BlockedClients implements ReadyKeyTracker {
   readonly #stateMachine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
   /** The same keys by their bytes alone, which is how a write looks them up. */
-  readonly #keysByName: Map<string, Set<WaitedKey>> = new Map();
+  readonly #keysByName: Map<string, Namesakes> = new Map();
   /** The number of those keys in each hash slot. */
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
@@ -91,14 +109,14 @@ export class BlockedClients implements ReadyKeyTracker {
   /** The time that reads used at the last tick. Log time alone would stand still in an idle shard. */
   #clockMs = 0;
   /** The keys that the last command has written, in order. */
-  readonly #written: Set<WaitedKey> = new Set();
+  readonly #written: Set<Namesakes> = new Set();
   /** Keys that were not written but may now have elements for other clients. */
   readonly #toRecheck: Set<WaitedKey> = new Set();
-  /** Replies are held back while an entry is being applied. */
-  #heldReplies: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
+  readonly #replies: PollReplies;
   readonly #env: Pick<Env, "monotonicMs">;
 
-  constructor(env: Pick<Env, "monotonicMs">, stateMachine: () => StateMachine) {
+  constructor({ env, admission }: Services, stateMachine: () => StateMachine) {
+    this.#replies = new PollReplies(admission);
     this.#env = env;
     this.#stateMachine = stateMachine;
   }
@@ -145,10 +163,7 @@ export class BlockedClients implements ReadyKeyTracker {
   #withdraw(pollId: number, keys: readonly WaitedKey[]): void {
     const waiter = this.#waitersById.get(pollId);
     if (waiter !== undefined) this.#endPoll(waiter, NOT_YET);
-    for (const key of keys) {
-      const at = pollId === NO_POLL_ID ? 0 : key.offers.findIndex((offer) => offer.pollId === pollId);
-      if (at >= 0) key.offeredCount -= key.offers.splice(at, 1)[0]?.countMax ?? 0;
-    }
+    for (const key of keys) key.offers.release(pollId, isTimed(key));
   }
 
   #keyOf({ slot, key, condition }: BlockingKey, kind: number): WaitedKey {
@@ -158,11 +173,13 @@ export class BlockedClients implements ReadyKeyTracker {
     if (known !== undefined) return known;
     const kept = { slot, key: key.slice(), condition: condition?.slice() };
     const queues = { unassigned: new WaitQueue<Waiter>(), assigned: new WaitQueue<Waiter>() };
-    const waited: WaitedKey = { ...kept, name, kind, ...queues, offers: [], offeredCount: 0, count: 0 };
+    const waited: WaitedKey = { ...kept, name, kind, ...queues, offers: new Offers(), count: 0 };
     this.#keys.set(name, waited);
-    const named = this.#keysByName.get(mapKey);
-    if (named === undefined) this.#keysByName.set(mapKey, new Set([waited]));
-    else named.add(waited);
+    const named: Namesakes = this.#keysByName.get(mapKey) ?? { all: new Set(), byGroup: new Map() };
+    this.#keysByName.set(mapKey, named);
+    named.all.add(waited);
+    const group = groupNameOf(waited);
+    if (group !== undefined) named.byGroup.set(group, (named.byGroup.get(group) ?? new Set()).add(waited));
     const hashSlot = hashSlotOf(slot);
     this.#slots.set(hashSlot, (this.#slots.get(hashSlot) ?? 0) + 1);
     return waited;
@@ -171,9 +188,15 @@ export class BlockedClients implements ReadyKeyTracker {
   #forget(waited: WaitedKey): void {
     this.#keys.delete(waited.name);
     const name = mapKeyOf(latin1(waited.key));
-    const named = this.#keysByName.get(name);
-    named?.delete(waited);
-    if (named?.size === 0) this.#keysByName.delete(name);
+    const { all, byGroup } = this.#keysByName.get(name) as Namesakes;
+    all.delete(waited);
+    if (all.size === 0) this.#keysByName.delete(name);
+    const group = groupNameOf(waited);
+    if (group !== undefined) {
+      const ofGroup = byGroup.get(group) as Set<WaitedKey>;
+      ofGroup.delete(waited);
+      if (ofGroup.size === 0) byGroup.delete(group);
+    }
     const hashSlot = hashSlotOf(waited.slot);
     const others = (this.#slots.get(hashSlot) ?? 0) - 1;
     if (others > 0) this.#slots.set(hashSlot, others);
@@ -183,20 +206,34 @@ export class BlockedClients implements ReadyKeyTracker {
   /** Allocates nothing unless a client is blocked on a key of the same slot. */
   written(slot: Slot, key: Uint8Array): void {
     if (!this.#slots.has(hashSlotOf(slot))) return;
-    for (const waited of this.#keysByName.get(mapKeyOf(latin1(key))) ?? []) this.#written.add(waited);
+    const named = this.#keysByName.get(mapKeyOf(latin1(key)));
+    if (named !== undefined) this.#written.add(named);
   }
 
   allWritten(): void {
-    for (const waited of this.#keys.values()) this.#written.add(waited);
+    for (const named of this.#keysByName.values()) this.#written.add(named);
   }
 
   get hasReadyKeys(): boolean {
     return this.#written.size > 0;
   }
 
-  serveBlocked(isBlockingCommand: boolean): void {
+  /**
+   * A stream may have thousands of groups, whose consumers all read and acknowledge each entry. Such a command is
+   * therefore checked only against its own group, and any other only against the groups that have a blocked consumer.
+   */
+  serveBlocked(spec: CommandSpec | undefined, args: readonly Uint8Array[]): void {
     const nowMs = this.#env.monotonicMs();
-    for (const key of this.#written) this.#offerElements(key, isBlockingCommand, nowMs);
+    const isBlockingCommand = spec?.blocks !== undefined;
+    const group = spec && onlyGroupChangedBy(spec, args);
+    for (const { all, byGroup } of this.#written) {
+      for (const key of group === undefined ? all : (byGroup.get(mapKeyOf(latin1(group))) ?? [])) {
+        const hasClients = key.unassigned.size + key.assigned.size > 0;
+        if (hasClients || isBlockingCommand || key.kind !== RowKind.stream)
+          this.#offerElements(key, isBlockingCommand, nowMs);
+        else key.count = Number.POSITIVE_INFINITY;
+      }
+    }
     this.#written.clear();
     this.#recheckKeys(nowMs);
   }
@@ -219,7 +256,7 @@ export class BlockedClients implements ReadyKeyTracker {
     const count = this.#countOf(key);
     // BLMOVE may push the element back onto the same list.
     if (isBlockingCommand && (count < key.count || (count === key.count && key.kind === RowKind.list)))
-      this.#dropFirstOffer(key);
+      offers.onTaken();
     key.count = count;
     if (count === FOR_ALL || (key.condition !== undefined && servesAllWaiters(key.condition))) {
       // Every XREAD client gets all new entries.
@@ -227,8 +264,8 @@ export class BlockedClients implements ReadyKeyTracker {
         this.#sendOffer(first, key, count);
       return;
     }
-    this.#shrinkOffers(key);
-    const available = count - key.offeredCount;
+    offers.shrinkTo(count);
+    const available = count - offers.elements;
     for (let { first } = unassigned; first !== undefined; { first } = unassigned) {
       // Assign clients until the elements are used up, and also any client that has waited longer than an assigned one.
       if (assigned.countMax >= available && (assigned.last === undefined || isBefore(assigned.last, first))) break;
@@ -249,29 +286,15 @@ export class BlockedClients implements ReadyKeyTracker {
         if (other !== key && other.count > 0) this.#toRecheck.add(other);
       }
     }
-    for (let { first } = assigned; first !== undefined; { first } = assigned) {
-      // A list's elements are ordered, so they are offered to one client at a time. Consumers of a group may take
-      // theirs concurrently.
-      if (offers.length > 0 && key.kind !== RowKind.stream) return;
-      const countMax = Math.min(first.countMax, count - key.offeredCount);
-      offers.push({ pollId: first.pollId, countMax, offeredMs: nowMs });
-      key.offeredCount += countMax;
+    // The pops of concurrent offers may overtake each other. That is accepted for the consumers of a group, and for a
+    // crowd until all of it has been served.
+    const isConcurrent = key.kind === RowKind.stream || assigned.size > ORDERED_CLIENTS_MAX || offers.size > 1;
+    const offersMax = isConcurrent ? OFFERS_MAX : 1;
+    for (let { first } = assigned; first !== undefined && offers.size < offersMax; { first } = assigned) {
+      const countMax = Math.min(first.countMax, count - offers.elements);
+      offers.add(first.pollId, countMax, nowMs);
       this.#sendOffer(first, key, countMax);
     }
-  }
-
-  /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
-  #shrinkOffers(key: WaitedKey): void {
-    for (let last = key.offers.at(-1); last !== undefined && key.offeredCount > key.count; last = key.offers.at(-1)) {
-      const less = Math.min(last.countMax, key.offeredCount - key.count);
-      last.countMax -= less;
-      key.offeredCount -= less;
-      if (last.countMax === 0) key.offers.pop();
-    }
-  }
-
-  #dropFirstOffer(key: WaitedKey): void {
-    key.offeredCount -= key.offers.shift()?.countMax ?? 0;
   }
 
   /**
@@ -303,15 +326,12 @@ export class BlockedClients implements ReadyKeyTracker {
     waiter.assignedKey?.assigned.delete(waiter);
     this.#waiters.delete(waiter);
     this.#waitersById.delete(waiter.pollId);
-    this.#heldReplies.push({ waiter, reply });
+    this.#replies.hold(waiter.done, reply);
   }
 
   /** Call this after applying entries, during which replies are held back. */
   sendHeldReplies(): void {
-    if (this.#heldReplies.length === 0) return;
-    const replies = this.#heldReplies;
-    this.#heldReplies = [];
-    for (const { waiter, reply } of replies) waiter.done(reply);
+    this.#replies.send();
   }
 
   /** `nowMs` is monotonic, and `clockMs` is the time that a read would use now. */
@@ -319,27 +339,17 @@ export class BlockedClients implements ReadyKeyTracker {
     this.#clockMs = clockMs;
     if (this.#keys.size === 0) return;
     // This comes first, because a client whose poll ends is out of the queue until it polls again.
-    for (const key of this.#keys.values())
-      if (key.condition !== undefined && dependsOnTime(key.condition)) this.#toRecheck.add(key);
+    for (const key of this.#keys.values()) if (isTimed(key)) this.#toRecheck.add(key);
     this.#recheckKeys(nowMs);
     for (const waiter of this.#waiters) {
       if (nowMs < waiter.untilMs) continue;
       this.#endPoll(waiter, NOT_YET);
       if (waiter.assignedKey !== undefined) this.#toRecheck.add(waiter.assignedKey);
     }
-    for (const key of this.#keys.values()) {
-      for (
-        let [first] = key.offers;
-        first !== undefined && nowMs - first.offeredMs >= OFFER_TIMEOUT_MS;
-        [first] = key.offers
-      ) {
-        this.#dropFirstOffer(key);
-        this.#toRecheck.add(key);
-      }
-    }
+    for (const key of this.#keys.values()) if (key.offers.expire(nowMs)) this.#toRecheck.add(key);
     this.#recheckKeys(nowMs);
     for (const key of this.#keys.values()) {
-      if (key.offers.length === 0 && key.assigned.first === undefined && key.unassigned.first === undefined)
+      if (key.offers.size === 0 && key.assigned.first === undefined && key.unassigned.first === undefined)
         this.#forget(key);
     }
     if (this.#keys.size === 0) this.#stateMachine().trackReadyKeys(undefined);

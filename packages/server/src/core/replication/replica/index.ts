@@ -52,6 +52,7 @@ export { type CommandStop, commandAt, FailureTracker } from "./failure-tracker.t
 export type { HotKey } from "./hot-keys.ts";
 export { LogHistory } from "./log-history.ts";
 export { EXPORT_IDLE_MS, MOVE_LIMITS, type MoveLimits } from "./move-limits.ts";
+export { Offers } from "./offers.ts";
 export type { CopyStatus } from "./outgoing-copies.ts";
 export { OverdueCheck } from "./overdue-check.ts";
 export { PendingRead } from "./pending-read.ts";

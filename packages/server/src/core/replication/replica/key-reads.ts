@@ -105,7 +105,7 @@ export class KeyReads {
     this.#replica = replica;
     this.exports = new SlotExports(node, replica);
     this.#cursors = new ScanCursors(node.env);
-    this.blockedClients = new BlockedClients(node.env, () => replica.stateMachine);
+    this.blockedClients = new BlockedClients(node, () => replica.stateMachine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */

@@ -37,6 +37,11 @@ export class WaitQueue<T extends QueuedClient> {
   /** No block is empty. */
   readonly #blocks: T[][] = [];
   #countMax = 0;
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
 
   get first(): T | undefined {
     return this.#blocks[0]?.[0];
@@ -61,6 +66,7 @@ export class WaitQueue<T extends QueuedClient> {
       block.splice(at, 0, one);
       if (block.length > BLOCK_MAX) this.#blocks.splice(blockAt + 1, 0, block.splice(BLOCK_MAX / 2));
     }
+    this.#size += 1;
     this.#countMax += one.countMax;
   }
 
@@ -71,6 +77,7 @@ export class WaitQueue<T extends QueuedClient> {
     if (block?.[at] !== one) return;
     block.splice(at, 1);
     if (block.length === 0) this.#blocks.splice(blockAt, 1);
+    this.#size -= 1;
     this.#countMax -= one.countMax;
   }
 

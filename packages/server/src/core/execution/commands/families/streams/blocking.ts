@@ -1,5 +1,6 @@
 import { ByteWriter, LEVEL_NEWEST, type Level, latin1, latin1Bytes, rulesAt, u64At } from "../../../../base/index.ts";
 import { RowKind } from "../../../../storage/store/index.ts";
+import { isWord } from "../../machinery/arguments/keywords.ts";
 import { array, integer } from "../../machinery/replies/replies.ts";
 import { toCheck } from "../../machinery/runtime/abort.ts";
 import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../../machinery/spec/define.ts";
@@ -42,6 +43,20 @@ export const servesAllWaiters = (given: Uint8Array): boolean => given[0] !== NEW
 
 /** Returns whether the wait condition can become true without a write. */
 export const dependsOnTime = (given: Uint8Array): boolean => given[0] === NEW_OR_IDLE;
+
+/** Returns the name of the consumer group that the wait condition is about, if any. */
+export const groupOfCondition = (given: Uint8Array): Uint8Array | undefined =>
+  servesAllWaiters(given) ? undefined : given.subarray(dependsOnTime(given) ? IDLE_HEADER_BYTES : 1);
+
+const isGroupOption = (text: Uint8Array): boolean => isWord(text, "group");
+const KEY_THEN_GROUP: ReadonlySet<string> = new Set(["xack", "xclaim", "xautoclaim"]);
+
+/** Returns the group's name if the command changes only one consumer group. The arguments may be invalid. */
+export function onlyGroupChangedBy({ name }: CommandSpec, args: Args): Uint8Array | undefined {
+  // XREADGROUP may have its options in any order, and may repeat them.
+  const isSecond = name === "xreadgroup" ? args.findLastIndex(isGroupOption) === 0 : KEY_THEN_GROUP.has(name);
+  return isSecond ? args[1] : undefined;
+}
 
 function conditionOfGroup(name: Uint8Array, claimIdleMs: number | undefined): Uint8Array {
   if (claimIdleMs === undefined) return withPrefix(NEW_TO_GROUP, name);
