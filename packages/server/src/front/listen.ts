@@ -1,5 +1,6 @@
 import { createServer, type Server, type ServerOpts, type Socket } from "node:net";
 import { LEADER_WAIT_MS, SherdError } from "../core/base/index.ts";
+import { acceptSlices } from "../platform/accept-slices.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
 import type { SocketLimit } from "./socket-limit.ts";
 
@@ -63,6 +64,7 @@ export function listen(
   { host, port, onError, socketLimit }: ListenOptions,
   beyondLimit: "replies" | "closes" = "closes",
 ): Promise<number> {
+  acceptSlices.watch(server);
   socketLimit?.apply(server, beyondLimit);
   server.on("drop", () => onError?.(new Error(`the ${portName} port has too many connections`)));
   return new Promise((resolve, reject) => {

@@ -3,6 +3,7 @@ import { chmodSync, lstatSync, rmSync, type Stats, statSync } from "node:fs";
 import { connect, type Server } from "node:net";
 import { dirname } from "node:path";
 import { SherdError } from "../core/base/index.ts";
+import { acceptSlices } from "../platform/accept-slices.ts";
 import { BSD_ADDRESS_BYTES_MAX } from "../platform/disk/lock-sockets.ts";
 import { BACKLOG } from "./listen.ts";
 
@@ -16,6 +17,7 @@ const PATH_BYTES_MAX = process.platform === "linux" ? 107 : BSD_ADDRESS_BYTES_MA
 export async function listenOnPath(server: Server, path: string, mode: number): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX)
     throw new SherdError("SHERD_CONFIG_INVALID", `The socket path ${path} has more than ${PATH_BYTES_MAX} bytes.`);
+  acceptSlices.watch(server);
   try {
     // libuv reports a missing directory as a denied permission.
     statSync(dirname(path));

@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import { deflateRaw, inflateRaw, crc32 as zlibCrc32 } from "node:zlib";
 import { SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
+import { type AcceptSlices, acceptSlices } from "./accept-slices.ts";
 import { lz4 } from "./leveldb/lz4.ts";
 
 export interface HostEnvOptions {
@@ -57,7 +58,8 @@ const POLLING_MS_MAX = 2;
 /**
  * Schedules the iterations of the node's event loop. It coalesces any number of requests into one call of `run`, and
  * delays that call until a poll of the sockets brings no further request. An iteration costs nearly the same for one
- * command as for ten, and under load more commands have already arrived.
+ * command as for ten, and under load more commands have already arrived. An iteration also waits for the end of a time
+ * slice in which connections are accepted.
  */
 export class IterationScheduler {
   #run: (() => void) | undefined;
@@ -67,9 +69,11 @@ export class IterationScheduler {
   #polls = 0;
   #requestedMs = 0;
   readonly #nowMs: () => number;
+  readonly #accepts: AcceptSlices;
 
-  constructor(nowMs: () => number = () => performance.now()) {
+  constructor(nowMs: () => number = () => performance.now(), accepts: AcceptSlices = acceptSlices) {
     this.#nowMs = nowMs;
+    this.#accepts = accepts;
   }
 
   readonly request = (): void => {
@@ -96,6 +100,10 @@ export class IterationScheduler {
       setImmediate(this.#turn);
       return;
     }
+    this.#accepts.runBetween(this.#iterate);
+  };
+
+  readonly #iterate = (): void => {
     this.#polls = 0;
     this.#requested = false;
     this.#run?.();

@@ -1,4 +1,5 @@
 import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../core/base/index.ts";
+import { acceptSlices } from "../../platform/accept-slices.ts";
 
 /** Chunks below this size hold small commands, and are not counted. */
 const COUNTED_CHUNK_BYTES_MIN = 8 * 1024;
@@ -15,7 +16,8 @@ export interface ThrottledSocket {
  * by half a second.
  *
  * Once the limit is reached, every socket that delivers another large chunk is paused. Each later iteration resumes a
- * few of the paused sockets, in FIFO order.
+ * few of the paused sockets, in FIFO order. The same happens during a time slice in which connections are accepted,
+ * whose iterations must be short.
  */
 export class InputThrottle {
   #iterationBytes = 0;
@@ -26,7 +28,8 @@ export class InputThrottle {
     if (bytes < COUNTED_CHUNK_BYTES_MIN) return;
     this.#iterationBytes += bytes;
     this.#scheduleReset();
-    if (this.#iterationBytes <= INPUT_ITERATION_BYTES_MAX || this.#throttled.has(socket)) return;
+    const mayContinue = this.#iterationBytes <= INPUT_ITERATION_BYTES_MAX && !acceptSlices.isRunning;
+    if (mayContinue || this.#throttled.has(socket)) return;
     this.#throttled.add(socket);
     socket.throttle();
   }
@@ -34,7 +37,7 @@ export class InputThrottle {
   #scheduleReset(): void {
     if (this.#isResetScheduled) return;
     this.#isResetScheduled = true;
-    setImmediate(() => this.#nextIteration());
+    setImmediate(() => acceptSlices.runBetween(() => this.#nextIteration()));
   }
 
   #nextIteration(): void {

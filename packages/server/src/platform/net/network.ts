@@ -1,6 +1,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { Connection, ConnectionHandler, Env, Network } from "../../core/env/index.ts";
+import { acceptSlices } from "../accept-slices.ts";
 import { descriptorShares } from "../descriptors.ts";
 import { createTlsServer, dialTls, type TlsIdentity, tlsFailureText } from "../tls/index.ts";
 import { isTlsFailure, NodeConnection, type Opening } from "./connection.ts";
@@ -51,6 +52,7 @@ class NodeNetwork implements PlatformNetwork {
       tls === undefined
         ? { server: createServer(options, onSocket), endHandshakes: () => {} }
         : createTlsServer({ identity: tls, clientAuth: "peer" }, "peer port", options, onSocket);
+    acceptSlices.watch(server);
     server.maxConnections = descriptorShares().acceptedPeers;
     server.on("drop", () => {
       const message = `the peer port has refused a connection, because ${server.maxConnections} are open; if nodes need them, raise the limit on open files`;
