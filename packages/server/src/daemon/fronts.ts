@@ -88,6 +88,7 @@ export async function openFronts(
 ): Promise<Fronts> {
   const { addresses, logger, budget } = config;
   const { clientsMax, socketLimit, httpLimit, onError } = connectionLimits(config);
+  tls.clients?.queue?.runUnder(node.components.admission);
   const common = { host: config.listenHost, onError, tls: tls.clients, socketLimit };
   const at = (port: number): ListenOptions => ({ ...common, port });
   const transfers = nodeTransfers({

@@ -3,6 +3,7 @@ import type { CertificateStatus, Problem } from "../core/node/index.ts";
 import {
   type CertificateFacts,
   type ClientAuth,
+  HandshakeQueue,
   type TlsFiles,
   TlsIdentity,
   type TlsLog,
@@ -90,7 +91,7 @@ export class NodeTls {
       return new NodeTls(
         forClients === undefined || clients === undefined
           ? undefined
-          : { identity: forClients, clientAuth: clients.clientAuth },
+          : { identity: forClients, clientAuth: clients.clientAuth, queue: new HandshakeQueue() },
         forPeers,
       );
     } catch (error) {

@@ -15,17 +15,19 @@ import { loadSync } from "@grpc/proto-loader";
 import { encodeCommand } from "@sherd/client/protocol";
 import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { LEVEL_2_VALUE_BYTES_MAX } from "../core/base/index.ts";
+import type { ScheduledWork } from "../core/execution/admission/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "../core/service/connection/requests/reply-queue.ts";
 import { FakeNode } from "../core/service/connection/testing/fake-node.ts";
-import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX, type TlsFiles } from "../platform/tls/index.ts";
+import { TLS_QUEUED_HANDSHAKES_MAX, type TlsFiles } from "../platform/tls/index.ts";
 import { TestAuthority } from "../platform/tls/testing/authority.ts";
 import type { Front } from "./listen.ts";
 import { installed } from "./testing/installed.ts";
 import { Client, HOST, Ports } from "./testing/tls-ports.ts";
 
 const PROTO = new URL("../../proto/kvstore.proto", import.meta.url).pathname;
+const PER_ADDRESS_MAX = TLS_QUEUED_HANDSHAKES_MAX / 2;
 const run = promisify(execFile);
 
 const pair = ({ cert, key }: TlsFiles): { cert: Buffer; key: Buffer } => ({
@@ -243,13 +245,43 @@ test("a client that never finishes its handshake holds nothing up, and closing d
   await expect.poll(() => ports.tls.identity.facts.handshakesInFlight).toBe(0);
 });
 
+test("handshakes on all ports wait for admission control, and a client that has left is skipped", async () => {
+  const ports = await Ports.open();
+  const fronts = [await ports.resp(), await ports.resp(true), await ports.http(), await ports.grpc()];
+  const requested: ScheduledWork[] = [];
+  const queue = ports.tls.queue as NonNullable<typeof ports.tls.queue>;
+  queue.runUnder({ enqueue: (work) => void requested.push(work) });
+  const added = vi.spyOn(queue, "add");
+  const facts = () => ports.tls.identity.facts;
+  const [first, ...others] = fronts as [Front, ...Front[]];
+  const [gone, client] = [new Client(first.port, { ca: ports.ca }), new Client(first.port, { ca: ports.ca })];
+  for (const { port } of others) {
+    const socket = connect({ host: HOST, port, ca: ports.ca, ALPNProtocols: ["h2", "http/1.1"] });
+    void ended(socket);
+    onTestFinished(() => void socket.destroy());
+  }
+  await expect.poll(() => added.mock.calls.length, { timeout: 10_000 }).toBe(5);
+  gone.socket.destroy();
+  await expect
+    .poll(facts, { timeout: 10_000 })
+    .toMatchObject({ handshakes: 0, failedHandshakes: 1, handshakesInFlight: 4 });
+  const iterate = () => {
+    for (const work of requested.splice(0)) work.runTimeSlice(Number.POSITIVE_INFINITY);
+    return facts();
+  };
+  await expect
+    .poll(iterate, { timeout: 10_000 })
+    .toMatchObject({ handshakes: 4, failedHandshakes: 1, handshakesInFlight: 0 });
+  expect(await client.call(["PING"])).toEqual(["PONG"]);
+});
+
 test("handshakes in flight are bounded; established connections continue, and places are freed", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const client = new Client(port, { ca: ports.ca });
   await client.call(["PING"]);
   // Simulates this many handshakes in flight.
-  ports.tls.identity.counts.handshakesInFlight = TLS_HANDSHAKES_MAX;
+  ports.tls.identity.counts.handshakesInFlight = TLS_QUEUED_HANDSHAKES_MAX;
   const turnedAway = new Client(port, { ca: ports.ca });
   expect(await turnedAway.call(["PING"])).toEqual([]);
   expect(ports.warnings[0]?.fields["kind"]).toBe("TOO_MANY");
@@ -267,18 +299,18 @@ test("handshakes in flight from one address leave room for other addresses", asy
   await open.call(["PING"]);
   expect([...inFlightByAddress]).toEqual([]);
   // Simulates this many handshakes in flight.
-  inFlightByAddress.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  inFlightByAddress.set(HOST, PER_ADDRESS_MAX);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual([]);
-  expect(ports.warnings[0]?.message).toMatch(/512 TLS handshakes from its address are under way/);
+  expect(ports.warnings[0]?.message).toMatch(/6144 TLS handshakes from its address are under way/);
   expect(await open.call(["PING"])).toEqual(["PONG"]);
-  inFlightByAddress.set("192.0.2.1", TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  inFlightByAddress.set("192.0.2.1", PER_ADDRESS_MAX);
   // A handshake that ends in any way frees its place.
-  inFlightByAddress.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
+  inFlightByAddress.set(HOST, PER_ADDRESS_MAX - 1);
   const noise = connectPlain({ port, host: HOST });
   await once(noise, "connect");
-  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(PER_ADDRESS_MAX);
   noise.destroy();
-  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
+  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(PER_ADDRESS_MAX - 1);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual(["PONG"]);
 });
 

@@ -4,7 +4,7 @@ import { encodeCommand, RespReplyParser, type RespValue } from "@sherd/client/pr
 import { onTestFinished } from "vitest";
 import { Connections } from "../../core/service/connection/index.ts";
 import { FakeNode } from "../../core/service/connection/testing/fake-node.ts";
-import { type ClientAuth, type TlsFiles, TlsIdentity, type TlsPort } from "../../platform/tls/index.ts";
+import { type ClientAuth, HandshakeQueue, type TlsFiles, TlsIdentity, type TlsPort } from "../../platform/tls/index.ts";
 import { TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { startGrpc } from "../grpc/index.ts";
 import { startHttp } from "../http/index.ts";
@@ -43,7 +43,7 @@ export class Ports {
       void lines.push({ level, message, fields });
     const identity = await TlsIdentity.open({ files, use: "server", name: "client ports", log });
     onTestFinished(() => identity.close());
-    return new Ports(authority, files, { identity, clientAuth }, lines);
+    return new Ports(authority, files, { identity, clientAuth, queue: new HandshakeQueue() }, lines);
   }
 
   async resp(redirect = false): Promise<Front> {

@@ -45,13 +45,13 @@ export interface CertificateFacts extends Pick<Certificate, "expiry" | "caSha256
 export class TlsIdentity {
   readonly name: string;
   readonly log: TlsLog;
-  /** Updated by the servers that use this identity. Their handshakes in flight share the limit TLS_HANDSHAKES_MAX. */
+  /** Updated by the servers that use this identity. Their handshakes in flight share one limit. */
   readonly counts: { handshakes: number; failedHandshakes: number; handshakesInFlight: number } = {
     handshakes: 0,
     failedHandshakes: 0,
     handshakesInFlight: 0,
   };
-  /** Handshakes in flight by remote address, each limited to TLS_HANDSHAKES_PER_ADDRESS_MAX. */
+  /** Handshakes in flight by remote address, each of which may use half of that limit. */
   readonly inFlightByAddress: Map<string, number> = new Map();
   readonly #files: TlsFiles;
   readonly #use: CertificateUse;

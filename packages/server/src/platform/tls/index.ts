@@ -9,6 +9,7 @@
  * - Files that fail a trial handshake never replace files that work.
  * - A connection is passed on only after its handshake has completed and any required certificate has been verified.
  * - Handshakes in flight are limited in number and duration, and the failure of one never affects another.
+ * - The handshakes of clients start in time slices. Those of peers start at once.
  * - Failures are logged at a limited rate.
  *
  * This module does not know the application protocol, or authorize requests.
@@ -16,8 +17,14 @@
 export { type Certificate, type CertificateUse, readCertificate, type TlsFiles } from "./certificate.ts";
 export { dialTls } from "./dial.ts";
 export { clientFlaw } from "./flaws.ts";
+export { HandshakeQueue } from "./handshake-queue.ts";
 export { type CertificateFacts, TlsIdentity, type TlsIdentityOptions, type TlsLog } from "./identity.ts";
-export { TLS_CHECK_MS, TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
+export {
+  TLS_CHECK_MS,
+  TLS_HANDSHAKE_MS_MAX,
+  TLS_HANDSHAKES_MAX,
+  TLS_QUEUED_HANDSHAKES_MAX,
+} from "./limits.ts";
 export { pemOf } from "./pem.ts";
 export {
   type ClientAuth,

@@ -2,9 +2,11 @@ import type { ServerOpts, Socket } from "node:net";
 import { createServer, type Server, type TLSSocket, type TlsOptions } from "node:tls";
 import { RateLimitedLog } from "../../core/base/index.ts";
 import { SERVER_AUTH, usagesOf } from "./flaws.ts";
+import type { HandshakeQueue } from "./handshake-queue.ts";
 import type { TlsIdentity } from "./identity.ts";
-import { TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
+import { TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_QUEUED_HANDSHAKES_MAX } from "./limits.ts";
 import { tlsFailureText } from "./trial-handshake.ts";
+import { WaitingSocket, type WaitOptions } from "./waiting-socket.ts";
 
 /**
  * The policy for client certificates.
@@ -19,6 +21,8 @@ export type ClientAuth = "no" | "optional" | "require" | "peer";
 export interface TlsPort {
   readonly identity: TlsIdentity;
   readonly clientAuth: ClientAuth;
+  /** Without a queue, each handshake starts when its connection is accepted. */
+  readonly queue?: HandshakeQueue;
 }
 
 export interface TlsServer {
@@ -26,6 +30,20 @@ export interface TlsServer {
   /** Aborts the handshakes in flight, which would otherwise keep a closing server open. */
   endHandshakes(): void;
 }
+
+interface Failure {
+  readonly kind: string;
+  readonly why: string;
+}
+
+const TIMED_OUT: Failure = {
+  kind: "TIMEOUT",
+  why: `a TLS handshake did not complete within ${TLS_HANDSHAKE_MS_MAX} ms`,
+};
+const CLIENT_LEFT: Failure = {
+  kind: "CLOSED",
+  why: "a client left during the TLS handshake; perhaps it does not trust our certificate",
+};
 
 /** OpenSSL's error codes for a client that sent plain text to a TLS port. */
 const PLAIN_TEXT = new Set(["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_HTTP_REQUEST", "ERR_SSL_PACKET_LENGTH_TOO_LONG"]);
@@ -67,28 +85,47 @@ export function createTlsServer(
 /**
  * Limits a server's handshakes, logs failed ones, performs the certificate checks that Node omits, and installs
  * reloaded certificates. Returns `TlsServer.endHandshakes`. Other `secureConnection` listeners may receive a destroyed
- * socket.
+ * socket. The server must be new, so that its only `connection` listener is the one with which Node starts a handshake.
  */
-export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort, what: string): () => void {
+export function guardTlsServer(
+  server: Server,
+  { identity, clientAuth, queue }: TlsPort,
+  what: string,
+  silenceMsMax: number = TLS_HANDSHAKE_MS_MAX,
+): () => void {
   const { counts, inFlightByAddress } = identity;
   const warnings = new RateLimitedLog(identity);
   /**
    * Handshakes in flight, keyed by both addresses, because `secureConnection` reports another socket object than
    * `connection`.
    */
-  const inFlight = new Map<string, Socket>();
+  const inFlight = new Map<string, { readonly socket: Socket; readonly waiting: WaitingSocket | undefined }>();
+  const inFlightMax = queue === undefined ? TLS_HANDSHAKES_MAX : TLS_QUEUED_HANDSHAKES_MAX;
   const ended = (key: string, address: string): void => {
+    const waiting = inFlight.get(key)?.waiting;
     if (!inFlight.delete(key)) return;
+    if (waiting !== undefined) queue?.remove(waiting);
     counts.handshakesInFlight -= 1;
     const left = (inFlightByAddress.get(address) as number) - 1;
     if (left === 0) inFlightByAddress.delete(address);
     else inFlightByAddress.set(address, left);
   };
-  const warn = (kind: string, why: string, remote: string | undefined): void => {
+  const fail = ({ kind, why }: Failure, remote: string | undefined): void => {
+    counts.failedHandshakes += 1;
     const fields = { code: "SHERD_TLS_HANDSHAKE", remote, kind };
     warnings.log(performance.now(), "warn", kind, `${what}: ${why}`, fields);
   };
+  const [startHandshake] = server.listeners("connection") as [(this: Server, socket: Socket) => void];
+  const start = (socket: Socket): void => startHandshake.call(server, socket);
+  const waitOptions: WaitOptions | undefined = queue && {
+    queue,
+    portName: what,
+    silenceMsMax,
+    start,
+    onFailure: (code, address) => fail(code === "ECONNRESET" ? CLIENT_LEFT : TIMED_OUT, address),
+  };
 
+  server.off("connection", startHandshake);
   server.on("connection", (socket: Socket) => {
     const address = addressOf(socket);
     const key = ends(socket);
@@ -96,18 +133,20 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
     // all connections that were reset before they were accepted have the same key, because they have no address.
     ended(key, address);
     const ofAddress = inFlightByAddress.get(address) ?? 0;
-    const tooMany = tooManyInFlight(counts.handshakesInFlight, ofAddress);
+    const tooMany = tooManyInFlight(counts.handshakesInFlight, ofAddress, inFlightMax);
     if (tooMany !== undefined) {
-      // The `tlsClientError` event counts this handshake as failed.
-      warn("TOO_MANY", `a connection was closed, ${tooMany}`, socket.remoteAddress);
+      fail({ kind: "TOO_MANY", why: `a connection was closed, ${tooMany}` }, socket.remoteAddress);
       socket.destroy();
       return;
     }
-    inFlight.set(key, socket);
+    const waiting = waitOptions && new WaitingSocket(socket, address, waitOptions);
+    if (waiting === undefined) start(socket);
+    inFlight.set(key, { socket, waiting });
     counts.handshakesInFlight += 1;
     inFlightByAddress.set(address, ofAddress + 1);
     socket.once("close", () => {
-      if (inFlight.get(key) === socket) ended(key, address);
+      if (inFlight.get(key)?.socket === socket) ended(key, address);
+      else if (waiting !== undefined) queue?.remove(waiting);
     });
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
@@ -119,28 +158,24 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
       counts.handshakes += 1;
       return;
     }
-    counts.failedHandshakes += 1;
-    warn("CERTIFICATE", `the certificate of a client is refused: ${refusal}`, socket.remoteAddress);
+    fail({ kind: "CERTIFICATE", why: `the certificate of a client is refused: ${refusal}` }, socket.remoteAddress);
     socket.destroy();
   });
   server.on("tlsClientError", (error: NodeJS.ErrnoException, socket: TLSSocket) => {
-    const { kind, why } = describe(error, socket);
-    counts.failedHandshakes += 1;
-    warn(kind, why, socket.remoteAddress);
+    fail(describe(error, socket), socket.remoteAddress);
     // Node reports a handshake timeout, but leaves the connection open.
     socket.destroy();
   });
   const unsubscribe = identity.onChange((certificate) => server.setSecureContext(certificate.options));
   server.once("close", unsubscribe);
   return () => {
-    for (const socket of inFlight.values()) socket.destroy();
+    for (const { socket } of inFlight.values()) socket.destroy();
   };
 }
 
-function tooManyInFlight(all: number, ofAddress: number): string | undefined {
-  if (all >= TLS_HANDSHAKES_MAX) return `${TLS_HANDSHAKES_MAX} TLS handshakes are under way`;
-  if (ofAddress < TLS_HANDSHAKES_PER_ADDRESS_MAX) return undefined;
-  return `${TLS_HANDSHAKES_PER_ADDRESS_MAX} TLS handshakes from its address are under way`;
+function tooManyInFlight(all: number, ofAddress: number, max: number): string | undefined {
+  if (all >= max) return `${max} TLS handshakes are under way`;
+  return ofAddress < max / 2 ? undefined : `${max / 2} TLS handshakes from its address are under way`;
 }
 
 /** A socket that is already closed has no address. */
@@ -160,7 +195,7 @@ function refusalOf(socket: TLSSocket, clientAuth: ClientAuth): string | undefine
     : "it is for clients only (extended key usage), so a node cannot use it";
 }
 
-function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: string; why: string } {
+function describe(error: NodeJS.ErrnoException, socket: TLSSocket): Failure {
   const { code } = error;
   if (code !== undefined && PLAIN_TEXT.has(code)) {
     return {
@@ -174,10 +209,7 @@ function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: stri
   if (typeof refusal === "string") {
     return { kind: "CERTIFICATE", why: `the certificate of a client is refused: ${refusal}` };
   }
-  if (code === "ERR_TLS_HANDSHAKE_TIMEOUT") {
-    return { kind: "TIMEOUT", why: `a TLS handshake did not complete within ${TLS_HANDSHAKE_MS_MAX} ms` };
-  }
-  if (code === "ECONNRESET")
-    return { kind: "CLOSED", why: "a client left during the TLS handshake; perhaps it does not trust our certificate" };
+  if (code === "ERR_TLS_HANDSHAKE_TIMEOUT") return TIMED_OUT;
+  if (code === "ECONNRESET") return CLIENT_LEFT;
   return { kind: "PROTOCOL", why: `a TLS handshake failed: ${tlsFailureText(error)}` };
 }
