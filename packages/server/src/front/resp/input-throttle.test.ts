@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../core/base/index.ts";
 import { InputThrottle, type ThrottledSocket } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
+import { SocketWork } from "./socket-work.ts";
 
 class FakeSocket implements ThrottledSocket {
   waits = false;
@@ -53,7 +54,7 @@ test("small commands are never kept waiting", () => {
 
 test("a socket is read only if neither the throttle nor its connection has paused it", () => {
   const socket = new Socket();
-  const client = new TcpClientSocket(socket);
+  const client = new TcpClientSocket(socket, new SocketWork());
   client.pause();
   client.throttle();
   client.unthrottle();

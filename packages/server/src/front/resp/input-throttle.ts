@@ -2,7 +2,7 @@ import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../co
 import { acceptSlices } from "../../platform/accept-slices.ts";
 
 /** Chunks below this size hold small commands, and are not counted. */
-const COUNTED_CHUNK_BYTES_MIN = 8 * 1024;
+export const COUNTED_CHUNK_BYTES_MIN: number = 8 * 1024;
 
 /** A socket that `InputThrottle` can pause until a later iteration of the Node.js event loop. */
 export interface ThrottledSocket {

@@ -4,8 +4,9 @@ import { onChunk } from "../../platform/net/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type ListenOptions, listen, socketServer } from "../listen.ts";
 import type { SocketLimit } from "../socket-limit.ts";
-import { InputThrottle } from "./input-throttle.ts";
+import { COUNTED_CHUNK_BYTES_MIN, InputThrottle } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
+import { SocketWork } from "./socket-work.ts";
 
 export interface RespOptions extends ListenOptions {
   /**
@@ -75,6 +76,8 @@ export class RespSockets<Client extends SocketEvents = Connection> {
   readonly #limit: SocketLimit | undefined;
   /** Limits the bytes that the port reads at a time, so that clients that send large values cannot delay the others. */
   readonly #throttle = new InputThrottle();
+  /** Limits the sockets that the port serves at a time, so that a crowd cannot delay the others. */
+  readonly #work = new SocketWork();
   /**
    * Keeps a socket open after its last reply, and discards its input. Closing a socket with unread input resets the TCP
    * connection, and the client could then lose that reply.
@@ -97,7 +100,7 @@ export class RespSockets<Client extends SocketEvents = Connection> {
       socket.end(TOO_MANY_CLIENTS, () => socket.destroy());
       return undefined;
     }
-    const client = new TcpClientSocket(socket);
+    const client = new TcpClientSocket(socket, this.#work);
     const connection = this.#connections.open(client, this.#redirect);
     if (connection === undefined) {
       socket.end(TOO_MANY_CLIENTS);
@@ -109,16 +112,23 @@ export class RespSockets<Client extends SocketEvents = Connection> {
     socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
     onChunk(socket, (chunk) => {
       this.#throttle.countInput(client, chunk.length);
-      connection.onData(chunk);
+      // Large chunks do not wait here, where no budget counts their memory.
+      if (this.#work.admit(socket) || chunk.length >= COUNTED_CHUNK_BYTES_MIN) connection.onData(chunk);
+      else this.#work.defer(socket, () => connection.onData(chunk));
     });
     socket.on("drain", () => connection.onDrain());
-    socket.on("end", () => connection.onEnd());
+    // The end of a connection never waits, because a blocked client that has left must not pop an element.
+    socket.on("end", () => {
+      this.#work.flush(socket);
+      connection.onEnd();
+    });
     // The last reply has been sent. Free the connection now, without waiting for the client to close its side.
     socket.on("finish", () => {
       connection.onClose();
       this.#lingering.add(socket);
     });
     socket.on("close", () => {
+      this.#work.flush(socket);
       this.open.delete(socket);
       connection.onClose();
     });

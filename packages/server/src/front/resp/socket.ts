@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { ClientSocket } from "../../core/service/connection/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
 import { ThrottledInput } from "./input-throttle.ts";
+import type { SocketWork } from "./socket-work.ts";
 
 /** A port that listens on both families reports an IPv4 address with this prefix. */
 const MAPPED_IPV4 = /^::ffff:(?=\d+\.)/;
@@ -17,9 +18,11 @@ export class TcpClientSocket extends ThrottledInput implements ClientSocket {
   readonly localAddress: string;
   readonly #socket: Socket;
   readonly #writer: SocketWriter;
+  readonly #work: SocketWork;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, work: SocketWork) {
     super(socket);
+    this.#work = work;
     this.#socket = socket;
     this.#writer = new SocketWriter(socket);
     this.remoteAddress = socketAddress(socket.remoteAddress, socket.remotePort);
@@ -35,7 +38,9 @@ export class TcpClientSocket extends ThrottledInput implements ClientSocket {
   }
 
   close(): void {
-    this.#socket.end();
+    // The key is not the socket, because its waiting input must not be delivered during this call.
+    if (this.#work.admit(this)) this.#socket.end();
+    else this.#work.defer(this, () => this.#socket.end());
   }
 
   destroy(): void {
