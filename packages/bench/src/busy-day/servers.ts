@@ -26,6 +26,8 @@ export interface System {
 const POLL_MS = 100;
 const ELECTION_MS_MAX = 60_000;
 const FIRST_WRITE = ["SET", "started", "1"];
+/** The groups that must keep their leaders, by their labels. The coordinator is missing, because it follows the load. */
+const GROUPS = { 1: "shard", meta: "cluster map" };
 
 /** Returns the samples of a node's metric, by their labels. */
 async function samplesOf({ host, httpPort }: NodeSpec, metric: string): Promise<Map<string, number>> {
@@ -40,7 +42,7 @@ class SherdServer implements Server {
   otherPort = 0;
   readonly #cluster: ProcessCluster;
   readonly #budgetMib: number;
-  #termAtStart = 0;
+  #termsAtStart = new Map<string, number>();
 
   constructor(cluster: ProcessCluster, budgetMib: number) {
     this.#cluster = cluster;
@@ -55,7 +57,7 @@ class SherdServer implements Server {
     const { nodes } = this.#cluster.file;
     await firstReplyMs(this.#cluster.firstNode.respPort, FIRST_WRITE, performance.now());
     for (const endMs = performance.now() + ELECTION_MS_MAX; performance.now() < endMs; await delay(POLL_MS)) {
-      this.#termAtStart = await this.#term();
+      this.#termsAtStart = await this.#terms();
       const roles = await Promise.all(nodes.map((node) => samplesOf(node, "sherd_raft_role")));
       const at = roles.findIndex((samples) => samples.get('shard="1",role="leader"') === 1);
       if (at < 0) continue;
@@ -81,16 +83,20 @@ class SherdServer implements Server {
       const peakMib = Math.ceil(memoryMib(cluster.process(name).pid, "VmHWM"));
       return peakMib > this.#budgetMib ? `${name} has used ${peakMib} MiB of a budget of ${this.#budgetMib}` : [];
     });
-    const elections = (await this.#term()) - this.#termAtStart;
-    return elections === 0 ? faults : [...faults, `elections have raised the terms by ${elections}`];
+    for (const [group, term] of await this.#terms()) {
+      if (term !== this.#termsAtStart.get(group)) faults.push(`the ${group} has had an election`);
+    }
+    return faults;
   }
 
-  /** The sum of the terms of all Raft groups. */
-  async #term(): Promise<number> {
+  async #terms(): Promise<Map<string, number>> {
     const terms = await Promise.all(this.#cluster.file.nodes.map((node) => samplesOf(node, "sherd_raft_term")));
-    const groups = new Set(terms.flatMap((samples) => [...samples.keys()]));
-    if (groups.size === 0) throw new Error("no node reports sherd_raft_term");
-    return [...groups].reduce((sum, group) => sum + Math.max(...terms.map((samples) => samples.get(group) ?? 0)), 0);
+    const termOf = (label: string): number => {
+      const known = terms.flatMap((samples) => samples.get(`shard="${label}"`) ?? []);
+      if (known.length === 0) throw new Error(`no node reports the term of the group ${label}`);
+      return Math.max(...known);
+    };
+    return new Map(Object.entries(GROUPS).map(([label, group]) => [group, termOf(label)]));
   }
 }
 
