@@ -1,5 +1,11 @@
 import { type LargeRequestLimits, PAGING, type Paging } from "sherd/core/base";
-import { LARGE_REPLY_LIMITS, type LargeReplyLimits, ROW_WORK_BYTES } from "sherd/core/execution/admission";
+import {
+  ADMISSION_LIMITS,
+  type AdmissionLimits,
+  LARGE_REPLY_LIMITS,
+  type LargeReplyLimits,
+  ROW_WORK_BYTES,
+} from "sherd/core/execution/admission";
 import { CLIENT_SESSION_LIMITS, type ClientSessionLimits } from "sherd/core/execution/state-machine";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { MOVE_LIMITS, type MoveLimits } from "sherd/core/replication/replica";
@@ -149,6 +155,14 @@ function forArchive(random: Random, profile: Profile): Profile {
   };
 }
 
+/** As with the tiny limits, every message goes through the backlog of deliveries. An iteration serves one subscriber. */
+const SLICED_DELIVERIES: AdmissionLimits = {
+  ...ADMISSION_LIMITS,
+  iterationMs: 0,
+  freeReadBytes: ROW_WORK_BYTES,
+  sliceBytes: 16 * ROW_WORK_BYTES,
+};
+
 function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly compacting: boolean } {
   // Long downtimes together with early log truncation force nodes to catch up by snapshot.
   const compacting = random.chance(0.3) || kind.compacting === true;
@@ -176,6 +190,7 @@ function drawParameters(random: Random, kind: ProfileKind): Profile & { readonly
     sizes: {
       ...drawSizes(random, compacting),
       ...(limits.chance(0.4) ? drawTinyLimits(limits, isFaultFree) : { paging: drawPaging(random.stream("paging")) }),
+      ...(kind.pubsub === 1 && random.stream("deliveries").chance(0.6) && { admission: SLICED_DELIVERIES }),
       ...(hasParts && { largeRequests: drawLargeRequests(parts) }),
       ...(retryingClients > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
     },

@@ -1,4 +1,5 @@
 import { MessageReceiver, Publisher, ShardSender } from "sherd/core/node";
+import { DeliveryBacklog } from "sherd/core/service/pubsub";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -28,6 +29,34 @@ export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
         },
       })),
     breaks: MISSES_NOTHING,
+  },
+  {
+    name: "round-skips-new-messages",
+    what: "a round of deliveries moves a subscriber past the messages that have arrived between its time slices",
+    make: () =>
+      patched(DeliveryBacklog, ({ deliver }) => ({
+        deliver(receiver, until) {
+          const bytes = deliver.call(this, receiver, until);
+          const discarding = { inbox: receiver.inbox, append() {} } as unknown as typeof receiver;
+          if (bytes > 0 && receiver.socket !== undefined) this.catchUp(discarding);
+          return bytes;
+        },
+      })),
+    breaks: MISSES_NOTHING,
+  },
+  {
+    name: "catch-up-keeps-position",
+    what: "a subscriber that sends a command takes its messages from the backlog, and the round delivers them again",
+    make: () =>
+      patched(DeliveryBacklog, ({ catchUp }) => ({
+        catchUp(receiver) {
+          const next = receiver.inbox?.next ?? 0;
+          const bytes = catchUp.call(this, receiver);
+          if (receiver.inbox !== undefined) receiver.inbox.next = next;
+          return bytes;
+        },
+      })),
+    breaks: "a message arrives at most once",
   },
   {
     name: "followers-renumber-messages",

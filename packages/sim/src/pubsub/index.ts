@@ -1,4 +1,4 @@
-/** The workload that publishes in all ways, with a subscriber on each host. */
+/** The workload that publishes in all ways, with two subscribers on each host. */
 
 import { rulesAt } from "sherd/core/base";
 import { placementsOf } from "sherd/core/replication/cluster";
@@ -34,7 +34,9 @@ export class PubSubWorkload implements Workload, Ledger {
       ...names.map((name) => new Publisher(name, world, hosts, this)),
       ...(proxied.length > 0 ? [new Publisher("proxied", world, proxied, this, true)] : []),
     ];
-    this.#subscribers = hosts.map((host) => new Subscriber(world, host, this));
+    this.#subscribers = hosts.flatMap((host) =>
+      [false, true].map((isActive) => new Subscriber(world, host, this, isActive)),
+    );
   }
 
   /** The promise needs the format level in all groups. A node that was declared dead may not know it yet. */

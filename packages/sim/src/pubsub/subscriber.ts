@@ -8,15 +8,20 @@ import { CHANNEL, type Ledger, type Message } from "./ledger.ts";
 const MISSES_NOTHING = "a connected subscriber misses no acknowledged message";
 
 const RETRY_MS = [20, 400] as const;
+const COMMANDS = [["ping"], ["subscribe", "other"], ["unsubscribe", "other"]];
 
 const textOf = (reply: Reply | undefined): string => (reply?.type === "bulk" ? latin1(reply.bytes) : "");
 
-/** Stays with one host or its proxy, and subscribes again whenever its connection ends. */
+/**
+ * Stays with one host or its proxy, and subscribes again whenever its connection ends. An active subscriber uses a
+ * pattern, and sends commands while messages arrive, so that it catches up with its node's backlog of deliveries.
+ */
 export class Subscriber {
   readonly #world: World;
   readonly #host: SimHost;
   readonly #ledger: Ledger;
   readonly #random: Random;
+  readonly #isActive: boolean;
   #connection: ClientConnection | undefined;
   /** When the present connection's subscriptions were confirmed. */
   #sinceMs = Number.POSITIVE_INFINITY;
@@ -24,11 +29,12 @@ export class Subscriber {
   #promisedMs = Number.POSITIVE_INFINITY;
   readonly #copies = new Map<Message, number>();
 
-  constructor(world: World, host: SimHost, ledger: Ledger) {
+  constructor(world: World, host: SimHost, ledger: Ledger, isActive: boolean) {
+    this.#isActive = isActive;
     this.#world = world;
     this.#host = host;
     this.#ledger = ledger;
-    this.#random = world.random.stream(`subscriber ${host.name}`);
+    this.#random = world.random.stream(`${isActive ? "active " : ""}subscriber ${host.name}`);
   }
 
   start(): void {
@@ -74,7 +80,8 @@ export class Subscriber {
     });
     this.#connection = connection;
     if (connection === undefined) return this.start();
-    connection.send(concatBytes([encode(["subscribe", CHANNEL]), encode(["ssubscribe", CHANNEL])]));
+    const first = this.#isActive ? ["psubscribe", `${CHANNEL}*`] : ["subscribe", CHANNEL];
+    connection.send(concatBytes([encode(first), encode(["ssubscribe", CHANNEL])]));
   }
 
   #reconnect(): void {
@@ -89,13 +96,14 @@ export class Subscriber {
   #onReply(reply: Reply): void {
     if (reply.type !== "array") return this.#reconnect();
     const { nowMs, coverage } = this.#world;
-    const [kind, , text] = reply.items.map(textOf);
+    const [kind, text] = [textOf(reply.items[0]), textOf(reply.items.at(-1))];
     const isProxied = this.#connection?.isProxied === true;
     if (isProxied ? this.#ledger.isPromisedThroughProxy : this.#ledger.isPromisedOn(this.#host))
       this.#promisedMs = Math.min(this.#promisedMs, nowMs);
     if (kind === "ssubscribe") this.#sinceMs = nowMs;
-    if (kind !== "message" && kind !== "smessage") return;
-    const message = this.#ledger.messages.get(text as string) as Message;
+    if (kind !== "message" && kind !== "smessage" && kind !== "pmessage") return;
+    if (this.#isActive && this.#random.chance(0.5)) this.#connection?.send(encode(this.#random.pick(COMMANDS)));
+    const message = this.#ledger.messages.get(text) as Message;
     const copies = (this.#copies.get(message) ?? 0) + 1;
     this.#copies.set(message, copies);
     coverage.count("message delivered");

@@ -7,6 +7,7 @@
  */
 export const COVERAGE_PROBES = [
   "admission: work waits for a time slice",
+  "admission: a task continues in another time slice",
   "admission: work passes a waiting write",
   "admission: writes wait for a flush",
   "atomic read: a key has changed",

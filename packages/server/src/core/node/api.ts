@@ -106,7 +106,10 @@ export interface NodeApi {
   /** The coordinator has recently reported that it is the cluster's bottleneck. */
   readonly isCoordinatorSaturated: boolean;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
-  readonly admission: Pick<AdmissionControl, "runIfAdmitted" | "beginWrite" | "endWrite" | "replies">;
+  readonly admission: Pick<
+    AdmissionControl,
+    "runIfAdmitted" | "beginWrite" | "endWrite" | "replies" | "enqueue" | "limits"
+  >;
   /** The caller must also be admitted here before it executes a client's write. */
   readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
   /**

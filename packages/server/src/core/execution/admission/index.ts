@@ -15,4 +15,5 @@ export type { ScheduledWork } from "./fair-queue.ts";
 export * from "./limits.ts";
 export * from "./reply-memory.ts";
 export { PERMIT_WAIT_MS_MAX, type PermitRequest, Semaphore } from "./semaphore.ts";
+export { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "./sliced-tasks.ts";
 export { WorkMeter } from "./work-meter.ts";

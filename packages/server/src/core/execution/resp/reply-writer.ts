@@ -183,8 +183,8 @@ export class ReplyWriter {
   }
 
   /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
-  encoded(bytes: Uint8Array): void {
-    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#buffer.bytes(bytes);
+  encoded(bytes: Uint8Array, uncopiedBytesMin: number = REPLY_UNCOPIED_BYTES_MIN): void {
+    if (bytes.length < uncopiedBytesMin) this.#buffer.bytes(bytes);
     else this.#appendUncopied(bytes);
   }
 
@@ -278,7 +278,8 @@ export class ReplyWriter {
   }
 
   #appendUncopied(bytes: Uint8Array | ChunkedBulk): void {
-    this.#finished.push(this.#buffer.copy(), bytes);
+    if (this.#buffer.length > 0) this.#finished.push(this.#buffer.copy());
+    this.#finished.push(bytes);
     this.#finishedBytes += this.#buffer.length + bytes.length;
     this.#buffer.reset();
   }

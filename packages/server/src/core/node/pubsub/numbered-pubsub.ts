@@ -1,11 +1,12 @@
 import { type GroupId, META_GROUP, type NodeId } from "../../base/index.ts";
-import type { PeerLinks } from "../../env/index.ts";
+import type { Env, PeerLinks } from "../../env/index.ts";
 import { type ClusterMap, placementsOf } from "../../replication/cluster/index.ts";
 import {
   decodeMessage,
   encodeNumbered,
   MessageTag,
   NO_CONFIRMATION,
+  type NodePublished,
   type NumberedMessage,
   type Published,
 } from "../../replication/messages/index.ts";
@@ -13,6 +14,7 @@ import type { Replica, ReplyGate } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import { type Broadcast, PUBLISHED_QUEUE_BYTES_MAX } from "../broadcast.ts";
 import type { PeerClients } from "../peer-clients.ts";
+import { HeldConfirmations } from "./held-confirmations.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { type Confirmation, type PublishCompletion, Publisher, type PublisherDependencies } from "./publisher.ts";
 import { type LocalSubscribers, MessageReceiver } from "./receiver.ts";
@@ -23,9 +25,15 @@ const MIB = 1024 * 1024;
 const PUBLISH_IN_FLIGHT_BYTES_MAX = 4 * MIB;
 const PUBLISH_OVERHEAD_BYTES = 512;
 
-const NO_SUBSCRIBERS: LocalSubscribers = { missNothing: false, isEmpty: true, closeAll: () => {} };
+const NO_SUBSCRIBERS: LocalSubscribers = {
+  missNothing: false,
+  isEmpty: true,
+  backlog: { isBehind: false, lateMessages: 0 },
+  closeAll: () => {},
+};
 
 interface Dependencies extends PublisherDependencies {
+  readonly env: PublisherDependencies["env"] & Pick<Env, "monotonicMs">;
   readonly links: Pick<PeerLinks, "send" | "queuedBytes">;
   readonly map: { readonly current: ClusterMap; onChange(listener: () => void): void };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -43,6 +51,7 @@ export type NumberedPubSubApi = Pick<
 export class NumberedPubSub {
   readonly shards: ShardSender;
   readonly #replies: HeldReplies;
+  readonly #confirmations: HeldConfirmations = new HeldConfirmations();
   readonly #deps: Dependencies;
   readonly #publisher: Publisher;
   readonly #receiver: MessageReceiver;
@@ -126,11 +135,8 @@ export class NumberedPubSub {
 
   receive(from: NodeId, message: NumberedMessage): void {
     switch (message.tag) {
-      case MessageTag.nodePublished: {
-        const confirmation: Confirmation = [this.#receiver.onNodePublished(message), this.#deps.map.current.version];
-        if (message.id !== NO_CONFIRMATION) this.#deps.peerClients.reply(from, message.id, confirmation);
-        return;
-      }
+      case MessageTag.nodePublished:
+        return this.#onNodePublished(from, message);
       case MessageTag.shardPublished:
         return this.#receiver.onShardPublished(from, message);
       case MessageTag.shardPositions:
@@ -139,6 +145,17 @@ export class NumberedPubSub {
       case MessageTag.resendPublished:
         return this.shards.resend(from, message.group, message.number);
     }
+  }
+
+  #onNodePublished(from: NodeId, message: NodePublished): void {
+    const { env, map, peerClients } = this.#deps;
+    const { backlog } = this.#subscribers;
+    const { lateMessages } = backlog;
+    const { id } = message;
+    const confirmation: Confirmation = [this.#receiver.onNodePublished(message), map.current.version];
+    if (id === NO_CONFIRMATION) return;
+    if (backlog.lateMessages === lateMessages) peerClients.reply(from, id, confirmation);
+    else this.#confirmations.hold(env.monotonicMs(), () => peerClients.reply(from, id, confirmation));
   }
 
   linkUp(node: NodeId): void {
@@ -152,11 +169,14 @@ export class NumberedPubSub {
   }
 
   get hasWork(): boolean {
+    if (!this.#confirmations.isEmpty) return true;
     return this.shards.hasNewLeaders || this.#replies.isWaitingForRound || this.#publisher.hasTransactions;
   }
 
   endIteration(): void {
     if (this.shards.takeNewLeaders()) this.report();
+    if (!this.#confirmations.isEmpty)
+      this.#confirmations.release(this.#deps.env.monotonicMs(), this.#subscribers.backlog.isBehind);
     this.#replies.endIteration();
     this.#publisher.endIteration();
   }

@@ -16,6 +16,8 @@ export interface LocalSubscribers {
   /** The node has `respPortMode: single`, so it confirms its clients' messages, and closes subscribers who miss one. */
   readonly missNothing: boolean;
   readonly isEmpty: boolean;
+  /** Whether the node is behind with its deliveries, and a count of the messages that have added to that. */
+  readonly backlog: { readonly isBehind: boolean; readonly lateMessages: number };
   closeAll(why: string): void;
 }
 

@@ -189,7 +189,8 @@ function statsFields({ clients, sinceReset, access, pubsub, tracking }: AdminSou
     ["tracking_total_items", tracking.counts.items],
     ["tracking_total_prefixes", tracking.counts.prefixes],
     ["pubsub_unread_bytes", pubsub.unread.bytes],
-    ["pubsub_subscribers_closed", pubsub.unread.closed],
+    ["pubsub_subscribers_closed", pubsub.unread.closed + pubsub.backlog.closed],
+    ["pubsub_backlog_bytes", pubsub.backlog.bytes],
   ];
 }
 

@@ -95,15 +95,17 @@ export class ClientReaper {
 
   #closeUnread(nowMs: number): void {
     const { outputBytes } = this.#shared.budget;
-    this.unreadBytes = 0;
-    for (const client of this.#shared.all) this.unreadBytes += client.unsentBytes;
+    const { unread } = this.#shared.pubsub;
+    // A buffer that several subscribers share counts once.
+    this.unreadBytes = unread.retainedBytes;
+    for (const client of this.#shared.all) this.unreadBytes += client.unsentBytes - client.retainedBytes;
     if (this.unreadBytes <= outputBytes) return this.#unread.clear();
     this.#trackUnread(nowMs);
     const all = [...this.#unread].sort(([, left], [, right]) => right.bytes - left.bytes);
     for (const [client, { bytes, sinceMs }] of all) {
       if (this.unreadBytes <= outputBytes) return;
       if (this.unreadBytes <= UNREAD_REPLIES_BYTES_MAX && nowMs - sinceMs < UNREAD_REPLIES_STALL_MS) continue;
-      this.unreadBytes -= bytes;
+      this.unreadBytes -= bytes - client.retainedBytes + unread.retainedBytes;
       this.closedUnread += 1;
       const { publicId, name, socket } = client;
       const fields = { client: publicId, name, remote: socket.remoteAddress, unreadBytes: bytes };
@@ -112,6 +114,7 @@ export class ClientReaper {
         "a client that does not read its replies was closed: the unread replies of all clients exceeded their share of the memory budget (memoryMib), and this client had the most";
       this.#shared.node.warnRateLimited("unread replies", message, { ...fields, closedSinceStart: this.closedUnread });
       client.kill();
+      this.unreadBytes += unread.retainedBytes;
     }
   }
 

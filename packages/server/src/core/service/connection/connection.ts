@@ -1,6 +1,6 @@
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import { NIL, type Reply, replyBytes } from "../../execution/commands/index.ts";
-import type { PushedMessage } from "../pubsub/index.ts";
+import { type EncodedMessages, SHARED_BYTES_MIN } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
 import { RequestSender } from "./request-sender.ts";
@@ -10,7 +10,13 @@ import {
   type InFlightRequest,
   TO_COORDINATOR,
 } from "./requests/index.ts";
-import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
+import {
+  CLIENTS_PER_ITERATION_MIN,
+  Client,
+  COMMANDS_PER_CLOCK_CHECK,
+  MONITOR_OUTPUT_BYTES_MAX,
+  type SharedState,
+} from "./state/index.ts";
 import { ExecRequest } from "./transactions/index.ts";
 
 /**
@@ -48,6 +54,10 @@ export class Connection extends Client implements ScheduledWork {
   #isInputEnded = false;
   /** The node is shutting down. The socket closes as soon as the client is idle. */
   #isShuttingDown = false;
+  /** Messages were added since the limits on unread output were last checked. */
+  #hasNewMessages = false;
+  /** The size of the node's backlog that `catchUp` has added at once. The client has had no time to read that. */
+  #excusedBytes = 0;
 
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
     super(id, socket, redirect, shared, shared.access, shared.serverInfo.wallMs(), shared.nowMs);
@@ -74,7 +84,9 @@ export class Connection extends Client implements ScheduledWork {
   /** The socket's output buffer has drained. */
   onDrain(): void {
     this.replies.onSocketDrained();
-    this.#processInput();
+    // The sockets of all subscribers may drain together, so their queues are written in a time slice.
+    if (this.retainedBytes > 0) this.#scheduleAndRequestIteration();
+    else this.#processInput();
   }
 
   /** The client has closed its side. The commands that it has sent still get replies, but none of them blocks. */
@@ -94,6 +106,9 @@ export class Connection extends Client implements ScheduledWork {
     // An escalated write may have waited for a dropped read, which will not be repeated now.
     if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
     this.replies.streamed.clear();
+    this.replies.output.clear();
+    this.#shared.pubsub.unread.forget(this);
+    this.#shared.pubsub.publishers.remove(this);
     if (this.subscriber !== undefined) this.#shared.pubsub.unsubscribeAll(this.subscriber);
     this.#shared.tracking.disable(this);
     if (this.isMonitor) this.#shared.monitors.remove(this);
@@ -143,6 +158,7 @@ export class Connection extends Client implements ScheduledWork {
     if (request.traced) this.#shared.monitors.showScriptCalls(this, reply, this.#shared.serverInfo.wallMs());
     this.#sender.onCompleted(request);
     if (this.requests.hasEscalated) this.#scheduleAndRequestIteration();
+    if (this.inbox !== undefined) this.catchUp();
     if (this.closed) return;
     if (!this.replies.complete(request)) {
       // The reply has to wait for an earlier one. But the next command may have waited only for this request to
@@ -202,21 +218,37 @@ export class Connection extends Client implements ScheduledWork {
 
   // --- For command handlers, pub/sub and the code that enforces limits on clients (`Client` documents these methods)
 
-  /** Sends a pub/sub message, but never before the reply to the command that published it. */
-  override push(message: PushedMessage): void {
-    if (this.closed || this.#isClosing) return;
-    // During `#processInput`, the message comes from a command of this same client.
-    if (this.#isProcessingInput) return this.replies.pushAfterReply(message);
-    if (!this.replies.push(message)) return;
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
+  override push(messages: EncodedMessages, overtakesReplies: boolean): void {
+    if (this.closed) return;
+    this.append(messages, overtakesReplies);
+    // When many clients wait for their turn, their copies of the messages would add up.
+    const isCrowded = this.#shared.scheduledCount > CLIENTS_PER_ITERATION_MIN;
+    if (this.replies.out.length > (isCrowded ? SHARED_BYTES_MIN : CONNECTION_OUTPUT_BYTES_PAUSE)) this.#writeOutput();
     this.#scheduleAndRequestIteration();
   }
 
-  /** Sends a RESP3 push, such as an invalidation, without waiting for the replies of commands in flight. */
-  override pushAhead(message: PushedMessage): void {
-    for (const bytes of message.bytes(3)) this.replies.out.encoded(bytes);
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
-    this.#scheduleAndRequestIteration();
+  /** Unless it `overtakesReplies`, a message is never sent before the reply to the command that published it. */
+  override append(messages: EncodedMessages, overtakesReplies: boolean): void {
+    this.#hasNewMessages = true;
+    if (overtakesReplies) return this.replies.pushAhead(messages);
+    if (this.#isClosing) return;
+    // During `#processInput`, the message comes from a command of this same client.
+    if (this.#isProcessingInput) this.replies.pushAfterReply(messages);
+    else this.replies.push(messages);
+  }
+
+  override writeOutput(): void {
+    this.#writeOutput();
+    // A client that has stopped reading is stalled from now on.
+    if (this.replies.isBackedUp && !this.closed) this.#scheduleAndRequestIteration();
+  }
+
+  override catchUp(): void {
+    if (this.inbox === undefined || this.closed) return;
+    const bytes = this.#shared.pubsub.backlog.catchUp(this);
+    if (bytes === 0) return;
+    this.#excusedBytes = Math.max(this.#excusedBytes, bytes);
+    if (!this.#isProcessingInput) this.#scheduleAndRequestIteration();
   }
 
   override revokeAccess(): void {
@@ -242,14 +274,9 @@ export class Connection extends Client implements ScheduledWork {
     return this.replies.length > 0 || !this.replies.streamed.isEmpty || this.#intake.hasHeldCommand;
   }
 
-  override sendUnsolicited(reply: Reply): void {
-    this.replies.out.reply(reply);
-    this.#scheduleAndRequestIteration();
-  }
-
   override kill(): void {
     this.closeAfterReplies();
-    this.socket.destroy();
+    this.#shared.closingSockets.destroy(this.socket);
     this.onClose();
   }
 
@@ -273,13 +300,20 @@ export class Connection extends Client implements ScheduledWork {
       this.#applyBackpressure();
       return;
     }
+    // The socket may take all queued output, and then reports no further drain that would start the next command.
+    if (this.retainedBytes > 0) this.#writeOutput();
+    if (this.closed) return;
     // A client is *stalled* while it does not read its replies or is blocked, and a long stall can disconnect it. The
     // timer is reset here, so that a new stall caused by the commands below is not added to one that has just ended.
     if (!this.#isStalled()) this.backlog.setStalled(false);
+    // The messages that have reached the node precede the replies to new commands, and the end of the connection.
+    if (this.inbox !== undefined && this.#mayReplyOrClose()) this.catchUp();
     this.#isProcessingInput = true;
     let mayHaveMoreInput = true;
     for (let started = 1; mayHaveMoreInput && !this.#isClosing && this.#intake.mayStart; started += 1) {
       mayHaveMoreInput = this.#intake.startNext();
+      // The command may have published to this same client.
+      if (this.inbox !== undefined && mayHaveMoreInput) this.catchUp();
       this.replies.endCommand();
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#writeOutput();
       if (started % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
@@ -298,12 +332,17 @@ export class Connection extends Client implements ScheduledWork {
     const isDone = !this.hasPendingCommands && this.#shouldClose(mayHaveMoreInput);
     if (isDone) this.#isClosing = true;
     this.#applyBackpressure();
-    if (isDone) this.socket.close();
+    if (isDone && this.retainedBytes === 0) this.socket.close();
     // A client that has closed its side must not stay in a blocking command, or for long in a queue.
     else if (this.isHalfClosed && this.asyncReply !== undefined) {
       this.asyncReply.isHalfClosed = true;
       this.asyncReply.unblock?.();
     }
+  }
+
+  #mayReplyOrClose(): boolean {
+    if (this.replies.isBackedUp) return false;
+    return this.#intake.hasHeldCommand || this.hasPartialInput || this.#isInputEnded || this.#isShuttingDown;
   }
 
   /** Pauses or resumes the socket. */
@@ -374,6 +413,7 @@ export class Connection extends Client implements ScheduledWork {
    * the next event-loop iteration, or when the socket has drained.
    */
   #writeOutput(): void {
+    if (this.closed) return;
     const { replies } = this;
     const wasStreaming = !replies.streamed.isEmpty;
     try {
@@ -383,10 +423,21 @@ export class Connection extends Client implements ScheduledWork {
       this.#shared.node.exceptions.contain(error, "reply", this.lastCommand?.name ?? "unknown");
       return this.kill();
     }
+    if (this.#hasNewMessages) this.#checkUnread();
+    else this.#shared.pubsub.unread.update(this);
     if (!wasStreaming) return;
     this.activeMs = this.#shared.nowMs;
     // If a piece is left but the socket is full, `onDrain` continues instead.
     if (!replies.streamed.isEmpty && !replies.streamed.maySend) return;
     this.#scheduleAndRequestIteration();
+  }
+
+  /** Closes a client that does not read its messages. Output is unread only if a write to the socket has been tried. */
+  #checkUnread(): void {
+    this.#hasNewMessages = false;
+    const { unsentBytes } = this;
+    this.#excusedBytes = Math.min(this.#excusedBytes, unsentBytes);
+    if (this.isMonitor && unsentBytes - this.#excusedBytes > MONITOR_OUTPUT_BYTES_MAX) this.kill();
+    else this.#shared.pubsub.unread.check(this, this.#excusedBytes);
   }
 }

@@ -8,7 +8,7 @@ import { Connection } from "./connection.ts";
 import { closeClientsAtDemotion } from "./demoted-clients.ts";
 import { LocalCommands } from "./handlers/index.ts";
 import { type ClientSocket, PendingLocalCommand } from "./requests/index.ts";
-import { type Client, SharedState } from "./state/index.ts";
+import { CLIENTS_PER_ITERATION_MIN, type Client, SharedState } from "./state/index.ts";
 import { StrandedClients } from "./stranded-clients.ts";
 
 /**
@@ -106,13 +106,22 @@ export class Connections extends SharedState {
   #onIterationEnd(): void {
     this.timer.onIterationEnd();
     this.timeSlice.begin();
-    if (this.scheduled.length > 0) {
-      const { scheduled } = this;
-      // Clients with more to do schedule themselves again, for the next iteration.
-      this.scheduled = [];
-      for (const client of scheduled) client.onIterationEnd();
-    }
+    if (this.scheduled.length > 0) this.#serveScheduled();
     this.timer.afterIteration();
     this.timeSlice.begin();
+  }
+
+  /** Serves the clients in order for one time slice. Those that are left go first in the next iteration. */
+  #serveScheduled(): void {
+    const { scheduled } = this;
+    // Clients with more to do schedule themselves again, for the next iteration.
+    this.scheduled = [];
+    for (let served = 0; served < scheduled.length; served += 1) {
+      if (served >= CLIENTS_PER_ITERATION_MIN && this.timeSlice.isOver) {
+        this.scheduled = scheduled.slice(served).concat(this.scheduled);
+        return this.node.requestIteration();
+      }
+      (scheduled[served] as Client).onIterationEnd();
+    }
   }
 }

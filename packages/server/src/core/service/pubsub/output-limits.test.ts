@@ -49,8 +49,7 @@ test("a subscriber that does not read is closed above the hard limit, without af
     sent += 1;
     expect(sent).toBeLessThan(100);
   }
-  expect(lazy.pendingBytes).toBeGreaterThan(SUBSCRIBER_UNREAD_BYTES_MAX - 2 * MIB);
-  expect(lazy.pendingBytes).toBeLessThanOrEqual(SUBSCRIBER_UNREAD_BYTES_MAX + MIB);
+  expect(sent).toBe(SUBSCRIBER_UNREAD_BYTES_MAX / MIB);
   expect(other.take()).toHaveLength(sent);
   expect(publish("c")).toBe(1);
   expect(connections.size).toBe(1);
@@ -62,13 +61,17 @@ test("a subscriber that does not read is closed when it is above the soft limit 
   const [lazy, late] = [slow("c"), slow("c")];
   for (let n = 0; n <= SUBSCRIBER_UNREAD_BYTES_SOFT / MIB; n += 1) publish("c");
   node.tick(1_000);
-  late.catchUp();
+  while (late.connection.unsentBytes > 0) {
+    late.catchUp();
+    node.iterate();
+  }
   late.pendingBytes = MIB;
+  publish("c");
   node.tick(SUBSCRIBER_UNREAD_SOFT_MS - 1);
   expect([lazy.destroyed, late.destroyed]).toEqual([false, false]);
   node.tick(SUBSCRIBER_UNREAD_SOFT_MS + 1_000);
   expect([lazy.destroyed, late.destroyed]).toEqual([true, false]);
-  expect(connections.pubsub.unread.bytes).toBe(MIB);
+  expect(connections.pubsub.unread.bytes).toBe(late.pendingBytes);
   late.catchUp();
   node.tick(SUBSCRIBER_UNREAD_SOFT_MS + 2_000);
   expect(connections.pubsub.unread.bytes).toBe(0);
@@ -76,14 +79,12 @@ test("a subscriber that does not read is closed when it is above the soft limit 
 
 test("above the total limit, the subscriber with the most unread output is closed", () => {
   const each = SUBSCRIBER_UNREAD_BYTES_MAX / 2;
-  const many = Array.from({ length: SUBSCRIBERS_UNREAD_BYTES_MAX / each - 1 }, () => slow("c"));
-  const most = slow("c");
-  most.send("SUBSCRIBE", "more");
-  most.take();
-  for (let n = 0; n < 4; n += 1) publish("more");
-  while (publish("c") === many.length + 1);
-  expect(most.destroyed).toBe(true);
+  const many = Array.from({ length: SUBSCRIBERS_UNREAD_BYTES_MAX / each - 1 }, (_, n) => slow(`c${n}`));
+  const most = slow("most");
+  for (let n = 0; n < 4; n += 1) publish("most");
+  while (publish("most") === 1) for (let n = 0; n < many.length && !most.destroyed; n += 1) publish(`c${n}`);
   expect(many.some((it) => it.destroyed)).toBe(false);
+  expect(node.warnings).toMatchObject([{ why: expect.stringContaining("of all subscribers") }]);
   expect(connections.pubsub.unread.bytes).toBeLessThanOrEqual(SUBSCRIBERS_UNREAD_BYTES_MAX);
 });
 
@@ -98,5 +99,34 @@ test("a large message is not copied for each slow subscriber", () => {
   }
   publish("c");
   expect(given).toHaveLength(2);
-  expect(given[0]).toBe(given[1]);
+  expect(given[0]?.buffer).toBe(given[1]?.buffer);
 });
+
+test("a message that waits for many full sockets counts once, and the sockets get only a window of it", () => {
+  const crowd = Array.from({ length: 1_000 }, () => slow("c"));
+  for (let n = 0; n < 4; n += 1) publish("c");
+  while (connections.pubsub.backlog.bytes > 0) node.iterate();
+  // This is less than the time after which a client that reads nothing may be closed.
+  node.tick(1_000);
+  expect(crowd.filter((it) => it.destroyed)).toEqual([]);
+  expect(connections.pubsub.unread.retainedBytes).toBeLessThan(5 * MIB);
+  expect(crowd.reduce((sum, it) => sum + it.pendingBytes, 0)).toBeLessThan(SUBSCRIBERS_UNREAD_BYTES_MAX);
+  for (const it of crowd) it.connection.kill();
+  expect(connections.pubsub.unread.bytes).toBe(0);
+});
+
+test.each(["onEnd", "revokeAccess"] as const)(
+  "after %s, a connection closes when its socket has had all messages",
+  (end) => {
+    const it = subscriber("c");
+    it.slow = true;
+    for (let n = 0; n < 6; n += 1) publish("c");
+    it.connection[end]();
+    node.iterate();
+    expect(it.closed).toBe(false);
+    it.slow = false;
+    it.catchUp();
+    node.iterate();
+    expect([it.take().length, it.closed]).toEqual([6, true]);
+  },
+);

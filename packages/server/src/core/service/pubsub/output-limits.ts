@@ -20,15 +20,25 @@ const SUBSCRIBER_UNREAD_BYTES_WATCHED: number = 64 * KIB;
  */
 export const SUBSCRIBERS_UNREAD_BYTES_MAX: number = 256 * MIB;
 
+/** Smaller output is copied for each receiver, which is cheaper than a separate write to its socket. */
+export const SHARED_BYTES_MIN: number = 8 * KIB;
+/**
+ * A full socket is given this much output. The minimum applies while sockets hold a quarter of the limit for all
+ * subscribers. It must not be below the high-water mark of a socket, which otherwise does not report that it has drained.
+ */
+export const SOCKET_WINDOW_BYTES_MIN: number = SUBSCRIBER_UNREAD_BYTES_WATCHED;
+const SOCKET_WINDOW_BYTES_MAX: number = 4 * MIB;
+
 interface Unread {
-  bytes: number;
+  /** The output that is not in shared buffers, or 0 if that is little. */
+  ownBytes: number;
   /** The time since which the subscriber has exceeded the soft limit, if it does. */
   sinceMs: number | undefined;
 }
 
 /**
  * Enforces the output buffer limits of subscribers: a hard limit, a soft limit, and a limit for all subscribers
- * together. Slow subscribers are disconnected, so a publisher never waits.
+ * together, in which a shared buffer counts once. Slow subscribers are disconnected, so a publisher never waits for them.
  */
 export class SubscriberOutputLimits {
   /** The number of subscribers disconnected since the start of the process. */
@@ -36,8 +46,11 @@ export class SubscriberOutputLimits {
   readonly #node: Pick<NodeApi, "warnRateLimited">;
   readonly #bytesMax: number;
   readonly #watched: Map<Receiver, Unread> = new Map();
-  /** The total unread output of the tracked subscribers, as last measured. */
-  #bytes = 0;
+  /** The sum of the tracked subscribers' `ownBytes`, as last measured. */
+  #ownBytes = 0;
+  /** The memory of the output that waits for full sockets, and the number of references to each large buffer of it. */
+  retainedBytes = 0;
+  readonly #references: Map<ArrayBufferLike, number> = new Map();
   #nowMs = 0;
 
   constructor(node: Pick<NodeApi, "warnRateLimited">, outputBytes: number) {
@@ -46,68 +59,100 @@ export class SubscriberOutputLimits {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#ownBytes + this.retainedBytes;
   }
 
-  /** Must be called after a message was sent to the subscriber. */
-  pushed(subscriber: Receiver): void {
-    const bytes = subscriber.unsentBytes;
-    if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
-    this.#track(subscriber, bytes);
-    if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
-    while (this.#bytes > this.#bytesMax) this.#closeLargest();
+  get socketWindowBytes(): number {
+    return 4 * this.#ownBytes < this.#bytesMax ? SOCKET_WINDOW_BYTES_MAX : SOCKET_WINDOW_BYTES_MIN;
+  }
+
+  /** Counts output that waits for a full socket, until `release`. */
+  retain(bytes: Uint8Array): void {
+    this.#reference(bytes, 1);
+  }
+
+  release(bytes: Uint8Array): void {
+    this.#reference(bytes, -1);
+  }
+
+  #reference(bytes: Uint8Array, change: 1 | -1): void {
+    if (bytes.length < SHARED_BYTES_MIN) {
+      this.retainedBytes += change * bytes.length;
+      return;
+    }
+    const { buffer } = bytes;
+    const before = this.#references.get(buffer) ?? 0;
+    if (before + change === 0) this.#references.delete(buffer);
+    else this.#references.set(buffer, before + change);
+    if (before === 0 || before + change === 0) this.retainedBytes += change * buffer.byteLength;
+  }
+
+  /**
+   * Call this after messages were written to the subscriber's socket, or found to wait for one of its replies.
+   * `excusedBytes` do not count against the hard limit.
+   */
+  check(subscriber: Receiver, excusedBytes: number): void {
+    this.#measure(subscriber);
+    if (subscriber.unsentBytes - excusedBytes > SUBSCRIBER_UNREAD_BYTES_MAX)
+      this.#close(subscriber, "its unread output exceeded the hard limit");
+    if (this.bytes > this.#bytesMax) this.#closeLargest();
+  }
+
+  /** Call this after other writes. */
+  update(subscriber: Receiver): void {
+    if (this.#watched.size > 0 && this.#watched.has(subscriber)) this.#measure(subscriber);
   }
 
   onTick(nowMs: number): void {
     this.#nowMs = nowMs;
     for (const subscriber of this.#watched.keys()) {
-      const { unsentBytes } = subscriber;
-      if (unsentBytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) {
-        this.forget(subscriber);
-        continue;
-      }
-      const { sinceMs } = this.#track(subscriber, unsentBytes);
+      const sinceMs = this.#measure(subscriber)?.sinceMs;
       if (sinceMs !== undefined && nowMs - sinceMs >= SUBSCRIBER_UNREAD_SOFT_MS) {
         this.#close(subscriber, "its unread output exceeded the soft limit for too long");
       }
     }
   }
 
-  /** Stops tracking a subscriber that has unsubscribed or caught up. */
+  /** Stops tracking a subscriber that has disconnected or caught up. */
   forget(subscriber: Receiver): void {
     const unread = this.#watched.get(subscriber);
     if (unread === undefined) return;
-    this.#bytes -= unread.bytes;
+    this.#ownBytes -= unread.ownBytes;
     this.#watched.delete(subscriber);
   }
 
-  #track(subscriber: Receiver, bytes: number): Unread {
+  #measure(subscriber: Receiver): Unread | undefined {
+    const { unsentBytes, retainedBytes } = subscriber;
+    if (unsentBytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED && retainedBytes === 0) {
+      this.forget(subscriber);
+      return undefined;
+    }
     let unread = this.#watched.get(subscriber);
     if (unread === undefined) {
-      unread = { bytes: 0, sinceMs: undefined };
+      unread = { ownBytes: 0, sinceMs: undefined };
       this.#watched.set(subscriber, unread);
     }
-    this.#bytes += bytes - unread.bytes;
-    unread.bytes = bytes;
-    if (bytes <= SUBSCRIBER_UNREAD_BYTES_SOFT) unread.sinceMs = undefined;
+    const ownBytes = unsentBytes - retainedBytes > SUBSCRIBER_UNREAD_BYTES_WATCHED ? unsentBytes - retainedBytes : 0;
+    this.#ownBytes += ownBytes - unread.ownBytes;
+    unread.ownBytes = ownBytes;
+    if (unsentBytes <= SUBSCRIBER_UNREAD_BYTES_SOFT) unread.sinceMs = undefined;
     else unread.sinceMs ??= this.#nowMs;
     return unread;
   }
 
   #closeLargest(): void {
-    let largest: Receiver | undefined;
-    let most = 0;
-    for (const [subscriber, { bytes }] of this.#watched) {
-      if (bytes <= most) continue;
-      most = bytes;
-      largest = subscriber;
+    for (const subscriber of this.#watched.keys()) this.#measure(subscriber);
+    for (const subscriber of [...this.#watched.keys()].sort((one, other) => other.unsentBytes - one.unsentBytes)) {
+      if (this.bytes <= this.#bytesMax) return;
+      this.#close(
+        subscriber,
+        "the unread output of all subscribers exceeded the limit, and this subscriber had the most",
+      );
     }
-    if (largest !== undefined)
-      this.#close(largest, "the unread output of all subscribers exceeded the limit, and this subscriber had the most");
   }
 
   #close(subscriber: Receiver, why: string): void {
-    const unreadBytes = this.#watched.get(subscriber)?.bytes;
+    const unreadBytes = subscriber.unsentBytes;
     this.forget(subscriber);
     this.closed += 1;
     const fields = { client: subscriber.publicId, name: subscriber.name, remote: subscriber.socket.remoteAddress };

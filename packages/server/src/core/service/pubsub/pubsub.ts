@@ -1,9 +1,11 @@
 import { assert, Glob, keyOfMapKey, latin1, latin1Bytes, mapKeyOf } from "../../base/index.ts";
 import { AsyncReply, type ErrorReply, err, errorReply, integer, type Reply } from "../../execution/commands/index.ts";
 import type { LocalSubscribers, NodeApi } from "../../node/index.ts";
+import { Audience, DeliveryBacklog } from "./delivery-backlog.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
-import { PushedMessage } from "./pushed-message.ts";
+import { PushedMessage, pushOf } from "./pushed-message.ts";
 import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
+import { type WaitingClient, WaitingClients } from "./waiting-clients.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -30,7 +32,7 @@ const PUBLISH_FAST_STEPS_MAX: number = 8 * KIB;
 interface Pattern {
   readonly glob: Glob;
   readonly bytes: Uint8Array;
-  readonly subscribers: Set<Subscriber>;
+  readonly audience: Audience;
 }
 
 const KINDS: readonly SubscriptionKind[] = ["channel", "pattern", "shardChannel"];
@@ -54,24 +56,29 @@ export const NOT_CONFIRMED: ErrorReply = errorReply(
 /** The subscriptions of all connections of a node. Names are decoded as latin1. */
 export class PubSub implements LocalSubscribers {
   readonly unread: SubscriberOutputLimits;
+  readonly backlog: DeliveryBacklog;
+  /** The clients whose next message waits because the node is behind with its deliveries. */
+  readonly publishers: WaitingClients = new WaitingClients();
   readonly #node: NodeApi;
   readonly #isSingleServer: () => boolean;
   /**
    * The keys of the channel maps come from `mapKeyOf`, which keeps very long names from colliding. Patterns do not need
    * that, because PATTERNS_STEPS_MAX allows only a few long ones.
    */
-  readonly #channels: Map<string, Set<Subscriber>> = new Map();
+  readonly #channels: Map<string, Audience> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
-  readonly #shardChannels: Map<string, Set<Subscriber>> = new Map();
+  readonly #shardChannels: Map<string, Audience> = new Map();
   /** The memory of all subscriptions. */
   #bytes = 0;
   /** The worst-case cost of matching one message against all patterns. */
   #patternSteps = 0;
 
   /** `outputBytes` is the share of the memory budget for unread output. */
-  constructor(node: NodeApi, outputBytes: number, isSingleServer: () => boolean) {
+  constructor(node: NodeApi, outputBytes: number, isSingleServer: () => boolean, nowMs: () => number) {
     this.#node = node;
     this.#isSingleServer = isSingleServer;
+    this.backlog = new DeliveryBacklog(node, outputBytes, nowMs);
+    this.backlog.onRoundEnd(() => this.publishers.releaseAll());
     node.pubsub.attach(this);
     this.unread = new SubscriberOutputLimits(node, outputBytes);
     node.onPublished(({ sharded, channel, message }) => this.#deliver(sharded, channel, message));
@@ -93,12 +100,12 @@ export class PubSub implements LocalSubscribers {
 
   closeAll(why: string): void {
     const sets = [...this.#channels.values(), ...this.#shardChannels.values()];
-    for (const { subscribers } of this.#patterns.values()) sets.push(subscribers);
-    const all = new Set(sets.flatMap((set) => [...set]));
+    for (const { audience } of this.#patterns.values()) sets.push(audience);
+    const all = new Set(sets.flatMap(({ members }) => [...members]));
     if (all.size === 0) return;
     const message = "subscribers were closed, because they may have missed messages";
     this.#node.warnRateLimited("missed messages", message, { subscribers: all.size, why });
-    for (const { receiver } of all) receiver.kill();
+    for (const receiver of all) receiver.kill();
   }
 
   // --- for INFO and PUBSUB
@@ -131,7 +138,7 @@ export class PubSub implements LocalSubscribers {
 
   /** Returns the number of subscribers of a channel, not counting pattern subscriptions. */
   subscribersOf(sharded: boolean, channel: string): number {
-    return (sharded ? this.#shardChannels : this.#channels).get(mapKeyOf(channel))?.size ?? 0;
+    return (sharded ? this.#shardChannels : this.#channels).get(mapKeyOf(channel))?.members.size ?? 0;
   }
 
   // --- subscriptions
@@ -165,7 +172,7 @@ export class PubSub implements LocalSubscribers {
     if (own.has(mapKey)) return;
     own.add(mapKey);
     this.#bytes += costOf(name);
-    this.#subscribersFor(kind, name).add(subscriber);
+    this.backlog.join(subscriber.receiver, this.#audienceFor(kind, name));
   }
 
   /** Does nothing if there is no such subscription. */
@@ -175,9 +182,10 @@ export class PubSub implements LocalSubscribers {
     this.#bytes -= costOf(name);
     if (kind === "pattern") return this.#leavePattern(subscriber, name);
     const map = kind === "channel" ? this.#channels : this.#shardChannels;
-    const subscribers = map.get(mapKey);
-    assert(subscribers?.delete(subscriber) === true, "a subscriber is listed under each of its subscriptions");
-    if (subscribers.size === 0) map.delete(mapKey);
+    const audience = map.get(mapKey);
+    assert(audience !== undefined, "a subscriber is listed under each of its subscriptions");
+    this.backlog.leave(subscriber.receiver, audience);
+    if (audience.members.size === 0) map.delete(mapKey);
   }
 
   /** Ends all subscriptions of a connection, on RESET or disconnect. */
@@ -185,25 +193,24 @@ export class PubSub implements LocalSubscribers {
     for (const kind of KINDS) {
       for (const mapKey of subscriber.names[kind]) this.unsubscribe(subscriber, kind, keyOfMapKey(mapKey));
     }
-    this.unread.forget(subscriber.receiver);
   }
 
-  #subscribersFor(kind: SubscriptionKind, name: string): Set<Subscriber> {
-    if (kind === "pattern") return this.#pattern(name).subscribers;
+  #audienceFor(kind: SubscriptionKind, name: string): Audience {
+    if (kind === "pattern") return this.#pattern(name).audience;
     const map = kind === "channel" ? this.#channels : this.#shardChannels;
     const mapKey = mapKeyOf(name);
-    let subscribers = map.get(mapKey);
-    if (subscribers === undefined) {
-      subscribers = new Set();
-      map.set(mapKey, subscribers);
+    let audience = map.get(mapKey);
+    if (audience === undefined) {
+      audience = new Audience();
+      map.set(mapKey, audience);
     }
-    return subscribers;
+    return audience;
   }
 
   #pattern(name: string): Pattern {
     let pattern = this.#patterns.get(name);
     if (pattern === undefined) {
-      pattern = { glob: new Glob(name), bytes: latin1Bytes(name), subscribers: new Set() };
+      pattern = { glob: new Glob(name), bytes: latin1Bytes(name), audience: new Audience() };
       this.#patterns.set(name, pattern);
       this.#patternSteps += stepsOf(name, pattern.glob);
     }
@@ -212,13 +219,35 @@ export class PubSub implements LocalSubscribers {
 
   #leavePattern(subscriber: Subscriber, name: string): void {
     const pattern = this.#patterns.get(name);
-    assert(pattern?.subscribers.delete(subscriber) === true, "a subscriber is listed under each of its subscriptions");
-    if (pattern.subscribers.size > 0) return;
+    assert(pattern !== undefined, "a subscriber is listed under each of its subscriptions");
+    this.backlog.leave(subscriber.receiver, pattern.audience);
+    if (pattern.audience.members.size > 0) return;
     this.#patterns.delete(name);
     this.#patternSteps -= stepsOf(name, pattern.glob);
   }
 
   // --- messages
+
+  /**
+   * Returns false if the client must wait before it publishes, because the message would add to a backlog with which the
+   * node is behind. The client is then woken later. Without `channel`, the message is assumed to add to the backlog.
+   */
+  admits(client: WaitingClient, sharded: boolean, channel?: Uint8Array): boolean {
+    const { backlog, publishers } = this;
+    if (!backlog.isBehind || (publishers.takeTurn(client) && !backlog.isHalfFull)) return true;
+    if (channel !== undefined && this.#bypassesBacklog(sharded, latin1(channel))) return true;
+    publishers.add(client);
+    return false;
+  }
+
+  #bypassesBacklog(sharded: boolean, name: string): boolean {
+    const named = (sharded ? this.#shardChannels : this.#channels).get(mapKeyOf(name));
+    if (named !== undefined && !this.backlog.mayBypass(named)) return false;
+    if (sharded) return true;
+    for (const { audience, glob } of this.#patterns.values())
+      if (glob.matches(name) && !this.backlog.mayBypass(audience)) return false;
+    return true;
+  }
 
   /** Sends the message to the subscribers on all nodes. Returns the number of matching subscriptions on this node. */
   publish(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
@@ -249,29 +278,30 @@ export class PubSub implements LocalSubscribers {
     const byName = sharded ? this.#shardChannels : this.#channels;
     if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
     const name = latin1(channel);
-    const subscribers = byName.get(mapKeyOf(name));
+    const audience = byName.get(mapKeyOf(name));
     let own: Uint8Array | undefined;
     let received = 0;
-    if (subscribers !== undefined) {
+    if (audience !== undefined) {
       own = message.slice();
-      received += this.#push(subscribers, new PushedMessage(sharded ? "smessage" : "message", channel.slice(), own));
+      received += this.send(audience, pushOf(sharded ? "smessage" : "message", channel.slice(), own));
     }
     if (sharded) return received;
     for (const pattern of this.#patterns.values()) {
       if (!pattern.glob.matches(name)) continue;
       own ??= message.slice();
-      received += this.#push(pattern.subscribers, new PushedMessage("pmessage", pattern.bytes, channel.slice(), own));
+      received += this.send(pattern.audience, pushOf("pmessage", pattern.bytes, channel.slice(), own));
     }
     return received;
   }
 
-  #push(subscribers: ReadonlySet<Subscriber>, message: PushedMessage): number {
-    const count = subscribers.size;
-    // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
-    for (const subscriber of subscribers) {
-      subscriber.receiver.push(message);
-      this.unread.pushed(subscriber.receiver);
-    }
+  /** Sends the message to the audience's present members, and returns their number. Its bytes must not change. */
+  send(audience: Audience, message: Reply): number {
+    const count = audience.members.size;
+    if (this.backlog.mayBypass(audience)) {
+      const pushed = new PushedMessage(message);
+      // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
+      for (const receiver of audience.members) receiver.push(pushed, audience.overtakesReplies);
+    } else this.backlog.add(audience, message);
     return count;
   }
 }

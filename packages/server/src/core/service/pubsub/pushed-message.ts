@@ -12,18 +12,26 @@ const KIND_BYTES: Readonly<Record<MessageKind, Uint8Array>> = {
   "tracking-redir-broken": utf8Bytes("tracking-redir-broken"),
 };
 
+/** One or more messages, whose bytes may be shared by many receivers and must not be modified. */
+export interface EncodedMessages {
+  bytes(resp: RespVersion): readonly Uint8Array[];
+}
+
+/** The fields are not copied. */
+export const pushOf = (kind: MessageKind, ...fields: readonly (Uint8Array | Reply)[]): Reply => ({
+  type: "push",
+  items: [bulk(KIND_BYTES[kind]), ...fields.map((field) => (field instanceof Uint8Array ? bulk(field) : field))],
+});
+
 /** A message for subscribers. It is encoded once per RESP version, however many subscribers there are. */
-export class PushedMessage {
-  readonly reply: Reply;
+export class PushedMessage implements EncodedMessages {
+  readonly #reply: Reply;
   #resp2: readonly Uint8Array[] | undefined;
   #resp3: readonly Uint8Array[] | undefined;
 
-  /** The fields are not copied, so the caller must not modify them. */
-  constructor(kind: MessageKind, ...fields: readonly (Uint8Array | Reply)[]) {
-    this.reply = {
-      type: "push",
-      items: [bulk(KIND_BYTES[kind]), ...fields.map((field) => (field instanceof Uint8Array ? bulk(field) : field))],
-    };
+  /** The caller must not modify the reply's bytes afterwards. */
+  constructor(reply: Reply) {
+    this.#reply = reply;
   }
 
   /** Returns the encoded message as a sequence of buffers. */
@@ -36,7 +44,7 @@ export class PushedMessage {
   #encode(resp: RespVersion): Uint8Array[] {
     const writer = new ReplyWriter();
     writer.resp = resp;
-    writer.reply(this.reply);
+    writer.reply(this.#reply);
     const pieces: Uint8Array[] = [];
     writer.sendTo((bytes) => {
       pieces.push(bytes);

@@ -7,7 +7,8 @@ import {
   wrongArity,
 } from "../../execution/commands/index.ts";
 import type { RespVersion } from "../../execution/resp/index.ts";
-import type { PushedMessage } from "./pushed-message.ts";
+import type { Inbox } from "./delivery-backlog.ts";
+import type { EncodedMessages } from "./pushed-message.ts";
 
 /** The kinds of subscription. Each kind has its own namespace. */
 export type SubscriptionKind = "channel" | "pattern" | "shardChannel";
@@ -20,7 +21,17 @@ export interface Receiver {
   readonly socket: { readonly remoteAddress: string };
   /** The bytes of output that the kernel has not accepted yet. */
   readonly unsentBytes: number;
-  push(message: PushedMessage): void;
+  /** The part of `unsentBytes` that `SubscriberOutputLimits.retain` has counted. */
+  readonly retainedBytes: number;
+  /** Undefined until the receiver joins an audience. */
+  inbox: Inbox | undefined;
+  /** Sends messages by the end of the event-loop iteration. */
+  push(messages: EncodedMessages, overtakesReplies: boolean): void;
+  /** Like `push`, but the caller sees to it that `writeOutput` is called. */
+  append(messages: EncodedMessages, overtakesReplies: boolean): void;
+  writeOutput(): void;
+  /** Takes the messages that the backlog of deliveries has for this receiver. */
+  catchUp(): void;
   /** Closes the connection immediately, which ends its subscriptions. */
   kill(): void;
 }

@@ -1,6 +1,6 @@
 import { coverageProbe, keyOfMapKey, mapKeyOf } from "../../base/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
-import type { Tracker } from "./tracker.ts";
+import { Invalidation, type Tracker } from "./tracker.ts";
 
 /** The memory of a key in addition to its name, and of each of its trackers. */
 const KEY_BYTES = 96;
@@ -38,19 +38,25 @@ export class KeyTable {
     else this.#trackers.set(name, entry === undefined ? tracker : new Set([entry, tracker]));
   }
 
+  has(key: string): boolean {
+    return this.#trackers.has(mapKeyOf(key));
+  }
+
   /**
    * Sends an invalidation to the key's trackers, and removes them. With NOLOOP, the writer's own tracker is skipped.
    */
-  invalidate(key: string, writer: WriterId): void {
+  *invalidate(key: string, writer: WriterId | undefined): Generator<number, void> {
     const name = mapKeyOf(key);
     const entry = this.#trackers.get(name);
     if (entry === undefined) return;
-    for (const tracker of trackersOf(entry)) if (!tracker.ignores(writer)) this.#invalidate(tracker, name);
-  }
-
-  #invalidate(tracker: Tracker, name: string): void {
-    this.#remove(tracker, name);
-    tracker.invalidate([keyOfMapKey(name)]);
+    const invalidation = new Invalidation([key]);
+    // The loop runs over a copy, because a client that reads the key again meanwhile must not get another turn.
+    for (const tracker of [...trackersOf(entry)]) {
+      if (!tracker.keys.has(name) || (writer !== undefined && tracker.ignores(writer))) continue;
+      this.#remove(tracker, name);
+      tracker.send(invalidation);
+      yield invalidation.workBytes;
+    }
   }
 
   forget(tracker: Tracker): void {
@@ -66,15 +72,17 @@ export class KeyTable {
     this.#keyBytes -= KEY_BYTES + name.length;
   }
 
-  /** Invalidates the oldest keys if the table exceeds a limit. */
-  trim(keysMax: number, bytesMax: number): void {
-    const exceeds = (share: number): boolean =>
-      this.size > Math.ceil(share * keysMax) || this.#keyBytes + this.items * ITEM_BYTES > share * bytesMax;
-    if (!exceeds(1)) return;
+  exceeds(keysMax: number, bytesMax: number): boolean {
+    return this.size > keysMax || this.#keyBytes + this.items * ITEM_BYTES > bytesMax;
+  }
+
+  /** Invalidates the oldest keys, until the table is somewhat below its limits. */
+  *trim(keysMax: number, bytesMax: number): Generator<number, void> {
     coverageProbe("tracking: keys evicted");
-    for (const [name, entry] of this.#trackers) {
-      if (!exceeds(1 - EVICTED_SHARE)) return;
-      for (const tracker of trackersOf(entry)) this.#invalidate(tracker, name);
+    const share = 1 - EVICTED_SHARE;
+    for (const name of this.#trackers.keys()) {
+      if (!this.exceeds(Math.ceil(share * keysMax), share * bytesMax)) return;
+      yield* this.invalidate(keyOfMapKey(name), undefined);
     }
   }
 }

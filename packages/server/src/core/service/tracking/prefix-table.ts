@@ -1,11 +1,16 @@
 import type { ChangeListener } from "../../node/index.ts";
-import type { Tracker } from "./tracker.ts";
+import { Invalidation, type Tracker } from "./tracker.ts";
 
 /** The length of prefixes is limited, because each changed key is looked up once for every length that is in use. */
 export const PREFIX_BYTES_MAX = 1_024;
 /** The prefixes of one connection are limited, because a new prefix is compared with all the others. */
 export const CONNECTION_PREFIXES_MAX = 1_024;
 export const NODE_PREFIXES_MAX = 65_536;
+
+/** The cost of looking up a key, and of copying one into a message. */
+export const KEY_WORK_BYTES = 256;
+
+type Changes = Parameters<ChangeListener["changed"]>[0];
 
 /** The prefixes of this node's clients in BCAST mode. */
 export class PrefixTable {
@@ -45,20 +50,53 @@ export class PrefixTable {
     return false;
   }
 
-  /** Sends each tracker one message with all of its keys. */
-  invalidate(changes: Parameters<ChangeListener["changed"]>[0]): void {
+  /** Sends each tracker one message with all of its keys. Trackers with the same changed prefixes share the message. */
+  *invalidate(changes: Changes): Generator<number, void> {
     if (this.items === 0) return;
-    const keysOf = new Map<Tracker, string[]>();
-    for (const [key, writer] of changes) {
+    /** For each prefix, the indices of its changes. */
+    const changed = new Map<string, number[]>();
+    for (const [index, [key]] of changes.entries()) {
       for (const [length, byPrefix] of this.#trackers) {
-        for (const tracker of byPrefix.get(key.slice(0, length)) ?? []) {
-          if (tracker.ignores(writer)) continue;
-          const keys = keysOf.get(tracker);
-          if (keys === undefined) keysOf.set(tracker, [key]);
-          else if (keys.at(-1) !== key) keys.push(key);
+        const prefix = key.slice(0, length);
+        if (key.length < length || !byPrefix.has(prefix)) continue;
+        if (changed.get(prefix)?.push(index) === undefined) changed.set(prefix, [index]);
+      }
+      yield KEY_WORK_BYTES * this.#trackers.size;
+    }
+    const writers = new Set(changes.map(([, writer]) => writer));
+    const served = new Set<Tracker>();
+    for (const prefix of changed.keys()) {
+      let last: { readonly prefixes: readonly string[]; readonly invalidation: Invalidation } | undefined;
+      for (const tracker of [...(this.#trackers.get(prefix.length)?.get(prefix) ?? [])]) {
+        if (served.has(tracker) || !tracker.prefixes.has(prefix)) continue;
+        served.add(tracker);
+        const prefixes = [...tracker.prefixes].filter((own) => changed.has(own));
+        const hasWritten = tracker.writer !== undefined && writers.has(tracker.writer);
+        let workBytes = KEY_WORK_BYTES * tracker.prefixes.size;
+        let invalidation = !hasWritten && areEqual(prefixes, last?.prefixes) ? last?.invalidation : undefined;
+        if (invalidation === undefined) {
+          const indices = prefixes.flatMap((own) => changed.get(own) as number[]);
+          const keys = keysFor(tracker, changes, indices);
+          workBytes += KEY_WORK_BYTES * indices.length;
+          if (keys.length > 0) invalidation = new Invalidation(keys);
+          if (invalidation !== undefined && !hasWritten) last = { prefixes, invalidation };
         }
+        if (invalidation !== undefined) tracker.send(invalidation);
+        yield workBytes + (invalidation?.workBytes ?? 0);
       }
     }
-    for (const [tracker, keys] of keysOf) tracker.invalidate(keys);
   }
+}
+
+const areEqual = (one: readonly string[], other: readonly string[] | undefined): boolean =>
+  one.length === other?.length && one.every((prefix, at) => prefix === other[at]);
+
+/** Returns the keys of these changes in their order, except for those that the tracker ignores. */
+function keysFor(tracker: Tracker, changes: Changes, indices: number[]): string[] {
+  const keys: string[] = [];
+  for (const index of indices.sort((one, other) => one - other)) {
+    const [key, writer] = changes[index] as Changes[number];
+    if (!tracker.ignores(writer) && keys.at(-1) !== key) keys.push(key);
+  }
+  return keys;
 }

@@ -9,19 +9,19 @@ import {
   type Reply,
 } from "../../execution/commands/index.ts";
 import type { WriterId } from "../../execution/state-machine/index.ts";
-import { PushedMessage, type Receiver, type Subscriber, type SubscriberOutputLimits } from "../pubsub/index.ts";
+import { PushedMessage, pushOf, type Receiver, type Subscriber, type WaitingClient } from "../pubsub/index.ts";
 
 const CHANNEL = latin1Bytes("__redis__:invalidate");
 
 /** The connection of a client that tracks keys, or that receives the invalidations of one. */
-export interface TrackingClient extends Receiver {
+export interface TrackingClient extends Receiver, WaitingClient {
   tracker: Tracker | undefined;
+  /** Another client has named this one with REDIRECT. */
+  isRedirectTarget: boolean;
   readonly subscriber: Subscriber | undefined;
   readonly closed: boolean;
   /** From CLIENT SETINFO. */
   readonly libraryName: string;
-  /** Sends a RESP3 push at once. It follows the replies that have been written, and overtakes all others. */
-  pushAhead(message: PushedMessage): void;
 }
 
 export interface TrackingOptions {
@@ -46,6 +46,35 @@ export interface ReadCommand {
   readonly sessionHeader?: unknown;
 }
 
+/** The cost of giving an invalidation to a client, in addition to the bytes of its keys. */
+const INVALIDATION_WORK_BYTES = 512;
+
+/** An invalidation that is encoded once, however many clients get it. Without keys, it means the whole cache. */
+export class Invalidation {
+  /** The cost of sending it to one client. */
+  readonly workBytes: number;
+  readonly #names: Reply;
+  #push: PushedMessage | undefined;
+  #message: PushedMessage | undefined;
+
+  constructor(keys?: readonly string[]) {
+    this.#names = keys === undefined ? NIL : array(keys.map((key) => bulk(latin1Bytes(key))));
+    this.workBytes = (keys ?? []).reduce((bytes, key) => bytes + key.length + 16, INVALIDATION_WORK_BYTES);
+  }
+
+  /** The form for RESP3. */
+  get push(): PushedMessage {
+    this.#push ??= new PushedMessage(pushOf("invalidate", this.#names));
+    return this.#push;
+  }
+
+  /** The form for a subscribed RESP2 client. */
+  get message(): PushedMessage {
+    this.#message ??= new PushedMessage(pushOf("message", CHANNEL, this.#names));
+    return this.#message;
+  }
+}
+
 /** One connection's tracking, from CLIENT TRACKING ON until OFF. */
 export class Tracker {
   readonly client: TrackingClient;
@@ -61,12 +90,10 @@ export class Tracker {
   /** With NOLOOP, the id that the client's writes carry. The client is not told of changes with this id. */
   writer: WriterId | undefined;
   #hasCaching = false;
-  readonly #unread: SubscriberOutputLimits;
 
-  constructor(client: TrackingClient, options: TrackingOptions, unread: SubscriberOutputLimits) {
+  constructor(client: TrackingClient, options: TrackingOptions) {
     this.client = client;
     this.options = options;
-    this.#unread = unread;
   }
 
   /** Call this for each command outside a transaction, so that CLIENT CACHING before MULTI lasts until EXEC. */
@@ -88,19 +115,21 @@ export class Tracker {
 
   /** Without `keys`, the client must drop its whole cache. */
   invalidate(keys?: readonly string[]): void {
+    this.send(new Invalidation(keys));
+  }
+
+  send(invalidation: Invalidation): void {
     const { client } = this;
     const { redirect = client } = this.options;
     if (redirect.closed) {
       this.isRedirectBroken = true;
-      return this.#send(client, new PushedMessage("tracking-redir-broken", integer(redirect.publicId)));
+      return this.#send(client, new PushedMessage(pushOf("tracking-redir-broken", integer(redirect.publicId))));
     }
-    const names = keys === undefined ? NIL : array(keys.map((key) => bulk(latin1Bytes(key))));
-    if (redirect.resp === 3) return this.#send(redirect, new PushedMessage("invalidate", names));
+    if (redirect.resp === 3) return this.#send(redirect, invalidation.push);
     // A RESP2 client can tell a message from a reply only while it is subscribed.
     const { subscriber } = redirect;
     if (this.options.redirect === undefined || subscriber === undefined || subscriber.total === 0) return;
-    redirect.push(new PushedMessage("message", CHANNEL, names));
-    this.#unread.pushed(redirect);
+    redirect.push(invalidation.message, false);
   }
 
   /**
@@ -130,8 +159,7 @@ export class Tracker {
   }
 
   #send(client: TrackingClient, message: PushedMessage): void {
-    if (client.resp !== 3 || client.closed) return;
-    client.pushAhead(message);
-    this.#unread.pushed(client);
+    // The push follows the replies that have been written, and overtakes all others.
+    if (client.resp === 3) client.push(message, true);
   }
 }

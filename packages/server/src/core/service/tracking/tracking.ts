@@ -1,12 +1,20 @@
 import { coverageProbe, keyOfMapKey, latin1 } from "../../base/index.ts";
+import { SlicedTasks, type Task } from "../../execution/admission/index.ts";
 import { isExec, isWrite, type Reply, slotOfKey } from "../../execution/commands/index.ts";
 import { type ChangeListener, FEED_SILENCE_MS, type NodeApi } from "../../node/index.ts";
-import type { SubscriberOutputLimits } from "../pubsub/index.ts";
+import { WaitingClients } from "../pubsub/index.ts";
 import { KeyTable } from "./key-table.ts";
-import { PrefixTable } from "./prefix-table.ts";
+import { KEY_WORK_BYTES, PrefixTable } from "./prefix-table.ts";
 import { mayReadKeys, readKeysOf, runsScripts, writtenKeysOf } from "./read-keys.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { type ReadCommand, type TrackedRead, Tracker, type TrackingClient, type TrackingOptions } from "./tracker.ts";
+import {
+  Invalidation,
+  type ReadCommand,
+  type TrackedRead,
+  Tracker,
+  type TrackingClient,
+  type TrackingOptions,
+} from "./tracker.ts";
 
 /** The memory of the tracked keys of a node, if the memory budget allows as much. */
 const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
@@ -15,6 +23,14 @@ const TRACKED_BYTES_MAX: number = 256 * 1024 * 1024;
  * report, the shard's keys are invalidated as soon as they are read.
  */
 const START_MS_MAX = 1_000;
+/** The memory of the changes that wait for a time slice. Beyond it, all clients are told to drop their caches. */
+export const WAITING_CHANGES_BYTES_MAX: number = 16 * 1024 * 1024;
+/** The memory of such a change in addition to its key. */
+const CHANGE_BYTES = 64;
+
+type Changes = Parameters<ChangeListener["changed"]>[0];
+/** Why all caches are invalidated: databases were cleared, changes may be missing, or a leader stays silent. */
+type Reason = "allChanged" | "lost" | "silent";
 
 export interface TrackingCounts {
   readonly clients: number;
@@ -24,15 +40,20 @@ export interface TrackingCounts {
 }
 
 export interface TrackingDependencies {
-  readonly node: Pick<NodeApi, "keyChanges" | "onTick" | "nowMs">;
-  readonly unread: SubscriberOutputLimits;
+  readonly node: Pick<NodeApi, "keyChanges" | "onTick" | "nowMs" | "admission">;
+  /** The clock that ends a time slice. */
+  clockMs(): number;
   /** 0 means that only the memory is limited. */
   readonly settings: { readonly trackedKeysMax: number };
   /** The share of the memory budget for output. The table of keys may use the same amount in addition. */
   readonly outputBytes: number;
 }
 
-/** Client-side caching on one node. It turns the changes that the leaders report into invalidations for its clients. */
+/**
+ * Client-side caching on one node. It turns the changes that the leaders report into invalidations for its clients. If
+ * those are many, they are sent in time slices. Reads in flight learn of a change at once, and a key stays in the table
+ * until its invalidation is sent, so the delay loses none.
+ */
 export class Tracking implements ChangeListener {
   readonly prefixes: PrefixTable = new PrefixTable();
   readonly #deps: TrackingDependencies;
@@ -41,11 +62,19 @@ export class Tracking implements ChangeListener {
   readonly #recent: RecentChanges = new RecentChanges();
   /** The calls of `whenReady` that wait, with their deadlines. */
   readonly #readyCallbacks: Map<() => void, number> = new Map();
+  readonly #tasks: SlicedTasks;
+  /** These describe the tasks that have not begun. There is at most one of each kind. */
+  #waitingChanges: Changes[] = [];
+  #waitingBytes = 0;
+  readonly #waitingReasons: Set<Reason> = new Set();
+  #isTrimming = false;
+  readonly #pings: WaitingClients = new WaitingClients();
   #readsInFlight = 0;
   #lostMs = 0;
 
   constructor(deps: TrackingDependencies) {
     this.#deps = deps;
+    this.#tasks = new SlicedTasks(deps.node.admission, () => deps.clockMs());
     deps.node.keyChanges.listen(this);
     deps.node.onTick((nowMs) => this.#onTick(nowMs));
   }
@@ -72,11 +101,12 @@ export class Tracking implements ChangeListener {
 
   /** Turns tracking on, or changes its options and adds prefixes. */
   enable(client: TrackingClient, options: TrackingOptions, prefixes: readonly string[]): void {
-    const tracker = client.tracker ?? new Tracker(client, options, this.#deps.unread);
+    const tracker = client.tracker ?? new Tracker(client, options);
     client.tracker = tracker;
     tracker.options = options;
     tracker.writer = options.isNoLoop ? this.#deps.node.keyChanges.newWriter() : undefined;
     tracker.isRedirectBroken = false;
+    if (options.redirect !== undefined) options.redirect.isRedirectTarget = true;
     this.#trackers.add(tracker);
     for (const prefix of prefixes) this.prefixes.add(tracker, prefix);
   }
@@ -90,7 +120,22 @@ export class Tracking implements ChangeListener {
     this.#keys.forget(tracker);
     this.prefixes.forget(tracker);
     this.#endReads(tracker, tracker.readsInFlight);
-    this.#deps.unread.forget(client);
+  }
+
+  /**
+   * A client takes the reply to PING as a sign that it has had all invalidations. This returns false if the command must
+   * wait for some. The client is then woken later.
+   */
+  admitsPing(client: TrackingClient): boolean {
+    if (this.#pings.takeTurn(client) || this.#tasks.isEmpty) return true;
+    if (client.tracker === undefined && !client.isRedirectTarget) return true;
+    if (this.#pings.add(client)) this.#tasks.add(this.#releasePing(client));
+    return false;
+  }
+
+  *#releasePing(client: TrackingClient): Task {
+    this.#pings.release(client);
+    yield KEY_WORK_BYTES;
   }
 
   /**
@@ -175,43 +220,77 @@ export class Tracking implements ChangeListener {
 
   #trim(): void {
     const { settings, outputBytes } = this.#deps;
-    this.#keys.trim(settings.trackedKeysMax || Number.POSITIVE_INFINITY, Math.min(TRACKED_BYTES_MAX, outputBytes));
+    const keysMax = settings.trackedKeysMax || Number.POSITIVE_INFINITY;
+    const bytesMax = Math.min(TRACKED_BYTES_MAX, outputBytes);
+    if (this.#isTrimming || !this.#keys.exceeds(keysMax, bytesMax)) return;
+    this.#isTrimming = true;
+    this.#tasks.start(this.#evict(keysMax, bytesMax));
   }
 
-  changed(keys: Parameters<ChangeListener["changed"]>[0]): void {
-    for (const [key, writer] of keys) {
-      if (this.#readsInFlight > 0) this.#recent.add(key, writer);
-      this.#keys.invalidate(key, writer);
+  *#evict(keysMax: number, bytesMax: number): Task {
+    yield* this.#keys.trim(keysMax, bytesMax);
+    this.#isTrimming = false;
+  }
+
+  changed(keys: Changes): void {
+    if (this.#readsInFlight > 0) for (const [key, writer] of keys) this.#recent.add(key, writer);
+    if (this.#waitingBytes > WAITING_CHANGES_BYTES_MAX) {
+      // The task that waits for these changes stays, and finds none of them.
+      this.#waitingChanges = [[]];
+      this.#waitingBytes = 0;
+      this.#invalidateAll("lost");
     }
-    this.prefixes.invalidate(keys);
+    for (const [key] of keys) this.#waitingBytes += CHANGE_BYTES + key.length;
+    if (this.#waitingChanges.push(keys) === 1) this.#tasks.start(this.#invalidateChanged());
+  }
+
+  *#invalidateChanged(): Task {
+    const changes = this.#waitingChanges.flat();
+    this.#waitingChanges = [];
+    this.#waitingBytes = 0;
+    for (const [key, writer] of changes) {
+      if (this.#keys.has(key)) yield* this.#keys.invalidate(key, writer);
+      else yield KEY_WORK_BYTES;
+    }
+    yield* this.prefixes.invalidate(changes);
   }
 
   allChanged(): void {
-    this.#invalidateAll(() => true);
+    this.#invalidateAll("allChanged");
   }
 
   lost(): void {
     const { keyChanges, nowMs } = this.#deps.node;
     this.#lostMs = nowMs;
-    for (const tracker of this.#trackers) {
-      if (!tracker.needsKeyNames || tracker.keys.size === 0) continue;
-      const names = Array.from(tracker.keys, keyOfMapKey);
-      this.#keys.forget(tracker);
-      tracker.invalidate(names);
-    }
-    this.#invalidateAll(({ keys, prefixes }) => keys.size + prefixes.size > 0);
+    this.#invalidateAll("lost");
     if (keyChanges.coversAll) this.#runReadyCallbacks(Number.POSITIVE_INFINITY);
   }
 
-  #invalidateAll(isAffected: (tracker: Tracker) => boolean): void {
-    this.#recent.markAllChanged();
-    for (const tracker of this.#trackers) {
-      if (!isAffected(tracker)) continue;
-      const surviving = tracker.keysToInvalidateByName();
-      this.#keys.forget(tracker);
-      tracker.invalidate();
-      if (surviving.length > 0) tracker.invalidate(surviving);
+  #invalidateAll(reason: Reason): void {
+    if (reason !== "silent") this.#recent.markAllChanged();
+    if (this.#trackers.size === 0 || this.#waitingReasons.has(reason)) return;
+    this.#waitingReasons.add(reason);
+    this.#tasks.start(this.#dropCaches(reason));
+  }
+
+  *#dropCaches(reason: Reason): Task {
+    this.#waitingReasons.delete(reason);
+    const all = new Invalidation();
+    for (const tracker of [...this.#trackers]) {
+      const workBytes = all.workBytes + KEY_WORK_BYTES * tracker.keys.size;
+      if (this.#trackers.has(tracker)) this.#dropCache(tracker, reason, all);
+      yield workBytes;
     }
+  }
+
+  #dropCache(tracker: Tracker, reason: Reason, all: Invalidation): void {
+    if (reason === "silent") return tracker.prefixes.size > 0 ? tracker.send(all) : undefined;
+    if (reason === "lost" && tracker.keys.size + tracker.prefixes.size === 0) return;
+    const isByName = reason === "lost" && tracker.needsKeyNames;
+    const names = isByName ? Array.from(tracker.keys, keyOfMapKey) : tracker.keysToInvalidateByName();
+    this.#keys.forget(tracker);
+    if (!isByName) tracker.send(all);
+    if (names.length > 0) tracker.invalidate(names);
   }
 
   #runReadyCallbacks(untilMs: number): void {
@@ -230,6 +309,6 @@ export class Tracking implements ChangeListener {
     // A leader is not reporting, so BCAST clients are told periodically to drop their whole cache. They may read
     // through other connections, so this node does not know which keys they have cached.
     this.#lostMs = nowMs;
-    for (const tracker of this.#trackers) if (tracker.prefixes.size > 0) tracker.invalidate();
+    this.#invalidateAll("silent");
   }
 }

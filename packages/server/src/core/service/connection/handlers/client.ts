@@ -38,19 +38,16 @@ const CONNECTION_BYTES = 4_096;
  * broken redirect, B for BCAST, r for READONLY, and N for none.
  */
 function flagsOf({ usage, subscriber, isMonitor, isReadOnly, blockedBy, tracker }: Client): string {
-  const listens = (subscriber?.total ?? 0) > 0;
-  const letters = {
-    O: isMonitor,
-    P: listens,
-    x: usage.queued >= 0,
-    b: blockedBy !== undefined,
-    t: tracker !== undefined,
-    R: tracker?.isRedirectBroken === true,
-    B: tracker?.options.mode === "bcast",
-    r: isReadOnly,
-  };
-  const flags = Object.entries(letters).map(([letter, is]) => (is ? letter : ""));
-  return flags.join("") || "N";
+  const flags =
+    (isMonitor ? "O" : "") +
+    ((subscriber?.total ?? 0) > 0 ? "P" : "") +
+    (usage.queued >= 0 ? "x" : "") +
+    (blockedBy === undefined ? "" : "b") +
+    (tracker === undefined ? "" : "t") +
+    (tracker?.isRedirectBroken === true ? "R" : "") +
+    (tracker?.options.mode === "bcast" ? "B" : "") +
+    (isReadOnly ? "r" : "");
+  return flags || "N";
 }
 
 /** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
@@ -66,39 +63,19 @@ function describe(client: Client, { serverInfo, nowMs }: SharedState): string {
     usage.outputCapacityBytes +
     usage.waitingBytes +
     pendingBytes;
-  const fields: readonly (readonly [string, string | number])[] = [
-    ["id", client.publicId],
-    ["addr", client.address],
-    ["laddr", client.socket.localAddress],
-    ["fd", -1],
-    ["name", client.name],
-    ["age", seconds(serverInfo.wallMs() - client.openedMs)],
-    ["idle", seconds(nowMs - client.activeMs)],
-    ["flags", flagsOf(client)],
-    ["db", client.database],
-    ["sub", client.subscriber?.names.channel.size ?? 0],
-    ["psub", client.subscriber?.names.pattern.size ?? 0],
-    ["ssub", client.subscriber?.names.shardChannel.size ?? 0],
-    ["multi", usage.queued],
-    ["watch", usage.watched],
-    ["qbuf", usage.bufferedBytes],
-    ["qbuf-free", usage.spareBytes],
-    ["multi-mem", usage.transactionBytes],
-    ["rbs", usage.outputCapacityBytes],
-    ["obl", usage.outputBytes],
-    ["oll", usage.pendingReplies],
-    ["omem", pendingBytes + usage.waitingBytes],
-    ["tot-mem", memory],
-    ["events", "r"],
-    ["cmd", client.lastCommand?.name ?? "NULL"],
-    ["user", client.user?.name ?? DEFAULT_USER],
-    ["redir", redirectOf(client)],
-    ["resp", client.resp],
-    ["lib-name", client.libraryName],
-    ["lib-ver", client.libraryVersion],
-    ...(client.proxyToken === undefined ? [] : [["via", client.socket.remoteAddress] as const]),
-  ];
-  return fields.map(([name, value]) => `${name}=${value}`).join(" ");
+  const names = client.subscriber?.names;
+  return (
+    `id=${client.publicId} addr=${client.address} laddr=${client.socket.localAddress} fd=-1 name=${client.name} ` +
+    `age=${seconds(serverInfo.wallMs() - client.openedMs)} idle=${seconds(nowMs - client.activeMs)} ` +
+    `flags=${flagsOf(client)} db=${client.database} ` +
+    `sub=${names?.channel.size ?? 0} psub=${names?.pattern.size ?? 0} ssub=${names?.shardChannel.size ?? 0} ` +
+    `multi=${usage.queued} watch=${usage.watched} qbuf=${usage.bufferedBytes} qbuf-free=${usage.spareBytes} ` +
+    `multi-mem=${usage.transactionBytes} rbs=${usage.outputCapacityBytes} obl=${usage.outputBytes} ` +
+    `oll=${usage.pendingReplies} omem=${pendingBytes + usage.waitingBytes} tot-mem=${memory} events=r ` +
+    `cmd=${client.lastCommand?.name ?? "NULL"} user=${client.user?.name ?? DEFAULT_USER} redir=${redirectOf(client)} ` +
+    `resp=${client.resp} lib-name=${client.libraryName} lib-ver=${client.libraryVersion}` +
+    (client.proxyToken === undefined ? "" : ` via=${client.socket.remoteAddress}`)
+  );
 }
 
 export function list([option, ...values]: readonly Uint8Array[], shared: SharedState): Reply {

@@ -1,11 +1,12 @@
 import { assert, CONNECTION_OUTPUT_BYTES_MAX } from "../../../base/index.ts";
 import type { ReplyMemory } from "../../../execution/admission/index.ts";
 import { type Reply, replyBytes } from "../../../execution/commands/index.ts";
-import { ReplyWriter } from "../../../execution/resp/index.ts";
-import type { PushedMessage } from "../../pubsub/index.ts";
+import { ReplyWriter, type RespVersion } from "../../../execution/resp/index.ts";
+import { type EncodedMessages, SHARED_BYTES_MIN } from "../../pubsub/index.ts";
 import type { CommandTimer } from "../../statistics/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
 import { dependsOnData, InFlightRequest, QueuedReply, TO_COORDINATOR } from "./in-flight-request.ts";
+import { type OutputMemory, PacedOutput } from "./paced-output.ts";
 import { PendingLocalCommand } from "./pending-local-command.ts";
 import { RequestState } from "./request-state.ts";
 import { StreamedReplies } from "./streamed-replies.ts";
@@ -19,6 +20,19 @@ export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
 
 /** Whether the reply is a pub/sub message, or the confirmations of SUBSCRIBE or a related command (one per channel). */
 const isPubSubOutput = ({ type }: Reply): boolean => type === "push" || type === "consecutiveReplies";
+
+/** Encoded messages that wait for a reply. To all other code they look like a reply without content. */
+class HeldMessages {
+  readonly type = "consecutiveReplies";
+  readonly replies: readonly Reply[] = [];
+  readonly messages: EncodedMessages;
+  readonly bytes: number;
+
+  constructor(messages: EncodedMessages, resp: RespVersion) {
+    this.messages = messages;
+    this.bytes = messages.bytes(resp).reduce((sum, { length }) => sum + length, 0);
+  }
+}
 
 /**
  * A reorder buffer that puts one connection's replies into the order of its commands. The queue has an item for each
@@ -35,6 +49,7 @@ export class ReplyQueue {
   /** The encoded replies that have not been written to the socket yet. */
   readonly out: ReplyWriter = new ReplyWriter();
   readonly streamed: StreamedReplies;
+  readonly output: PacedOutput;
   /** The number of items in the queue. */
   length = 0;
   /** The size of the replies that wait for earlier ones, except for large replies. */
@@ -58,17 +73,22 @@ export class ReplyQueue {
   #messagesAfter: QueuedReply | undefined;
   /** The messages that the running command has published to its own client. */
   readonly #ownMessages: Reply[] = [];
-  readonly #socket: ClientSocket;
   readonly #send: (bytes: Uint8Array) => boolean;
   readonly #largeFromBytes: number;
   readonly #timer: Pick<CommandTimer, "checkReply">;
 
-  constructor(socket: ClientSocket, memory: ReplyMemory, timer: Pick<CommandTimer, "checkReply">) {
+  constructor(
+    socket: ClientSocket,
+    memory: ReplyMemory,
+    unread: OutputMemory,
+    timer: Pick<CommandTimer, "checkReply">,
+  ) {
+    const output = new PacedOutput(socket, unread);
+    this.output = output;
     this.#timer = timer;
-    this.streamed = new StreamedReplies(socket, memory);
+    this.streamed = new StreamedReplies(output, memory);
     this.#largeFromBytes = memory.limits.largeBytes;
-    this.#socket = socket;
-    this.#send = (bytes) => socket.write(bytes);
+    this.#send = (bytes) => output.write(bytes);
   }
 
   get isEmpty(): boolean {
@@ -120,19 +140,26 @@ export class ReplyQueue {
    * Sends a pub/sub message, and returns false if the message has to wait. In RESP3, a message overtakes the replies of
    * commands that cannot have published it.
    */
-  push(message: PushedMessage): boolean {
+  push(messages: EncodedMessages): boolean {
     // In RESP2, a message never overtakes a reply. The command in flight may be an EXEC that contains SUBSCRIBE, and
     // the client would mistake the message for the reply to that EXEC.
     if (this.#messagesAfter !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
-      this.#holdMessage(message.reply);
+      this.#holdMessage(new HeldMessages(messages, this.out.resp));
       return false;
     }
-    for (const bytes of message.bytes(this.out.resp)) this.out.encoded(bytes);
+    this.pushAhead(messages);
     return true;
   }
 
+  /** Sends messages after the replies that are encoded, and before all others. */
+  pushAhead(messages: EncodedMessages): void {
+    this.output.isPaced = true;
+    for (const bytes of messages.bytes(this.out.resp)) this.out.encoded(bytes, SHARED_BYTES_MIN);
+  }
+
   /** Keeps a message that the client's current command has published to this same client, until `endCommand`. */
-  pushAfterReply({ reply }: PushedMessage): void {
+  pushAfterReply(messages: EncodedMessages): void {
+    const reply = new HeldMessages(messages, this.out.resp);
     this.#countWaiting(reply, 1);
     this.#ownMessages.push(reply);
   }
@@ -241,24 +268,30 @@ export class ReplyQueue {
 
   /** Writes the encoded replies, or the next piece of a large reply, to the socket. Returns the number of bytes. */
   writeToSocket(): number {
-    const { out, streamed } = this;
+    const { out, streamed, output } = this;
+    if (output.queuedBytes > 0) output.fillSocket();
     let bytes = streamed.sendPiece();
     if (out.length > 0 && streamed.isEmpty) {
       bytes += out.length;
       out.sendTo(this.#send);
     }
-    this.#pendingBytes = this.#socket.pendingBytes;
+    output.isPaced = output.queuedBytes > 0;
+    this.#pendingBytes = output.pendingBytes;
     this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE || !streamed.isEmpty;
     return bytes;
   }
 
   /** The socket's output buffer has drained. */
   onSocketDrained(): void {
-    this.#pendingBytes = 0;
-    this.isBackedUp = !this.streamed.isEmpty;
+    this.#pendingBytes = this.output.queuedBytes;
+    this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE || !this.streamed.isEmpty;
   }
 
   #countWaiting(reply: Reply, sign: 1 | -1): void {
+    if (reply instanceof HeldMessages) {
+      this.waitingBytes += sign * reply.bytes;
+      return;
+    }
     const bytes = replyBytes(reply);
     if (bytes > this.#largeFromBytes) this.#largeWaitingBytes += sign * bytes;
     else this.waitingBytes += sign * bytes;
@@ -293,7 +326,8 @@ export class ReplyQueue {
     if (reply.type === "error") this.wasRefused ||= REFUSALS.has(reply.kind);
     // As in Redis, CLIENT REPLY does not suppress pub/sub output.
     if (isPubSubOutput(reply)) {
-      this.out.reply(reply);
+      if (reply instanceof HeldMessages) this.pushAhead(reply.messages);
+      else this.out.reply(reply);
       return 0;
     }
     if (this.#repliesToSuppress > 0) {

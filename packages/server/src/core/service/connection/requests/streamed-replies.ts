@@ -21,10 +21,10 @@ export class StreamedReplies {
   /** The number of pieces that have been sent. It tells a slow client from one that has stalled. */
   pieces = 0;
   readonly #queue: Streamed[] = [];
-  readonly #socket: ClientSocket;
+  readonly #socket: Pick<ClientSocket, "write" | "pendingBytes">;
   readonly #memory: ReplyMemory;
 
-  constructor(socket: ClientSocket, memory: ReplyMemory) {
+  constructor(socket: Pick<ClientSocket, "write" | "pendingBytes">, memory: ReplyMemory) {
     this.#socket = socket;
     this.#memory = memory;
   }

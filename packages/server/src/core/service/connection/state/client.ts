@@ -13,7 +13,7 @@ import {
 import type { LoadGuard } from "../../../node/index.ts";
 import type { PipelineOrder } from "../../../replication/cluster/index.ts";
 import { type ServerInfo, seesSingleServer } from "../../admin/index.ts";
-import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
+import type { EncodedMessages, Inbox, PubSub, PubSubClient, Subscriber } from "../../pubsub/index.ts";
 import { type CommandTimer, LOWER_CASE, type Spelling } from "../../statistics/index.ts";
 import type { Tracker, TrackingClient } from "../../tracking/index.ts";
 import {
@@ -61,7 +61,7 @@ export interface ClientUsage {
    */
   readonly outputBytes: number;
   readonly outputCapacityBytes: number;
-  /** The replies that wait for earlier replies, and the large replies that are being sent. */
+  /** The replies that wait for earlier replies, the large replies that are being sent, and the queued messages. */
   readonly waitingBytes: number;
   /** The number of commands whose replies have not been written. */
   readonly pendingReplies: number;
@@ -132,8 +132,12 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   asyncReply: AsyncReply | undefined;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
+  /** Undefined until the first subscription or MONITOR. */
+  inbox: Inbox | undefined;
   /** Undefined unless CLIENT TRACKING is on. */
   tracker: Tracker | undefined;
+  /** Another client has named this one with CLIENT TRACKING REDIRECT. */
+  isRedirectTarget = false;
   /** Undefined until the first MULTI or WATCH. */
   transaction: TransactionState | undefined;
   /** True while a local command of a transaction runs. Its handler must reply at once. */
@@ -161,6 +165,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
       readonly serverInfo: ServerInfo;
       readonly node: LimitsSource & { readonly loadGuard: LoadGuard };
       readonly replyMemory: ReplyMemory;
+      readonly pubsub: Pick<PubSub, "unread">;
       readonly timer: CommandTimer;
       readonly input: InputBudget;
       readonly backlogs: Backlogs<Client>;
@@ -183,7 +188,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
     this.parser = new RequestParser(input, access, node);
     if (shared.serverInfo.openSentinel === true) this.parser.unauthenticatedArgsMax = OPEN_SENTINEL_ARGS_MAX;
     this.requests = new RequestCounts(shared);
-    this.replies = new ReplyQueue(socket, replyMemory, timer);
+    this.replies = new ReplyQueue(socket, replyMemory, shared.pubsub.unread, timer);
     this.user = access.anonymousUser;
   }
 
@@ -239,7 +244,12 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
 
   /** The bytes of replies and messages that the kernel has not accepted yet, not counting large replies. */
   get unsentBytes(): number {
-    return this.replies.out.length + this.replies.waitingBytes + this.socket.pendingBytes;
+    return this.replies.out.length + this.replies.waitingBytes + this.replies.output.pendingBytes;
+  }
+
+  /** The part of `unsentBytes` that waits for a full socket, in buffers that other clients may share. */
+  get retainedBytes(): number {
+    return this.replies.output.queuedBytes;
   }
 
   /** Whether the client is expected to be silent, because it uses MONITOR or has subscriptions. */
@@ -262,7 +272,7 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
       watched: transaction?.watched ?? 0,
       outputBytes: replies.out.length,
       outputCapacityBytes: replies.out.capacityBytes,
-      waitingBytes: replies.waitingBytes + replies.largeBytes,
+      waitingBytes: replies.waitingBytes + replies.largeBytes + replies.output.queuedBytes,
       pendingReplies: replies.length,
     };
   }
@@ -273,12 +283,11 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
   abstract wake(): void;
   /** Called at the end of an event-loop iteration for which the client was scheduled. */
   abstract onIterationEnd(): void;
-  /** Sends a pub/sub message. */
-  abstract push(message: PushedMessage): void;
-  /** Sends a RESP3 push, such as an invalidation, without waiting for the replies of commands in flight. */
-  abstract pushAhead(message: PushedMessage): void;
-  /** Sends output that is not the reply to a command, such as a MONITOR line. */
-  abstract sendUnsolicited(reply: Reply): void;
+  /** `Receiver` documents these four. They carry pub/sub messages, invalidations and the lines of MONITOR. */
+  abstract push(messages: EncodedMessages, overtakesReplies: boolean): void;
+  abstract append(messages: EncodedMessages, overtakesReplies: boolean): void;
+  abstract writeOutput(): void;
+  abstract catchUp(): void;
   /** Accepts no further commands, and closes the connection once all replies are sent. */
   abstract closeAfterReplies(): void;
   /**

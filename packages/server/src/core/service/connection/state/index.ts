@@ -11,7 +11,7 @@
 export { Client, type TransactionState } from "./client.ts";
 export { PauseMode, PUBLISHES } from "./client-pause.ts";
 export { BACKLOG_BYTES_EXEMPT, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./input-backlog.ts";
-export { COMMANDS_PER_CLOCK_CHECK } from "./intake-time-slice.ts";
+export { CLIENTS_PER_ITERATION_MIN, COMMANDS_PER_CLOCK_CHECK } from "./intake-time-slice.ts";
 export { MONITOR_OUTPUT_BYTES_MAX } from "./monitors.ts";
 export type { ReplicaWait, WaitCondition, WaitDone } from "./replica-waits.ts";
 export { isExpensive, SharedState } from "./shared-state.ts";

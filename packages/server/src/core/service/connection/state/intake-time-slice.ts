@@ -1,5 +1,7 @@
 /** The number of commands that a connection starts between two checks of the clock. */
 export const COMMANDS_PER_CLOCK_CHECK = 64;
+/** This many clients are served at the end of an event-loop iteration before the clock is checked. */
+export const CLIENTS_PER_ITERATION_MIN = 128;
 /** The length of the time slice, which all clients share. */
 const TIME_SLICE_MS = 10;
 

@@ -5,6 +5,7 @@ import {
   type Reply,
   scriptCallsOf,
 } from "../../../execution/commands/index.ts";
+import { Audience, type PubSub } from "../../pubsub/index.ts";
 import { redactedCommand, withSubcommand } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 
@@ -14,18 +15,23 @@ export const MONITOR_OUTPUT_BYTES_MAX: number = 8 * MIB;
 
 /** The clients that sent MONITOR. */
 export class Monitors {
-  readonly #clients: Set<Client> = new Set();
+  readonly #audience: Audience = new Audience(true);
+  readonly #pubsub: PubSub;
+
+  constructor(pubsub: PubSub) {
+    this.#pubsub = pubsub;
+  }
 
   get size(): number {
-    return this.#clients.size;
+    return this.#audience.members.size;
   }
 
   add(client: Client): void {
-    this.#clients.add(client);
+    this.#pubsub.backlog.join(client, this.#audience);
   }
 
   remove(client: Client): void {
-    this.#clients.delete(client);
+    this.#pubsub.backlog.leave(client, this.#audience);
   }
 
   /** Shows a client's command. As in Redis, admin commands are left out, because they may contain secrets. */
@@ -49,11 +55,6 @@ export class Monitors {
   }
 
   #send(line: string, wallMs: number): void {
-    const text = `${(wallMs / 1000).toFixed(6)} ${line}`;
-    for (const monitor of this.#clients) {
-      // A monitor that does not read must not make the node buffer without limit.
-      if (monitor.unsentBytes + text.length > MONITOR_OUTPUT_BYTES_MAX) monitor.kill();
-      else monitor.sendUnsolicited({ type: "simple", text });
-    }
+    this.#pubsub.send(this.#audience, { type: "simple", text: `${(wallMs / 1000).toFixed(6)} ${line}` });
   }
 }

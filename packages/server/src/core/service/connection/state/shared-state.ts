@@ -13,6 +13,7 @@ import { Tracking } from "../../tracking/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
 import { ClosedProxied } from "./closed-proxied.ts";
+import { ClosingSockets } from "./closing-sockets.ts";
 import { withClusterDefaults } from "./cluster-defaults.ts";
 import { Backlogs } from "./input-backlog.ts";
 import { IntakeTimeSlice } from "./intake-time-slice.ts";
@@ -78,7 +79,8 @@ export class SharedState {
   readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
   readonly slow: SlowCommands;
   readonly timer: CommandTimer;
-  readonly monitors: Monitors = new Monitors();
+  readonly monitors: Monitors;
+  readonly closingSockets: ClosingSockets;
   readonly pause: ClientPause = new ClientPause();
   readonly closedProxied: ClosedProxied = new ClosedProxied();
   readonly waits: ReplicaWaits;
@@ -107,10 +109,13 @@ export class SharedState {
     node.onTick(() => this.input.tick());
     this.access = new Access(serverInfo.secrets);
     this.settings = new Settings(serverInfo.directory, serverInfo.debugCommand, serverInfo.clientsMax);
-    this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single");
+    const clockMs = (): number => serverInfo.uptimeMs();
+    this.pubsub = new PubSub(node, this.budget.outputBytes, () => this.serverInfo.respPortMode === "single", clockMs);
+    this.monitors = new Monitors(this.pubsub);
+    this.closingSockets = new ClosingSockets(node, clockMs);
     this.primary = new SentinelPrimary(node, this.pubsub, this.serverInfo);
     const { outputBytes } = this.budget;
-    this.tracking = new Tracking({ node, unread: this.pubsub.unread, settings: this.settings, outputBytes });
+    this.tracking = new Tracking({ node, clockMs, settings: this.settings, outputBytes });
     this.slow = new SlowCommands(this.settings, () => serverInfo.wallMs());
     this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);
@@ -159,6 +164,11 @@ export class SharedState {
   /** Schedules the client to run once at the end of this event-loop iteration. */
   schedule(client: Client): void {
     this.scheduled.push(client);
+  }
+
+  /** The number of clients that wait for the end of an event-loop iteration. */
+  get scheduledCount(): number {
+    return this.scheduled.length;
   }
 
   /** Ends CLIENT PAUSE. Held commands continue at the end of this event-loop iteration. */

@@ -136,6 +136,11 @@ export class Transactions implements TransactionState {
     return this.#multi === undefined ? -1 : this.#multi.queue.length;
   }
 
+  /** Whether the transaction has a PUBLISH or SPUBLISH. */
+  get publishes(): boolean {
+    return this.#multi?.publishes === true;
+  }
+
   /** Whether the transaction has local commands that may be expensive, so that EXEC needs admission control. */
   get hasExpensiveLocalCommands(): boolean {
     const multi = this.#multi;
