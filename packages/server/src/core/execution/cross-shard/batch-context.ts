@@ -202,7 +202,7 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
   }
 
   protected override storedPage(from: Slot, count: number): StoredPage | null | undefined {
-    const page = this.#deps.wholeKeyspace.storedPage(from, count);
+    const page = this.#deps.wholeKeyspace.storedPage(from, count, this.usedWorkBytes);
     if (!page) return page;
     this.#earlierWrites ??= this.#indexWrites();
     return { ...page, ...pageAfterWrites(page, this.#earlierWrites.between(from, page.end)) };

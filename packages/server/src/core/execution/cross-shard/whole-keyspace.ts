@@ -71,9 +71,9 @@ export class WholeKeyspace {
   }
 
   /** Returns a page without the batch's writes, undefined on a cache miss, or null if a slot is too large. */
-  storedPage(from: Slot, count: number): StoredPage | null | undefined {
+  storedPage(from: Slot, count: number, workBytes: number): StoredPage | null | undefined {
     if (!this.requireLock()) return undefined;
-    const page = this.#listedSlots.page(from, count, this.#storedCount(databaseOf(from)));
+    const page = this.#listedSlots.page(from, count, this.#storedCount(databaseOf(from)), workBytes);
     if (page === null || "keys" in page) return page;
     this.slotsToList ??= page;
     this.#running.hasMissed = true;

@@ -2,7 +2,7 @@
 
 import { databaseOf, hashSlotOf, SLOT_COUNT, type Slot } from "../../base/index.ts";
 import type { ScannedKey } from "../../storage/store/index.ts";
-import { err, type KeyPage, LISTED_KEYS_MAX, type Reply } from "../commands/index.ts";
+import { err, type KeyPage, LISTED_KEY_WORK_BYTES, LISTED_KEYS_MAX, type Reply } from "../commands/index.ts";
 import { LISTED_LONG_KEYS_BYTES_MAX } from "./listed-keys.ts";
 
 /** A page examines at least this many keys. With Redis' default of 10, a loop would need a call for each slot. */
@@ -11,9 +11,14 @@ export const PAGE_KEYS_MIN = 1_000;
 export const LISTING_BYTES_TARGET: number = 32 * 1024 * 1024;
 /** The memory of a listed key, in addition to its name. */
 const KEY_OVERHEAD_BYTES = 16;
-/** Each miss restarts the command. To keep a loop linear, a listing has this many times the slots that it has passed. */
+/**
+ * Each miss restarts the command. To keep it linear, a listing has this many times the slots of the earlier ones, but
+ * costs at most this many times the work of the aborted run.
+ */
 const READ_AHEAD_FACTOR = 7;
 const READ_AHEAD_KEYS_MAX = 1_000_000;
+/** Reading ahead stops while this much memory is taken by slots that no page has used, and that are thus not charged. */
+const UNUSED_BYTES_MAX: number = 8 * LISTING_BYTES_TARGET;
 /** Slots differ in size, so a listing has this many times the slots that a page needs on average. */
 const PAGE_MARGIN = 1.25;
 
@@ -72,22 +77,37 @@ export interface StoredPage extends KeyPage {
 /** Both arrays are indexed by hash slot. */
 interface ListedDatabase {
   readonly slots: (SlotKeys | null | undefined)[];
-  /** For each slot that a page has used, the number of consecutive used slots that end with it. */
-  readonly runLengths: Uint16Array;
+  /** 1 for each slot that a page has used. */
+  readonly isUsed: Uint8Array;
+  listedSlots: number;
+  listedBytes: number;
 }
 
 /** The slots that have been listed for one command or cross-shard batch. Pages do not depend on how they arrived. */
 export class ListedSlots {
   readonly #databases: ListedDatabase[] = [];
+  #unusedBytes = 0;
 
   #database(number: number): ListedDatabase {
-    this.#databases[number] ??= { slots: new Array(SLOT_COUNT), runLengths: new Uint16Array(SLOT_COUNT) };
+    this.#databases[number] ??= {
+      slots: new Array(SLOT_COUNT),
+      isUsed: new Uint8Array(SLOT_COUNT),
+      listedSlots: 0,
+      listedBytes: 0,
+    };
     return this.#databases[number];
   }
 
   add({ database, from }: SlotsToList, listing: SlotListing): void {
-    const { slots } = this.#database(database);
-    for (let at = 0; at < listing.length; at += 1) slots[from + at] = listing[at];
+    const listed = this.#database(database);
+    for (const [at, keys] of listing.entries()) {
+      if (listed.slots[from + at] !== undefined) continue;
+      listed.slots[from + at] = keys;
+      const bytes = keys === null ? 0 : slotKeysBytes(keys);
+      listed.listedSlots += 1;
+      listed.listedBytes += bytes;
+      this.#unusedBytes += bytes;
+    }
   }
 
   /** Returns the slots up to the target size, or the slots that must be listed first. */
@@ -105,33 +125,46 @@ export class ListedSlots {
 
   /**
    * Returns a page, null if one of its slots is too large, or the slots that must be listed first. `keyCount` is the
-   * number of stored keys in the database.
+   * number of stored keys in the database, and `workBytes` the work of the command's run so far.
    */
-  page(from: Slot, count: number, keyCount: number): StoredPage | SlotsToList | null {
+  page(from: Slot, count: number, keyCount: number, workBytes: number): StoredPage | SlotsToList | null {
     if (keyCount === 0) return { keys: [], end: SLOT_COUNT, bytes: 0 };
     const database = databaseOf(from);
-    const { slots, runLengths } = this.#database(database);
+    const { slots, isUsed } = this.#database(database);
     const keys: ScannedKey[] = [];
     let bytes = 0;
     let end: number = hashSlotOf(from);
     for (; end < SLOT_COUNT && keys.length < count && bytes < LISTING_BYTES_TARGET; end += 1) {
       const slotKeys = slots[end];
       if (slotKeys === null) return null;
-      const passed = end === 0 ? 0 : (runLengths[end - 1] ?? 0);
-      if (slotKeys === undefined)
-        return { database, from: end, end: Math.min(end + slotsToRead(count, keyCount, passed), SLOT_COUNT) };
-      runLengths[end] = passed + 1;
+      if (slotKeys === undefined) return this.#slotsToList(database, end, count, keyCount, workBytes);
+      if (isUsed[end] === 0) this.#unusedBytes -= slotKeysBytes(slotKeys);
+      isUsed[end] = 1;
       unpack(slotKeys, end as Slot, keys);
       bytes += slotKeysBytes(slotKeys);
     }
     return { keys, end, bytes };
   }
-}
 
-function slotsToRead(count: number, keyCount: number, passedSlots: number): number {
-  const slotsPerKey = SLOT_COUNT / keyCount;
-  const ahead = Math.min(passedSlots * READ_AHEAD_FACTOR, READ_AHEAD_KEYS_MAX * slotsPerKey);
-  return Math.ceil(Math.max(count * PAGE_MARGIN * slotsPerKey, ahead));
+  /**
+   * Chooses the slots to list when `missing` is not listed. The cursors of a script may come in any order. Slots that
+   * cannot follow `missing`, because those are listed or do not exist, are therefore taken from before it.
+   */
+  #slotsToList(database: number, missing: number, count: number, keyCount: number, workBytes: number): SlotsToList {
+    const { slots, listedSlots, listedBytes } = this.#database(database);
+    const slotsPerKey = SLOT_COUNT / keyCount;
+    const keysAhead = Math.min((READ_AHEAD_FACTOR * workBytes) / LISTED_KEY_WORK_BYTES, READ_AHEAD_KEYS_MAX);
+    const mayReadAhead = this.#unusedBytes < UNUSED_BYTES_MAX;
+    const ahead = mayReadAhead ? Math.ceil(Math.min(READ_AHEAD_FACTOR * listedSlots, keysAhead * slotsPerKey)) : 0;
+    const ofPage = Math.ceil(count * PAGE_MARGIN * slotsPerKey);
+    let end = Math.min(missing + Math.max(ofPage, ahead), SLOT_COUNT);
+    while (slots[end - 1] !== undefined) end -= 1;
+    // A listing ends early at its target size, and should have reached `missing` by then.
+    const beforeMax = Math.floor((LISTING_BYTES_TARGET * listedSlots) / (PAGE_MARGIN * listedBytes + 1));
+    let from = missing - Math.min(Math.max(0, ahead - (end - missing)), beforeMax, missing);
+    while (slots[from] !== undefined) from += 1;
+    return { database, from, end };
+  }
 }
 
 function unpack({ names, lengths, expiries }: SlotKeys, slot: Slot, into: ScannedKey[]): void {

@@ -297,7 +297,7 @@ export abstract class RowLookups extends CommandBudget implements PageBudget {
   protected storedPage(from: Slot, count: number): StoredPage | null | undefined {
     const keyCount = this.keyCount(from);
     if (keyCount === undefined) return undefined;
-    const page = (this.#listedSlots ?? new ListedSlots()).page(from, count, keyCount);
+    const page = (this.#listedSlots ?? new ListedSlots()).page(from, count, keyCount, this.usedWorkBytes);
     if (page === null || "keys" in page) return page;
     this.keysToList ??= page;
     return undefined;

@@ -100,6 +100,25 @@ describe.each([1, 3])("with %i shards", (shards) => {
     expect(plain(cluster, PAGE_SIZE, "0")).toBe("99990");
   });
 
+  test("the listings and restarts of a script are few, whatever the order of its cursors", () => {
+    const cluster = filled(new TestCluster(shards), 30_000);
+    const listings = vi.spyOn(ListedSlots.prototype, "add");
+    const pages = vi.spyOn(ListedSlots.prototype, "page");
+    const calls = 60;
+    const counts = ["8000 + i", "8000 - i", "i * 270", "16383 - i * 270", "i * i * 7919 % 16384"].map((cursor) => {
+      listings.mockClear();
+      pages.mockClear();
+      const count = paged(
+        cluster,
+        `local n = 0 for i = 0, ${calls} do n = n + #redis.call('scan', ${cursor})[2] end return n`,
+      );
+      expect.soft(listings.mock.calls.length, cursor).toBeLessThanOrEqual(4 * (shards + 1));
+      expect.soft(pages.mock.calls.length, cursor).toBeLessThan(3 * calls);
+      return Number(count);
+    });
+    expect(Math.min(...counts)).toBeGreaterThan(55_000);
+  });
+
   test("a slot with too many keys fails only the pages that contain it", () => {
     const cluster = filled(new TestCluster(shards), 2_000);
     cluster.direct(["eval", "for i = 1, 100001 do redis.call('set', '{a}' .. i, 1) end", "1", "a"]);
