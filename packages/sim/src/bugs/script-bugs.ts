@@ -54,8 +54,8 @@ export const scriptsNotReplicated: Sabotage = {
 /** The first cursor of a script's SCAN names the page's last slot instead of the next one. */
 export const scanRepeatsSlot = (): Sabotage =>
   patched(ListedSlots, ({ page }) => ({
-    page(from, count, keyCount) {
-      const found = page.call(this, from, count, keyCount);
+    page(from, count, keyCount, workBytes) {
+      const found = page.call(this, from, count, keyCount, workBytes);
       const hasSeveralSlots = found !== null && "keys" in found && found.end > hashSlotOf(from) + 1;
       return hasSeveralSlots ? { ...found, end: found.end - (hashSlotOf(from) === 0 ? 1 : 0) } : found;
     },

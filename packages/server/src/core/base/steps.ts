@@ -1,6 +1,11 @@
 /** Long work as a coroutine, which yields wherever it may pause. Its result must not depend on whether it pauses. */
 export type Steps<Result = void> = Generator<void, Result, void>;
 
+/** Runs all steps without a pause. */
+export function runToEnd<Result>(steps: Steps<Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+}
+
 /** Calls `work` for consecutive ranges [from, to) of `count` items, and yields between them. */
 export function* inRanges(count: number, stepItems: number, work: (from: number, to: number) => void): Steps {
   for (let from = 0; from < count; from += stepItems) {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1Bytes, PAGING } from "../../base/index.ts";
-import { ABORTED, type CommandSpec, commandByName, type RunResult } from "../commands/index.ts";
+import { ABORTED, type CommandSpec, commandByName, type Reply, type RunResult } from "../commands/index.ts";
 import { compareValues } from "../commands/testing/as-redis.ts";
 import { RedisOracle, redisVersion } from "../commands/testing/redis.ts";
 import { shown } from "../commands/testing/rows.ts";
@@ -39,6 +39,37 @@ const WRITES = [
   "sort s alpha desc store l3",
   "zremrangebyrank z2 100 600",
   "zremrangebyscore z2 -inf 70",
+  "zrangestore z3 z 3 -3",
+  "zrangestore z4 z (90 5 byscore rev limit 2 900",
+  "geosearchstore near z fromlonlat -180 -85 byradius 900 km",
+  `rpush l4 ${many((at) => (at % 2 === 0 ? "x" : memberAt(at)))} last`,
+  "linsert l4 before last new",
+  "lrem l4 -300 x",
+  "lrem l4 0 x",
+];
+const ids = (step: number): string => many((at) => `${step * at + 1}-0`, 200);
+const named = (from: number): string => `fields 700 ${members(from, 700)}`;
+const STREAM = [
+  ...Array.from({ length: COUNT }, (_, at) => `xadd x ${at + 1}-0 f ${memberAt(at)}`),
+  "xgroup create x g 0",
+  "xreadgroup group g c streams x >",
+];
+/** These are not compared with Redis, which may lack them or choose other members. */
+const OTHER_WRITES = [
+  `hsetex h2 ex 900 fields ${COUNT} ${fields(0)}`,
+  `hexpire h2 800 ${named(0)}`,
+  `hpersist h2 ${named(1)}`,
+  `hgetex h2 px 5000 ${named(2)}`,
+  `hgetdel h2 ${named(3)}`,
+  "spop u 700",
+  `xclaim x g d 0 ${ids(7)}`,
+  `xack x g ${ids(2)}`,
+  `xdel x ${ids(5)}`,
+  `xdelex x delref ids 200 ${ids(3)}`,
+  `xackdel x g ids 200 ${ids(6)}`,
+  "xtrim x minid 400 acked",
+  "xtrim x maxlen 600 delref",
+  "xadd x delref maxlen 300 * f v",
 ];
 const READS = [
   "smembers s",
@@ -51,17 +82,50 @@ const READS = [
   "zunion 2 z2 i withscores",
   "sort_ro l3 alpha",
   "hvals h",
+  "zrange z3 0 -1 withscores",
+  "zrange z4 0 -1 withscores",
+  "lrange l4 0 -1",
+  "lpos l missing",
+  "zrange near 0 -1",
 ];
+const OTHER_READS = [
+  "hgetall h2",
+  "srandmember s -700",
+  "hrandfield h 700",
+  "zrandmember z 700",
+  "geosearch z fromlonlat -180 -85 byradius 900 km desc",
+];
+const ALL_WRITES = [...WRITES, ...OTHER_WRITES];
+const ALL_READS = [...READS, ...OTHER_READS];
+
+function withStream(): Entries {
+  const entries = new Entries().raise();
+  entries.add(...STREAM);
+  return entries;
+}
 
 test("each large write pauses many times, and nobody sees a part of it", () => {
-  const entries = new Entries().raise();
+  const entries = withStream();
   const replica = new Replica(LARGE_CACHE, { paging, clockCheckBytes: Number.POSITIVE_INFINITY });
   replica.apply(entries);
   const sizes = (): string[] =>
-    ["scard s", "hlen h", "llen l", "llen l2", "zcard z", "scard u", "zcard i", "zcard z2", "llen l3"].map((line) =>
-      replica.read(line),
-    );
-  for (const line of WRITES) {
+    [
+      "scard s",
+      "hlen h",
+      "llen l",
+      "llen l2",
+      "zcard z",
+      "scard u",
+      "zcard i",
+      "zcard z2",
+      "llen l3",
+      "zcard z3",
+      "llen l4",
+      "hlen h2",
+      "xlen x",
+      "xpending x g",
+    ].map((line) => replica.read(line));
+  for (const line of ALL_WRITES) {
     const before = sizes();
     const { index } = entries.add(line);
     let pauses = 0;
@@ -76,32 +140,37 @@ test("each large write pauses many times, and nobody sees a part of it", () => {
 });
 
 test("a replica whose rows are evicted during pauses, and that crashes, agrees with one that never pauses", () => {
-  const entries = new Entries().raise();
-  for (const line of WRITES) entries.add(line);
+  const entries = withStream();
+  for (const line of ALL_WRITES) entries.add(line);
   const [cold, warm] = [new Replica(0, { paging }), new Replica(LARGE_CACHE, { paging })];
   let pauses = 0;
   cold.apply(entries, () => {
     pauses += 1;
     if (pauses % 11 === 0) cold.flush();
-    if (pauses !== 150) return false;
+    if (pauses !== COUNT + 150) return false;
     cold.crash();
     return true;
   });
-  for (const entry of entries.all) expect(warm.machine.apply(entry, undefined).kind).toBe("applied");
+  for (const entry of entries.all) {
+    const reply = (at: number, given: Reply): void =>
+      expect(shown(given)).toBe(cold.replies.get(`${entry.index} ${at}`));
+    expect(warm.machine.apply(entry, { reply }).kind).toBe("applied");
+  }
+  cold.expectRepliesToStay();
   warm.keyspace.setAppliedIndex(warm.machine.applied.index);
-  expect(pauses).toBeGreaterThan(150);
-  for (const line of READS) expect(cold.read(line)).toBe(warm.read(line));
+  expect(pauses).toBeGreaterThan(COUNT + 150);
+  for (const line of [...ALL_READS, "xinfo stream x full count 0"]) expect(cold.read(line)).toBe(warm.read(line));
   cold.flush();
   warm.flush();
   for (const rowClass of [0, 1, 2]) expect(cold.rowsOf(rowClass)).toBe(warm.rowsOf(rowClass));
 });
 
 test("large reads pause, and give the same replies although other reads run in between", () => {
-  const entries = new Entries().raise();
-  for (const line of WRITES) entries.add(line);
+  const entries = withStream();
+  for (const line of ALL_WRITES) entries.add(line);
   const replica = new Replica(LARGE_CACHE, { paging });
   replica.apply(entries);
-  for (const line of READS) {
+  for (const line of ALL_READS) {
     const [name, ...args] = line.split(" ").map(latin1Bytes);
     const spec = commandByName(name as Uint8Array) as CommandSpec;
     const slices = new SlicedRead(1);

@@ -23,6 +23,7 @@ import {
   prefetchOverflowAhead,
   prefetchRank,
   prefetchSiblings,
+  prefetchSubtree,
   type ScanPosition,
 } from "./read-ahead.ts";
 import type { Shape } from "./shape.ts";
@@ -59,6 +60,8 @@ export abstract class Cursor<Source extends Pages = Pages> {
   valueEnd = 0;
   /** The number of leaves that `next`, `previous` and `advanceTo` have visited. It determines how far to read ahead. */
   #visitedLeaves = 0;
+  /** The number of calls of `advanceTo`. */
+  #advances = 0;
   /** True while `advanceTo` seeks another leaf. A missing page then starts read-ahead. */
   #readsAhead = false;
   /** The number of calls of `next` since the last seek, minus those of `previous`. Read-ahead grows with it. */
@@ -194,13 +197,11 @@ export abstract class Cursor<Source extends Pages = Pages> {
    * positioned.
    */
   advanceTo(other: Cursor): boolean {
+    this.#advances += 1;
     try {
       return this.#advanceTo(other);
     } catch (error) {
-      if (error instanceof CommandAborted)
-        eachAhead(other.#scanPosition(), (leaf, entry) =>
-          this.prefetchPath(leaf.subarray(entryHeaderAt(leaf, entry)), EMPTY_BYTES),
-        );
+      if (error instanceof CommandAborted) this.prefetchAlong(other, other.#moves);
       throw error;
     }
   }
@@ -297,6 +298,21 @@ export abstract class Cursor<Source extends Pages = Pages> {
   /** Like `prefetchPath`, for `seekAt`. */
   prefetchAt(index: number): void {
     prefetchRank(this.pages, this.root, index, this.#missedPart);
+  }
+
+  /** For a command that is aborting, and will read all leaves and this part of each element: queues the next level of missing pages. */
+  prefetchAll(part?: ElementPart): void {
+    prefetchSubtree(this.pages, this.root, part);
+  }
+
+  /**
+   * For a command that is aborting: queues the pages that `advanceTo` will need as `other` moves on. It reads ahead in
+   * proportion to `moves`.
+   */
+  prefetchAlong(other: Cursor, moves: number = this.#advances): void {
+    eachAhead({ ...other.#scanPosition(), moves }, (leaf, entry) =>
+      this.prefetchPath(leaf.subarray(entryHeaderAt(leaf, entry)), EMPTY_BYTES),
+    );
   }
 
   /** If the error means that the current element's overflow page is missing, this reads ahead. Returns the error. */

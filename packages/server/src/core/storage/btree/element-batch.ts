@@ -1,3 +1,5 @@
+import { runToEnd, type Steps } from "../../base/index.ts";
+
 /** Runs up to this length are sorted by insertion sort. */
 const SMALL_RUN = 24;
 /** One bucket for elements that have no more bytes, and one for each byte value. */
@@ -98,18 +100,28 @@ export class ElementBatch {
 
   /** Returns the element indexes in tree order, which is bytewise by key and name. Uses MSD radix sort. */
   sorted(): Uint32Array {
+    if (this.count > SMALL_RUN) return runToEnd(this.sortedInSteps(Number.POSITIVE_INFINITY));
     const order = this.insertionOrder();
-    if (this.count <= SMALL_RUN) {
-      this.#insertionSort(order, 0, this.count, 0);
-      return order;
-    }
+    this.#insertionSort(order, 0, this.count, 0);
+    return order;
+  }
+
+  /** Works like `sorted`, and yields between two runs once it has moved `stepElements` elements. */
+  *sortedInSteps(stepElements: number): Steps<Uint32Array> {
+    if (this.count <= SMALL_RUN) return this.sorted();
+    const order = this.insertionOrder();
     const spare = new Uint32Array(this.count);
     const ends = new Uint32Array(BUCKETS);
     const runs = [0, this.count, 0];
-    while (runs.length > 0) {
+    for (let moved = 0; runs.length > 0; ) {
+      if (moved >= stepElements) {
+        moved = 0;
+        yield;
+      }
       const known = runs.pop() as number;
       const to = runs.pop() as number;
       const from = runs.pop() as number;
+      moved += to - from;
       if (to - from <= SMALL_RUN) {
         this.#insertionSort(order, from, to, known);
         continue;

@@ -102,6 +102,17 @@ export function prefetchRank(
     prefetchOverflow(pages, page, remaining, part);
 }
 
+/** Queues the missing pages below `page` whose parents are in memory. `part` says what is read of each element. */
+export function prefetchSubtree(pages: PagePrefetcher, page: Uint8Array, part: ElementPart | undefined): void {
+  const isLeaf = heightOf(page) === 0;
+  if (isLeaf && part === undefined) return;
+  for (let entry = 0; entry < entryCountOf(page); entry += 1) {
+    const child = isLeaf ? undefined : pages.peek(childAt(page, entry), 0);
+    if (child !== undefined) prefetchSubtree(pages, child, part);
+    else if (isLeaf && part !== undefined) prefetchOverflow(pages, page, entry, part);
+  }
+}
+
 /** Queues the siblings that are read to decide about a merge when the child of `entry` has become underfull. */
 export function prefetchSiblings(pages: PagePrefetcher, parent: Uint8Array, entry: number): void {
   const last = Math.min(entry + 2, entryCountOf(parent) - 1);

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../base/index.ts";
+import { EMPTY_BYTES, type Steps } from "../../base/index.ts";
 import type { BufferedPages } from "./buffered-pages.ts";
 import type { ElementBatch } from "./element-batch.ts";
 import { bodyBytes } from "./entry-body.ts";
@@ -120,10 +120,11 @@ export class TreeBuilder {
   }
 
   /** Builds the tree and returns its root. `order` lists the element indexes in tree order. */
-  build(elements: ElementBatch, order: Uint32Array): Uint8Array {
+  *build(elements: ElementBatch, order: Uint32Array, stepElements: number): Steps<Uint8Array> {
     const { keyBytes, leafBytes } = this.#shape;
     const [leaf] = this.#builders as [PageBuilder];
     for (let i = 0; i < order.length; i += 1) {
+      if (i > 0 && i % stepElements === 0) yield;
       const index = order[i] as number;
       if (!leaf.fits(bodyBytes(this.#shape, elements.nameBytesOf(index), elements.valueBytes, leafBytes))) {
         this.#finish(leaf);

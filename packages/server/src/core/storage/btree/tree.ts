@@ -1,4 +1,4 @@
-import { assert, EMPTY_BYTES } from "../../base/index.ts";
+import { assert, EMPTY_BYTES, runToEnd, type Steps } from "../../base/index.ts";
 import type { ElementBatch } from "./element-batch.ts";
 import { inlineBody } from "./entry-body.ts";
 import { planInsert, planReplace } from "./leaf-edits.ts";
@@ -63,8 +63,12 @@ export class Tree extends TreeWithRemoval {
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
   bulkLoad(elements: ElementBatch, order: Uint32Array): void {
+    runToEnd(this.bulkLoadInSteps(elements, order, Number.POSITIVE_INFINITY));
+  }
+
+  *bulkLoadInSteps(elements: ElementBatch, order: Uint32Array, stepElements: number): Steps {
     assert(this.count === 0, "only an empty tree is bulk-loaded");
-    this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(elements, order));
+    this.put(this.rootNumber, yield* new TreeBuilder(this.pages, this.shape).build(elements, order, stepElements));
     this.count = elements.count;
   }
 

@@ -1,3 +1,4 @@
+import { runToEnd } from "../../../base/index.ts";
 import { abortCommand, ElementBatch } from "../../../storage/btree/index.ts";
 import type { Collection } from "../families/collections/collection.ts";
 import { MEMBER_WORK_BYTES } from "../families/collections/rehash.ts";
@@ -24,7 +25,7 @@ export const sortedSetType: StoredType = {
   restore(into) {
     const value = into.create(SORTED_SET);
     const loader = new MemberLoader(into, value, SCORE_KEY_BYTES, (members) =>
-      new SortedSet(value).fillByScore(inOrderOfScores(members)),
+      runToEnd(new SortedSet(value).fillByScore(inOrderOfScores(members))),
     );
     return {
       scored(member, score) {
@@ -43,5 +44,5 @@ function copyScores({ context, tree }: Collection, target: Collection): void {
   if (!context.charge(tree.count * MEMBER_WORK_BYTES)) abortCommand();
   const byScore = new ElementBatch(SCORE_KEY_BYTES, tree.count);
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) byScore.add(tree.key, tree.name);
-  new SortedSet(target).fillByScore(byScore);
+  runToEnd(new SortedSet(target).fillByScore(byScore));
 }

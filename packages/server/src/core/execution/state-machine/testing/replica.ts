@@ -2,8 +2,9 @@ import { expect } from "vitest";
 import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId, type Slot, slot } from "../../../base/index.ts";
 import type { RangeResult } from "../../../env/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../../raft/index.ts";
+import { listKeys } from "../../../replication/replica/all-keys.ts";
 import { keyClass, prefixStart } from "../../../storage/store/engine-format.ts";
-import type { IncomingSnapshot, Keyspace, Pins } from "../../../storage/store/index.ts";
+import { type IncomingSnapshot, type Keyspace, type Pins, type Store } from "../../../storage/store/index.ts";
 import { chunksOf } from "../../../storage/store/testing/steps.ts";
 import { World } from "../../../storage/store/testing/world.ts";
 import {
@@ -23,6 +24,7 @@ import { EntryEncoder } from "../entry.ts";
 import { LOWERING_CODEC } from "../features/log-time-format.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
+import { type KeyList, type KeysToList } from "../listed-slots.ts";
 import { Opcode } from "../opcodes.ts";
 import type { RestartTracker } from "../restart-tracker.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
@@ -113,6 +115,8 @@ export class Replica {
   keyspace!: Keyspace;
   machine!: ShardStateMachine;
   readonly replies: Map<string, string> = new Map();
+  /** The number of times that a command has waited for rows or for a list of keys. */
+  waits = 0;
   /** Each reply with the text that it had when it was produced. A real reply is sent later, so it must not change. */
   readonly #given: { readonly reply: Reply; readonly text: string }[] = [];
   readonly #cacheBytes: number;
@@ -205,10 +209,19 @@ export class Replica {
       this.keyspace.setAppliedIndex(this.machine.applied.index);
       if (result.kind === "applied" || this.machine.applied.commandsApplied > done) release();
       if (between()) pins.length = 0;
-      else if (result.kind === "cacheMiss" && result.rows.length > 0) {
-        pins.push(this.world.get<Pins>((arrived) => this.keyspace.fetch(result.rows, arrived)));
+      else if (result.kind === "cacheMiss") {
+        this.waits += 1;
+        if (result.keysToList !== undefined) this.#listKeys(result.keysToList);
+        if (result.rows.length > 0)
+          pins.push(this.world.get<Pins>((arrived) => this.keyspace.fetch(result.rows, arrived)));
       }
     }
+  }
+
+  #listKeys(wanted: KeysToList): void {
+    const { world, keyspace } = this;
+    const options = { wanted, withExpiries: true, isOver: () => false };
+    this.machine.provideKeyList(world.get<KeyList>((done) => listKeys(world.store as Store, keyspace, options, done)));
   }
 
   #give(reply: Reply): string {
@@ -247,6 +260,7 @@ export class Replica {
         for (const each of pins) each.release();
         return this.#give(reply);
       }
+      this.waits += 1;
       const missing = this.machine.reads.missingRows;
       restarts = this.machine.reads.recordCacheMiss?.(restarts);
       pins.push(this.world.get<Pins>((done) => this.keyspace.fetch(missing, done)));

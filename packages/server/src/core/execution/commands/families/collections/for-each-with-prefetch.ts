@@ -1,6 +1,7 @@
+import { inRanges, type Steps } from "../../../../base/index.ts";
 import { CommandAborted } from "../../../../storage/btree/index.ts";
 import { integer } from "../../machinery/replies/replies.ts";
-import type { Handler, Reply } from "../../types.ts";
+import { type CommandContext, type Handler, type Reply } from "../../types.ts";
 import type { Edit } from "./in-place-editor.ts";
 
 type Args = readonly Uint8Array[];
@@ -30,6 +31,56 @@ export function forEachWithPrefetch<T>(
     for (; at < members.length; at += 1) step(members[at] as T, at);
   } catch (error) {
     if (error instanceof CommandAborted) prefetch(collection, members, at + 1, 1);
+    throw error;
+  }
+}
+
+/** Works like `forEachWithPrefetch`, and yields after every `stepItems` members. */
+export function* forEachInSteps<T>(
+  collection: Searchable<T>,
+  members: readonly T[],
+  stepItems: number,
+  step: (member: T, at: number) => void,
+): Steps {
+  let at = 0;
+  try {
+    for (; at < members.length; at += 1) {
+      if (at > 0 && at % stepItems === 0) yield;
+      step(members[at] as T, at);
+    }
+  } catch (error) {
+    if (!(error instanceof CommandAborted)) throw error;
+    const rest = members.slice(at + 1);
+    yield* inRanges(rest.length, stepItems, (from, to) => prefetch(collection, rest.slice(from, to), 0, 1));
+    throw error;
+  }
+}
+
+/**
+ * Call this with an error that is about to be thrown again. If it is a cache miss, `readAhead` runs until it misses a
+ * page itself. It does not run at a limit, where its charges could change the command's error.
+ */
+export function readAheadAfter(error: unknown, context: CommandContext, readAhead: () => void): void {
+  if (error instanceof CommandAborted && context.charge(0)) prefetch({ prefetch: readAhead }, [undefined], 0, 1);
+}
+
+/**
+ * Maps items that do not depend on each other. After a cache miss it calls `readAhead` for the remaining ones, so that
+ * their missing pages are fetched together.
+ */
+export function mapWithPrefetch<T, Result>(
+  context: CommandContext,
+  items: readonly T[],
+  map: (item: T, at: number) => Result,
+  readAhead: (item: T, at: number) => void = map,
+): Result[] {
+  const results: Result[] = [];
+  try {
+    for (let at = 0; at < items.length; at += 1) results.push(map(items[at] as T, at));
+    return results;
+  } catch (error) {
+    for (let at = results.length + 1; at < items.length; at += 1)
+      readAheadAfter(error, context, () => readAhead(items[at] as T, at));
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-import { Glob, latin1, PATTERN_BYTES_MAX, REPLY_OBJECTS_MAX, rulesAt } from "../../../../base/index.ts";
+import { Glob, latin1, PATTERN_BYTES_MAX, REPLY_OBJECTS_MAX, rulesAt, type Steps } from "../../../../base/index.ts";
 import { CommandAborted, type Tree } from "../../../../storage/btree/index.ts";
 import { parseAnyInteger, parseInt64, parseShortInteger } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
@@ -6,6 +6,7 @@ import { err, NOT_AN_INTEGER } from "../../machinery/replies/errors.ts";
 import { array, bulkText, replyObjectsMax } from "../../machinery/replies/replies.ts";
 import { tooManyElements } from "../../machinery/replies/reply-errors.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import type { CommandContext, CommandSpec, Reply } from "../../types.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { chargeOrAbort } from "./budget.ts";
@@ -204,10 +205,11 @@ function drawIndexes(collection: Collection, size: number, wanted: number): Uint
  * Calls `visit` with the cursor at each of `count` random members. A positive count selects distinct members, in tree
  * order. A negative count samples with replacement.
  */
-export function eachRandom(collection: Collection, tree: Tree, count: number, visit: () => void): void {
+export function eachRandom(collection: Collection, tree: Tree, count: number, visit: () => void): Steps {
+  const stepElements = stepElementsOf(collection.context);
   if (count < 0) {
     const draw = (): number => Math.floor(collection.context.pages.random() * tree.count);
-    return eachDrawn(tree, Math.min(-count, randomCountMax(collection.context)), draw, (index) => {
+    return eachDrawn(tree, Math.min(-count, randomCountMax(collection.context)), stepElements, draw, (index) => {
       tree.seekAt(index);
       visit();
     });
@@ -220,7 +222,7 @@ export function eachRandom(collection: Collection, tree: Tree, count: number, vi
     before = index;
     visit();
   };
-  eachDrawn(tree, indexes.length, (at) => indexes[at] as number, step);
+  return eachDrawn(tree, indexes.length, stepElements, (at) => indexes[at] as number, step);
 }
 
 const DRAWS_AHEAD_MIN = 1_024;
@@ -229,15 +231,19 @@ const DRAWS_AHEAD_MIN = 1_024;
  * Runs `step` for `count` ranks that `draw` returns. If a page is not in memory, this also queues the pages of the
  * following ranks before the command aborts.
  */
-export function eachDrawn(
+export function* eachDrawn(
   tree: Tree,
   count: number,
+  stepElements: number,
   draw: (at: number) => number,
   step: (index: number) => void,
-): void {
+): Steps {
   let at = 0;
   try {
-    for (; at < count; at += 1) step(draw(at));
+    for (; at < count; at += 1) {
+      if (at > 0 && at % stepElements === 0) yield;
+      step(draw(at));
+    }
   } catch (error) {
     if (!(error instanceof CommandAborted)) throw error;
     const end = Math.min(count, Math.max(DRAWS_AHEAD_MIN, 4 * at));

@@ -1,8 +1,10 @@
-import type { Slot } from "../../../../base/index.ts";
+import { runToEnd, type Slot } from "../../../../base/index.ts";
 import type { Shape, Tree } from "../../../../storage/btree/index.ts";
 import type { Row } from "../../../../storage/store/index.ts";
 import type { CommandContext } from "../../types.ts";
 import { Collection } from "./collection.ts";
+import { readAheadAfter } from "./for-each-with-prefetch.ts";
+import { eachDrawn } from "./members.ts";
 
 /** The approximate size of a page's row key plus its entry in the parent page. */
 const PAGE_NAME_BYTES = 40;
@@ -25,25 +27,32 @@ export function pagesBytes(
   let bytes = 0;
   for (const tree of value.buffered.trees) {
     if (tree.isLeaf) bytes += tree.count === 0 || !tree.seekAt(0) ? 0 : tree.leaf.overflowBytes;
-    else bytes += leavesBytes(tree, samples, rowBytes + PAGE_NAME_BYTES);
+    else bytes += leavesBytes(context, tree, samples, rowBytes + PAGE_NAME_BYTES);
   }
   return Math.round(bytes);
 }
 
-function leavesBytes(tree: Tree, samples: number, pageBytes: number): number {
+function leavesBytes(context: CommandContext, tree: Tree, samples: number, pageBytes: number): number {
   const { count } = tree;
   let bytes = 0;
   if (samples === 0 || samples >= count) {
-    for (let at = 0; at < count; at += tree.leaf.elementCount) {
-      tree.seekAt(at);
-      bytes += pageBytes + tree.leaf.bytes + tree.leaf.overflowBytes;
+    try {
+      for (let at = 0; at < count; at += tree.leaf.elementCount) {
+        tree.seekAt(at);
+        bytes += pageBytes + tree.leaf.bytes + tree.leaf.overflowBytes;
+      }
+    } catch (error) {
+      readAheadAfter(error, context, () => tree.prefetchAll());
+      throw error;
     }
     return bytes;
   }
-  for (let sample = 0; sample < samples; sample += 1) {
-    tree.seekAt(Math.floor(((sample + 0.5) * count) / samples));
+  const rankOf = (sample: number): number => Math.floor(((sample + 0.5) * count) / samples);
+  const measure = (rank: number): void => {
+    tree.seekAt(rank);
     const { leaf } = tree;
     bytes += (pageBytes + leaf.bytes + leaf.overflowBytes) / leaf.elementCount;
-  }
+  };
+  runToEnd(eachDrawn(tree, samples, Number.POSITIVE_INFINITY, rankOf, measure));
   return (bytes / samples) * count;
 }

@@ -1,8 +1,9 @@
 import { stores } from "../../machinery/events/rules.ts";
 import { toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, type StepFields } from "../../machinery/runtime/steps.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../../machinery/spec/define.ts";
 import { type CommandSpec, ONE_KEY, TWO_KEYS } from "../../types.ts";
-import { withTemporaryMemory } from "../collections/budget.ts";
+import { withTemporaryMemoryInSteps } from "../collections/budget.ts";
 import { Query, type SearchCommand } from "./query.ts";
 import { search } from "./search.ts";
 
@@ -15,12 +16,16 @@ const PLACE =
   `<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius ${UNIT} | BYBOX width height ${UNIT} | ` +
   "BYPOLYGON numvertices longitude latitude [longitude latitude ...]>";
 
-const searching = (name: SearchCommand): Pick<ShardCommand, "name" | "complexity" | "level" | "check" | "run"> => ({
+const searching = (
+  name: SearchCommand,
+): Pick<ShardCommand, "name" | "complexity" | "level" | "check"> & StepFields => ({
   name,
   complexity: "O(log N + M) for a set of N members, of which M are in the geohash cells that cover the area",
   level: 3,
   check: toCheck((args) => new Query(name, args)),
-  run: (context, slot, args) => withTemporaryMemory(context, () => search(context, slot, new Query(name, args))),
+  ...alwaysInSteps((context, slot, args) =>
+    withTemporaryMemoryInSteps(context, search(context, slot, new Query(name, args))),
+  ),
 });
 
 const READS: KeyLayout & Pick<ShardCommand, "flags" | "keyUses" | "replies"> = {

@@ -1,4 +1,4 @@
-import { type Rules, rulesAt, type Slot } from "../../../../base/index.ts";
+import { type Rules, rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import {
   EX,
@@ -16,6 +16,7 @@ import { emits, NOTED, readsFirstKey } from "../../machinery/events/rules.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, bulk, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, type StepFields, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands, type ShardCommand } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import {
@@ -29,7 +30,8 @@ import {
   ZERO,
 } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { forEachInSteps, forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { commit } from "../collections/large/trees.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { HASH } from "../collections/types.ts";
 import { type Conditions, conditionsOf, holds } from "../keys/expiry.ts";
@@ -89,13 +91,15 @@ const eachField = (
   fields: Args,
   none: Reply,
   step: FieldStep,
-): Reply => eachFieldOf(Hash.find(context, slot, key), fields, none, step);
+): Steps<Reply> => eachFieldOf(Hash.find(context, slot, key), fields, none, step);
 
-function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: FieldStep): Reply {
+function* eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: FieldStep): Steps<Reply> {
   if (hash === undefined) return array(fields.map(() => none));
   const found = new ReplyItems(hash.context);
-  forEachWithPrefetch(hash, fields, (field) => found.add(hash.hasField(field) ? step(hash, field) : none));
-  if (hash.isChanged) hash.save();
+  yield* forEachInSteps(hash, fields, stepElementsOf(hash.context), (field) =>
+    found.add(hash.hasField(field) ? step(hash, field) : none),
+  );
+  if (hash.isChanged) commit(hash);
   return array(found.items);
 }
 
@@ -114,31 +118,34 @@ function expireOptions(args: Args): { readonly conditions: Conditions; readonly 
   return { conditions, fields: parseFields(args, at) };
 }
 
-function expireCommand(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
+function expireCommand(name: string, form: ExpireForm): Pick<ShardCommand, "check"> & StepFields {
   return {
     check: toCheck((args, rules) => {
       expireOptions(args);
       expiryTimeOf(name, form, arg(args, 1), 0, rules);
     }),
-    run(context, slot, args) {
+    ...alwaysInSteps((context, slot, args) => {
       const { conditions, fields } = expireOptions(args);
       const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs, rulesAt(context.level));
       return eachField(context, slot, arg(args, 0), fields, NO_FIELD, (hash, field) => {
         if (!holds(conditions, hash.expiresAtMs, expiryMs)) return ZERO;
         return applyExpiry(hash, field, expiryMs) ? ONE : REMOVED;
       });
-    },
+    }),
   };
 }
 
+/** It does not pause, because the time of a read moves on during a pause. */
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) =>
-    eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ expiresAtMs }) => {
-      if (expiresAtMs === 0) return NO_TTL;
-      return integer(
-        Math.round((form.relative ? Math.max(0, expiresAtMs - context.nowMs) : expiresAtMs) / form.unitMs),
-      );
-    });
+    runToEnd(
+      eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ expiresAtMs }) => {
+        if (expiresAtMs === 0) return NO_TTL;
+        return integer(
+          Math.round((form.relative ? Math.max(0, expiresAtMs - context.nowMs) : expiresAtMs) / form.unitMs),
+        );
+      }),
+    );
 }
 
 const FORMS: Readonly<Record<string, ExpireForm>> = { ex: EX, px: PX, exat: EXAT, pxat: PXAT };
@@ -190,11 +197,11 @@ const requestedExpiry = (
 const getOptions = (args: Args): FieldOptions => fieldOptions(args, ["persist"], 1);
 const setOptions = (args: Args): FieldOptions => fieldOptions(args, ["nx", "xx", "fnx", "fxx", "keepttl"], 2);
 
-function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
+function* getWithExpiry(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = getOptions(args);
   const found = Hash.find(context, slot, arg(args, 0));
   const expiryMs = requestedExpiry("hgetex", options, context.nowMs, rulesAt(context.level));
-  return eachFieldOf(found, options.fields, NIL, (hash, field) => {
+  return yield* eachFieldOf(found, options.fields, NIL, (hash, field) => {
     const value = bulk(hash.fieldValue);
     if (expiryMs !== undefined) applyExpiry(hash, field, expiryMs);
     else if (options.flags.has("persist") && hash.expiresAtMs !== 0) {
@@ -205,7 +212,7 @@ function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   });
 }
 
-function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
+function* setWithExpiry(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = setOptions(args);
   const { flags } = options;
   const hash = Hash.open(context, slot, arg(args, 0));
@@ -214,12 +221,12 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const fields = options.fields.filter((_, at) => at % 2 === 0);
   if (flags.has("fnx") || flags.has("fxx")) {
     let matching = 0;
-    forEachWithPrefetch(hash, fields, (field) => {
+    yield* forEachInSteps(hash, fields, stepElementsOf(context), (field) => {
       if (hash.hasField(field) === flags.has("fxx")) matching += 1;
     });
     if (matching < fields.length) return ZERO;
   }
-  forEachWithPrefetch(hash, fields, (field, at) => {
+  yield* forEachInSteps(hash, fields, stepElementsOf(context), (field, at) => {
     if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) {
       if (hash.hasField(field)) hash.remove(field);
       return;
@@ -227,7 +234,7 @@ function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
     const expiresAtMs = flags.has("keepttl") && hash.hasField(field) ? hash.expiresAtMs : expiryMs;
     hash.set(field, arg(options.fields, at * 2 + 1), expiresAtMs);
   });
-  if (hash.isChanged) hash.save();
+  if (hash.isChanged) commit(hash);
   hash.noteEvent("hset");
   if (options.form !== undefined) hash.noteEvent("hexpire");
   if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) hash.noteEvent("hexpired");
@@ -424,12 +431,13 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     replies: ["array"],
     events: emits("hpersist"),
     check: toCheck((args) => onlyFields(args)),
-    run: (context, slot, args) =>
+    ...alwaysInSteps((context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NO_FIELD, (hash, field) => {
         if (hash.expiresAtMs === 0) return NO_TTL;
         hash.setExpiry(field, 0);
         return ONE;
       }),
+    ),
   },
   {
     name: "hgetex",
@@ -449,7 +457,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     replies: ["array"],
     events: readsFirstKey(NOTED),
     check: toCheck(getOptions),
-    run: getWithExpiry,
+    ...alwaysInSteps(getWithExpiry),
   },
   {
     name: "hsetex",
@@ -471,7 +479,7 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     replies: ["integer"],
     events: HSETEX,
     check: toCheck(setOptions),
-    run: setWithExpiry,
+    ...alwaysInSteps(setWithExpiry),
   },
   {
     name: "hgetdel",
@@ -489,11 +497,12 @@ export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash
     replies: ["array"],
     events: emits("hdel"),
     check: toCheck((args) => onlyFields(args)),
-    run: (context, slot, args) =>
+    ...alwaysInSteps((context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NIL, (hash, field) => {
         const value = bulk(hash.fieldValue);
         hash.remove(field);
         return value;
       }),
+    ),
   },
 ]);

@@ -1,4 +1,4 @@
-import { rulesAt, type Slot } from "../../../../base/index.ts";
+import { rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { array } from "../../machinery/replies/replies.ts";
@@ -42,7 +42,7 @@ function checkSize(hash: Hash, count: number, withValues: boolean): void {
   checkSampleSize(hash, count, withValues ? valueBytes : undefined);
 }
 
-export function randomFields(context: CommandContext, slot: Slot, args: Args): Reply {
+export function* randomFields(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { count, withValues } = randomOptions(args);
   checkRandomCount(context, args[1]);
   const hash = Hash.find(context, slot, arg(args, 0));
@@ -56,8 +56,10 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
     hash.eachField(() => {
       if (hash.isLive) visit();
     });
-  } else if (hash?.mayHaveExpiredFields === true) eachRandomLive(hash, count ?? 1, visit);
-  else if (hash !== undefined) eachRandom(hash, hash.tree, count ?? 1, visit);
+  } else if (hash?.mayHaveExpiredFields === true) {
+    // The time moves on during a pause, so the expiry of fields must be checked in one piece.
+    runToEnd(eachRandomLive(hash, count ?? 1, visit));
+  } else if (hash !== undefined) yield* eachRandom(hash, hash.tree, count ?? 1, visit);
   if (count === undefined) return found.items[0] ?? NIL;
   return withValues ? { type: "pairs", entries: found.pairs } : array(found.items);
 }
@@ -66,7 +68,7 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
  * Like `eachRandom`, for a hash with expired fields. It uses rejection sampling, and falls back to scanning for live
  * fields only if nearly all fields have expired or the count is at least the number of fields.
  */
-function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
+function* eachRandomLive(hash: Hash, count: number, visit: () => void): Steps {
   const { tree, context } = hash;
   const draw = (below: number): number => Math.floor(context.pages.random() * below);
   const given = new Set<number>();
@@ -85,7 +87,7 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
     // A draw yields at most one field, so all of these draws are needed.
     const draws = Math.min(left, tries);
     tries -= draws;
-    eachDrawn(tree, draws, () => draw(tree.count), step);
+    yield* eachDrawn(tree, draws, Number.POSITIVE_INFINITY, () => draw(tree.count), step);
   }
   if (left === 0) return;
   const live: number[] = [];
@@ -103,8 +105,14 @@ function eachRandomLive(hash: Hash, count: number, visit: () => void): void {
     if (at < live.length) live[at] = last;
     return drawn;
   };
-  eachDrawn(tree, isDistinct ? Math.min(left, live.length) : left, drawLive, (drawn) => {
-    tree.seekAt(drawn);
-    visit();
-  });
+  yield* eachDrawn(
+    tree,
+    isDistinct ? Math.min(left, live.length) : left,
+    Number.POSITIVE_INFINITY,
+    drawLive,
+    (drawn) => {
+      tree.seekAt(drawn);
+      visit();
+    },
+  );
 }

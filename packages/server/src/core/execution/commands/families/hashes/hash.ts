@@ -18,6 +18,7 @@ import { emits } from "../../machinery/events/rules.ts";
 import { err, wrongArity } from "../../machinery/replies/errors.ts";
 import { bulk, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../../machinery/spec/tips.ts";
 import {
@@ -396,7 +397,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     replies: ["bulk", "nil", "array", "pairs"],
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck(randomOptions),
-    run: randomFields,
+    ...alwaysInSteps(randomFields),
   },
   {
     name: "hscan",

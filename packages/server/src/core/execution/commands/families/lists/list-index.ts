@@ -1,5 +1,13 @@
-import { bytesEqual, EMPTY_BYTES, type Rules, rulesAt, type Slot } from "../../../../base/index.ts";
-import type { Tree } from "../../../../storage/btree/index.ts";
+import {
+  bytesEqual,
+  EMPTY_BYTES,
+  inRanges,
+  type Rules,
+  repeat,
+  rulesAt,
+  type Slot,
+  type Steps,
+} from "../../../../base/index.ts";
 import { INT64_MIN, parseAnyInteger } from "../../machinery/arguments/integer-text.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits } from "../../machinery/events/rules.ts";
@@ -7,13 +15,15 @@ import { err } from "../../machinery/replies/errors.ts";
 import { array, bulk, integer, replyObjectsMax } from "../../machinery/replies/replies.ts";
 import { tooManyElements } from "../../machinery/replies/reply-errors.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
-import { checkElementSize, findCollection } from "../collections/collection.ts";
+import { chargeForMemory, withTemporaryMemoryInSteps } from "../collections/budget.ts";
+import { type Collection, checkElementSize, findCollection } from "../collections/collection.ts";
 import { InPlaceEditor } from "../collections/in-place-editor.ts";
 import { largeLrange } from "../collections/large/reads.ts";
+import { commit } from "../collections/large/trees.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { packer } from "../collections/packer.ts";
 import { checkPackedSize } from "../collections/reply-size.ts";
@@ -79,24 +89,28 @@ function trim(context: CommandContext, slot: Slot, args: Args): Reply {
 
 /** Calls `found` with the index of each element that equals `element`, until `found` returns false. */
 function eachEqual(
-  tree: Tree,
+  { tree, context }: Collection,
   element: Uint8Array,
   isBackwards: boolean,
   found: (index: number) => boolean,
   examinedMax: number = Number.POSITIVE_INFINITY,
-): void {
+): Steps {
   let exists = tree.seekAt(isBackwards ? tree.count - 1 : 0);
-  for (let examined = 0; exists && examined < examinedMax; examined += 1) {
+  let examined = 0;
+  return repeat(stepElementsOf(context), () => {
+    if (!exists || examined >= examinedMax) return false;
     const isEqual = tree.valueLength === element.length && bytesEqual(tree.value, element);
-    if (isEqual && !found(isBackwards ? tree.count - 1 - examined : examined)) return;
+    if (isEqual && !found(isBackwards ? tree.count - 1 - examined : examined)) return false;
     exists = isBackwards ? tree.previous() : tree.next();
-  }
+    examined += 1;
+    return true;
+  });
 }
 
 /** The memory of a number in an array, including the copy that is made while the array grows. */
 const INDEX_BYTES = 24;
 
-function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
+function* removeEqual(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const count = parseInteger(arg(args, 1));
   const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return ZERO;
@@ -105,10 +119,13 @@ function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
     chargeForMemory(context, INDEX_BYTES);
     return indexes.push(index) !== Math.abs(count);
   };
-  withTemporaryMemory(context, () => eachEqual(list.tree, arg(args, 2), count < 0, collect));
+  yield* withTemporaryMemoryInSteps(context, eachEqual(list, arg(args, 2), count < 0, collect));
   // Remove in descending order, so that the remaining indexes stay valid.
-  for (const index of count < 0 ? indexes : indexes.reverse()) list.tree.removeRange(index, index + 1);
-  if (indexes.length > 0) list.save();
+  if (count >= 0) indexes.reverse();
+  yield* inRanges(indexes.length, stepElementsOf(context), (from, to) => {
+    for (const index of indexes.slice(from, to)) list.tree.removeRange(index, index + 1);
+  });
+  if (indexes.length > 0) commit(list);
   return integer(indexes.length);
 }
 
@@ -130,18 +147,18 @@ function insertOptions(args: Args): boolean {
   return where === "after";
 }
 
-function insertBeside(context: CommandContext, slot: Slot, args: Args): Reply {
+function* insertBeside(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const isAfter = insertOptions(args);
   const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return ZERO;
   let pivotIndex = -1;
-  eachEqual(list.tree, arg(args, 2), false, (index) => {
+  yield* eachEqual(list, arg(args, 2), false, (index) => {
     pivotIndex = index;
     return false;
   });
   if (pivotIndex < 0) return integer(-1);
   list.insertAt(pivotIndex + (isAfter ? 1 : 0), arg(args, 3));
-  list.save();
+  commit(list);
   return integer(list.tree.count);
 }
 
@@ -171,7 +188,7 @@ function positionOptions(args: Args, rules: Rules): PositionOptions {
   return { rank, count, lengthMax };
 }
 
-function position(context: CommandContext, slot: Slot, args: Args): Reply {
+function* position(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { rank, count, lengthMax } = positionOptions(args, rulesAt(context.level));
   const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return count === undefined ? NIL : array([]);
@@ -180,8 +197,8 @@ function position(context: CommandContext, slot: Slot, args: Args): Reply {
     ? replyObjectsMax(context.replyBytesMax)
     : Number.POSITIVE_INFINITY;
   let toSkip = Math.abs(rank) - 1;
-  eachEqual(
-    list.tree,
+  yield* eachEqual(
+    list,
     arg(args, 1),
     rank < 0,
     (index) => {
@@ -283,7 +300,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     replies: ["integer"],
     events: emits("lrem"),
     check: toCheck((args) => parseInteger(arg(args, 1))),
-    run: removeEqual,
+    ...alwaysInSteps(removeEqual),
   },
   {
     name: "lset",
@@ -318,7 +335,7 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     replies: ["integer"],
     events: emits("linsert"),
     check: toCheck(insertOptions),
-    run: insertBeside,
+    ...alwaysInSteps(insertBeside),
   },
   {
     name: "lpos",
@@ -335,6 +352,6 @@ export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
     keyUses: ["RO access"],
     replies: ["integer", "nil", "array"],
     check: toCheck(positionOptions),
-    run: position,
+    ...alwaysInSteps(position),
   },
 ]);

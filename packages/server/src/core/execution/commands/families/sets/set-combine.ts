@@ -11,9 +11,9 @@ import { ALL_KEYS, type CommandContext, type CommandSpec } from "../../types.ts"
 import { arg } from "../collections/arguments.ts";
 import { withTemporaryMemory } from "../collections/budget.ts";
 import { openCollection } from "../collections/collection.ts";
-import { visitMerged } from "../collections/large/merge.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { visitAlong, visitUnion } from "../collections/large/merge.ts";
 import { storeMembers } from "../collections/large/store.ts";
-import { visitWhile } from "../collections/large/trees.ts";
 import { numkeysLayout } from "../collections/numkeys.ts";
 import { boundOf, inOrderOf } from "../collections/rehash.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
@@ -37,7 +37,7 @@ function setsOf(
 ): (Tree | undefined)[] {
   const exists = keys.map((key) => context.get(slot, key) !== undefined);
   if (exists.includes(false)) abortCommand();
-  const sets = keys.map((key) => openCollection(context, slot, key, SET));
+  const sets = mapWithPrefetch(context, keys, (key) => openCollection(context, slot, key, SET));
   const sources = sets.map((set) => ({ tree: set.tree, slot: set.slot, hasScores: false }));
   const trees = withTemporaryMemory(context, () =>
     inOrderOf(context, slotFor(slot, target), sources, boundOf(sources, operation)),
@@ -54,16 +54,15 @@ function* combine(
 ): Steps<ElementList> {
   const found = new ElementList(HASH_BYTES);
   const trees = sets.filter((set) => set !== undefined);
-  const stepElements = stepElementsOf(context, trees.length);
   if (operation === "union") {
-    yield* visitMerged(trees, stepElements, (indexes) => found.addCurrent(trees[indexes[0] as number] as Tree));
+    yield* visitUnion(context, trees, (indexes) => found.addCurrent(trees[indexes[0] as number] as Tree));
     return found;
   }
   if (operation === "inter" ? trees.length < sets.length : sets[0] === undefined) return found;
   if (operation === "inter") trees.sort((one, other) => one.count - other.count);
   const [first, ...others] = trees as [Tree, ...Tree[]];
   const isIn = (other: Tree): boolean => other.advanceTo(first);
-  yield* visitWhile(first, stepElements, () => {
+  yield* visitAlong(context, first, others, () => {
     if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.addCurrent(first);
     return found.count !== limit || limit === 0;
   });

@@ -1,10 +1,11 @@
-import { bytesEqual, EMPTY_BYTES, latin1Bytes, type Slot } from "../../../../base/index.ts";
+import { bytesEqual, EMPTY_BYTES, latin1Bytes, type Slot, type Steps } from "../../../../base/index.ts";
 import { ElementBatch } from "../../../../storage/btree/index.ts";
 import { SMOVE } from "../../machinery/events/collection-rules.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { LONG_WITH_LARGE_COUNT } from "../../machinery/limits/duration.ts";
 import { array, integer } from "../../machinery/replies/replies.ts";
 import { toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../../machinery/spec/tips.ts";
 import { type CommandContext, type CommandSpec, NIL, ONE, ONE_KEY, type Reply, TWO_KEYS, ZERO } from "../../types.ts";
@@ -13,6 +14,7 @@ import { Collection, findCollection, rowOf, saveAll } from "../collections/colle
 import { forEachMember, forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { defineEdit, InPlaceEditor } from "../collections/in-place-editor.ts";
 import { largeSmembers } from "../collections/large/reads.ts";
+import { commit } from "../collections/large/trees.ts";
 import { largeSadd, largeSrem } from "../collections/large/writes.ts";
 import {
   eachRandom,
@@ -81,7 +83,7 @@ function areMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   return array(found);
 }
 
-function pop(context: CommandContext, slot: Slot, args: Args): Reply {
+function* pop(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const count = popCount(args);
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : { type: "set", items: [] };
@@ -89,12 +91,12 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const { tree } = set;
   const removedMembers = new ElementBatch(HASH_BYTES);
   checkSampleSize(set, count ?? 1);
-  eachRandom(set, tree, count ?? 1, () => {
+  yield* eachRandom(set, tree, count ?? 1, () => {
     found.bulk(tree.name);
     removedMembers.add(tree.key, tree.name);
   });
-  tree.removeAll(removedMembers, removedMembers.sorted());
-  if (removedMembers.count > 0) set.save();
+  tree.removeAll(removedMembers, yield* removedMembers.sortedInSteps(stepElementsOf(context)));
+  if (removedMembers.count > 0) commit(set);
   return count === undefined
     ? (found.items[0] as Reply)
     : { type: "set", items: tree.count === 0 ? inSetOrder(context, found.items) : found.items };
@@ -105,14 +107,14 @@ function randomCount(args: Args): number | undefined {
   return args.length === 1 ? undefined : parseInteger(arg(args, 1));
 }
 
-function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
+function* randomMembers(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const count = randomCount(args);
   checkRandomCount(context, args[1]);
   const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
   const found = new ReplyItems(context);
   checkSampleSize(set, count ?? 1);
-  eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.name));
+  yield* eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.name));
   if (count === undefined) return found.items[0] as Reply;
   return array(count >= set.tree.count ? inSetOrder(context, found.items) : found.items);
 }
@@ -269,7 +271,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     events: emits("spop"),
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck(popCount),
-    run: pop,
+    ...alwaysInSteps(pop),
   },
   {
     name: "srandmember",
@@ -287,7 +289,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     replies: ["bulk", "nil", "array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck(randomCount),
-    run: randomMembers,
+    ...alwaysInSteps(randomMembers),
   },
   {
     name: "sscan",

@@ -1,4 +1,4 @@
-import type { Slot } from "../../../../base/index.ts";
+import { type Slot, type Steps } from "../../../../base/index.ts";
 import type { Tree } from "../../../../storage/btree/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { ZADD } from "../../machinery/events/collection-rules.ts";
@@ -6,6 +6,7 @@ import { emits } from "../../machinery/events/rules.ts";
 import { err, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, bulk, bulkText, doubleText, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import {
@@ -154,7 +155,7 @@ function randomOptions(args: Args): RandomOptions {
   return { count, withScores: args.length === 3 };
 }
 
-function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
+function* randomMembers(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { count, withScores } = randomOptions(args);
   checkRandomCount(context, args[1]);
   const set = SortedSet.find(context, slot, arg(args, 0));
@@ -162,7 +163,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const found = new ReplyItems(context);
   const entries: Pair[] = [];
   checkSampleSize(set.collection, count ?? 1);
-  eachRandom(set.collection, set.tree, count ?? 1, () => {
+  yield* eachRandom(set.collection, set.tree, count ?? 1, () => {
     const { name } = set.tree;
     found.bulk(name);
     if (withScores) entries.push([bulk(name), double(scoreOfKey(set.tree.key))]);
@@ -351,7 +352,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     replies: ["bulk", "nil", "array", "pairs"],
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck(randomOptions),
-    run: randomMembers,
+    ...alwaysInSteps(randomMembers),
   },
   {
     name: "zscan",

@@ -13,7 +13,8 @@ import type { CommandContext, CommandSpec, Reply } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { withTemporaryMemoryInSteps } from "../collections/budget.ts";
 import { Collection } from "../collections/collection.ts";
-import { visitMerged } from "../collections/large/merge.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { visitAlong, visitUnion } from "../collections/large/merge.ts";
 import { storeMembers } from "../collections/large/store.ts";
 import { keyedByScore, visitWhile } from "../collections/large/trees.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
@@ -90,7 +91,7 @@ function sourcesOf(
 ): Source[] {
   const rows = keys.map((key) => context.get(slot, key));
   if (rows.includes(undefined)) abortCommand();
-  const inputs = keys.map((key, at): Members => {
+  const inputs = mapWithPrefetch(context, keys, (key, at): Members => {
     const row = rows[at] ?? null;
     if (row === null) return { tree: EMPTY, slot, hasScores: false };
     const hasScores = row.kind === RowKind.sortedSet;
@@ -142,7 +143,7 @@ function* union(
   // Level 2 adds scores in the order of the keys, and its rules must not change.
   if (rulesAt(context.level).sumsSmallestSetFirst) order.sort(smallestFirst);
   const trees = order.map(({ source }) => source.tree);
-  yield* visitMerged(trees, stepElementsOf(context, trees.length), (indexes) => {
+  yield* visitUnion(context, trees, (indexes) => {
     let sum: number | undefined;
     for (const at of indexes) {
       const { source, weight } = order[at] as WeightedSource;
@@ -165,7 +166,8 @@ function* intersect(
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
   const hasMember = ({ source }: WeightedSource): boolean => source.tree.advanceTo(tree);
-  yield* visitWhile(tree, stepElementsOf(context, sources.length), () => {
+  const trees = others.map(({ source }) => source.tree);
+  yield* visitAlong(context, tree, trees, () => {
     if (!others.every(hasMember)) return true;
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, weighted(source.score(), weight), aggregate);
@@ -178,7 +180,8 @@ function* intersect(
 function* subtract(context: CommandContext, [first, ...others]: readonly Source[]): Steps<ElementList> {
   const members = new ElementList(HASH_BYTES);
   const { tree, score } = first as Source;
-  yield* visitWhile(tree, stepElementsOf(context, others.length + 1), () => {
+  const trees = others.map((other) => other.tree);
+  yield* visitAlong(context, tree, trees, () => {
     // The name is read before the score, because the order of page reads can affect the charges.
     if (!others.some((other) => other.tree.advanceTo(tree)))
       members.add(tree.key, tree.name, scoreKey(score(), scoreBuffer));

@@ -1,10 +1,11 @@
-import { EMPTY_BYTES, type Level, type Slot } from "../../../../base/index.ts";
+import { EMPTY_BYTES, type Level, repeat, type Slot, type Steps } from "../../../../base/index.ts";
 import { type Cursor, ElementBatch } from "../../../../storage/btree/index.ts";
 import { isWord } from "../../machinery/arguments/keywords.ts";
 import { emits, stores } from "../../machinery/events/rules.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands, type ShardCommand } from "../../machinery/spec/define.ts";
 import {
   type CommandContext,
@@ -18,6 +19,8 @@ import {
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { largeZrange } from "../collections/large/reads.ts";
 import { largeZremrange } from "../collections/large/remove-range.ts";
+import { storeByScore } from "../collections/large/store.ts";
+import { visitRange } from "../collections/large/trees.ts";
 import { parseInteger } from "../collections/members.ts";
 import { packer } from "../collections/packer.ts";
 import { checkPackedSize } from "../collections/reply-size.ts";
@@ -26,7 +29,6 @@ import { SortedSet } from "./sorted-set.ts";
 import { fastPath } from "./sorted-set-editor.ts";
 import { type LexRange, needsScan, scanLexRange } from "./sorted-set-lex.ts";
 import { boundaryKey, eachFrom, indexOfMember, indexOfScore } from "./sorted-set-ranks.ts";
-import { storeSet } from "./sorted-set-store.ts";
 
 type Args = readonly Uint8Array[];
 type By = "rank" | "score" | "member";
@@ -180,12 +182,42 @@ const rangeHandler =
 
 const GENERIC: Form = { acceptsRangeOptions: true };
 
-function storeRange(context: CommandContext, slot: Slot, args: Args): Reply {
+/** Works like `eachInRange` and reads the same pages, but yields unless it must scan for a lexicographical range. */
+function* eachInRangeInSteps(context: CommandContext, tree: Cursor, range: Range, visit: () => void): Steps {
+  const { bounds, isReverse, offset, limit } = range;
+  const stepElements = stepElementsOf(context);
+  if (offset < 0) return;
+  if (bounds.by === "score") {
+    let count = 0;
+    const visitAndCount = (): void => {
+      count += 1;
+      visit();
+    };
+    eachBetween(tree, { ...range, limit: limit === 0 ? 0 : 1 }, bounds.from, bounds.to, visitAndCount);
+    const end = isReverse ? boundaryKey(bounds.from, false) : boundaryKey(bounds.to, true);
+    return yield* repeat(stepElements, () => {
+      if (count === 0 || count === limit) return false;
+      const isInRange = isReverse
+        ? tree.previous() && tree.compareKey(end) >= 0
+        : tree.next() && tree.compareKey(end) < 0;
+      if (isInRange) visitAndCount();
+      return isInRange;
+    });
+  }
+  if (bounds.by === "member" && needsScan(tree, bounds, context.level)) return eachScanned(tree, range, bounds, visit);
+  const { from, to } = intervalOf(tree, bounds, isReverse);
+  const count = Math.min(limit < 0 ? Number.POSITIVE_INFINITY : limit, to - from - offset);
+  const ranks = { from: isReverse ? to - 1 - offset : from + offset, count, step: isReverse ? -1 : 1 } as const;
+  yield* visitRange(tree, ranks, stepElements, visit);
+}
+
+function* storeRange(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const range = rangeOf(args.slice(2), { ...GENERIC, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
   const found = new ElementBatch(SCORE_KEY_BYTES);
-  if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.name));
-  return storeSet(context, slot, arg(args, 0), (stored) => stored.fillByScore(found));
+  if (set !== undefined)
+    yield* eachInRangeInSteps(context, set.tree, range, () => found.add(set.tree.key, set.tree.name));
+  return yield* storeByScore(context, slot, arg(args, 0), found);
 }
 
 function countIn(tree: Cursor, bounds: Bounds, level: Level): number {
@@ -361,7 +393,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     replies: ["integer"],
     events: stores("zrangestore"),
     check: toCheck((args) => rangeOf(args.slice(2), { ...GENERIC, withScores: false })),
-    run: storeRange,
+    ...alwaysInSteps(storeRange),
   },
   {
     name: "zcount",

@@ -1,7 +1,8 @@
-import { EMPTY_BYTES, rulesAt, type Slot } from "../../../../base/index.ts";
+import { EMPTY_BYTES, repeat, rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { BufferedCollection, ElementBatch, NO_STORE, type Tree } from "../../../../storage/btree/index.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import type { CommandContext, Reply } from "../../types.ts";
 import { chargeForMemory } from "../collections/budget.ts";
 import { type Collection, findCollection, openCollection } from "../collections/collection.ts";
@@ -150,17 +151,20 @@ export class SortedSet {
   #syncMemberIndex(): void {
     if (this.tree.isLeaf) {
       if (this.#memberIndex().count > 0) this.#memberIndex().clear();
-    } else if (this.#memberIndex().count === 0) this.#fillMemberIndex(this.#memberIndex());
+    } else if (this.#memberIndex().count === 0) runToEnd(this.#fillMemberIndex(this.#memberIndex()));
   }
 
-  #fillMemberIndex(to: Tree): void {
+  *#fillMemberIndex(to: Tree): Steps {
+    const stepElements = stepElementsOf(this.collection.context);
     const { tree } = this;
     const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
-    for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
+    const addCurrent = (): boolean => {
       const { name } = tree;
       members.add(this.collection.hashCodeOf(name), name, tree.key);
-    }
-    to.bulkLoad(members, members.sorted());
+      return tree.next();
+    };
+    if (tree.seekAt(0)) yield* repeat(stepElements, addCurrent);
+    yield* to.bulkLoadInSteps(members, yield* members.sortedInSteps(stepElements), stepElements);
   }
 
   /**
@@ -173,7 +177,7 @@ export class SortedSet {
     if (rulesAt(context.level).chargesForMemory && this.tree.seekAt(0))
       chargeForMemory(context, this.tree.leaf.bytes + this.tree.leaf.overflowBytes);
     const tree = new BufferedCollection(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.collection.slot).tree(0);
-    this.#fillMemberIndex(tree);
+    runToEnd(this.#fillMemberIndex(tree));
     return tree;
   }
 
@@ -185,9 +189,10 @@ export class SortedSet {
   }
 
   /** Fills an empty set with members that have their scores as keys, in any order. */
-  fillByScore(members: ElementBatch): void {
-    this.tree.bulkLoad(members, members.sorted());
-    this.#syncMemberIndex();
+  *fillByScore(members: ElementBatch): Steps {
+    const stepElements = stepElementsOf(this.collection.context);
+    yield* this.tree.bulkLoadInSteps(members, yield* members.sortedInSteps(stepElements), stepElements);
+    if (!this.tree.isLeaf) yield* this.#fillMemberIndex(this.#memberIndex());
   }
 }
 

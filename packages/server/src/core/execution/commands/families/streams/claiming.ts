@@ -1,10 +1,11 @@
-import { compareBytes, type Slot } from "../../../../base/index.ts";
+import { compareBytes, type Slot, type Steps } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { NOTED, readsFirstKey } from "../../machinery/events/rules.ts";
 import { longWithLargeCountOption } from "../../machinery/limits/duration.ts";
 import { err, quoted, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../../types.ts";
@@ -15,7 +16,7 @@ import { entryReply } from "./entry.ts";
 import { type Consumer, Group, type Pending } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, parseId, parseStart } from "./id.ts";
 import { noSuchGroup } from "./pending.ts";
-import { eachWithPrefetch, Stream } from "./stream.ts";
+import { eachIdInSteps, eachWithPrefetch, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -115,7 +116,7 @@ function groupOf(context: CommandContext, slot: Slot, args: Args): { stream: Str
   return { stream, group };
 }
 
-function claim(context: CommandContext, slot: Slot, args: Args): Reply {
+function* claim(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { stream, group } = groupOf(context, slot, args);
   const { nowMs } = context;
   const idleMs = parseIntegerAtLeast(arg(args, 3), ANY, NO_IDLE_TIME);
@@ -138,7 +139,7 @@ function claim(context: CommandContext, slot: Slot, args: Args): Reply {
     group.prefetchPending(id, group.pending(id)?.consumer);
     stream.seek(id);
   };
-  eachWithPrefetch(ids, step, prefetch);
+  yield* eachIdInSteps(stream, ids, step, prefetch);
   transfer.end(nowMs);
   return array(transfer.items.items);
 }
@@ -233,7 +234,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: readsFirstKey(NOTED),
     tips: [NONDETERMINISTIC_OUTPUT],
-    run: claim,
+    ...alwaysInSteps(claim),
   },
   {
     name: "xautoclaim",

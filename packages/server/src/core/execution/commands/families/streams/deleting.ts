@@ -1,9 +1,10 @@
-import { EMPTY_BYTES, type Slot } from "../../../../base/index.ts";
+import { EMPTY_BYTES, type Slot, type Steps } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { NOTED } from "../../machinery/events/rules.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { array, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE, ONE_KEY, type Reply } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
@@ -11,7 +12,7 @@ import { parseIntegerAtLeast } from "../collections/members.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, parseId } from "./id.ts";
 import { type DeletionPolicy, isDeletionPolicy, References } from "./references.ts";
-import { eachWithPrefetch, Stream } from "./stream.ts";
+import { eachIdInSteps, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -48,7 +49,7 @@ function deletionOptions(args: Args, from: number): DeletionOptions {
 }
 
 /** Deletes entries under a policy. With a group, it deletes only the entries that it can acknowledge for that group. */
-function deleteEach(stream: Stream, { policy, ids }: DeletionOptions, group: Group | undefined): Reply {
+function* deleteEach(stream: Stream, { policy, ids }: DeletionOptions, group: Group | undefined): Steps<Reply> {
   const parsed = ids.map((text) => parseId(text));
   const references = policy === "keepref" ? undefined : new References(stream);
   const { count } = stream.entries;
@@ -67,7 +68,8 @@ function deleteEach(stream: Stream, { policy, ids }: DeletionOptions, group: Gro
     return DELETED;
   };
   const replies: Reply[] = [];
-  eachWithPrefetch(
+  yield* eachIdInSteps(
+    stream,
     parsed,
     (id) => replies.push(deleteOne(id)),
     (id) => {
@@ -75,24 +77,25 @@ function deleteEach(stream: Stream, { policy, ids }: DeletionOptions, group: Gro
       group?.prefetchPending(id, group.pending(id)?.consumer);
       references?.prefetch(id);
     },
+    1 + (references?.groupCount ?? 0),
   );
   if (isChanged) stream.save();
   if (stream.entries.count < count) stream.collection.noteEvent("xdel");
   return array(replies);
 }
 
-function deleteEntries(context: CommandContext, slot: Slot, args: Args): Reply {
+function* deleteEntries(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = deletionOptions(args, 1);
   const stream = Stream.find(context, slot, arg(args, 0));
-  return stream === undefined ? array(options.ids.map(() => NOT_FOUND)) : deleteEach(stream, options, undefined);
+  return stream === undefined ? array(options.ids.map(() => NOT_FOUND)) : yield* deleteEach(stream, options, undefined);
 }
 
-function acknowledgeAndDelete(context: CommandContext, slot: Slot, args: Args): Reply {
+function* acknowledgeAndDelete(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = deletionOptions(args, 2);
   const stream = Stream.find(context, slot, arg(args, 0));
   const group = stream && Group.find(stream, arg(args, 1));
   if (stream === undefined || group === undefined) return array(options.ids.map(() => NOT_FOUND));
-  return deleteEach(stream, options, group);
+  return yield* deleteEach(stream, options, group);
 }
 
 /** Commands that delete entries with regard to the consumer groups. */
@@ -115,7 +118,7 @@ export const deletingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: NOTED,
     check: toCheck((args) => deletionOptions(args, 1)),
-    run: deleteEntries,
+    ...alwaysInSteps(deleteEntries),
   },
   {
     name: "xackdel",
@@ -134,6 +137,6 @@ export const deletingCommands: readonly CommandSpec[] = defineCommands("stream",
     replies: ["array"],
     events: NOTED,
     check: toCheck((args) => deletionOptions(args, 2)),
-    run: acknowledgeAndDelete,
+    ...alwaysInSteps(acknowledgeAndDelete),
   },
 ]);

@@ -1,13 +1,15 @@
-import { compareBytes, latin1, mapKeyOf, rulesAt, type Slot } from "../../../../base/index.ts";
+import { compareBytes, latin1, mapKeyOf, rulesAt, type Slot, type Steps } from "../../../../base/index.ts";
 import { NO_EVENTS, NOTED, readsFirstKey } from "../../machinery/events/rules.ts";
 import { longWithLargeCountOption } from "../../machinery/limits/duration.ts";
 import { err, errorReply, quoted } from "../../machinery/replies/errors.ts";
 import { array, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
 import { saveAll } from "../collections/collection.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { packer } from "../collections/packer.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { streamReadFields } from "./blocking.ts";
@@ -17,7 +19,7 @@ import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
 import { lagRulesOf } from "./lag.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { REPLY_ENTRIES_MAX, ReadReply } from "./read-reply.ts";
-import { eachEntry, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
+import { eachEntry, eachIdInSteps, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -153,12 +155,18 @@ class GroupReader {
       if (!append()) return false;
       return ids.push(entries.key.slice()) !== count;
     });
-    for (const id of ids) {
+    const { isNoAck } = this.#options;
+    const deliver = (id: EntryId): void => {
       advance(source, id);
-      if (this.#options.isNoAck) continue;
       // After XGROUP SETID, the entry may already be pending for another consumer.
-      group.setPending(id, { consumer: number, deliveredMs: this.#nowMs, deliveries: 1 }, group.pending(id));
-    }
+      if (!isNoAck)
+        group.setPending(id, { consumer: number, deliveredMs: this.#nowMs, deliveries: 1 }, group.pending(id));
+    };
+    mapWithPrefetch(stream.context, ids, deliver, (id) => {
+      if (isNoAck) return;
+      group.prefetchPending(id, number);
+      group.prefetchPending(id, group.pending(id)?.consumer);
+    });
     if (ids.length > 0) group.save();
     return ids.length;
   }
@@ -194,12 +202,12 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
   prefetchRows(context, slot, keys);
   /** The opened streams by key, because the command may name a key twice. */
   const sources = new Map<string, Source>();
-  const ids = keys.map((key, at) => {
+  const ids = mapWithPrefetch(context, keys, (key, at) => {
     const known = sources.get(mapKeyOf(latin1(key)));
     const stream = known?.stream ?? Stream.find(context, slot, key);
     const group = known?.group ?? (stream === undefined ? undefined : Group.find(stream, name));
     if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
-    sources.set(mapKeyOf(latin1(key)), { stream, group });
+    sources.set(mapKeyOf(latin1(key)), known ?? { stream, group });
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
     if (sign === "$" || (sign === "+" && rulesAt(context.level).readsLastStreamEntry))
       throw new ReplyError(onlyOfXread(sign));
@@ -208,12 +216,20 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;
   });
   const reader = new GroupReader(options, context.nowMs);
-  for (const [at, key] of keys.entries()) reader.read(key, sources.get(mapKeyOf(latin1(key))) as Source, ids[at]);
+  const begun = new Set<Source>();
+  const sourceOf = (key: Uint8Array): Source => sources.get(mapKeyOf(latin1(key))) as Source;
+  const read = (key: Uint8Array, at: number): void => {
+    const source = sourceOf(key);
+    begun.add(source);
+    reader.read(key, source, ids[at]);
+  };
+  // A cache miss can leave a stream half changed, so one that is named twice is not read again.
+  mapWithPrefetch(context, keys, read, (key, at) => (begun.has(sourceOf(key)) ? undefined : read(key, at)));
   saveAll(Array.from(sources.values(), ({ stream }) => stream.storeMetadata()));
   return reader.readReply.reply;
 }
 
-function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
+function* acknowledge(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const stream = Stream.find(context, slot, arg(args, 0));
   const group = stream === undefined ? undefined : Group.find(stream, arg(args, 1));
   if (stream === undefined || group === undefined) return ZERO;
@@ -225,7 +241,7 @@ function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
     acknowledged += 1;
   };
   const ids = args.slice(2).map((text) => parseId(text));
-  eachWithPrefetch(ids, step, (id) => group.prefetchPending(id, group.pending(id)?.consumer));
+  yield* eachIdInSteps(stream, ids, step, (id) => group.prefetchPending(id, group.pending(id)?.consumer));
   if (acknowledged > 0) stream.save();
   return integer(acknowledged);
 }
@@ -267,6 +283,6 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     keyUses: ["RW update"],
     replies: ["integer"],
     events: readsFirstKey(NO_EVENTS),
-    run: acknowledge,
+    ...alwaysInSteps(acknowledge),
   },
 ]);

@@ -6,6 +6,7 @@ import { defineCommand, helpCommand } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import { type CommandSpec, type Handler, NIL, type Reply, SUBCOMMAND_KEY } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { parseInteger } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { entryReply } from "./entry.ts";
@@ -41,7 +42,7 @@ const lag = (stream: Stream, group: Group): Reply => known(lagRulesOf(stream).la
 
 const groups: RunOnStream = (stream) => {
   const found = new ReplyItems(stream.collection.context);
-  for (const group of Group.all(stream)) {
+  mapWithPrefetch(stream.context, Group.all(stream), (group) => {
     found.add(
       mapOf([
         ["name", bulk(group.name)],
@@ -52,7 +53,7 @@ const groups: RunOnStream = (stream) => {
         ["lag", lag(stream, group)],
       ]),
     );
-  }
+  });
   return array(found.items);
 };
 
@@ -60,7 +61,7 @@ const consumers: RunOnStream = (stream, args, nowMs) => {
   const group = Group.find(stream, arg(args, 2));
   if (group === undefined) throw new ReplyError(noGroupOf(arg(args, 1), arg(args, 2)));
   const found = new ReplyItems(stream.collection.context);
-  for (const { name, number, seenMs, activeMs } of group.consumers()) {
+  mapWithPrefetch(stream.context, group.consumers(), ({ name, number, seenMs, activeMs }) => {
     found.add(
       mapOf([
         ["name", bulk(name)],
@@ -69,7 +70,7 @@ const consumers: RunOnStream = (stream, args, nowMs) => {
         ["inactive", integer(activeMs === 0 ? -1 : Math.max(0, nowMs - activeMs))],
       ]),
     );
-  }
+  });
   return array(found.items);
 };
 
@@ -101,8 +102,9 @@ function pendingOfGroup(stream: Stream, group: Group, count: number): Reply {
   });
   const names = new ConsumerNames(group);
   const items = new ReplyItems(stream.collection.context);
-  for (const [id, consumer, deliveredMs, deliveries] of found)
-    items.add(array([id, bulk(names.of(consumer)), integer(deliveredMs), integer(deliveries)]));
+  mapWithPrefetch(stream.context, found, ([id, consumer, deliveredMs, deliveries]) =>
+    items.add(array([id, bulk(names.of(consumer)), integer(deliveredMs), integer(deliveries)])),
+  );
   return array(items.items);
 }
 
@@ -114,11 +116,11 @@ function fullConsumer(
 ): Reply {
   const items = new ReplyItems(stream.collection.context);
   const most = listedMax(stream.collection.context, count === 0 ? Number.POSITIVE_INFINITY : count);
-  for (const id of group.pendingOf(number, ID_ZERO, most)) {
+  mapWithPrefetch(stream.context, group.pendingOf(number, ID_ZERO, most), (id) => {
     const pending = group.pending(id);
     if (pending !== undefined)
       items.add(array([idReply(id), integer(pending.deliveredMs), integer(pending.deliveries)]));
-  }
+  });
   return mapOf([
     ["name", bulk(name)],
     ["seen-time", integer(seenMs)],
@@ -130,7 +132,9 @@ function fullConsumer(
 
 function fullGroup(stream: Stream, group: Group, count: number): Reply {
   const found = new ReplyItems(stream.collection.context);
-  for (const consumer of group.consumers()) found.add(fullConsumer(stream, group, consumer, count));
+  mapWithPrefetch(stream.context, group.consumers(), (consumer) =>
+    found.add(fullConsumer(stream, group, consumer, count)),
+  );
   return mapOf([
     ["name", bulk(group.name)],
     ["last-delivered-id", idReply(group.lastId)],
@@ -165,7 +169,7 @@ const streamInfo: RunOnStream = (stream, args) => {
     ]);
   }
   const found = new ReplyItems(stream.collection.context);
-  for (const group of Group.all(stream)) found.add(fullGroup(stream, group, count));
+  mapWithPrefetch(stream.context, Group.all(stream), (group) => found.add(fullGroup(stream, group, count)));
   return mapOf([...summary, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
 };
 

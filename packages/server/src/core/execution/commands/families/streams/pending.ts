@@ -7,6 +7,7 @@ import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import { type CommandContext, type CommandSpec, NIL, NIL_ARRAY, ONE_KEY, type Reply } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { parseInteger } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { Group, type Pending } from "./groups.ts";
@@ -47,10 +48,10 @@ function summary(context: CommandContext, group: Group): Reply {
   const { pendingCount } = group;
   if (pendingCount === 0) return array([integer(0), NIL, NIL, NIL_ARRAY]);
   const owners = new ReplyItems(context);
-  for (const { name, number } of group.consumers()) {
+  mapWithPrefetch(context, group.consumers(), ({ name, number }) => {
     const count = group.pendingCountOf(number);
     if (count > 0) owners.add(array([bulk(name), bulkText(String(count))]));
-  }
+  });
   const [first, last] = group.pendingBounds();
   return array([integer(pendingCount), idReply(first), idReply(last), array(owners.items)]);
 }
@@ -106,10 +107,10 @@ function list(context: CommandContext, group: Group, filter: PendingFilter): Rep
   }
   const names = new ConsumerNames(group);
   const items = new ReplyItems(context);
-  for (const [id, { consumer: owner, deliveredMs, deliveries }] of found) {
+  mapWithPrefetch(context, found, ([id, { consumer: owner, deliveredMs, deliveries }]) => {
     const idle = integer(Math.max(0, nowMs - deliveredMs));
     items.add(array([idReply(id), bulk(names.of(owner)), idle, integer(deliveries)]));
-  }
+  });
   return array(items.items);
 }
 

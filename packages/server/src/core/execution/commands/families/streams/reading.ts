@@ -6,6 +6,7 @@ import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
+import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { parseInteger } from "../collections/members.ts";
 import { packer } from "../collections/packer.ts";
 import { streamReadFields } from "./blocking.ts";
@@ -83,16 +84,18 @@ function read(context: CommandContext, slot: Slot, args: Args): Reply {
   const { keys, ids, count }: ReadOptions = readOptions(args, false);
   prefetchRows(context, slot, keys);
   // Check each key and its ID in argument order, so that the first error is the one that is reported.
-  const afterIds = keys.map((key, at) => parseAfterId(arg(ids, at), fastPath.find(context, slot, key), context.level));
+  const afterIds = mapWithPrefetch(context, keys, (key, at) =>
+    parseAfterId(arg(ids, at), fastPath.find(context, slot, key), context.level),
+  );
   const readReply = new ReadReply();
-  for (const [at, key] of keys.entries()) {
+  mapWithPrefetch(context, keys, (key, at) => {
     const id = afterIds[at];
     const from = id === undefined ? undefined : nextId(id);
-    if (from === undefined || !fastPath.find(context, slot, key) || compareBytes(fastPath.lastId, from) < 0) continue;
+    if (from === undefined || !fastPath.find(context, slot, key) || compareBytes(fastPath.lastId, from) < 0) return;
     packer.begin(context);
     const packed = packEntries(from, ID_MAX, false, count, readReply);
     if (packed > 0) readReply.add(key, packer.items("array", packed));
-  }
+  });
   return readReply.reply;
 }
 

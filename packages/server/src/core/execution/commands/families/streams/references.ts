@@ -1,8 +1,10 @@
-import { bytesEqual, compareBytes } from "../../../../base/index.ts";
+import { bytesEqual, compareBytes, EMPTY_BYTES, repeat, type Steps } from "../../../../base/index.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { chargeOrAbort } from "../collections/budget.ts";
+import { mapWithPrefetch, readAheadAfter } from "../collections/for-each-with-prefetch.ts";
 import { Group } from "./groups.ts";
-import { type EntryId, nextId } from "./id.ts";
-import type { Stream } from "./stream.ts";
+import { type EntryId, ID_MAX, ID_ZERO, nextId } from "./id.ts";
+import { ELEMENTS_PER_ID, type Stream } from "./stream.ts";
 
 /**
  * What deleting an entry does about the consumer groups. `keepref` leaves the entry pending, `delref` removes it from
@@ -15,6 +17,18 @@ export const isDeletionPolicy = (option: string): option is DeletionPolicy =>
 
 /** The work of one lookup in one group's pending entries. */
 const LOOKUP_WORK_BYTES = 1_024;
+
+/** After a cache miss, trimming reads this many times as far ahead as it has come, and at least AHEAD_MIN entries. */
+const AHEAD_FACTOR = 3;
+const AHEAD_MIN = 64;
+
+const prefetchIn = (group: Group, id: EntryId): void => group.prefetchPending(id, group.pending(id)?.consumer);
+
+/** Where trimming has stopped, and at most how many entries it would still have visited. */
+interface Remaining {
+  readonly from: EntryId;
+  readonly countMax: number;
+}
 
 /** The references that the consumer groups of a stream have to its entries. */
 export class References {
@@ -30,6 +44,10 @@ export class References {
     this.#receivedId = this.#groups.map(({ lastId }) => lastId).sort(compareBytes)[0];
   }
 
+  get groupCount(): number {
+    return this.#groups.length;
+  }
+
   #chargeLookups(): void {
     chargeOrAbort(this.#stream.collection.context, LOOKUP_WORK_BYTES * this.#groups.length);
   }
@@ -38,26 +56,31 @@ export class References {
   has(id: EntryId): boolean {
     if (this.#receivedId !== undefined && compareBytes(id, this.#receivedId) > 0) return true;
     this.#chargeLookups();
-    return this.#groups.some((group) => group.pending(id) !== undefined);
+    try {
+      return this.#groups.some((group) => group.pending(id) !== undefined);
+    } catch (error) {
+      readAheadAfter(error, this.#stream.context, () => this.prefetch(id));
+      throw error;
+    }
   }
 
   /** Removes an entry from the pending entries of all groups. Returns true if it was pending in any. */
   remove(id: EntryId): boolean {
     this.#chargeLookups();
-    let wasPending = false;
-    for (const group of this.#groups) {
+    const removeFrom = (group: Group): boolean => {
       const pending = group.pending(id);
-      if (pending === undefined) continue;
-      group.removePending(id, pending);
-      wasPending = true;
-    }
-    return wasPending;
+      if (pending !== undefined) group.removePending(id, pending);
+      return pending !== undefined;
+    };
+    return mapWithPrefetch(this.#stream.context, this.#groups, removeFrom, (group) => prefetchIn(group, id)).includes(
+      true,
+    );
   }
 
   /** For a command that is aborting: queues the pages that `has` and `remove` need. */
   prefetch(id: EntryId): void {
     this.#chargeLookups();
-    for (const group of this.#groups) group.prefetchPending(id, group.pending(id)?.consumer);
+    mapWithPrefetch(this.#stream.context, this.#groups, (group) => prefetchIn(group, id));
   }
 
   /** Returns the lowest ID from `from` on that is pending in any group. */
@@ -73,15 +96,52 @@ export class References {
     return lowest;
   }
 
+  /**
+   * Repeats `work`, which trims, in steps. Trimming seeks each entry, so a cursor would not read ahead. After a cache
+   * miss, this method therefore prefetches the entries in `remaining` and their references.
+   */
+  *#trimInSteps(work: () => boolean, remaining: () => Remaining, removesReferences: boolean): Steps {
+    const { context } = this.#stream;
+    let done = 0;
+    try {
+      yield* repeat(stepElementsOf(context, ELEMENTS_PER_ID * this.groupCount), () => {
+        done += 1;
+        return work();
+      });
+    } catch (error) {
+      const { from, countMax } = remaining();
+      const count = Math.min(countMax, Math.max(AHEAD_MIN, AHEAD_FACTOR * done));
+      for (const group of this.#groups) this.#readAhead(error, group, from, count, removesReferences);
+      throw error;
+    }
+  }
+
+  #readAhead(error: unknown, group: Group, from: EntryId, count: number, removesReferences: boolean): void {
+    const { context, entries } = this.#stream;
+    const ahead: (readonly [EntryId, number])[] = [];
+    readAheadAfter(error, context, () =>
+      group.eachPending(from, (id, { consumer }) => ahead.push([id, consumer]) < count),
+    );
+    for (const [id, consumer] of ahead)
+      readAheadAfter(error, context, () => {
+        entries.prefetchPath(id, EMPTY_BYTES);
+        if (removesReferences) group.prefetchPending(id, consumer);
+      });
+  }
+
   /** Removes the references to the stream's first `count` entries. */
-  removeForFirstEntries(count: number): void {
+  *removeForFirstEntries(count: number): Steps {
     const stream = this.#stream;
-    for (let id = this.#nextPending(stream.firstId); id !== undefined && stream.rankOf(id) < count; ) {
+    let from: EntryId | undefined = stream.firstId;
+    const removeNext = (): boolean => {
+      const id: EntryId | undefined = from && this.#nextPending(from);
+      if (id === undefined || stream.rankOf(id) >= count) return false;
       // A reference to an entry that was deleted earlier stays, as in Redis.
       if (stream.seek(id)) this.remove(id);
-      const next = nextId(id);
-      id = next && this.#nextPending(next);
-    }
+      from = nextId(id);
+      return true;
+    };
+    yield* this.#trimInSteps(removeNext, () => ({ from: from ?? ID_MAX, countMax: count }), true);
   }
 
   /**
@@ -89,21 +149,27 @@ export class References {
    * returns their number. The entries between two pending ones are removed as a range, and a run of pending entries is
    * skipped as a whole.
    */
-  deleteUnreferenced(candidates: number, countMax: number): number {
+  *deleteUnreferenced(candidates: number, countMax: number): Steps<number> {
     const stream = this.#stream;
     const { entries } = stream;
     const unreceived = this.#receivedId && nextId(this.#receivedId);
     const end = Math.min(candidates, unreceived === undefined ? entries.count : stream.rankOf(unreceived));
     let deleted = 0;
-    for (let kept = 0; deleted < countMax && kept + deleted < end; ) {
+    let kept = 0;
+    let from = ID_ZERO;
+    const deleteNext = (): boolean => {
+      if (deleted >= countMax || kept + deleted >= end) return false;
       entries.seekAt(kept);
-      const pending = this.#nextPending(entries.key.slice());
+      from = entries.key.slice();
+      const pending = this.#nextPending(from);
       const free = (pending === undefined ? entries.count : stream.rankOf(pending)) - kept;
       const count = Math.min(free, end - kept - deleted, countMax - deleted);
       if (count > 0) entries.removeRange(kept, kept + count);
       else kept += this.#pendingRun(kept, end - kept - deleted);
       deleted += count;
-    }
+      return true;
+    };
+    yield* this.#trimInSteps(deleteNext, () => ({ from, countMax: end - kept - deleted }), false);
     return deleted;
   }
 

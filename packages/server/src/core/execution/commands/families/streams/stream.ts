@@ -1,10 +1,20 @@
-import { ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, type Slot, u64At } from "../../../../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  compareBytes,
+  EMPTY_BYTES,
+  type Slot,
+  type Steps,
+  u64At,
+} from "../../../../base/index.ts";
 import { abortCommand, type Cursor, type Tree } from "../../../../storage/btree/index.ts";
 import { RowKind } from "../../../../storage/store/index.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import type { CommandContext } from "../../types.ts";
 import { type Collection, checkElementSize, findCollection, openCollection } from "../collections/collection.ts";
-import { forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { forEachInSteps, forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { InPlaceEditor } from "../collections/in-place-editor.ts";
+import { commit } from "../collections/large/trees.ts";
 import type { CollectionType } from "../collections/types.ts";
 import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 
@@ -55,6 +65,18 @@ export function prefetchRows(context: CommandContext, slot: Slot, keys: readonly
 export function eachWithPrefetch<T>(items: readonly T[], step: (item: T) => void, prefetch: (item: T) => void): void {
   forEachWithPrefetch({ prefetch }, items, step);
 }
+
+/** For the length of a step, handling an entry or a pending entry counts as this many elements. */
+export const ELEMENTS_PER_ID = 8;
+
+/** Works like `eachWithPrefetch`, in steps. Each ID is looked up in this many consumer groups. */
+export const eachIdInSteps = (
+  { context }: Stream,
+  ids: readonly EntryId[],
+  step: (id: EntryId) => void,
+  prefetch: (id: EntryId) => void,
+  groups = 1,
+): Steps => forEachInSteps({ prefetch }, ids, stepElementsOf(context, ELEMENTS_PER_ID * groups), step);
 
 /** Calls `visit` with the cursor at each entry in the ID range [from, to], until `visit` returns false. */
 export function eachEntry(entries: Cursor, from: EntryId, to: EntryId, isReverse: boolean, visit: () => boolean): void {
@@ -190,7 +212,8 @@ export class Stream {
     return this.collection;
   }
 
+  /** The command may have paused since it opened the stream. */
   save(): void {
-    this.storeMetadata().save();
+    commit(this.storeMetadata());
   }
 }

@@ -1,3 +1,4 @@
+import { type Steps } from "../../../../base/index.ts";
 import type { Cursor } from "../../../../storage/btree/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
@@ -116,7 +117,7 @@ export const needsNoTrimming = (entries: Cursor, count: number, trimming: TrimPo
     countToRemove(entries, count, Math.max(0, count - trimming.threshold), trimming) === 0);
 
 /** Removes entries from the start of the stream, and returns their number. */
-export function trim(stream: Stream, trimming: TrimPolicy): number {
+export function* trim(stream: Stream, trimming: TrimPolicy): Steps<number> {
   const { entries } = stream;
   const { count } = entries;
   const { threshold, policy } = trimming;
@@ -124,8 +125,8 @@ export function trim(stream: Stream, trimming: TrimPolicy): number {
   const removals = countToRemove(entries, count, excess, trimming);
   // ACKED keeps the entries that groups still refer to. With MAXLEN, later entries are deleted in their place.
   if (policy === "acked" && removals > 0)
-    return new References(stream).deleteUnreferenced(typeof threshold === "number" ? count : excess, removals);
-  if (policy === "delref" && removals > 0) new References(stream).removeForFirstEntries(removals);
+    return yield* new References(stream).deleteUnreferenced(typeof threshold === "number" ? count : excess, removals);
+  if (policy === "delref" && removals > 0) yield* new References(stream).removeForFirstEntries(removals);
   entries.removeRange(0, removals);
   return removals;
 }

@@ -1,20 +1,30 @@
-import { compareBytes } from "../../../../base/index.ts";
+import { compareBytes, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { longWithOption } from "../../machinery/limits/duration.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../../machinery/replies/errors.ts";
 import { integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
-import { type CommandSpec, type Handler, NIL, OK, ONE_KEY, type Reply, ZERO } from "../../types.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NIL,
+  OK,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
 import { Collection } from "../collections/collection.ts";
 import { defineEdit } from "../collections/in-place-editor.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { encodeFields } from "./entry.ts";
 import { type EntryId, firstWithSameMs, ID_ZERO, idAt, idReply, isZero, type NewId, nextId, parseId } from "./id.ts";
-import { eachWithPrefetch, fastPath, STREAM, Stream, type StreamEditor } from "./stream.ts";
+import { eachIdInSteps, fastPath, STREAM, Stream, type StreamEditor } from "./stream.ts";
 import { needsNoTrimming, type TrimOptions, trim, trimOptions } from "./trimming.ts";
 
 type Args = readonly Uint8Array[];
@@ -57,14 +67,41 @@ const edit = defineEdit(
   ({ trimming }: AddOptions) => needsNoTrimming(fastPath.tree, fastPath.tree.count + 1, trimming),
 );
 
-function append(stream: Stream | StreamEditor, _args: Args, { trimming, id: given, fields }: AddOptions): Reply {
+function append(stream: Stream | StreamEditor, _args: Args, options: AddOptions): Reply {
+  if (options.trimming !== undefined && stream instanceof Stream) return runToEnd(appendAndTrim(stream, options));
+  // A stream that is edited in place has nothing to trim.
+  const id = appendEntry(stream, options);
+  stream.save();
+  return idReply(id);
+}
+
+function appendEntry(stream: Stream | StreamEditor, { id: given, fields }: AddOptions): EntryId {
   const id = idFor(stream, given, stream.context.nowMs);
   stream.append(id, encodeFields(fields));
-  // A stream that is edited in place has nothing to trim.
-  if (trimming !== undefined && stream instanceof Stream && trim(stream, trimming) > 0)
+  return id;
+}
+
+function* appendAndTrim(stream: Stream, options: AddOptions): Steps<Reply> {
+  const id = appendEntry(stream, options);
+  if (options.trimming !== undefined && (yield* trim(stream, options.trimming)) > 0)
     stream.collection.noteEvent("xtrim");
   stream.save();
   return idReply(id);
+}
+
+/** With these options, trimming visits each pending entry. */
+const mayVisitReferences = longWithOption(1, "acked", "delref");
+
+function* addInSteps(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
+  const options = addOptions(args);
+  let slowPath: Steps<Reply> | undefined;
+  const appendInPlace = (stream: Stream | StreamEditor): Reply => {
+    if (!(stream instanceof Stream)) return append(stream, args, options);
+    slowPath = appendAndTrim(stream, options);
+    return NIL;
+  };
+  const reply = edit(context, slot, args, true, appendInPlace, options, options.mustExist ? NIL : undefined);
+  return slowPath === undefined ? reply : yield* slowPath;
 }
 
 const add: Handler = (context, slot, args) => {
@@ -72,16 +109,16 @@ const add: Handler = (context, slot, args) => {
   return edit(context, slot, args, true, append, options, options.mustExist ? NIL : undefined);
 };
 
-const trimNow: Handler = (context, slot, args) => {
+function* trimNow(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const { trimming } = trimOptions(args, false);
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined || trimming === undefined) return ZERO;
-  const removals = trim(stream, trimming);
+  const removals = yield* trim(stream, trimming);
   if (removals > 0) stream.save();
   return integer(removals);
-};
+}
 
-const remove: Handler = (context, slot, args) => {
+function* remove(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined) return ZERO;
   let removed = 0;
@@ -89,10 +126,10 @@ const remove: Handler = (context, slot, args) => {
     if (stream.delete(id)) removed += 1;
   };
   const ids = args.slice(1).map((text) => parseId(text));
-  eachWithPrefetch(ids, step, (id) => stream.seek(id));
+  yield* eachIdInSteps(stream, ids, step, (id) => stream.seek(id));
   if (removed > 0) stream.save();
   return integer(removed);
-};
+}
 
 const NO_SUCH_KEY = err("no such key");
 const ADDED_NEGATIVE = err("entries_added must be positive");
@@ -150,7 +187,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     summary: "Appends an entry to a stream and returns its ID. MAXLEN and MINID also trim the stream, as in XTRIM.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
-    duration: longWithOption(1, "acked", "delref"),
+    duration: mayVisitReferences,
     opcode: 450,
     level: 2,
     arity: -5,
@@ -162,6 +199,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck((args, rules) => addOptions(args, rules.hasStreamReferenceOptions)),
     run: add,
+    inSteps: (context, slot, args) => (mayVisitReferences(args) ? addInSteps(context, slot, args) : undefined),
   },
   {
     name: "xtrim",
@@ -172,7 +210,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
       "XDELEX.",
     since: "5.0.0",
     complexity: "O(log N) for a stream of N entries",
-    duration: longWithOption(1, "acked", "delref"),
+    duration: mayVisitReferences,
     opcode: 451,
     level: 2,
     arity: -4,
@@ -183,7 +221,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     events: emits("xtrim"),
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck((args, rules) => trimOptions(args, false, rules.hasStreamReferenceOptions)),
-    run: trimNow,
+    ...alwaysInSteps(trimNow),
   },
   {
     name: "xdel",
@@ -200,7 +238,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keyUses: ["RW delete"],
     replies: ["integer"],
     events: emits("xdel"),
-    run: remove,
+    ...alwaysInSteps(remove),
   },
   {
     name: "xsetid",

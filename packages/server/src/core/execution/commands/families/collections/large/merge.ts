@@ -1,15 +1,42 @@
 import { repeat, type Steps } from "../../../../../base/index.ts";
 import type { Cursor } from "../../../../../storage/btree/index.ts";
+import { stepElementsOf } from "../../../machinery/runtime/steps.ts";
+import { type CommandContext } from "../../../types.ts";
+import { readAheadAfter } from "../for-each-with-prefetch.ts";
+import { visitWhile } from "./trees.ts";
+
+type VisitMerged = (indexes: readonly number[]) => void;
+
+/** Works like `visitMerged`, and reads ahead in all trees after a cache miss. */
+export function* visitUnion(context: CommandContext, trees: readonly Cursor[], visit: VisitMerged): Steps {
+  try {
+    yield* visitMerged(trees, stepElementsOf(context, trees.length), visit);
+  } catch (error) {
+    readAheadAfter(error, context, () => trees.forEach((tree) => tree.prefetchAll("name")));
+    throw error;
+  }
+}
+
+/** Calls `visit` at each element of `first`, until it returns false. `visit` advances the other trees to that element. */
+export function* visitAlong(
+  context: CommandContext,
+  first: Cursor,
+  others: readonly Cursor[],
+  visit: () => boolean,
+): Steps {
+  try {
+    yield* visitWhile(first, stepElementsOf(context, 1 + others.length), visit);
+  } catch (error) {
+    readAheadAfter(error, context, () => others.forEach((other) => other.prefetchAlong(first)));
+    throw error;
+  }
+}
 
 /**
  * Iterates in order over the union of trees that have the same ordering (a k-way merge). For each distinct element,
  * `visit` receives the ascending indexes of the trees that contain it. Their cursors are positioned on that element.
  */
-export function visitMerged(
-  trees: readonly Cursor[],
-  stepElements: number,
-  visit: (indexes: readonly number[]) => void,
-): Steps {
+export function visitMerged(trees: readonly Cursor[], stepElements: number, visit: VisitMerged): Steps {
   // A binary min-heap of tree indexes, ordered by current element.
   const heap: number[] = [];
   const isBefore = (one: number, other: number): boolean => {

@@ -9,7 +9,7 @@ import { SCORE_KEY_BYTES } from "../../sorted-sets/score.ts";
 import { SortedSet } from "../../sorted-sets/sorted-set.ts";
 import { openForOverwrite } from "../../sorted-sets/sorted-set-store.ts";
 import type { Collection } from "../collection.ts";
-import { type CollectionType, SET } from "../types.ts";
+import { type CollectionType, SET, SORTED_SET } from "../types.ts";
 import { commit, load, loadSortedSet } from "./trees.ts";
 
 /** Saves a collection that overwrites its key, or deletes the key if it is empty. Replies with its size. */
@@ -35,6 +35,18 @@ export function* storeMembers(
   if (!rulesAt(context.level).runsLargeWritesInSteps) fillAtOnce(set, members);
   else if (type === SET) yield* load(set, 0, members, members.insertionOrder());
   else yield* loadSortedSet(set, members, members.insertionOrder());
+  return commitOverwrite(set);
+}
+
+/** Stores a sorted set of members that have their scores as keys, in any order. */
+export function* storeByScore(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  members: ElementBatch,
+): Steps<Reply> {
+  const set = openForOverwrite(context, slot, key, SORTED_SET);
+  yield* new SortedSet(set).fillByScore(members);
   return commitOverwrite(set);
 }
 

@@ -73,7 +73,7 @@ export function commit(collection: Collection): void {
   const { context, slot, key, buffered } = collection;
   beforeCommit(context, slot, key);
   // A page that is edited in place must still be in memory. These lookups are not charged.
-  const found = (context.slices === undefined ? [] : buffered.pages.edits).map(({ number }) =>
+  const found = (context.slices?.steps === undefined ? [] : buffered.pages.edits).map(({ number }) =>
     context.pages.hasPage(slot, buffered.id, number),
   );
   if (found.includes(undefined)) abortCommand();
