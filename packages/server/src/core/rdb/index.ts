@@ -20,6 +20,7 @@ export {
   decodeValue,
   encodeFunctions,
   encodeValue,
+  encodeValueInSteps,
   openPayload,
   openPayloadInSteps,
   type Payload,

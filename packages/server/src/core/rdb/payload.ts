@@ -1,4 +1,4 @@
-import { bytesEqual, NEWEST_RULES, type Rules, u16At } from "../base/index.ts";
+import { bytesEqual, NEWEST_RULES, type Rules, runToEnd, type Steps, u16At } from "../base/index.ts";
 import { CHECKSUM_BYTES, Crc64 } from "./crc64.ts";
 import { invalid, Opcode, type RdbTarget, Type, type Vendor, Version, vendorOf } from "./format.ts";
 import { type Decoding, decodeAll, RdbInput, STEP_BYTES, withoutPause } from "./input.ts";
@@ -68,11 +68,25 @@ export function appendTrailer(out: RdbOutput, version: number): Uint8Array {
   return out.view();
 }
 
-/** Encodes a value as DUMP does. `onProgress` is called with the size so far after each element, and may throw. */
-export function encodeValue(value: ValueSource, target: RdbTarget, onProgress?: (bytes: number) => void): Uint8Array {
+/** Encodes a value as DUMP does. */
+export const encodeValue = (value: ValueSource, target: RdbTarget): Uint8Array =>
+  runToEnd(encodeValueInSteps(value, target, Number.POSITIVE_INFINITY));
+
+/** Yields after every `stepElements` elements. `onProgress` is called with the size so far after each, and may throw. */
+export function* encodeValueInSteps(
+  value: ValueSource,
+  target: RdbTarget,
+  stepElements: number,
+  onProgress?: (bytes: number) => void,
+): Steps<Uint8Array> {
   const out = new RdbOutput();
   out.u8(encodingOf(value, target));
-  for (const _ of writeValue(out, value, target)) onProgress?.(out.length);
+  let elements = 0;
+  for (const _ of writeValue(out, value, target)) {
+    onProgress?.(out.length);
+    elements += 1;
+    if (elements % stepElements === 0) yield;
+  }
   return appendTrailer(out, versionOf(value, target));
 }
 

@@ -62,6 +62,7 @@ const OTHER_WRITES = [
   `hgetex h2 px 5000 ${named(2)}`,
   `hgetdel h2 ${named(3)}`,
   "spop u 700",
+  `geoadd g ch ${many((at) => `${at / 100} ${at % 50} ${memberAt(at)}`)}`,
   `xclaim x g d 0 ${ids(7)}`,
   `xack x g ${ids(2)}`,
   `xdel x ${ids(5)}`,
@@ -90,6 +91,9 @@ const READS = [
 ];
 const OTHER_READS = [
   "hgetall h2",
+  "zrange g 0 -1 withscores",
+  ...["hscan h", "sscan s", "zscan z"].map((start) => `${start} 0 count 900 match *1*`),
+  ...["l", "h", "s", "z"].map((key) => `dump ${key}`),
   "srandmember s -700",
   "hrandfield h 700",
   "zrandmember z 700",

@@ -113,19 +113,21 @@ function matches(context: CommandContext, glob: Glob, name: Uint8Array): boolean
  * changes, so a member that exists throughout the scan is returned whatever else is written. Members with the same hash
  * code are always returned in the same step.
  */
-export function scanMembers(
+export function* scanMembers(
   collection: Collection | undefined,
   { cursor, pattern, count }: ScanOptions,
   tree: Tree | undefined,
   visit: (tree: Tree, items: ReplyItems) => void,
-): Reply {
+): Steps<Reply> {
   if (collection === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
   const reply = new ReplyItems(collection.context);
   const glob = globOf(collection.context, pattern);
   tree.seek(cursorKey(cursor), new Uint8Array(0));
   let exists = tree.moveToElement();
   let last = -1;
+  const stepElements = stepElementsOf(collection.context);
   for (let examined = 0; exists; examined += 1) {
+    if (examined > 0 && examined % stepElements === 0) yield;
     const hash = hashAt(tree.key);
     if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(reply.items)]);
     last = hash;

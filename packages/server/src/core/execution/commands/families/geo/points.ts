@@ -3,6 +3,7 @@ import { word } from "../../machinery/arguments/keywords.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { array, bulkText } from "../../machinery/replies/replies.ts";
 import { toCheck } from "../../machinery/runtime/abort.ts";
+import { stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import {
   type CommandContext,
@@ -16,7 +17,7 @@ import {
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
-import { addToSortedSet } from "../sorted-sets/sorted-set-basic.ts";
+import { addToSortedSet, addToSortedSetInSteps } from "../sorted-sets/sorted-set-basic.ts";
 import { fastPath } from "../sorted-sets/sorted-set-editor.ts";
 import { geohashOf, type Position, positionOfScore, scoreOfPosition } from "./geohash.ts";
 import { distanceReply, parsePosition, parseUnit, positionReply } from "./notation.ts";
@@ -95,6 +96,12 @@ export const geoPointCommands: readonly CommandSpec[] = defineCommands("geo", [
     events: emits("zadd"),
     check: toCheck(asZadd),
     run: (context, slot, args) => addToSortedSet(context, slot, asZadd(args)),
+    inSteps(context, slot, args) {
+      // Options may be repeated, so only the last arguments show that there are several members.
+      const isLarge =
+        args.length > 6 + 3 * stepElementsOf(context) && !ADD_OPTIONS.includes(word(arg(args, args.length - 6)));
+      return isLarge ? addToSortedSetInSteps(context, slot, asZadd(args)) : undefined;
+    },
   },
   {
     name: "geopos",

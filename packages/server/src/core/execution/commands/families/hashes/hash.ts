@@ -10,7 +10,7 @@
  * as WRONGTYPE. `runHandler` turns the exception into `ABORTED` or into the error reply.
  */
 
-import { latin1Bytes, type Slot } from "../../../../base/index.ts";
+import { latin1Bytes, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../../machinery/arguments/decimal.ts";
 import { NO_TTL } from "../../machinery/arguments/expire-time.ts";
 import { setsFields } from "../../machinery/events/collection-rules.ts";
@@ -111,7 +111,7 @@ function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Repl
   return bulk(bytes);
 }
 
-function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+function* scan(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = scanOptions(args, "novalues");
   const hash = Hash.find(context, slot, arg(args, 0));
   const add = (items: ReplyItems): void => {
@@ -119,8 +119,11 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
     items.bulk(hash.tree.name);
     if (!options.isNamesOnly) items.bulk(hash.fieldValue);
   };
-  if (hash?.isOrdered !== true || options.cursor !== 0)
-    return scanMembers(hash, options, hash?.tree, (_, items) => add(items));
+  if (hash?.isOrdered !== true || options.cursor !== 0) {
+    const steps = scanMembers(hash, options, hash?.tree, (_, items) => add(items));
+    // The time moves on during a pause, so the expiry of fields must be checked in one piece.
+    return hash?.buffered.nextExpiryMs === 0 ? yield* steps : runToEnd(steps);
+  }
   return scanAtOnce(context, options, (isMatch, items) =>
     hash.eachField(() => {
       if (isMatch(hash.tree.name)) add(items);
@@ -415,6 +418,6 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     ...scanChecks("novalues"),
-    run: scan,
+    ...alwaysInSteps(scan),
   },
 ]);

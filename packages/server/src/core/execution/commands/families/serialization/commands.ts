@@ -1,4 +1,4 @@
-import { rulesAt, type Slot } from "../../../../base/index.ts";
+import { rulesAt, type Slot, type Steps } from "../../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../../rdb/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { invalidExpireTime, PX, PXAT, toExpiryMs } from "../../machinery/arguments/expire-time.ts";
@@ -33,10 +33,10 @@ function parseTarget(args: Args): RdbTarget {
   return target;
 }
 
-function dump(context: CommandContext, slot: Slot, args: Args): Reply {
+function* dump(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const row = context.get(slot, arg(args, 0));
   if (row === undefined) abortCommand();
-  const payload = row === null ? undefined : dumpValue(context, slot, arg(args, 0), row, parseTarget(args));
+  const payload = row === null ? undefined : yield* dumpValue(context, slot, arg(args, 0), row, parseTarget(args));
   return payload === undefined ? NIL : bulk(payload);
 }
 
@@ -86,7 +86,7 @@ const DUMP = {
   keyUses: ["RO access"],
   replies: ["bulk", "nil"],
   tips: [NONDETERMINISTIC_OUTPUT],
-  run: dump,
+  ...alwaysInSteps(dump),
 } as const satisfies Partial<ShardCommand>;
 
 const RESTORE_ARGUMENTS = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]";

@@ -1,4 +1,4 @@
-import { latin1 } from "../../../../base/index.ts";
+import { latin1, runToEnd } from "../../../../base/index.ts";
 import { RDB_TARGETS } from "../../../../rdb/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { parseInt64 } from "../../machinery/arguments/integer-text.ts";
@@ -99,7 +99,7 @@ export const migrateSteps: Readonly<Record<"read" | "delete", CommandSpec>> = {
       const row = context.get(slot, key);
       if (row === undefined) abortCommand();
       const target = RDB_TARGETS.find((one) => one === word(arg(args, 1))) ?? "redis";
-      const payload = row === null ? undefined : dumpValue(context, slot, key, row, target);
+      const payload = row === null ? undefined : runToEnd(dumpValue(context, slot, key, row, target));
       if (row === null || payload === undefined) return NIL;
       const ttlMs = row.expiresAtMs === 0 ? 0 : Math.max(1, row.expiresAtMs - context.nowMs);
       return array([bulk(payload), integer(ttlMs), integer(versionOf(context, slotFor(slot, key), row))]);

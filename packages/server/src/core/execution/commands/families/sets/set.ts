@@ -119,12 +119,13 @@ function* randomMembers(context: CommandContext, slot: Slot, args: Args): Steps<
   return array(count >= set.tree.count ? inSetOrder(context, found.items) : found.items);
 }
 
-function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+function* scan(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const set = findCollection(context, slot, arg(args, 0), SET);
   const options = scanOptions(args, "none");
   // A scan that began while the set was larger goes on in hash order.
   const integers = set !== undefined && options.cursor === 0 ? sortedIntegersOf(context, set.tree) : undefined;
-  if (integers === undefined) return scanMembers(set, options, set?.tree, (tree, items) => items.bulk(tree.name));
+  if (integers === undefined)
+    return yield* scanMembers(set, options, set?.tree, (tree, items) => items.bulk(tree.name));
   return scanAtOnce(context, options, (isMatch, items) => {
     for (const value of integers) {
       const member = latin1Bytes(String(value));
@@ -307,6 +308,6 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     ...scanChecks("none"),
-    run: scan,
+    ...alwaysInSteps(scan),
   },
 ]);

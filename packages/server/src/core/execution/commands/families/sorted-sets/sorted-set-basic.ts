@@ -6,7 +6,7 @@ import { emits } from "../../machinery/events/rules.ts";
 import { err, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, bulk, bulkText, doubleText, integer } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
-import { alwaysInSteps } from "../../machinery/runtime/steps.ts";
+import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import {
@@ -21,8 +21,14 @@ import {
 } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { Collection } from "../collections/collection.ts";
-import { changeMembers, forEachMember, forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import {
+  changeMembers,
+  forEachInSteps,
+  forEachMember,
+  forEachWithPrefetch,
+} from "../collections/for-each-with-prefetch.ts";
 import { defineEdit, type Edit } from "../collections/in-place-editor.ts";
+import { commit } from "../collections/large/trees.ts";
 import { largeZadd, largeZrem } from "../collections/large/writes.ts";
 import { eachRandom, parseInteger, scanChecks, scanMembers, scanOptions, scanWhole } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
@@ -122,6 +128,21 @@ export function addToSortedSet(context: CommandContext, slot: Slot, args: Args):
   return edit(context, slot, args, isSimple, !isSimple && given.options.has("incr") ? increment : addAll, given);
 }
 
+/** Works like `addToSortedSet` for several members and without INCR, in steps. Its pages and charges are the same. */
+export function* addToSortedSetInSteps(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
+  const given = addOptions(args);
+  const set = SortedSet.open(context, slot, arg(args, 0));
+  const positions = Array.from({ length: (args.length - given.from) / 2 }, (_, at) => given.from + 1 + 2 * at);
+  set.expectChanges(positions.length);
+  let count = 0;
+  const prefetch = (at: number): void => set.prefetch(arg(args, at), arg(args, at - 1));
+  yield* forEachInSteps({ prefetch }, positions, stepElementsOf(context), (at) => {
+    if (addMember(set, args, at, given)) count += 1;
+  });
+  if (set.isChanged) commit(set.collection);
+  return integer(count);
+}
+
 function removeMember(set: AnySet, args: Args, at: number): boolean {
   const score = set.scoreOf(arg(args, at));
   if (score !== undefined) set.delete(arg(args, at), score);
@@ -172,7 +193,7 @@ function* randomMembers(context: CommandContext, slot: Slot, args: Args): Steps<
   return withScores ? { type: "pairs", entries } : array(found.items);
 }
 
-function scan(context: CommandContext, slot: Slot, args: Args): Reply {
+function* scan(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const options = scanOptions(args, "noscores");
   const set = SortedSet.find(context, slot, arg(args, 0));
   const byMember = set?.byMember;
@@ -184,7 +205,7 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
   };
   return byMember === undefined
     ? scanWhole(set?.collection, options, set?.tree, visit)
-    : scanMembers(set?.collection, options, byMember, visit);
+    : yield* scanMembers(set?.collection, options, byMember, visit);
 }
 
 export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
@@ -370,6 +391,6 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     ...scanChecks("noscores"),
-    run: scan,
+    ...alwaysInSteps(scan),
   },
 ]);
