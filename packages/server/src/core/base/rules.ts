@@ -304,6 +304,9 @@ const FIRST_LEVELS = {
   // Level 8: pub/sub
   /** Groups and nodes number their pub/sub messages. Logs have publish records, and commit records have messages. */
   numbersMessages: 8,
+  // Level 8: limits
+  /** A command of a transaction or script is charged for reading many pages that earlier ones have written. */
+  chargesForBufferedPages: 8,
   // Level 8: standbys
   /** A demotion records the nodes of the other site, which the cluster's sentinels then name. */
   namesOtherSite: 8,

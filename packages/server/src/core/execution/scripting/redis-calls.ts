@@ -287,6 +287,7 @@ export class RedisCalls implements CallHandler {
     if (hasFlag(spec, "denyoom") && !context.requireDiskSpace()) abortCommand();
     const keySlot = withDatabaseNumber(databaseOf(this.#slot), slot);
     if (this.#refusesGrowth && !this.#mayRunOverCeiling(spec, keySlot, args)) return OOM;
+    context.pages.beginCommand();
     const reply = runCommand(spec, context, keySlot, args, context.missCount);
     if (reply === ABORTED) return this.#onCacheMiss(args, this.#lastReplies[spec.opcode]);
     if (this.#lastReplies[spec.opcode] === undefined) this.#repliedOpcodes.push(spec.opcode);

@@ -4,6 +4,11 @@ import { RowKind } from "../../../../storage/store/index.ts";
 import type { CollectionPages, CommandContext, RowChange } from "../../types.ts";
 import { slotFor } from "../arguments/slots.ts";
 
+/** A command on one element reads fewer pages than this, and the fixed charge of a command covers them. */
+const FREE_READS_PER_COMMAND = 32;
+/** The work of each further read of a buffered page, which is that of reading a stored page again. */
+const BUFFERED_READ_WORK_BYTES = 512;
+
 interface ChangedValue {
   readonly slot: Slot;
   /** A page that is null has been deleted. */
@@ -20,12 +25,20 @@ export class OverlayPages implements CollectionPages {
   /** True if a collection is identified by its slot and its value id. Below format level 3, only the id counts. */
   readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
+  readonly #chargesForReads: boolean;
+  #freeReadsLeft: number = FREE_READS_PER_COMMAND;
   /** The total length of the buffered pages. */
   bytes = 0;
 
   constructor(base: Pick<CommandContext, "pages" | "chargeBuffered" | "level">) {
     this.#base = base;
     this.#isBySlot = rulesAt(base.level).scopesValueIdsBySlot;
+    this.#chargesForReads = rulesAt(base.level).chargesForBufferedPages;
+  }
+
+  beginCommand(): void {
+    this.#freeReadsLeft = FREE_READS_PER_COMMAND;
+    this.#base.pages.beginCommand?.();
   }
 
   get meter(): CollectionPages["meter"] {
@@ -45,7 +58,13 @@ export class OverlayPages implements CollectionPages {
   }
 
   page(slot: Slot, valueId: number, page: number): Uint8Array | undefined {
-    return this.#find(slot, valueId)?.pages.get(page) ?? this.#base.pages.page(slot, valueId, page);
+    const buffered = this.#find(slot, valueId)?.pages.get(page);
+    if (!buffered) return this.#base.pages.page(slot, valueId, page);
+    this.#freeReadsLeft -= 1;
+    if (this.#freeReadsLeft >= 0) return buffered;
+    if (this.#chargesForReads) return this.charge(BUFFERED_READ_WORK_BYTES) ? buffered : undefined;
+    this.meter?.add(BUFFERED_READ_WORK_BYTES);
+    return buffered;
   }
 
   peekPage(slot: Slot, valueId: number, page: number, bytes: number): Uint8Array | undefined {

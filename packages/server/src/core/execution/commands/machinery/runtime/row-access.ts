@@ -160,6 +160,8 @@ export interface CollectionPages {
   putPage(slot: Slot, valueId: number, page: number, bytes: Uint8Array | null): void;
   /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, valueId: number, edit: PageEdit): void;
+  /** An overlay must be told when the next command of its transaction or script starts. */
+  beginCommand?(): void;
   /** See `PageStore.onElementView`. */
   onElementView?(): void;
   /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
