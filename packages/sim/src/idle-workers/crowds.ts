@@ -66,6 +66,8 @@ export class Crowds {
 
   /** The pops of later workers overtake the first workers, which then disconnect instead of taking their elements. */
   loseOvertakenWorkers(): void {
+    // Simulated nodes count their polls from the same id. After these polls, the ids of the two nodes differ.
+    this.#block(CROWD, "blpop b 0", [this.#follower]);
     const [leaving, staying, reserves] = [this.#follower, this.#leader, this.#leader].map((host) =>
       this.#block(CROWD / 3, "blpop a 0", [host]),
     ) as [ScriptedClient[], ScriptedClient[], ScriptedClient[]];

@@ -2,6 +2,7 @@ import { Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../core/base/index.ts";
+import { acceptSlices } from "../../platform/accept-slices.ts";
 import { InputThrottle, type ThrottledSocket } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 import { SocketWork } from "./socket-work.ts";
@@ -42,6 +43,17 @@ test("above the input limit of an iteration, sockets are paused, and later resum
   expect(waiting()).toBe(1);
   await setImmediate();
   expect(waiting()).toBe(0);
+});
+
+test("while connections are accepted, a socket with large chunks waits for the end of the time slice", async () => {
+  const inflow = new InputThrottle();
+  const socket = new FakeSocket();
+  acceptSlices.onAccept();
+  inflow.countInput(socket, CHUNK_BYTES);
+  expect(socket.waits).toBe(true);
+  await setImmediate();
+  await setImmediate();
+  expect(socket.waits).toBe(false);
 });
 
 test("small commands are never kept waiting", () => {

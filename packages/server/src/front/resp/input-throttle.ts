@@ -17,7 +17,7 @@ export interface ThrottledSocket {
  *
  * Once the limit is reached, every socket that delivers another large chunk is paused. Each later iteration resumes a
  * few of the paused sockets, in FIFO order. The same happens during a time slice in which connections are accepted,
- * whose iterations must be short.
+ * because libuv accepts only one per iteration.
  */
 export class InputThrottle {
   #iterationBytes = 0;
