@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";
 import { closedLoop } from "@sherd/testkit";
 import { SeededRandom } from "sherd/core/base";
@@ -45,7 +46,7 @@ const CALLERS = 64;
 const CALLER_CONNECTIONS = 8;
 
 export const textOf = (reply: RespValue | undefined): string =>
-  reply instanceof Uint8Array ? Buffer.from(reply).toString() : String(reply);
+  reply instanceof Uint8Array ? Buffer.from(reply).toString() : inspect(reply);
 export const counted = (count: number): string => count.toLocaleString("en-US");
 /** Pads a number, so that the order of the texts is that of the numbers. */
 export const padded = (number: number): string => `${number}`.padStart(9, "0");
