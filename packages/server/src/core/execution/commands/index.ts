@@ -30,7 +30,7 @@ export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.t
 export { Packer, packer } from "./families/collections/packer.ts";
 export { type ConnectionState, type NodeView, proxyCommands, type Topology } from "./families/connection/proxy.ts";
 export { closeSession, once, openSession } from "./families/connection/sessions.ts";
-export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/hash-field-ttl.ts";
+export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/expired-fields.ts";
 export { databaseNamed } from "./families/keys/databases.ts";
 export { suspensionSteps } from "./families/keys/expiry-suspension.ts";
 export { areUnchanged, decodeObservation, type Observation } from "./families/keys/observe.ts";

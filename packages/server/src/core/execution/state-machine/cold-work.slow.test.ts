@@ -280,7 +280,7 @@ const FAMILIES: Record<string, { readonly fill: readonly string[]; readonly comm
   },
   "JSON documents with chunks": {
     fill: [
-      `json.set {ccg}k $ [${all.map((at) => `{"n":${at},"b":true,"a":[1],"o":{"x":1},"s":"${text(at).repeat(3)}"}`)}]`,
+      `json.set {ccg}k $ [${all.map((at) => `{"n":${at},"b":true,"a":[1],"o":{"x":1},"s":"${text(at).repeat(3)}"}`).join()}]`,
     ],
     commands: [
       "json.get {ccg}k",

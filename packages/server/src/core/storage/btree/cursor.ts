@@ -305,10 +305,7 @@ export abstract class Cursor<Source extends Pages = Pages> {
     prefetchSubtree(this.pages, this.root, part);
   }
 
-  /**
-   * For a command that is aborting: queues the pages that `advanceTo` will need as `other` moves on. It reads ahead in
-   * proportion to `moves`.
-   */
+  /** For a command that is aborting: reads ahead for `advanceTo(other)`, in proportion to `moves`. */
   prefetchAlong(other: Cursor, moves: number = this.#advances): void {
     eachAhead({ ...other.#scanPosition(), moves }, (leaf, entry) =>
       this.prefetchPath(leaf.subarray(entryHeaderAt(leaf, entry)), EMPTY_BYTES),

@@ -1,5 +1,4 @@
 import { type Rules, rulesAt, runToEnd, type Slot, type Steps } from "../../../../base/index.ts";
-import { abortCommand } from "../../../../storage/btree/index.ts";
 import {
   EX,
   EXAT,
@@ -30,10 +29,9 @@ import {
   ZERO,
 } from "../../types.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
-import { forEachInSteps, forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { forEachInSteps } from "../collections/for-each-with-prefetch.ts";
 import { commit } from "../collections/large/trees.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
-import { HASH } from "../collections/types.ts";
 import { type Conditions, conditionsOf, holds } from "../keys/expiry.ts";
 import { Hash } from "./hash-slow-path.ts";
 
@@ -239,39 +237,6 @@ function* setWithExpiry(context: CommandContext, slot: Slot, args: Args): Steps<
   if (options.form !== undefined) hash.noteEvent("hexpire");
   if (options.form !== undefined && expiryMs <= context.expiryCutoffMs(slot)) hash.noteEvent("hexpired");
   return ONE;
-}
-
-/** Returns the hash at a key if it may have expired fields. Throws if the key's row is not in memory. */
-function hashWithExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
-  const row = context.get(slot, key);
-  if (row === undefined) abortCommand();
-  const hash = row?.kind === HASH.kind ? new Hash(context, slot, key, row) : undefined;
-  return hash?.mayHaveExpiredFields === true ? hash : undefined;
-}
-
-/**
- * Deletes up to `fieldsMax` expired fields, the earliest first, and replies 1 if more remain. Deleting the last field
- * deletes the key.
- */
-export function deleteExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Reply {
-  const hash = hashWithExpiredFields(context, slot, key);
-  if (hash === undefined) return ZERO;
-  // The hash's pages are garbage-collected later, so this command need not read them.
-  if (hash.isFullyExpired) {
-    context.delete(slot, key);
-    return ZERO;
-  }
-  hash.removeExpired(hash.expiredFields(fieldsMax));
-  hash.save();
-  return hash.mayHaveExpiredFields ? ONE : ZERO;
-}
-
-/** Fetches the rows that `deleteExpiredFields` will need, without changing anything. */
-export function prefetchExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Reply {
-  const hash = hashWithExpiredFields(context, slot, key);
-  if (hash !== undefined && !hash.isFullyExpired)
-    forEachWithPrefetch(hash, hash.expiredFields(fieldsMax), (field) => hash.seek(field));
-  return ZERO;
 }
 
 export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash", [

@@ -16,7 +16,7 @@ import { Collection } from "../collections/collection.ts";
 import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { visitAlong, visitUnion } from "../collections/large/merge.ts";
 import { storeMembers } from "../collections/large/store.ts";
-import { keyedByScore, visitWhile } from "../collections/large/trees.ts";
+import { keyedByScore } from "../collections/large/trees.ts";
 import { parseIntegerAtLeast } from "../collections/members.ts";
 import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys, TOO_MANY_KEYS } from "../collections/numkeys.ts";
 import { boundOf, inOrderOf, type Members } from "../collections/rehash.ts";
