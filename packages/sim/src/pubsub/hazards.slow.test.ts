@@ -320,3 +320,16 @@ test("until the upgrade from level 7 is finished, nodes send and log what that r
   scenario.runFor(5_000);
   expect([publishAll(), subscriber.isClosed, countRows()]).toEqual([["1", "2", "3", "4"], false, 2]);
 });
+
+test("a node that is behind with a crowd slows that channel's publisher on another node, and no other", () => {
+  const { leader, second, open, subscribe, elapsedMs } = start();
+  const crowd = Array.from({ length: 20 }, () => subscribe(leader));
+  const client = open(second);
+  const publishMs = (channel: string, count: string): number =>
+    elapsedMs(() => expect(client.ask(`PUBLISH ${channel} m`)).toBe(count));
+  expect(publishMs("c", "20")).toBeLessThan(100);
+  vi.spyOn(leader.connections!.pubsub.backlog, "isBehind", "get").mockReturnValue(true);
+  expect(publishMs("c", "20")).toBeGreaterThanOrEqual(450);
+  expect(publishMs("other", "0")).toBeLessThan(100);
+  for (const each of crowd) expect(each).toMatchObject({ replies: ["m", "m"], isClosed: false });
+});

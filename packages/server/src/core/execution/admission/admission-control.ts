@@ -154,12 +154,15 @@ export class AdmissionControl {
     if (this.#queue.isEmpty) return -1;
     const isCoolingDown = this.#isCoolingDown();
     let isFull = false;
-    return this.#queue.find(({ bytes, isLong }) => {
-      if (isLong && isCoolingDown) return false;
-      // Smaller writes must not overtake a write that does not fit, or a large write would starve.
-      if (bytes > 0) isFull ||= !this.#hasCapacityFor(bytes);
-      return bytes === 0 || !isFull;
-    });
+    return this.#queue.find(
+      ({ bytes, isLong }) => {
+        if (isLong && isCoolingDown) return false;
+        // Smaller writes must not overtake a write that does not fit, or a large write would starve.
+        if (bytes > 0) isFull ||= !this.#hasCapacityFor(bytes);
+        return bytes === 0 || !isFull;
+      },
+      () => isFull,
+    );
   }
 
   #runTimeSlice(position: number): void {

@@ -39,12 +39,16 @@ export interface Client {
 export class FairQueue {
   /** All known clients. An idle client is remembered for as long as its virtual time is ahead of `#virtualNowMs`. */
   readonly #clients: Map<unknown, Client> = new Map();
+  /** The number of clients that the last search for idle ones has kept. The next search waits until it has doubled. */
+  #keptClients = 0;
   /** The clients with waiting work, in the order in which they will run. */
   #queue: Client[] = [];
   /** The virtual time at which new clients start. */
   #virtualNowMs = 0;
   /** The client whose time slice is running. It is not in the queue meanwhile. */
   #current: Client | undefined;
+  /** The clients that have waiting work other than writes. */
+  readonly #withOtherWork: Set<Client> = new Set();
 
   get isEmpty(): boolean {
     return this.#queue.length === 0;
@@ -66,6 +70,7 @@ export class FairQueue {
       this.#clients.set(key, client);
     }
     client.waiting.push(queued);
+    if (queued.bytes === 0) this.#withOtherWork.add(client);
     if (client === this.#current || client.waiting.length > 1) return;
     client.virtualMs = Math.max(client.virtualMs, this.#virtualNowMs);
     this.#enqueue(client);
@@ -74,6 +79,12 @@ export class FairQueue {
   remove(matches: (work: ScheduledWork) => boolean): void {
     for (const client of this.#clients.values()) client.waiting = client.waiting.filter(({ work }) => !matches(work));
     this.#queue = this.#queue.filter(({ waiting }) => waiting.length > 0);
+    for (const client of this.#withOtherWork) this.#checkOtherWork(client);
+  }
+
+  #checkOtherWork(client: Client): void {
+    if (client.waiting.some(({ bytes }) => bytes === 0)) this.#withOtherWork.add(client);
+    else this.#withOtherWork.delete(client);
   }
 
   /** Whether any waiting work matches. */
@@ -86,16 +97,21 @@ export class FairQueue {
    *
    * Other work passes a client's writes while they cannot start. They may be waiting for a write in flight, and that
    * write may be waiting for this work: an escalated write is sent again only after its connection's reads.
+   *
+   * Once `areWritesBlocked` returns true, only other work is examined. Thousands of clients may be waiting to write.
    */
-  find(mayBegin: (queued: QueuedWork) => boolean): number {
-    return this.#queue.findIndex(({ waiting }) => {
-      if (mayBegin(waiting[0] as QueuedWork)) return true;
-      const other = waiting.findIndex(({ bytes }) => bytes === 0);
-      if (other <= 0 || !mayBegin(waiting[other] as QueuedWork)) return false;
-      coverageProbe("admission: work passes a waiting write");
-      waiting.unshift(...waiting.splice(other, 1));
-      return true;
-    });
+  find(mayBegin: (queued: QueuedWork) => boolean, areWritesBlocked: () => boolean): number {
+    const queue = this.#queue;
+    let position = 0;
+    for (; position < queue.length && !areWritesBlocked(); position += 1)
+      if (hasWorkToBegin(queue[position] as Client, mayBegin)) return position;
+    for (let left = this.#withOtherWork.size; position < queue.length && left > 0; position += 1) {
+      const client = queue[position] as Client;
+      if (!this.#withOtherWork.has(client)) continue;
+      if (hasWorkToBegin(client, mayBegin)) return position;
+      left -= 1;
+    }
+    return -1;
   }
 
   /** Starts the time slice of the client at this position. */
@@ -128,15 +144,18 @@ export class FairQueue {
       client.unchargedMs = 0;
     }
     this.#current = undefined;
+    this.#checkOtherWork(client);
     if (client.waiting.length > 0) this.#enqueue(client, continues);
   }
 
   /** Occasionally drops idle clients whose virtual time is not ahead of that of a new client. */
   forgetIdleClients(): void {
     if (this.#queue.length === 0 && this.#clients.size > 0) this.#clients.clear();
-    if (this.#clients.size < 2 * this.#queue.length + REMEMBERED_CLIENTS_MIN) return;
+    this.#keptClients = Math.min(this.#keptClients, this.#clients.size);
+    if (this.#clients.size < 2 * Math.max(this.#queue.length, this.#keptClients) + REMEMBERED_CLIENTS_MIN) return;
     for (const [key, { waiting, virtualMs }] of this.#clients)
       if (waiting.length === 0 && virtualMs <= this.#virtualNowMs) this.#clients.delete(key);
+    this.#keptClients = this.#clients.size;
   }
 
   /**
@@ -155,6 +174,15 @@ export class FairQueue {
     }
     queue.splice(from, 0, client);
   }
+}
+
+function hasWorkToBegin({ waiting }: Client, mayBegin: (queued: QueuedWork) => boolean): boolean {
+  if (mayBegin(waiting[0] as QueuedWork)) return true;
+  const other = waiting.findIndex(({ bytes }) => bytes === 0);
+  if (other <= 0 || !mayBegin(waiting[other] as QueuedWork)) return false;
+  coverageProbe("admission: work passes a waiting write");
+  waiting.unshift(...waiting.splice(other, 1));
+  return true;
 }
 
 const dueOf = ({ waiting, virtualMs }: Client): number =>

@@ -2,7 +2,7 @@ import { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "../../execution/admis
 import type { Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { MessageRun, merged } from "./message-run.ts";
-import type { Receiver } from "./subscriber.ts";
+import type { Audience, Inbox, Receiver } from "./subscriber.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -23,24 +23,6 @@ const MESSAGE_BYTES = 16;
 const RECEIVER_WORK_BYTES: number = 4 * KIB;
 /** The cost of finding that a receiver has had its messages. */
 const SKIP_WORK_BYTES = 64;
-
-/** The receivers of the same messages: the subscribers of one channel or pattern, or the clients in MONITOR. */
-export class Audience {
-  readonly members: Set<Receiver> = new Set();
-  /** The messages never wait for the replies of a receiver's commands in flight. */
-  readonly overtakesReplies: boolean;
-
-  constructor(overtakesReplies = false) {
-    this.overtakesReplies = overtakesReplies;
-  }
-}
-
-/** A receiver's position in the backlog. */
-export interface Inbox {
-  readonly audiences: Set<Audience>;
-  /** The number of the first batch that the receiver has not had. */
-  next: number;
-}
 
 interface Batch {
   readonly runs: Map<Audience, MessageRun>;

@@ -11,7 +11,7 @@
  * It does not: send messages to other nodes or notice their loss (`node/pubsub` does), or own connections (it sees only
  * `Receiver`).
  */
-export { Audience, DeliveryBacklog, type Inbox } from "./delivery-backlog.ts";
+export { DeliveryBacklog } from "./delivery-backlog.ts";
 export { channelList, type PubSubClient, pubsubHandlers, subscriberCounts } from "./handlers.ts";
 export {
   SHARED_BYTES_MIN,
@@ -23,5 +23,5 @@ export {
 } from "./output-limits.ts";
 export { NOT_CONFIRMED, PubSub } from "./pubsub.ts";
 export { type EncodedMessages, PushedMessage, pushOf } from "./pushed-message.ts";
-export { type Receiver, Subscriber } from "./subscriber.ts";
+export { Audience, type Inbox, type Receiver, Subscriber } from "./subscriber.ts";
 export { type WaitingClient, WaitingClients } from "./waiting-clients.ts";

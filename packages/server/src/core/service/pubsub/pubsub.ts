@@ -1,10 +1,10 @@
 import { assert, Glob, keyOfMapKey, latin1, latin1Bytes, mapKeyOf } from "../../base/index.ts";
 import { AsyncReply, type ErrorReply, err, errorReply, integer, type Reply } from "../../execution/commands/index.ts";
 import type { LocalSubscribers, NodeApi } from "../../node/index.ts";
-import { Audience, DeliveryBacklog } from "./delivery-backlog.ts";
+import { DeliveryBacklog } from "./delivery-backlog.ts";
 import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage, pushOf } from "./pushed-message.ts";
-import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
+import { Audience, type Subscriber, type SubscriptionKind } from "./subscriber.ts";
 import { type WaitingClient, WaitingClients } from "./waiting-clients.ts";
 
 const KIB = 1024;

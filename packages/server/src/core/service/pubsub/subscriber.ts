@@ -7,7 +7,6 @@ import {
   wrongArity,
 } from "../../execution/commands/index.ts";
 import type { RespVersion } from "../../execution/resp/index.ts";
-import type { Inbox } from "./delivery-backlog.ts";
 import type { EncodedMessages } from "./pushed-message.ts";
 
 /** The kinds of subscription. Each kind has its own namespace. */
@@ -34,6 +33,24 @@ export interface Receiver {
   catchUp(): void;
   /** Closes the connection immediately, which ends its subscriptions. */
   kill(): void;
+}
+
+/** The receivers of the same messages: the subscribers of one channel or pattern, or the clients in MONITOR. */
+export class Audience {
+  readonly members: Set<Receiver> = new Set();
+  /** The messages never wait for the replies of a receiver's commands in flight. */
+  readonly overtakesReplies: boolean;
+
+  constructor(overtakesReplies = false) {
+    this.overtakesReplies = overtakesReplies;
+  }
+}
+
+/** A receiver's position in the backlog of deliveries. */
+export interface Inbox {
+  readonly audiences: Set<Audience>;
+  /** The number of the first batch that the receiver has not had. */
+  next: number;
 }
 
 const ALLOWED: ReadonlySet<string> = new Set([
