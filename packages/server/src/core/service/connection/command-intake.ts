@@ -41,7 +41,7 @@ import {
   TO_COORDINATOR,
 } from "./requests/index.ts";
 import { isSessionCommand, parseOnce, SessionCommands } from "./sessions.ts";
-import { type Client, isExpensive, PUBLISHES, type SharedState } from "./state/index.ts";
+import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, startsInTransactions, Transactions } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
@@ -369,18 +369,11 @@ export class CommandIntake {
     if (!(this.#replies.isEmpty || this.#publishes.allows(spec)) || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
     if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
-    if (this.#waitsForDeliveries(spec, args)) return this.#hold({ spec, args, sessionHeader });
+    if (this.#shared.waitsForDeliveries(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
     // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
     // opcode, such as BLPOP, does its work on shards, which apply admission control themselves.
     if (spec.opcode !== NO_OPCODE || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
     return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
-  }
-
-  /** A publisher waits while the node is behind with its deliveries, and PING waits for earlier invalidations. */
-  #waitsForDeliveries({ name }: CommandSpec, [channel]: readonly Uint8Array[]): boolean {
-    const { pubsub, tracking } = this.#shared;
-    if (name === "ping") return !tracking.admitsPing(this.#client);
-    return PUBLISHES.has(name) && !pubsub.admits(this.#client, name === "spublish", channel);
   }
 
   #runWhenAdmitted(call: LocalCall, run: () => boolean): boolean {

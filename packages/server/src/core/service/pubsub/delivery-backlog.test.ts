@@ -101,13 +101,9 @@ test("a subscriber in a crowd gets the reply to its PUBLISH or EXEC before its o
   const [it] = crowd(30, "HELLO 3", "SUBSCRIBE c") as [FakeClient];
   it.pipeline(["PUBLISH", "c", "1"], ["PING"], ["MULTI"], ["PUBLISH", "c", "2"], ["UNSUBSCRIBE"], ["EXEC"]);
   settle();
-  expect(it.take()).toEqual([
-    ...[30, [">", "message", "c", "1"], "PONG", "OK", "QUEUED", "QUEUED"],
-    ...[
-      [30, [">", "unsubscribe", "c", 0]],
-      [">", "message", "c", "2"],
-    ],
-  ]);
+  const [first, second] = ["1", "2"].map((text) => [">", "message", "c", text]);
+  const execReply = [30, [">", "unsubscribe", "c", 0]];
+  expect(it.take()).toEqual([30, first, "PONG", "OK", "QUEUED", "QUEUED", execReply, second]);
 });
 
 test("a small channel does not wait for a crowd, unless its subscriber is in that crowd", () => {

@@ -51,7 +51,8 @@ export class KeyTable {
     if (entry === undefined) return;
     const invalidation = new Invalidation([key]);
     // The loop runs over a copy, because a client that reads the key again meanwhile must not get another turn.
-    for (const tracker of [...trackersOf(entry)]) {
+    const trackers = [...trackersOf(entry)];
+    for (const tracker of trackers) {
       if (!tracker.keys.has(name) || (writer !== undefined && tracker.ignores(writer))) continue;
       this.#remove(tracker, name);
       tracker.send(invalidation);

@@ -67,7 +67,8 @@ export class PrefixTable {
     const served = new Set<Tracker>();
     for (const prefix of changed.keys()) {
       let last: { readonly prefixes: readonly string[]; readonly invalidation: Invalidation } | undefined;
-      for (const tracker of [...(this.#trackers.get(prefix.length)?.get(prefix) ?? [])]) {
+      const trackers = [...(this.#trackers.get(prefix.length)?.get(prefix) ?? [])];
+      for (const tracker of trackers) {
         if (served.has(tracker) || !tracker.prefixes.has(prefix)) continue;
         served.add(tracker);
         const prefixes = [...tracker.prefixes].filter((own) => changed.has(own));

@@ -276,7 +276,8 @@ export class Tracking implements ChangeListener {
   *#dropCaches(reason: Reason): Task {
     this.#waitingReasons.delete(reason);
     const all = new Invalidation();
-    for (const tracker of [...this.#trackers]) {
+    const trackers = [...this.#trackers];
+    for (const tracker of trackers) {
       const workBytes = all.workBytes + KEY_WORK_BYTES * tracker.keys.size;
       if (this.#trackers.has(tracker)) this.#dropCache(tracker, reason, all);
       yield workBytes;

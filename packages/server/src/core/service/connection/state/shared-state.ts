@@ -11,7 +11,7 @@ import { PubSub } from "../../pubsub/index.ts";
 import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
 import { Tracking } from "../../tracking/index.ts";
 import type { Client } from "./client.ts";
-import { ClientPause } from "./client-pause.ts";
+import { ClientPause, PUBLISHES } from "./client-pause.ts";
 import { ClosedProxied } from "./closed-proxied.ts";
 import { ClosingSockets } from "./closing-sockets.ts";
 import { withClusterDefaults } from "./cluster-defaults.ts";
@@ -169,6 +169,12 @@ export class SharedState {
   /** The number of clients that wait for the end of an event-loop iteration. */
   get scheduledCount(): number {
     return this.scheduled.length;
+  }
+
+  /** A publisher waits while the node is behind with its deliveries, and PING waits for earlier invalidations. */
+  waitsForDeliveries(client: Client, { name }: CommandSpec, args: readonly Uint8Array[]): boolean {
+    if (name === "ping") return !this.tracking.admitsPing(client);
+    return PUBLISHES.has(name) && !this.pubsub.admits(client, name === "spublish", args[0]);
   }
 
   /** Ends CLIENT PAUSE. Held commands continue at the end of this event-loop iteration. */
