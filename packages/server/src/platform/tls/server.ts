@@ -94,7 +94,6 @@ export function guardTlsServer(
   silenceMsMax: number = TLS_HANDSHAKE_MS_MAX,
 ): () => void {
   const { counts, inFlightByAddress } = identity;
-  const warnings = new RateLimitedLog(identity);
   /**
    * Handshakes in flight, keyed by both addresses, because `secureConnection` reports another socket object than
    * `connection`.
@@ -110,22 +109,12 @@ export function guardTlsServer(
     if (left === 0) inFlightByAddress.delete(address);
     else inFlightByAddress.set(address, left);
   };
-  const fail = ({ kind, why }: Failure, remote: string | undefined): void => {
-    counts.failedHandshakes += 1;
-    const fields = { code: "SHERD_TLS_HANDSHAKE", remote, kind };
-    warnings.log(performance.now(), "warn", kind, `${what}: ${why}`, fields);
-  };
-  const [startHandshake] = server.listeners("connection") as [(this: Server, socket: Socket) => void];
-  const start = (socket: Socket): void => startHandshake.call(server, socket);
-  const waitOptions: WaitOptions | undefined = queue && {
-    queue,
-    portName: what,
-    silenceMsMax,
-    start,
-    onFailure: (code, address) => fail(code === "ECONNRESET" ? CLIENT_LEFT : TIMED_OUT, address),
-  };
+  const fail = failureReporter(identity, what);
+  const start = takeHandshakeStart(server);
+  const onFailure: WaitOptions["onFailure"] = (code, address) =>
+    fail(code === "ECONNRESET" ? CLIENT_LEFT : TIMED_OUT, address);
+  const waitOptions = queue && { queue, portName: what, silenceMsMax, start, onFailure };
 
-  server.off("connection", startHandshake);
   server.on("connection", (socket: Socket) => {
     const address = addressOf(socket);
     const key = ends(socket);
@@ -170,6 +159,22 @@ export function guardTlsServer(
   server.once("close", unsubscribe);
   return () => {
     for (const { socket } of inFlight.values()) socket.destroy();
+  };
+}
+
+/** Stops the server from starting a handshake for each connection, and returns a function that starts one. */
+function takeHandshakeStart(server: Server): (socket: Socket) => void {
+  const [start] = server.listeners("connection") as [(this: Server, socket: Socket) => void];
+  server.off("connection", start);
+  return (socket) => start.call(server, socket);
+}
+
+/** Returns a function that counts a failed handshake, and logs it at a limited rate. */
+function failureReporter(identity: TlsIdentity, what: string): (failure: Failure, remote: string | undefined) => void {
+  const warnings = new RateLimitedLog(identity);
+  return ({ kind, why }, remote) => {
+    identity.counts.failedHandshakes += 1;
+    warnings.log(performance.now(), "warn", kind, `${what}: ${why}`, { code: "SHERD_TLS_HANDSHAKE", remote, kind });
   };
 }
 
