@@ -65,6 +65,16 @@ describe("lookups", () => {
     expect([values.length, disk.loaded.length]).toEqual([3, 3]);
   });
 
+  test("that block their caller are never parked, and show that the disk has become slow", () => {
+    const disk = diskWith(0.02);
+    disk.latencyMs = 1;
+    for (const key of SOME) {
+      disk.engine.getNow(Buffer.from(key), () => true);
+      disk.service.serve();
+    }
+    expect([disk.pending.length, disk.waits, disk.engine.overlapsReads]).toEqual([0, SOME.length, true]);
+  });
+
   test("are not parked on a fast disk, even after one long read", () => {
     const disk = diskWith(0.02);
     disk.latencyMs = 500;

@@ -43,6 +43,7 @@ export class ColdReads implements ReadGate {
   /** The tables that the running request has evicted from LevelDB's cache, but whose blocks it has yet to load. */
   readonly #evicted: number[] = [];
   #isLookingUp = false;
+  #isCallerBlocked = false;
   /** The state of the running request, if it has missed a block. */
   #current: Parked | undefined;
   /** The next read is of a block that was not loaded, so its duration says something about the disk. */
@@ -102,6 +103,18 @@ export class ColdReads implements ReadGate {
     }
   }
 
+  /** Looks up one key for a caller that is blocked meanwhile. It is never parked, and all its reads are measured. */
+  getNow(database: Database, key: Uint8Array): Uint8Array {
+    this.#isLookingUp = true;
+    this.#isCallerBlocked = true;
+    try {
+      return database.getMany(1, key, Number.POSITIVE_INFINITY, this);
+    } finally {
+      this.#isLookingUp = false;
+      this.#isCallerBlocked = false;
+    }
+  }
+
   mayOpen(path: string, fileBytes: number): boolean {
     const bytes = Math.min(Math.ceil(fileBytes * TABLE_TAIL_SHARE), TABLE_TAIL_BYTES_MAX);
     return this.mayRead(path, fileBytes - bytes, bytes);
@@ -128,6 +141,6 @@ export class ColdReads implements ReadGate {
   }
 
   #mayPark(round: number): boolean {
-    return this.overlap && round < ROUNDS_MAX && this.#parked.size < PARKED_REQUESTS_MAX;
+    return !this.#isCallerBlocked && this.overlap && round < ROUNDS_MAX && this.#parked.size < PARKED_REQUESTS_MAX;
   }
 }

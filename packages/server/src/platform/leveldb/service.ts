@@ -274,8 +274,14 @@ export class Service {
         if (bytes !== undefined) this.#reply({ kind: "read", id, bytes });
         return this.#reportOverlap();
       }
-      case "getNow":
-        return this.#reply({ kind: "readNow", id, bytes: database.getMany(1, request.keys, Number.POSITIVE_INFINITY) });
+      case "getNow": {
+        const bytes =
+          this.#coldReads === undefined
+            ? database.getMany(1, request.keys, Number.POSITIVE_INFINITY)
+            : this.#coldReads.getNow(database, request.keys);
+        this.#reply({ kind: "readNow", id, bytes });
+        return this.#reportOverlap();
+      }
       case "range": {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
         return this.#reply({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });

@@ -31,7 +31,12 @@ export class SlowDisk {
     const coldReads = new ColdReads(this.#files(), this, () => this.#nowMs);
     const options = { ...DATABASE_DEFAULTS, path: PATH, cacheBytes: 0 };
     this.rows = new Rows(coldReads.files, options);
-    this.service = new Service(this.rows.database, options, (reply) => this.engine.onReply(reply), coldReads);
+    this.service = new Service(
+      this.rows.database,
+      options,
+      (reply) => (reply.kind === "readNow" ? undefined : this.engine.onReply(reply)),
+      coldReads,
+    );
     const fatal = (error: Error): never => {
       throw error;
     };
