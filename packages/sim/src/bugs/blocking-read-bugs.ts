@@ -1,6 +1,8 @@
+import { ShardPages } from "sherd/core/execution/state-machine";
 import { replaceMethods } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { SORTED_SETS } from "./command-names.ts";
+import { patched } from "./cross-shard-bugs.ts";
 
 export const blockingReadBugs: readonly Bug[] = [
   {
@@ -10,5 +12,19 @@ export const blockingReadBugs: readonly Bug[] = [
     commandNames: SORTED_SETS,
     profile: "tight",
     breaks: { assertion: "every referenced page exists" },
+  },
+  {
+    name: "look-ahead-takes-value-id",
+    what: "a look-ahead uses up one of the shard's value ids",
+    make: () =>
+      patched(ShardPages, ({ copyStateOf }) => ({
+        copyStateOf(shard) {
+          shard.markIdUsed(shard.counters.nextValueId);
+          copyStateOf.call(this, shard);
+        },
+      })),
+    commandNames: SORTED_SETS,
+    profile: "tight",
+    breaks: ["replicas apply entries identically", "replicas have identical rows"],
   },
 ];

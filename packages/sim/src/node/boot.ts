@@ -271,6 +271,8 @@ export class Boot {
       cpuPrefetchShardKeysMin: 0,
       // Commands read rows synchronously from their first restart on, or in some processes from their third.
       blockingReadsFromWorkBytes: this.#options.random.stream("waits").pick([0, 0, 50_000]),
+      // A read counts as 0.01 ms. Without these reads, a miss starts a look-ahead, as it does on a slow disk.
+      firstBlockingReadsMs: this.#options.random.stream("first reads").pick([0, 0, 0.025, 2]),
     };
   }
 

@@ -6,6 +6,7 @@ import {
   type CommandContext,
   type CommandSpec,
   needsCoordinator,
+  Overlay,
   type RowEdit,
   runHandler,
   slotFor,
@@ -84,6 +85,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher, componentsOf: 
   /** The recordings of transactions and commands that are suspended between two time slices. */
   const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
+    // A look-ahead must have no effect. If it had one, the replicas' later effects would differ.
+    if (context instanceof Overlay) return run(context, slot, args);
     // The coordinator runs commands outside the log. Their effects reach the checkers with the cross-shard batch's
     // prepare.
     if (context.databases !== undefined) return run(context, slot, args);

@@ -11,6 +11,7 @@ import type { NodeOptions } from "./options.ts";
 const PLACES: Readonly<Record<ExceptionStage, string>> = {
   arguments: "while its arguments were checked",
   read: "during a read",
+  lookAhead: "during a speculative run",
   coordinator: "on the coordinator",
   reply: "while its reply was sent",
 };
@@ -42,7 +43,7 @@ export class ContainedExceptions implements ExceptionHandler {
     const { env, self, scripts, mayContain } = this.#options;
     if (endsNode(error) || mayContain?.(error) === false) throw error;
     this.count += 1;
-    if (stage === "read" || stage === "coordinator") scripts.discardInstances();
+    if (stage !== "arguments" && stage !== "reply") scripts.discardInstances();
     const shard = group === undefined ? "" : ` of shard ${group}`;
     const text = `The command '${command}' threw an exception ${PLACES[stage]}${shard}. The node goes on.`;
     const stack = error instanceof Error ? error.stack : String(error);

@@ -91,6 +91,11 @@ export interface ScriptDependencies {
   readonly exceptions?: ExceptionHandler;
 }
 
+interface ShardScriptsDependencies extends Omit<ScriptDependencies, "onEffect"> {
+  /** A script that has had a cache miss still passes its writes on. The caller must then discard them in the end. */
+  readonly keepsWritesAfterMiss?: boolean;
+}
+
 /** A script that a command has run. `text` is set if the command supplied the source. */
 interface ScriptUse {
   readonly sha: string;
@@ -107,7 +112,7 @@ export interface ScriptProgress {
 /** Runs the scripts and functions of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
   readonly libraries: LibraryStore;
-  readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
+  readonly #dependencies: ShardScriptsDependencies | undefined;
   readonly #texts: ScriptSources;
   readonly #calls: RedisCalls = new RedisCalls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
@@ -122,17 +127,13 @@ export class ShardScripts implements Scripts {
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
-  constructor(
-    dependencies: Omit<ScriptDependencies, "onEffect"> | undefined,
-    texts: ScriptSources,
-    libraries: LibraryStore,
-  ) {
+  constructor(dependencies: ShardScriptsDependencies | undefined, texts: ScriptSources, libraries: LibraryStore) {
     this.libraries = libraries;
     this.#dependencies = dependencies;
     this.#texts = texts;
   }
 
-  #requireDependencies(): Omit<ScriptDependencies, "onEffect"> {
+  #requireDependencies(): ShardScriptsDependencies {
     assert(this.#dependencies !== undefined, "a shard that is asked for scripts was opened with Lua");
     return this.#dependencies;
   }
@@ -319,6 +320,7 @@ export class ShardScripts implements Scripts {
       return rulesAt(overlay.level).masksReservedScriptErrors ? withoutReservedPrefix(reply) : reply;
     } finally {
       calls.end();
+      if (calls.missedCalls > 0 && this.#dependencies?.keepsWritesAfterMiss === true) overlay.commit();
     }
   }
 

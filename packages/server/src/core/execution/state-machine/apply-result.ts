@@ -11,6 +11,14 @@ export interface CacheMiss {
    * the keys, and pass them to `StateMachine.provideKeyList`.
    */
   readonly keysToList: KeysToList | undefined;
+  /** The entry has further commands. */
+  readonly hasSuccessors?: boolean;
+}
+
+/** The next commands name keys that are not in memory. The caller should fetch these rows before it calls again. */
+interface ColdKeys {
+  readonly kind: "coldKeys";
+  readonly rows: readonly RowToFetch[];
 }
 
 /** The whole entry has been applied. */
@@ -21,4 +29,4 @@ export const YIELDED = { kind: "yielded" } as const;
 export const SUSPENDED = { kind: "suspended" } as const;
 
 /** Why `StateMachine.apply` has returned. Only a cache miss allocates a result. */
-export type ApplyResult = typeof ENTRY_APPLIED | typeof YIELDED | typeof SUSPENDED | CacheMiss;
+export type ApplyResult = typeof ENTRY_APPLIED | typeof YIELDED | typeof SUSPENDED | CacheMiss | ColdKeys;

@@ -1,3 +1,5 @@
+import type { Entry } from "../../raft/index.ts";
+import type { RowToFetch } from "../../storage/store/index.ts";
 import { type ExceptionHandler } from "../commands/index.ts";
 import type { ScriptDependencies, ScriptTexts, ShardScripts, StoredLibraries } from "../scripting/index.ts";
 import type { Databases } from "./databases.ts";
@@ -24,5 +26,7 @@ export interface CommandState extends ShardState {
   readonly prefetcher: Prefetcher;
   /** The largest reply that this node builds for a read. */
   readonly readBytesMax: number;
+  /** See `LookAhead.run`. */
+  readonly lookAhead: (entries: Iterable<Entry>) => RowToFetch[];
   readonly newRestartTracker: () => RestartTracker;
 }

@@ -12,6 +12,7 @@ import { KeyNotifier } from "./key-notifier.ts";
 import type { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { LevelState } from "./level-state.ts";
 import { CPU_PREFETCH_SHARD_KEYS_MIN } from "./limits.ts";
+import { LookAhead } from "./look-ahead.ts";
 import { SlotOwnership } from "./moves/ownership.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { RestartTracker } from "./restart-tracker.ts";
@@ -55,6 +56,7 @@ export function loadState(
     new ShardLibraries(() => state),
   );
   const cpuPrefetchShardKeysMin = limits.cpuPrefetchShardKeysMin ?? CPU_PREFETCH_SHARD_KEYS_MIN;
+  let lookAhead: LookAhead | undefined;
   const state: CommandState = {
     keyspace,
     applied: AppliedState.read(row),
@@ -74,6 +76,10 @@ export function loadState(
     exceptions: dependencies?.exceptions ?? RETHROW,
     statistics,
     size: new SizeMeter(() => state),
+    lookAhead: (entries) => {
+      lookAhead ??= new LookAhead(env, state, commands, dependencies && { lua: dependencies.lua, shardOf });
+      return lookAhead.run(entries);
+    },
     newRestartTracker: () => new RestartTracker(env, limits.blockingReadsFromWorkBytes),
     prefetcher: new Prefetcher(env, keyspace, commands, databases, () => counts.total >= cpuPrefetchShardKeysMin),
   };

@@ -11,7 +11,7 @@ import type { Read } from "./types.ts";
  * When a command has a cache miss, the keys of this many later commands are fetched with its rows. That is enough to
  * fill a few engine reads, and few enough to decode again at every miss.
  */
-const APPLY_AHEAD_COMMANDS = 256;
+export const APPLY_AHEAD_COMMANDS = 256;
 /** Prefetching a single key into the CPU cache gains nothing. */
 const CPU_PREFETCH_KEYS_MIN = 2;
 

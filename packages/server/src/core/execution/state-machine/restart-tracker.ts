@@ -38,12 +38,18 @@ export class RestartTracker implements BlockingReadPolicy {
   #context: RowContext | undefined;
   #abortedWorkBytes = 0;
   /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
-  #sliceMs = 0;
+  #sliceMs: number;
   /** The end of the time slice, which starts with the run's first blocking read. */
   #untilMs: number | undefined;
 
-  constructor(clock: Pick<Env, "monotonicMs">, blockingReadsFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES) {
+  /** With a `firstSliceMs` above 0, runs may use blocking reads before any restart. */
+  constructor(
+    clock: Pick<Env, "monotonicMs">,
+    blockingReadsFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES,
+    firstSliceMs = 0,
+  ) {
     this.#clock = clock;
+    this.#sliceMs = firstSliceMs;
     this.#blockingReadsFromWorkBytes = blockingReadsFromWorkBytes;
   }
 
@@ -57,6 +63,11 @@ export class RestartTracker implements BlockingReadPolicy {
   /** Call when a run starts, but not when a suspended transaction continues. */
   beginRun(): void {
     this.#untilMs = undefined;
+  }
+
+  /** Whether the run has used a blocking read. */
+  get hasBlocked(): boolean {
+    return this.#untilMs !== undefined;
   }
 
   /** Returns the argument for `Keyspace.allowBlockingReads` during a run in this context. */

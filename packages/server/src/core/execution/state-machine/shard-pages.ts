@@ -144,6 +144,15 @@ export class ShardPages implements CollectionPages {
     this.#nextIdOfRun = this.#nextValueId;
   }
 
+  /** Takes over what decides where elements and new values go, for a context that only reads the same shard. */
+  copyStateOf(shard: ShardPages): void {
+    this.level3Paging = shard.level3Paging;
+    this.ownership = shard.ownership;
+    this.#nextValueId = shard.#nextValueId;
+    this.#firstUnsharedId = shard.#firstUnsharedId;
+    this.#seeds = shard.#seeds;
+  }
+
   get meter(): WorkMeter {
     return this.#budget.meter;
   }

@@ -18,13 +18,19 @@ import type { ComparisonFeature } from "./features/comparison.ts";
 import type { Decisions } from "./features/decisions.ts";
 import { KeyspaceStatistics } from "./keyspace-statistics.ts";
 import { ShardKeyspaceView } from "./keyspace-view.ts";
-import { APPLY_CLOCK_CHECK_BYTES, COMMAND_BASE_WORK_BYTES } from "./limits.ts";
+import {
+  APPLY_CLOCK_CHECK_BYTES,
+  COMMAND_BASE_WORK_BYTES,
+  FIRST_BLOCKING_READS_MS,
+  LOOK_AHEAD_COMMANDS_MIN,
+} from "./limits.ts";
 import { type KeyList } from "./listed-slots.ts";
 import { loadState } from "./load-state.ts";
 import type { SlotSource } from "./moves/source.ts";
 import { Opcode } from "./opcodes.ts";
+import { APPLY_AHEAD_COMMANDS } from "./prefetcher.ts";
 import type { ReadyKeyTracker } from "./ready-keys.ts";
-import type { RestartTracker } from "./restart-tracker.ts";
+import { RestartTracker } from "./restart-tracker.ts";
 import { ShardReader } from "./shard-reader.ts";
 import type { LockingBatch } from "./two-phase/locking-batch.ts";
 import { type BatchId } from "./two-phase/wire.ts";
@@ -51,6 +57,7 @@ export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
+  commandCount = 0;
   readonly #state: CommandState;
   readonly #commandOf: CommandOf;
   readonly #features: Features;
@@ -69,6 +76,12 @@ export class ShardStateMachine implements StateMachine {
   #isSkipped = false;
   /** Exists from a command's first cache miss until the command completes. */
   #restarts: RestartTracker | undefined;
+  /** Limits the blocking reads of the commands that `#restarts` does not allow any yet. It records no aborts. */
+  readonly #firstReads: RestartTracker;
+  /** The parameter `mayBlock` of the running `apply`. */
+  #mayBlock = false;
+  /** The open entry's commands before this position have had the rows of their keys fetched. */
+  #keysFetchedUpTo = 0;
 
   /**
    * Loads the state from the system rows, which hold the shard's metadata, such as its applied index and its sessions.
@@ -86,6 +99,7 @@ export class ShardStateMachine implements StateMachine {
     this.applied = this.#state.applied;
     this.#commandOf = commands;
     this.#clockCheckBytes = limits.clockCheckBytes ?? APPLY_CLOCK_CHECK_BYTES;
+    this.#firstReads = new RestartTracker(env, undefined, limits.firstBlockingReadsMs ?? FIRST_BLOCKING_READS_MS);
     this.#features = featuresOf(this.#state, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#entryFeatures = this.#features.all.filter((feature) => "beginEntry" in feature || "endEntry" in feature);
@@ -179,6 +193,10 @@ export class ShardStateMachine implements StateMachine {
     return this.#state.prefetcher.rowsOf(entry.data, this.#locationOf(entry));
   }
 
+  lookAhead(entries: Iterable<Entry>): RowToFetch[] {
+    return rulesAt(this.level).appliesCommandByCommand ? this.#state.lookAhead(entries) : [];
+  }
+
   commandAt(entry: Entry, position: number): LoggedCommand | undefined {
     const decoder = new EntryDecoder();
     decoder.open(entry.data, this.#locationOf(entry));
@@ -195,8 +213,15 @@ export class ShardStateMachine implements StateMachine {
     this.#state.context.addKeyList(list);
   }
 
-  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean, gate?: CommandGate): ApplyResult {
+  apply(
+    entry: Entry,
+    replies: ReplySink | undefined,
+    shouldYield?: () => boolean,
+    gate?: CommandGate,
+    mayBlock = false,
+  ): ApplyResult {
     const { applied, context } = this.#state;
+    this.#mayBlock = mayBlock && rulesAt(this.level).appliesCommandByCommand;
     if (this.#openIndex !== entry.index) this.#openEntry(entry);
     // `replies` is defined only on the replica that has proposed the entry. Only that replica sends the entry's
     // keyspace notifications, so that subscribers do not get one copy per replica.
@@ -235,6 +260,7 @@ export class ShardStateMachine implements StateMachine {
     for (let left = this.applied.commandsApplied; left > 0; left -= 1) decoder.next();
     this.#hasNextCommand = decoder.next();
     this.#openIndex = entry.index;
+    this.#keysFetchedUpTo = 0;
   }
 
   /** Applies the remaining commands of the open entry. */
@@ -266,18 +292,24 @@ export class ShardStateMachine implements StateMachine {
         // Either a long transaction has used up its time slice, or the command has had a cache miss.
         if (runner.transactions.isSuspended) return SUSPENDED;
         // The rows that the entry's next commands will miss are added to the list, so that they are fetched together.
-        const rows = prefetcher.addFollowing(decoder, context.missingRows);
-        return { kind: "cacheMiss", rows, keysToList: context.keysToList };
+        const rows = this.#addRowsOfFollowingKeys(context.missingRows);
+        return { kind: "cacheMiss", rows, keysToList: context.keysToList, hasSuccessors: decoder.commandsLeft > 0 };
       }
 
       context.dropKeyLists();
       if (replies !== undefined) replies.reply(applied.commandsApplied, reply, runner.hasPublished);
       runner.hasPublished = false;
       applied.commandDone(nowMs);
+      this.commandCount += 1;
       // Redis calls a key *ready* if it has just been written and a client is blocked on it, for example in BLPOP.
       if (context.readyKeys?.hasReadyKeys === true)
         this.#wakeBlockedClients(context.readyKeys, decoder.command, replies);
       staging.commandDone();
+      if (this.#firstReads.hasBlocked) {
+        const result = this.#afterBlockingReads(shouldYield);
+        if (result !== undefined) return result;
+        continue;
+      }
       this.#hasNextCommand = decoder.next();
 
       // `shouldYield` reads the clock, which is too slow to do after every command.
@@ -286,6 +318,23 @@ export class ShardStateMachine implements StateMachine {
       if (rulesAt(context.level).appliesCommandByCommand && shouldYield?.() === true) return YIELDED;
     }
     return ENTRY_APPLIED;
+  }
+
+  #addRowsOfFollowingKeys(rows: RowToFetch[]): RowToFetch[] {
+    this.#keysFetchedUpTo = this.applied.commandsApplied + APPLY_AHEAD_COMMANDS;
+    return this.#state.prefetcher.addFollowing(this.#decoder, rows);
+  }
+
+  /**
+   * Advances past a command that has used blocking reads, and returns a result if applying should pause. The rows of
+   * the next commands' keys are known without running them, and one fetch gets them faster than blocking reads would.
+   */
+  #afterBlockingReads(shouldYield?: () => boolean): ApplyResult | undefined {
+    const rows = this.applied.commandsApplied < this.#keysFetchedUpTo ? [] : this.#addRowsOfFollowingKeys([]);
+    this.#hasNextCommand = this.#decoder.next();
+    if (rows.length > 0) return { kind: "coldKeys", rows };
+    // The charged work does not show how long the reads have taken.
+    return this.#hasNextCommand && shouldYield?.() === true ? YIELDED : undefined;
   }
 
   /**
@@ -299,12 +348,25 @@ export class ShardStateMachine implements StateMachine {
     return replies?.writerAt?.(this.applied.commandsApplied) ?? NO_WRITER;
   }
 
-  /** Runs a command, and records a cache miss in the command's `RestartTracker`. */
+  /**
+   * Runs a command, and records a cache miss in the command's `RestartTracker`. A *blocking read* gets a row from the
+   * engine without an abort. A command may use a few on a fast disk, and more after several restarts, because a script
+   * that follows a chain of keys would otherwise restart once per key.
+   */
   #runAndTrackRestarts(command: DecodedCommand, entry: Entry): Reply | typeof ABORTED {
-    const reply =
-      this.#restarts === undefined
-        ? this.#runWithGuards(command, entry)
-        : this.#runRestarted(command, entry, this.#restarts);
+    const { keyspace, context } = this.#state;
+    if (!this.#runner.transactions.isSuspended) this.#restarts?.beginRun();
+    this.#firstReads.beginRun();
+    keyspace.allowBlockingReads?.(
+      this.#restarts?.policyFor(context) ??
+        (this.#prefersBlocking(command) ? this.#firstReads.policyFor(context) : undefined),
+    );
+    let reply: Reply | typeof ABORTED;
+    try {
+      reply = this.#runWithGuards(command, entry);
+    } finally {
+      keyspace.allowBlockingReads?.(undefined);
+    }
     if (reply !== ABORTED) this.#restarts = undefined;
     else if (!this.#runner.transactions.isSuspended) {
       this.#restarts ??= this.#state.newRestartTracker();
@@ -313,19 +375,10 @@ export class ShardStateMachine implements StateMachine {
     return reply;
   }
 
-  /**
-   * Runs a command again after a cache miss. A script that follows a chain of keys would restart once per key. After
-   * several restarts, `restarts` therefore allows *blocking reads*, which get a row from the engine without an abort.
-   */
-  #runRestarted(command: DecodedCommand, entry: Entry, restarts: RestartTracker): Reply | typeof ABORTED {
-    const { keyspace, context } = this.#state;
-    if (!this.#runner.transactions.isSuspended) restarts.beginRun();
-    keyspace.allowBlockingReads?.(restarts.policyFor(context));
-    try {
-      return this.#runWithGuards(command, entry);
-    } finally {
-      keyspace.allowBlockingReads?.(undefined);
-    }
+  /** A look-ahead finds rows faster than blocking reads get them, unless it has to run scripts or has little to run. */
+  #prefersBlocking({ opcode }: DecodedCommand): boolean {
+    if (!this.#mayBlock) return false;
+    return this.#decoder.commandsLeft < LOOK_AHEAD_COMMANDS_MIN || this.#commandOf(opcode)?.hasUndeclaredKeys === true;
   }
 
   /**

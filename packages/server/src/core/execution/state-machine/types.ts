@@ -40,6 +40,8 @@ export interface ShardLimits {
   readonly clockCheckBytes?: number | undefined;
   /** Overrides BLOCKING_READS_FROM_WORK_BYTES. */
   readonly blockingReadsFromWorkBytes?: number | undefined;
+  /** Overrides FIRST_BLOCKING_READS_MS. */
+  readonly firstBlockingReadsMs?: number | undefined;
   /** Overrides CPU_PREFETCH_SHARD_KEYS_MIN. */
   readonly cpuPrefetchShardKeysMin?: number | undefined;
 }
@@ -153,6 +155,8 @@ export interface StateMachine {
   readonly level: Level;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
+  /** The number of commands that this object has applied. Only shards have this. */
+  readonly commandCount?: number;
   /** The cross-shard batch that holds locks in this shard. */
   readonly lockingBatch?: LockingBatch | undefined;
   /** The latest cross-shard batch that this shard has prepared or finished. */
@@ -176,12 +180,24 @@ export interface StateMachine {
   /**
    * Applies a normal entry, as opposed to a configuration change, or continues to apply it. `replies` is undefined
    * unless this replica has proposed the entry. `shouldYield` is called from time to time, and returns true if the
-   * time slice has ended.
+   * time slice has ended. With `mayBlock`, a command may read its first missing rows at once, instead of aborting.
    *
    * `applied` tells how far an incomplete entry has got. Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded,
    * and the caller must then stop the replica.
    */
-  apply(entry: Entry, replies: ReplySink | undefined, shouldYield?: () => boolean, gate?: CommandGate): ApplyResult;
+  apply(
+    entry: Entry,
+    replies: ReplySink | undefined,
+    shouldYield?: () => boolean,
+    gate?: CommandGate,
+    mayBlock?: boolean,
+  ): ApplyResult;
+  /**
+   * Call this directly after `apply` has returned a cache miss. It returns rows that the next commands will probably
+   * miss, and has no effect. `entries` are the partly applied entry and those after it, and must all have commands. It
+   * takes only as many as it runs. Only shards have this.
+   */
+  lookAhead?(entries: Iterable<Entry>): RowToFetch[];
   /** Decodes the command at this position of the entry that is applied next. Only shards have this. */
   commandAt?(entry: Entry, position: number): LoggedCommand | undefined;
   /**

@@ -1,4 +1,11 @@
-import { assert, coverageProbe, type Index, SherdError, index as toIndex } from "../../base/index.ts";
+import {
+  assert,
+  coverageProbe,
+  type Index,
+  PREFETCH_ROWS_MAX,
+  SherdError,
+  index as toIndex,
+} from "../../base/index.ts";
 import type { CacheMiss, CommandGate, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
@@ -125,8 +132,9 @@ export class Applier {
     const startedMs = env.monotonicMs();
     this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
     const isOutOfTime = this.#applyEntries();
+    const endedMs = env.monotonicMs();
     // After a crash, replaying these entries would take as long again. The store flushes to keep that time short.
-    store.addApplyTime(env.monotonicMs() - startedMs);
+    store.addApplyTime(endedMs - startedMs);
     return isOutOfTime;
   }
 
@@ -201,13 +209,16 @@ export class Applier {
     const { failures } = this.#replica;
     const gate = this.#pausingForReads(failures.beginApply(entry, this.#stateMachine));
     try {
-      const result = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver, gate);
+      // A blocking read would wait behind the entry's prefetch, and then read one of its rows again.
+      const mayBlock = !this.#keyspace.hasSlowReads && !this.#queue.isPrefetching(entry);
+      const result = this.#stateMachine.apply(entry, this.#proposal, this.#isTimeSliceOver, gate, mayBlock);
       this.#isInLongCommand = false;
       if (result.kind === "applied") return true;
       const hasFinishedCommands = applied.commandsApplied > commandsApplied;
       // The rows that were fetched for the finished commands may now be evicted from the cache.
       if (hasFinishedCommands) this.#queue.onCommandApplied();
       if (result.kind === "cacheMiss") this.#fetchMissing(result);
+      else if (result.kind === "coldKeys") this.#queue.wait(result.rows);
       else coverageProbe("replica: applying yields within an entry");
       // A suspended command counts as long once it has had a whole time slice to itself.
       if (result.kind === "suspended" && !hasFinishedCommands) this.#isInLongCommand = true;
@@ -233,10 +244,26 @@ export class Applier {
     return (lsn) => (lockWaits.hasUnlockedReads ? "stop" : (gate?.(lsn) ?? "run"));
   }
 
-  #fetchMissing({ rows, keysToList }: CacheMiss): void {
+  #fetchMissing({ rows, keysToList, hasSuccessors }: CacheMiss): void {
     this.#isInLongCommand = keysToList !== undefined || rows.length >= LONG_FETCH_ROWS;
     if (keysToList !== undefined) this.#queue.waitForKeys(keysToList);
-    if (rows.length > 0) this.#queue.wait(rows);
+    if (rows.length === 0) return;
+    this.#queue.wait(rows);
+    // The engine is busy enough with many rows. A command without successors would only find its own rows again.
+    if (rows.length >= PREFETCH_ROWS_MAX || !(hasSuccessors || this.#queue.length > 1)) return;
+    const taken = { lastIndex: this.#currentIndex };
+    const later = this.#stateMachine.lookAhead?.(this.#entriesToLookAhead(taken)) ?? [];
+    if (later.length > 0) this.#queue.waitForLater(later, taken.lastIndex);
+  }
+
+  /** Records in `taken` how far the look-ahead has come. */
+  *#entriesToLookAhead(taken: { lastIndex: Index }): Generator<Entry> {
+    for (const entry of this.#queue.entries()) {
+      if (entry.kind !== EntryKind.normal || entry.data.length === 0) continue;
+      if (!this.#replica.failures.beginLookAhead(entry)) return;
+      taken.lastIndex = entry.index;
+      yield entry;
+    }
   }
 
   #finishEntry(entry: Entry): void {

@@ -4,6 +4,13 @@ import { type Entry, EntryKind } from "../../raft/index.ts";
 import type { FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
 import { listKeys } from "./all-keys.ts";
 
+/**
+ * The rows of one look-ahead are fetched up to this size. Those of earlier ones stay pinned up to this size and number.
+ * That is a small part of even the smallest row cache, so they displace few rows that are in use.
+ */
+const LOOK_AHEAD_BYTES_MAX: number = 4 * 1024 * 1024;
+const PINNED_LOOK_AHEADS_MAX = 16;
+
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
 interface PinnedRows {
   readonly pins: Pins[];
@@ -11,6 +18,13 @@ interface PinnedRows {
   waiting: number;
   /** The rows are no longer needed. */
   isReleased: boolean;
+}
+
+interface LookAheadRows {
+  readonly pins: Pins;
+  readonly bytes: number;
+  /** The last entry that the look-ahead has run. */
+  readonly lastIndex: Index;
 }
 
 const noPinnedRows = (): PinnedRows => ({ pins: [], waiting: 0, isReleased: false });
@@ -36,6 +50,8 @@ export class ApplyQueue {
   readonly #prefetched: Map<Index, PinnedRows> = new Map();
   /** The rows of the current command. */
   #commandRows: PinnedRows = noPinnedRows();
+  /** The rows of recent look-aheads, oldest first. */
+  #lookAheads: LookAheadRows[] = [];
   /** How many more appended entries are decoded for prefetching. */
   #entriesToPrefetch = 0;
   /** An applied entry is cleared at once, because the queue of a replica that is catching up never empties. */
@@ -100,6 +116,46 @@ export class ApplyQueue {
     this.#fetch(this.#commandRows, rows, "now");
   }
 
+  /**
+   * Fetches the rows that later commands will probably need. The current command waits for them too, because the next
+   * one would otherwise miss a row that is on its way, and start another look-ahead. The rows stay pinned until the entry
+   * `lastIndex` is applied, so that the pages of one level are still there when those of the next have arrived.
+   */
+  waitForLater(rows: readonly RowToFetch[], lastIndex: Index): void {
+    const waiter = this.#commandRows;
+    const budget = { bytesLeft: LOOK_AHEAD_BYTES_MAX };
+    const arrived = (pins: Pins): void => {
+      waiter.waiting -= 1;
+      if (waiter.isReleased) return pins.release();
+      const pinned = this.#lookAheads;
+      let bytes = pinned.reduce((sum, earlier) => sum + earlier.bytes, 0);
+      while (bytes > LOOK_AHEAD_BYTES_MAX || pinned.length >= PINNED_LOOK_AHEADS_MAX) {
+        const oldest = pinned.shift() as LookAheadRows;
+        oldest.pins.release();
+        bytes -= oldest.bytes;
+      }
+      pinned.push({ pins, bytes: LOOK_AHEAD_BYTES_MAX - budget.bytesLeft, lastIndex });
+      this.#onRowsReady();
+    };
+    waiter.waiting += 1;
+    this.#keyspace.fetch(rows, arrived, "now", budget);
+  }
+
+  #releaseLookAheads(throughIndex: number): void {
+    for (const { pins, lastIndex } of this.#lookAheads) if (lastIndex <= throughIndex) pins.release();
+    this.#lookAheads = this.#lookAheads.filter(({ lastIndex }) => lastIndex > throughIndex);
+  }
+
+  /** Whether the rows that were requested when the entry was appended are still on their way. */
+  isPrefetching(entry: Entry): boolean {
+    return this.#prefetched.size > 0 && (this.#prefetched.get(entry.index)?.waiting ?? 0) > 0;
+  }
+
+  /** The entries that have not been applied completely, in order. */
+  *entries(): Generator<Entry> {
+    for (let at = this.#nextAt; at < this.#entries.length; at += 1) yield this.#entries[at] as Entry;
+  }
+
   /** Lists keys for the current command. Nothing is applied meanwhile. */
   waitForKeys(wanted: KeysToList): void {
     coverageProbe("replica: command waits for all keys");
@@ -127,6 +183,7 @@ export class ApplyQueue {
   /** The entry that `next` returned has been applied completely. */
   applied(index: Index): void {
     this.onCommandApplied();
+    if (this.#lookAheads.length > 0) this.#releaseLookAheads(index);
     const ahead = this.#prefetched.get(index);
     if (ahead !== undefined) {
       release(ahead);
@@ -152,6 +209,7 @@ export class ApplyQueue {
     const left = this.#entries.filter((entry) => entry !== undefined);
     for (const pinned of this.#prefetched.values()) release(pinned);
     this.#prefetched.clear();
+    this.#releaseLookAheads(Number.POSITIVE_INFINITY);
     release(this.#commandRows);
     this.#commandRows = noPinnedRows();
     this.#entries = [];

@@ -73,6 +73,26 @@ test.each([
   expect(host.run()).toEqual({ lsn, command: "INCR", cause: "exception", error: "TypeError: bug", failures: 2, keys });
 });
 
+test("a death during a look-ahead is recorded for the entry that ran, which then never runs speculatively", () => {
+  const host = new Host();
+  const entries = [host.log.add("set a 1"), host.log.add("set b 1")];
+  const start = (): FailureTracker => {
+    const applyMarker = { previous: host.marked, set: (at?: ApplyPosition) => void (host.marked = at), clear() {} };
+    const deps = {
+      env: { fatal: () => expect.unreachable() },
+      disk: host.disk,
+      map: { current: {} as ClusterMap },
+      applyMarker,
+    };
+    return new FailureTracker(deps, { ...NAME, last: entries[1]!.index, entries });
+  };
+  const first = start();
+  expect(entries.map((entry) => first.beginLookAhead(entry))).toEqual([true, true]);
+  const second = start();
+  expect(entries.map((entry) => second.beginLookAhead(entry))).toEqual([true, false]);
+  expect(readApplyFailures(host.disk, NAME)).toMatchObject([{ lsn: lsnOf(entries[1]!, 0), count: 0 }]);
+});
+
 test("deaths in one command stop the replica, and a later kill elsewhere does not make it forget that", () => {
   const host = new Host();
   const earlier = lsnOf(host.log.raise().add("set a 1"), 0);

@@ -108,6 +108,17 @@ export class FailureTracker {
     return this.#records.length === 0 && this.#deps.map.current.skips === undefined ? undefined : this.#gateFor(entry);
   }
 
+  /**
+   * Call this between `beginApply` and `endApply`, before the commands of an entry run speculatively. Returns false if
+   * they must not, because one of them has failed or is to be skipped. If they end the process, the entry gets a record
+   * that blames no command yet.
+   */
+  beginLookAhead(entry: Entry): boolean {
+    if (this.#gateFor(entry) !== undefined) return false;
+    this.#mark(entry, lsnAt(entry.index));
+    return true;
+  }
+
   endApply(entry: Entry): void {
     if (entry.index <= this.#lastAtStart) this.#deps.applyMarker?.clear();
   }

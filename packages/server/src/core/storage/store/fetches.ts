@@ -198,6 +198,10 @@ export class Fetches {
     this.#readBytes = limits.readBytes;
   }
 
+  get areSlow(): boolean {
+    return this.#engine.overlapsReads === true;
+  }
+
   add(
     keyspace: FetchSource,
     rows: readonly RowToFetch[],
@@ -300,7 +304,7 @@ export class Fetches {
   runIteration(evicting: boolean): void {
     const overLimit = this.#rows.arena.cacheBytes > this.cacheBytesMax + this.#bytesOverMax;
     if (overLimit) coverageProbe("store: fetches wait for memory");
-    const factor = this.#engine.overlapsReads === true ? OVERLAP_FACTOR : 1;
+    const factor = this.areSlow ? OVERLAP_FACTOR : 1;
     const readsMax = overLimit ? 1 : factor * FETCH_READS_IN_FLIGHT_MAX;
     while (this.#reads.length < readsMax && !(overLimit && evicting)) {
       const requests = this.#takeRequests(overLimit);

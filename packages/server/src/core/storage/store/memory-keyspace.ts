@@ -58,10 +58,7 @@ export class MemoryKeyspace implements Keyspace {
   readonly size: KeyspaceSize;
   readonly #rows: MemoryRows;
   readonly #fetches: Fetches;
-  /**
-   * Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. This is
-   * allowed only for a command that has already wasted much work on restarts after cache misses.
-   */
+  /** Set while lookups may read a missing row from the engine synchronously, which stalls the event loop. */
   #blockingReads: BlockingReadPolicy | undefined;
 
   /**
@@ -126,6 +123,22 @@ export class MemoryKeyspace implements Keyspace {
 
   allowBlockingReads(policy: BlockingReadPolicy | undefined): void {
     this.#blockingReads = policy;
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#fetches.areSlow;
+  }
+
+  withoutCountingAccesses(run: () => void): void {
+    const rows = this.#rows;
+    const { hits } = rows;
+    rows.countsAccesses = false;
+    try {
+      run();
+    } finally {
+      rows.countsAccesses = true;
+      rows.hits = hits;
+    }
   }
 
   /**

@@ -281,6 +281,10 @@ export interface Keyspace {
    * undefined.
    */
   allowBlockingReads?(policy: BlockingReadPolicy | undefined): void;
+  /** Reads from the engine wait for the disk at present, so a blocking read would take about a millisecond. */
+  readonly hasSlowReads: boolean;
+  /** Calls `run`, whose lookups count neither as cache hits nor toward `accessCountOf`. */
+  withoutCountingAccesses(run: () => void): void;
   /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
   system(name: string): Uint8Array | undefined;
   /** Returns the names of the system rows that start with `prefix`, sorted. */

@@ -106,6 +106,8 @@ export class MemoryRows {
   readonly prefetcher: CpuCachePrefetcher;
   /** The number of lookups that found their row in memory. */
   hits = 0;
+  /** While this is false, `countAccess` leaves `frequencies` unchanged. */
+  countsAccesses = true;
 
   constructor(options: MemoryRowsOptions) {
     const { seeds, smallValueBytesMax, spareBytesMax } = options;
@@ -184,7 +186,7 @@ export class MemoryRows {
 
   /** Counts an access to the row that `find` has just returned, for eviction and for hot-key statistics. */
   countAccess(keyIndex: KeyIndex, address: number): void {
-    this.frequencies.count(this.currentKey.hashCode);
+    if (this.countsAccesses) this.frequencies.count(this.currentKey.hashCode);
     this.markUsed(keyIndex, address);
   }
 

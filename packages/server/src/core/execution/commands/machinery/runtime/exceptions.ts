@@ -3,7 +3,7 @@ import type { Reply } from "../../types.ts";
 import { type ErrorReply, err } from "../replies/errors.ts";
 
 /** The steps of a command that change no data, so that the node can go on after an exception in them. */
-export type ExceptionStage = "arguments" | "read" | "coordinator" | "reply";
+export type ExceptionStage = "arguments" | "read" | "lookAhead" | "coordinator" | "reply";
 
 /** Handles the exceptions that bugs cause outside the log. An exception while applying an entry never becomes a reply. */
 export interface ExceptionHandler {
