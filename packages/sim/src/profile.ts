@@ -357,6 +357,9 @@ function drawTinyLimits(
     admission: {
       // With 0, a time slice may end after any command, even within a transaction.
       applyMs: random.stream("apply").chance(0.5) ? 0 : 20,
+      // The simulated clock stands still while commands run, so only waiting for rows and flushes lowers a budget.
+      backlogMs: random.stream("budgets").pick([0.1, 5, 50]),
+      budgetWritesMin: 8,
       iterationMs: random.pick([0, 10]),
       freeReadBytes: ROW_WORK_BYTES,
       // One command per time slice. Each slice may be followed by a pause, so runs without faults, which must reply

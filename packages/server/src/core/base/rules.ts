@@ -307,6 +307,9 @@ const FIRST_LEVELS = {
   // Level 8: limits
   /** A command of a transaction or script is charged for reading many pages that earlier ones have written. */
   chargesForBufferedPages: 8,
+  // Level 8: admission control
+  /** A shard's leader tells the other nodes how many writes they may have in flight. */
+  sendsWriteBudgets: 8,
   // Level 8: standbys
   /** A demotion records the nodes of the other site, which the cluster's sentinels then name. */
   namesOtherSite: 8,

@@ -7,7 +7,7 @@ import {
   type Slot,
 } from "../base/index.ts";
 import { type NewEvent } from "../env/index.ts";
-import { type AdmissionControl, type WorkMeter } from "../execution/admission/index.ts";
+import { type AdmissionControl, type WorkMeter, WriteBudgets } from "../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../execution/commands/index.ts";
 import type { ChangeComparison, ClusterMap, ClusterSettings } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
@@ -112,6 +112,8 @@ export interface NodeApi {
   >;
   /** The caller must also be admitted here before it executes a client's write. */
   readonly slowdown: Pick<WriteGate, "admits" | "refuses">;
+  /** A client's write to a shard must be admitted by that shard's budget, and be counted there. */
+  readonly writeBudgets: Pick<WriteBudgets, "of">;
   /**
    * Estimates how many bytes each replica must read or copy to apply the write, not counting the arguments. Returns 0
    * for a cheap write, such as HSET or a plain SET, which needs no admission.

@@ -1,6 +1,6 @@
 import { DurationHistogram, type GroupId, NO_REPLICA } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { AdmissionControl } from "../execution/admission/index.ts";
+import type { AdmissionControl, WriteBudgets } from "../execution/admission/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
 import type { CurrentMap } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
@@ -20,6 +20,7 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 import type { Store } from "../storage/store/index.ts";
 import type { Log } from "../storage/wal/index.ts";
 import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { BudgetIssuer } from "./budget-issuer.ts";
 import type { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
 import type { ClusterEviction } from "./cluster-eviction.ts";
 import type { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
@@ -57,6 +58,8 @@ interface EventLoopDependencies {
   readonly deferredAppends: DeferredAppends;
   readonly pacer: CatchUpPacer;
   readonly writeLimiter: WriteLimiter;
+  readonly writeBudgets: WriteBudgets;
+  readonly budgetIssuer: BudgetIssuer;
   readonly dataSize: DataSize;
   readonly env: Env;
   readonly raft: RaftCore;
@@ -149,6 +152,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
+    this.#deps.writeBudgets.runIteration();
     if (!this.#deps.deferredAppends.isEmpty) this.#deps.deferredAppends.runIteration();
     this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();
@@ -215,10 +219,12 @@ export class EventLoop {
     const { env, log, store, links, admission, pubsub } = this.#deps;
     if (this.#ticks.beginIteration()) {
       log.tick();
+      this.#deps.writeBudgets.tick();
       this.#ticks.notifyListeners(env.monotonicMs());
     }
     log.startWrite();
     admission.runIteration();
+    this.#deps.writeBudgets.runIteration();
     store.runIteration();
     if (pubsub.hasWork) pubsub.endIteration();
     for (const listener of this.#endListeners) listener();
@@ -256,6 +262,8 @@ export class EventLoop {
     this.#deps.comparison.tick();
     this.#deps.dataSize.tick(nowMs);
     this.#deps.writeLimiter.tick(nowMs);
+    this.#deps.budgetIssuer.tick(nowMs);
+    this.#deps.writeBudgets.tick();
     this.#deps.host.slotLoad.tick(nowMs);
     this.#deps.upgrade.tick();
     routing.tick();
@@ -288,6 +296,7 @@ export class EventLoop {
     let isQuiescent =
       routing.waiting === 0 && !this.#deps.dataSize.slowdown.isActive && !this.#deps.writeLimiter.isActive;
     if (this.#deps.admission.replies.hasWaiters) isQuiescent = false;
+    if (this.#deps.writeBudgets.hasWaiters) isQuiescent = false;
     for (const replica of replicas.values()) {
       this.#deps.clock.noteLowerings(replica.group, replica.stateMachine.applied.lowerings);
       // On slow disks, the election timer of a group without a leader skips ticks.

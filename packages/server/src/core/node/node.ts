@@ -90,6 +90,7 @@ export class Node implements NodeApi {
   readonly log: Log;
   readonly admission: AdmissionControl;
   readonly slowdown: NodeApi["slowdown"];
+  readonly writeBudgets: NodeApi["writeBudgets"];
   readonly components: NodeComponents;
   readonly largeRequests: LargeRequestLimits;
   readonly meter: WorkMeter;
@@ -106,6 +107,7 @@ export class Node implements NodeApi {
     this.components = wireNode(options);
     this.admission = this.components.admission;
     this.slowdown = new WriteGate(this.components.writeLimiter, this.components.dataSize.slowdown);
+    this.writeBudgets = this.components.writeBudgets;
     this.recovery = this.components.recovery;
     this.meter = this.components.busyNodes.meter;
     this.largeRequests = this.components.largeRequests;

@@ -1,5 +1,6 @@
 import { type GroupId, type NodeId, type RateLimitedLog, unreachable } from "../base/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
+import type { WriteBudgets } from "../execution/admission/index.ts";
 import { termOf } from "../raft/index.ts";
 import type { NodeInfo } from "../replication/cluster/index.ts";
 import type { ReplicaComparison } from "../replication/comparison/index.ts";
@@ -62,6 +63,7 @@ export interface PeerEventsDependencies {
   readonly comparison: ReplicaComparison;
   readonly history: HistoryGuard;
   readonly writeLimiter: WriteLimiter;
+  readonly writeBudgets: WriteBudgets;
   readonly dataSize: DataSize;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly warnings: RateLimitedLog;
@@ -71,6 +73,7 @@ export interface PeerEventsDependencies {
 type MessageForClients =
   | KeyChangeMessage
   | NumberedMessage
+  | Extract<PeerMessage, { tag: typeof MessageTag.writeBudgets }>
   | Extract<
       PeerMessage,
       { tag: (typeof MessageTag)["published" | "countedPublished" | "clientQuery" | "clientReply" | "writeLimit"] }
@@ -258,6 +261,12 @@ export class PeerEvents implements PeerLinksHandler {
         return deps.peerClients.onQuery(from, message.query);
       case MessageTag.clientReply:
         return deps.peerClients.onReply(from, message.query);
+      case MessageTag.writeBudgets:
+        // A budget for a shard that this node's map lacks could never be used.
+        for (const { group, writesMax } of message.budgets)
+          if (deps.map.current.shards.some((shard) => shard.group === group))
+            deps.writeBudgets.of(group).limit(writesMax);
+        return;
       case MessageTag.writeLimit:
         return deps.writeLimiter.limit(from, message.bytesPerSecond);
       case MessageTag.feedPoll:

@@ -8,7 +8,7 @@ import {
   SESSION_IDLE_MS,
   type Slot,
 } from "../base/index.ts";
-import { AdmissionControl, ReplyMemory } from "../execution/admission/index.ts";
+import { AdmissionControl, ReplyMemory, WriteBudgets } from "../execution/admission/index.ts";
 import { type CommandSpec, type ErrorReply } from "../execution/commands/index.ts";
 import { COMMAND_LIMITS } from "../execution/state-machine/index.ts";
 import { membersOf } from "../replication/cluster/index.ts";
@@ -35,6 +35,7 @@ import { LoadGuard } from "./archive/load-guard.ts";
 import { StandbyLag } from "./archive/standby-lag.ts";
 import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
+import { BudgetIssuer } from "./budget-issuer.ts";
 import { CatchUpPacer, DeferredAppends, WriteLimiter } from "./catch-up/index.ts";
 import { ClusterEviction } from "./cluster-eviction.ts";
 import { CoordinatorSetup } from "./cluster-map/coordinator-setup.ts";
@@ -110,6 +111,7 @@ export interface NodeComponents {
   readonly history: HistoryGuard;
   readonly comparison: ReplicaComparison;
   readonly writeLimiter: WriteLimiter;
+  readonly writeBudgets: WriteBudgets;
   readonly dataSize: DataSize;
   readonly archiveLeases: ArchiveLeases;
   readonly loadGuard: LoadGuard;
@@ -180,6 +182,7 @@ function sharedState(options: NodeOptions, hasLeader: (group: GroupId) => boolea
     executionLoad: new ExecutionLoad(),
     repeatedAppends: new RepeatedAppends(links),
     writeLimiter: new WriteLimiter({ env, map }),
+    writeBudgets: new WriteBudgets(env),
     catchUp,
     deferredAppends: new DeferredAppends({ env, raft, log, catchUp }),
     quiescence: new Quiescence(),
@@ -203,7 +206,11 @@ function wireLeadership(
 const wireHealthMonitors = (
   { self, diskOperations }: NodeOptions,
   deps: ReturnType<typeof sharedState> & Pick<NodeComponents, "hints" | "upgrade" | "leadership">,
-): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> & { readonly pacer: CatchUpPacer } => ({
+): Pick<NodeComponents, "diskMonitor" | "networkMonitor"> & {
+  readonly pacer: CatchUpPacer;
+  readonly budgetIssuer: BudgetIssuer;
+} => ({
+  budgetIssuer: new BudgetIssuer(deps),
   pacer: new CatchUpPacer(deps),
   diskMonitor: new DiskMonitor(deps, diskOperations),
   networkMonitor: new NetworkMonitor(deps, self.bootCounter),

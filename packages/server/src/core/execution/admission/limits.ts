@@ -37,6 +37,13 @@ export interface AdmissionLimits {
    * stall all clients, and a disk that is busy with flushes would stall the write-ahead log.
    */
   readonly memtableBytesMax: number;
+  /**
+   * The writes in flight to a shard take its leader about this long to apply. Another client's read or write waits for
+   * them. It must be above 0.
+   */
+  readonly backlogMs: number;
+  /** A node may always have this many writes in flight to a shard, because cold rows are read faster together. */
+  readonly budgetWritesMin: number;
   /** Maximum cooldown after long work. The cooldown applies only under foreground load. */
   readonly cooldownMsMax: number;
 }
@@ -55,6 +62,8 @@ export const ADMISSION_LIMITS: AdmissionLimits = {
   writesBytesMax: 8 * MIB,
   // Fits a value of 8 MiB that is rewritten continuously.
   memtableBytesMax: 24 * MIB,
+  backlogMs: 50,
+  budgetWritesMin: 8,
   cooldownMsMax: 1_000,
 };
 

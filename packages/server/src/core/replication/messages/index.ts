@@ -23,4 +23,5 @@ export * from "./reply-transfer.ts";
 export { encodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 export { encodeStopReports, type ReportedStop, type StopReport } from "./stop-reports.ts";
 export { MessageTag } from "./tags.ts";
+export { encodeWriteBudgets, type ShardBudget } from "./write-budgets.ts";
 export { encodeWriteLimit } from "./write-limit.ts";

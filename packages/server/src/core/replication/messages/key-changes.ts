@@ -106,3 +106,9 @@ function readBatch(input: ByteReader): ChangeBatch {
   for (let left = input.u32(); left > 0; left -= 1) keys.push([latin1(input.block()), latin1(input.block())]);
   return { stream, sequence, isAllChanged, keys };
 }
+
+export const isKeyChangeTag = (tag: number): tag is KeyChangeMessage["tag"] =>
+  tag === MessageTag.feedPoll ||
+  tag === MessageTag.feedStatus ||
+  tag === MessageTag.changes ||
+  tag === MessageTag.keyEvents;

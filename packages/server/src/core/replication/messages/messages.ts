@@ -27,7 +27,7 @@ import { decodeDataSizes, type ShardSize } from "./data-sizes.ts";
 import { type DiskReport, decodeDiskReport } from "./disk-report.ts";
 import { decodeForward, decodeForwardReply, type Forward, type ForwardReply } from "./forward.ts";
 import { decodeHistory, type HistoryReport } from "./history.ts";
-import { decodeKeyChangeMessage, type KeyChangeMessage } from "./key-changes.ts";
+import { decodeKeyChangeMessage, isKeyChangeTag, type KeyChangeMessage } from "./key-changes.ts";
 import { decodeLinkReport, type LinkReport } from "./link-report.ts";
 import { decodeMessagePart, type MessagePart } from "./message-part.ts";
 import { decodeNumbered, isNumberedTag, type NumberedMessage } from "./numbered.ts";
@@ -36,6 +36,7 @@ import { decodeReplyPiece, decodeReplyPull, type ReplyPiece, type ReplyPull } fr
 import { decodeReturnNotice, type ReturnNotice } from "./return-notice.ts";
 import { decodeStopReports, type StopReport } from "./stop-reports.ts";
 import { MessageTag } from "./tags.ts";
+import { decodeWriteBudgets, type ShardBudget } from "./write-budgets.ts";
 import { decodeWriteLimit } from "./write-limit.ts";
 
 /**
@@ -125,6 +126,7 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.diskReport; readonly report: DiskReport }
   | { readonly tag: typeof MessageTag.linkReport; readonly report: LinkReport }
   | { readonly tag: typeof MessageTag.returnNotice; readonly notice: ReturnNotice }
+  | { readonly tag: typeof MessageTag.writeBudgets; readonly budgets: readonly ShardBudget[] }
   | { readonly tag: typeof MessageTag.writeLimit; readonly bytesPerSecond: number }
   | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.linkFull }
@@ -181,6 +183,8 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, report: decodeLinkReport(input) };
     case MessageTag.returnNotice:
       return { tag, notice: decodeReturnNotice(input) };
+    case MessageTag.writeBudgets:
+      return { tag, budgets: decodeWriteBudgets(input) };
     case MessageTag.writeLimit:
       return { tag, bytesPerSecond: decodeWriteLimit(input) };
     case MessageTag.replyDropped:
@@ -197,16 +201,12 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
       return { tag, published: decodePublished(input) };
     case MessageTag.members:
       return { tag, members: decodeMembers(input.take(input.remaining)) };
-    case MessageTag.feedPoll:
-    case MessageTag.feedStatus:
-    case MessageTag.changes:
-    case MessageTag.keyEvents:
-      return decodeKeyChangeMessage(tag, input);
     case MessageTag.busy:
       return { tag, notice: decodeBusyNotice(input) };
     case MessageTag.part:
       return { tag, part: decodeMessagePart(input) };
     default:
+      if (isKeyChangeTag(tag)) return decodeKeyChangeMessage(tag, input);
       if (isNumberedTag(tag)) return decodeNumbered(tag, input);
       throw new RangeError(`message of kind ${tag}`);
   }

@@ -41,4 +41,5 @@ export const MessageTag = {
   coordinatorSaturated: 86,
   returnNotice: 88,
   writeLimit: 89,
+  writeBudgets: 104,
 } as const;

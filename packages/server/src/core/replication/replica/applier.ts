@@ -21,7 +21,7 @@ const LONG_FETCH_ROWS = 4_096;
 
 export interface ApplyingReplica extends ReplicaView {
   readonly failures: FailureTracker;
-  readonly requests: Pick<ReplicaRequests, "lockWaits">;
+  readonly requests: Pick<ReplicaRequests, "lockWaits" | "applyRate">;
 }
 
 /**
@@ -91,6 +91,8 @@ export class Applier {
 
   push(entries: readonly Entry[]): void {
     this.#queue.push(entries);
+    const last = entries.at(-1);
+    if (last !== undefined) this.#replica.requests.applyRate.onCommitted(last.index, this.#node.env.monotonicMs());
   }
 
   /** Stops applying entries to this state machine. */
@@ -131,8 +133,11 @@ export class Applier {
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
     this.#timeSliceEndMs = startedMs + this.#node.admission.limits.applyMs;
+    const commandsBefore = this.#stateMachine.commandCount ?? 0;
     const isOutOfTime = this.#applyEntries();
     const endedMs = env.monotonicMs();
+    const commands = (this.#stateMachine.commandCount ?? 0) - commandsBefore;
+    this.#replica.requests.applyRate.onApplied(commands, this.#queue.length === 0, endedMs);
     // After a crash, replaying these entries would take as long again. The store flushes to keep that time short.
     store.addApplyTime(endedMs - startedMs);
     return isOutOfTime;

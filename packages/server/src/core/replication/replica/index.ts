@@ -40,6 +40,7 @@ export {
   readApplyFailures,
   stopsReplica,
 } from "./apply-failures.ts";
+export { ApplyRate } from "./apply-rate.ts";
 export { BackgroundRounds } from "./background-rounds.ts";
 export { BlockedClients } from "./blocked-clients.ts";
 export {

@@ -1,6 +1,7 @@
 import { coverageProbe, type Index, META_GROUP, type Term } from "../../base/index.ts";
 import { noEffectError, type Reply } from "../../execution/commands/index.ts";
 import { DropReason } from "../../raft/index.ts";
+import { ApplyRate } from "./apply-rate.ts";
 import { confirmsLeader } from "./confirmation.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import type { Clocks } from "./proposal-builder.ts";
@@ -31,6 +32,7 @@ const READ_TIMEOUT: Reply = noEffectError("CLUSTERDOWN", "The read could not be 
  */
 export class ReplicaRequests {
   readonly proposals: Proposals;
+  readonly applyRate: ApplyRate = new ApplyRate();
   readonly #node: NodeServices;
   readonly #clocks: Clocks;
   readonly #replica: ReplicaView;
@@ -122,6 +124,7 @@ export class ReplicaRequests {
   /** Adds a write that is proposed only when something else wakes the replica. */
   queueWrite(request: Request, args: readonly Uint8Array[]): void {
     this.#node.slotLoad.countRequest(request, args);
+    this.applyRate.countWrite(request.sender);
     const { level } = this.#replica.stateMachine;
     const isOverCeiling = this.#node.dataSize?.isFull === true;
     this.proposals.add(request, args, this.#clocks, level, this.#node.isDiskNearlyFull(), isOverCeiling);
@@ -197,6 +200,7 @@ export class ReplicaRequests {
 
   onProposed(proposalId: number, term: Term, index: Index): void {
     this.proposals.accepted(proposalId, term, index);
+    this.applyRate.onProposed(index, this.#node.env);
     if (this.#replica.leads && this.#mayPropose()) this.#propose();
   }
 

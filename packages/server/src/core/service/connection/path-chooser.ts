@@ -63,7 +63,7 @@ export class PathChooser {
     this.#scripts = scripts;
   }
 
-  /** Sets the path of a held request. The caller must then call either `onStarted` or `onHeld`. */
+  /** Sets the path of a held request. The caller must then call `onStarted`, `onHeld` or `onNotAdmitted`. */
   choose(request: InFlightRequest, isOrdered: boolean): void {
     const order = this.#order;
     const isDeep = this.#isDeep && request.slots === undefined && this.#changesShards(request.group, isOrdered);
@@ -103,14 +103,18 @@ export class PathChooser {
     if (this.#shallowRequests > BATCH_ROUND_TRIPS) this.#isDeep = false;
   }
 
-  /** Undoes the choice, because the request cannot start. */
-  onHeld(request: InFlightRequest, isOrdered: boolean): void {
-    if (!this.#hasStalled) this.#countStall(request, isOrdered);
-    const group = request.ownGroup;
-    request.group = group;
+  /** Undoes the choice, because the request must wait for admission control. Another path would not help it. */
+  onNotAdmitted(request: InFlightRequest): void {
+    request.group = request.ownGroup;
     request.hasJoined = false;
     request.isLogged = request.isWrite;
-    if (this.#isWaiting || !this.#changesShards(group, isOrdered)) return;
+  }
+
+  /** Undoes the choice, because the request must wait for earlier ones. */
+  onHeld(request: InFlightRequest, isOrdered: boolean): void {
+    if (!this.#hasStalled) this.#countStall(request, isOrdered);
+    this.onNotAdmitted(request);
+    if (this.#isWaiting || !this.#changesShards(request.group, isOrdered)) return;
     this.#isWaiting = true;
     this.#waits += 1;
     if (this.#waits < BATCH_ROUND_TRIPS) return;

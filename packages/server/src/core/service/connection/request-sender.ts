@@ -15,6 +15,7 @@ import {
   RequestState,
   SEVERAL_SHARDS,
   type ShardOrder,
+  spansShards,
   TO_COORDINATOR,
 } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
@@ -142,11 +143,21 @@ export class RequestSender {
     if (this.#shared.pause.holds(request.isWrite)) return false;
     this.#order.prepare(request, mode === "slot");
     this.#paths.choose(request, isOrdered);
-    const mayStart =
-      this.#order.mayStart(request, isOrdered) && (!request.isWrite || this.#dispatcher.admitWrite(request, client));
-    if (mayStart) this.#paths.onStarted(request, isOrdered);
-    else this.#paths.onHeld(request, isOrdered);
-    return mayStart;
+    if (!this.#order.mayStart(request, isOrdered)) {
+      this.#paths.onHeld(request, isOrdered);
+      return false;
+    }
+    const isAdmitted = !request.isLogged || this.#admitLogged(request);
+    if (isAdmitted) this.#paths.onStarted(request, isOrdered);
+    else this.#paths.onNotAdmitted(request);
+    return isAdmitted;
+  }
+
+  #admitLogged(request: InFlightRequest): boolean {
+    const client = this.#client;
+    const group = spansShards(request.group) ? undefined : request.group;
+    if (request.isWrite) return this.#dispatcher.admitWrite(request, client, group, client.replies.length);
+    return group === undefined || this.#dispatcher.admitToLog(request, client, group, client.replies.length);
   }
 
   /** Every command that the client has sent so far has started. */

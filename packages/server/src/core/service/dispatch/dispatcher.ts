@@ -1,5 +1,5 @@
 import { type GroupId, LEVEL_NEWEST, type Slot, u32At, withDatabaseNumber } from "../../base/index.ts";
-import type { ScheduledWork } from "../../execution/admission/index.ts";
+import type { ScheduledWork, WriteBudget } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
   isCrossSlotError,
@@ -66,6 +66,10 @@ export interface CostedRequest extends Request {
    * and stays 0 for reads and for cheap writes such as HSET or a plain SET.
    */
   cost: number;
+  /** The write has passed `NodeApi.slowdown`, and `cost` is set. It starts as false. */
+  isCosted: boolean;
+  /** The budget in which the write is counted. The owner must call its `end` when the shard is done with the write. */
+  budget: WriteBudget | undefined;
 }
 
 /**
@@ -231,16 +235,38 @@ export class Dispatcher {
   }
 
   /**
-   * Asks admission control whether a write may start. A cheap write always may. If the result is true, the caller must
-   * execute the write, and call `release` when it completes. If it is false, admission control later calls
-   * `waiter.runTimeSlice`, and the caller then asks again.
+   * Asks admission control whether a write may start. If the result is true, the caller must execute the write, and call
+   * `release` when it completes. If it is false, admission control later calls `waiter.runTimeSlice`, and the caller
+   * then asks again. `group` is undefined for a write that goes to the coordinator. `clientInFlight` counts the commands
+   * that the client has in flight.
    */
-  admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
-    // A request that has a cost has passed the slowdown in an earlier call.
-    if (request.cost === 0 && !this.#node.slowdown.admits(waiter, request.spec, request.args, request.slot))
-      return false;
-    if (request.cost === 0) request.cost = this.#node.costOf(request);
-    return request.cost === 0 || this.#node.admission.beginWrite(waiter, request.cost);
+  admitWrite(
+    request: CostedRequest,
+    waiter: ScheduledWork,
+    group: GroupId | undefined,
+    clientInFlight: number,
+  ): boolean {
+    const node = this.#node;
+    if (!request.isCosted) {
+      if (!node.slowdown.admits(waiter, request.spec, request.args, request.slot)) return false;
+      request.cost = node.costOf(request);
+      request.isCosted = true;
+    }
+    if (request.cost === 0) return group === undefined || this.admitToLog(request, waiter, group, clientInFlight);
+    // An expensive write has a limit of its own. If it needed both at once, it might never get them.
+    if (!node.admission.beginWrite(waiter, request.cost)) return false;
+    request.budget = group === undefined ? undefined : node.writeBudgets.of(group);
+    request.budget?.begin();
+    return true;
+  }
+
+  /** The last step of `admitWrite`, and the only one for a logged read. */
+  admitToLog(request: CostedRequest, waiter: ScheduledWork, group: GroupId, clientInFlight: number): boolean {
+    const budget = this.#node.writeBudgets.of(group);
+    if (!budget.admits(waiter, clientInFlight)) return false;
+    budget.begin();
+    request.budget = budget;
+    return true;
   }
 
   /** Tells admission control that a request has completed. */
@@ -269,14 +295,16 @@ export class Dispatcher {
    */
   executeWhenAdmitted(write: RoutedRequest, client: string): void {
     const complete = (reply: Reply): void => {
+      request.budget?.end();
       this.release(request);
       write.complete(reply);
     };
-    const request: CostedRequest & RoutedRequest = { ...write, cost: 0, complete };
+    const request: CostedRequest & RoutedRequest = { ...write, cost: 0, isCosted: false, budget: undefined, complete };
     const waiter: ScheduledWork = {
       client,
       runTimeSlice: () => {
-        if (this.admitWrite(request, waiter)) this.execute(request);
+        const group = write.isCoordinated === true ? undefined : this.#node.shardOf(write.slot);
+        if (this.admitWrite(request, waiter, group, 0)) this.execute(request);
         return true;
       },
     };

@@ -35,6 +35,7 @@ import {
   LARGE_REPLY_LIMITS,
   type LargeReplyLimits,
   ReplyMemory,
+  WriteBudgets,
 } from "../../../execution/admission/index.ts";
 import {
   ABORTED,
@@ -144,6 +145,7 @@ export class FakeNode implements NodeApi {
   readonly #scripts: ReturnType<typeof testScripts>["scripts"];
   nowMs = 0;
   slowdown: NodeApi["slowdown"] = { admits: () => true, refuses: () => false };
+  readonly writeBudgets: WriteBudgets = new WriteBudgets({ requestIteration: () => this.#askForPass() });
   /** The clock of admission control. */
   clockMs: () => number = () => this.nowMs;
   /** A test may change these before it opens a client. */
@@ -329,6 +331,7 @@ export class FakeNode implements NodeApi {
 
   iterate(): void {
     this.admission.runIteration();
+    this.writeBudgets.runIteration();
     for (const listener of this.#listeners) listener();
   }
 

@@ -1,0 +1,85 @@
+import { type GroupId, type NodeId, rulesAt } from "../base/index.ts";
+import type { PeerLinks } from "../env/index.ts";
+import { type AdmissionLimits, BUDGET_TICKS, type WriteBudgets } from "../execution/admission/index.ts";
+import type { CurrentMap } from "../replication/cluster/index.ts";
+import { encodeWriteBudgets, type ShardBudget } from "../replication/messages/index.ts";
+import type { ApplyRate } from "../replication/replica/index.ts";
+import type { Upgrade } from "../replication/upgrade/index.ts";
+
+/** A larger budget would make no difference, because a node limits its clients' commands in flight anyway. */
+const WRITES_MAX = 65_536;
+/** A commit or a round trip counts as at most this long. Beyond that, it is probably slow because of the writes. */
+const LATENCY_MS_MAX = 300;
+/** A budget is repeated after this many ticks of work, and sooner if the shard's rate has changed by this factor. */
+const RENEWAL_TICKS = BUDGET_TICKS / 4;
+const CHANGE_FACTOR = 1.25;
+
+interface MeasuredReplica {
+  readonly group: GroupId;
+  readonly leads: boolean;
+  readonly unappliedBytes: number;
+  readonly requests: { readonly applyRate: ApplyRate };
+}
+
+interface Dependencies {
+  readonly self: NodeId;
+  readonly links: Pick<PeerLinks, "isUp" | "send" | "healthOf">;
+  readonly map: CurrentMap;
+  readonly replicas: ReadonlyMap<GroupId, MeasuredReplica>;
+  readonly admission: { readonly limits: AdmissionLimits };
+  readonly writeBudgets: WriteBudgets;
+  readonly upgrade: Pick<Upgrade, "levels">;
+}
+
+/**
+ * Tells each node how many writes its clients may have in flight to the shards that this node leads. Together they get
+ * what the leader applies in `backlogMs`, at its measured rate. They also get what it applies while a write travels and
+ * is committed, so that distant nodes and slow disks cost no throughput. Below format level 8, only this node's own
+ * clients are limited.
+ */
+export class BudgetIssuer {
+  readonly #deps: Dependencies;
+  /** The budget that this node's own clients got last, and the ticks of work since. */
+  readonly #issued: WeakMap<MeasuredReplica, { readonly writesMax: number; ticks: number }> = new WeakMap();
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  tick(nowMs: number): void {
+    const { self, links, map, replicas, writeBudgets, upgrade } = this.#deps;
+    const due: MeasuredReplica[] = [];
+    // Followers measure too, so that a new leader knows its rate.
+    for (const replica of replicas.values())
+      if (replica.requests.applyRate.tick(nowMs, replica.unappliedBytes > 0) && this.#isDue(replica)) due.push(replica);
+    if (due.length === 0) return;
+    for (const replica of due) {
+      const { group, writesMax } = this.#budgetOf(replica, 0);
+      this.#issued.set(replica, { writesMax, ticks: 0 });
+      writeBudgets.of(group).limit(writesMax);
+    }
+    if (!rulesAt(upgrade.levels.inForce).sendsWriteBudgets) return;
+    for (const node of map.current.nodes.keys()) {
+      if (node === self || !links.isUp(node)) continue;
+      const roundTripMs = links.healthOf(node)?.roundTripMs ?? 0;
+      links.send(node, encodeWriteBudgets(due.map((replica) => this.#budgetOf(replica, roundTripMs))));
+    }
+  }
+
+  #isDue(replica: MeasuredReplica): boolean {
+    if (!replica.leads) this.#issued.delete(replica);
+    if (!replica.leads || !this.#deps.map.current.shards.some(({ group }) => group === replica.group)) return false;
+    const issued = this.#issued.get(replica);
+    if (issued === undefined) return true;
+    issued.ticks += 1;
+    const change = this.#budgetOf(replica, 0).writesMax / issued.writesMax;
+    return issued.ticks >= RENEWAL_TICKS || change >= CHANGE_FACTOR || change <= 1 / CHANGE_FACTOR;
+  }
+
+  #budgetOf({ group, requests: { applyRate } }: MeasuredReplica, roundTripMs: number): ShardBudget {
+    const { backlogMs, budgetWritesMin } = this.#deps.admission.limits;
+    const latencyMs = Math.min(applyRate.commitMs, LATENCY_MS_MAX) + Math.min(roundTripMs, LATENCY_MS_MAX);
+    const writes = Math.ceil((applyRate.commandsPerMs * (backlogMs + latencyMs)) / applyRate.writers);
+    return { group, writesMax: Math.min(Math.max(writes, budgetWritesMin), WRITES_MAX) };
+  }
+}
