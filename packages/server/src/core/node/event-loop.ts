@@ -152,7 +152,7 @@ export class EventLoop {
     routing.beginIteration();
     this.#replicate();
     this.#execute();
-    this.#deps.writeBudgets.runIteration();
+    if (this.#deps.writeBudgets.hasWork) this.#deps.writeBudgets.runIteration();
     if (!this.#deps.deferredAppends.isEmpty) this.#deps.deferredAppends.runIteration();
     this.#deps.dataSize.runIteration();
     this.#deps.comparison.runIteration();

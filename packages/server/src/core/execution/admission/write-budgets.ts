@@ -127,9 +127,12 @@ export class WriteBudgets {
     this.#resumable.add(budget);
   };
 
-  /** Call this once per event-loop iteration, after entries have been applied. */
+  get hasWork(): boolean {
+    return this.#resumable.size > 0;
+  }
+
+  /** Call this in each event-loop iteration with `hasWork`, after entries have been applied. */
   runIteration(): void {
-    if (this.#resumable.size === 0) return;
     const budgets = this.#resumable;
     this.#resumable = new Set();
     for (const budget of budgets) budget.resume();
