@@ -48,6 +48,8 @@ export class CommandBudget {
   chargedValues: Set<string> = new Set();
   /** The value of `usedWorkBytes` at which a speculative run ends. It is 0 until a script finds the run speculative. */
   speculationEndBytes = 0;
+  /** The argument of the first `abortWith`. */
+  firstError: Reply | undefined = undefined;
   readonly latin1: (bytes: Uint8Array) => string;
   readonly meter: WorkMeter;
   /** The shard's format level, which selects the limits and the texts of their errors. */
@@ -57,8 +59,6 @@ export class CommandBudget {
   /** The values of `lookupsLeft` and `workLeft` at the start of the run. */
   #rowsGranted = 0;
   #workGranted = 0;
-  /** The argument of the first `abortWith`. */
-  #error: Reply | undefined;
 
   constructor(latin1: (bytes: Uint8Array) => string, meter: WorkMeter) {
     this.latin1 = latin1;
@@ -75,7 +75,7 @@ export class CommandBudget {
     this.#rowsGranted = rowsMax;
     this.#workGranted = workBytesMax;
     if (this.chargedValues.size > 0) this.chargedValues = new Set();
-    this.#error = undefined;
+    this.firstError = undefined;
     this.speculationEndBytes = 0;
     this.shardLevel = level;
     this.#rememberAllBelow = rulesAt(level).chargesRepeatedReadsAsWork
@@ -115,13 +115,13 @@ export class CommandBudget {
 
   /** Makes the command abort with this error. It exhausts the budget, so that the command stops as at a limit. */
   protected abortWith(error: Reply): void {
-    this.#error ??= error;
+    this.firstError ??= error;
     this.valuesLeft = -1;
   }
 
   /** Returns the reply of a command that has aborted without a cache miss. */
   abortError(): Reply {
-    if (this.#error !== undefined) return this.#error;
+    if (this.firstError !== undefined) return this.firstError;
     coverageProbe("state machine: command exceeds its limits");
     assert(!this.isWithinLimits, "a command whose rows are in memory completes or reaches a limit");
     return limitError(this.shardLevel, this.valuesLeft < 0 ? "values" : "work");

@@ -34,6 +34,7 @@ export interface RunState {
   workLeft: number;
   chargedValues: Set<string>;
   speculationEndBytes: number;
+  firstError: Reply | undefined;
   events: KeyEvents | undefined;
 }
 
@@ -88,6 +89,7 @@ export abstract class SlicedTransaction implements TransactionSlices {
       workLeft: context.workLeft,
       chargedValues: context.chargedValues,
       speculationEndBytes: context.speculationEndBytes,
+      firstError: context.firstError,
       events: context.events,
     };
     // The store reuses the memory of rows that are not shared, and the handler may still have views of them.

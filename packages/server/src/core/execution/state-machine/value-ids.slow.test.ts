@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { LEVEL_2 } from "../../base/index.ts";
+import { LEVEL_2, PAGING } from "../../base/index.ts";
 import { scaled } from "../../base/testing/scale.ts";
 import { RowClass } from "../../storage/store/engine-format.ts";
 import { Entries, Replica } from "./testing/replica.ts";
@@ -174,6 +174,15 @@ test("a value that has lost its pages to another one answers with an error, and 
   expect(shard.replica.read("exists other")).toBe("0");
   shard.pagesLeft("a c");
   expect(shard.replica.machine.keyspace.keys).toBe(0);
+});
+
+test("a command that pauses after it has met a lost page still answers with that error", () => {
+  const long = "v".repeat(LONG);
+  const copy = [`rpush a a ${long}`, "ltrim a 0 0", "copy a b"];
+  const shard = new Shard(LEVEL_2, [...copy, `hset c e ${long} f ${long}`, `rpush b ${long}`, "del b", "clear"]);
+  const others = 3 * PAGING.stepElements;
+  expect(shard.run("hgetex c fields 1 f")).toMatch(/has lost data/);
+  expect(shard.run(`hgetex c fields ${1 + others} f ${elements("x", others, 0)}`)).toMatch(/has lost data/);
 });
 
 test.each(["a", "b", "c"])(
