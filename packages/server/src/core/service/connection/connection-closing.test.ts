@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { groupId } from "../../base/index.ts";
 import { decodeKeyWait, encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
 import type { Request } from "../../replication/replica/index.ts";
 import { SHUTDOWN_IDLE_MS } from "./connection.ts";
@@ -35,6 +36,17 @@ test("after QUIT or a half-close, earlier commands get their replies before the 
   half.node.iterate();
   expect(half.client.take()).toEqual(["OK", "1"]);
   expect(half.client.closed).toBe(true);
+});
+
+test("the writes of a client that leaves without reading do not wait for the budget, so none is dropped", () => {
+  const { node, client } = world(manual);
+  node.writeBudgets.of(groupId(1)).limit(8);
+  client.pipeline(...Array.from({ length: 100 }, () => ["INCR", "k"]));
+  expect(node.waiting.length).toBeLessThanOrEqual(8);
+  client.connection.onEnd();
+  // The first reply makes the client's host reset the connection.
+  client.connection.onClose();
+  expect(node.waiting.length).toBe(100);
 });
 
 test("a half-close unblocks the client, which still gets an element that is already being popped", () => {

@@ -155,7 +155,9 @@ export class RequestSender {
 
   #admitLogged(request: InFlightRequest): boolean {
     const client = this.#client;
-    const group = spansShards(request.group) ? undefined : request.group;
+    // A client that has closed its side may be gone. Its first reply then resets the connection, which would drop the
+    // writes that wait for a budget.
+    const group = spansShards(request.group) || client.isHalfClosed ? undefined : request.group;
     if (request.isWrite) return this.#dispatcher.admitWrite(request, client, group, client.replies.length);
     return group === undefined || this.#dispatcher.admitToLog(request, client, group, client.replies.length);
   }

@@ -237,7 +237,7 @@ export class Dispatcher {
   /**
    * Asks admission control whether a write may start. If the result is true, the caller must execute the write, and call
    * `release` when it completes. If it is false, admission control later calls `waiter.runTimeSlice`, and the caller
-   * then asks again. `group` is undefined for a write that goes to the coordinator. `clientInFlight` counts the commands
+   * then asks again. `group` is undefined for a write that needs no shard's budget. `clientInFlight` counts the commands
    * that the client has in flight.
    */
   admitWrite(
