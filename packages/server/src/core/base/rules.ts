@@ -307,6 +307,8 @@ const FIRST_LEVELS = {
   // Level 8: limits
   /** A command of a transaction or script is charged for reading many pages that earlier ones have written. */
   chargesForBufferedPages: 8,
+  /** XINFO STREAM FULL fails before it reads its entries if their number is too large for a reply. */
+  refusesLargeStreamInfoEarly: 8,
   // Level 8: admission control
   /** A shard's leader tells the other nodes how many writes they may have in flight. */
   sendsWriteBudgets: 8,

@@ -98,6 +98,8 @@ const OTHER_READS = [
   "hrandfield h 700",
   "zrandmember z 700",
   "geosearch z fromlonlat -180 -85 byradius 900 km desc",
+  "xpending x g - + 9999",
+  "xpending x g idle 0 - + 9999 c",
 ];
 const ALL_WRITES = [...WRITES, ...OTHER_WRITES];
 const ALL_READS = [...READS, ...OTHER_READS];

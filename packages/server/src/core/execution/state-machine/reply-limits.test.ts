@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { latin1Bytes, REPLY_OBJECTS_MAX } from "../../base/index.ts";
 import { LARGE_REPLY_LIMITS } from "../admission/index.ts";
 import { isParsable } from "../scripting/reply-parser.ts";
+import { COMMAND_LIMITS } from "./command-limits.ts";
 import { Entries, Replica } from "./testing/replica.ts";
 
 const MIB = 1024 * 1024;
@@ -24,6 +25,21 @@ test("a read has the reply limit of its shard's level, with the same error as be
 
 test("more random members than fit into a reply are refused, not cut off", () => {
   expect(replicaAt(3, 30 * MIB).read("srandmember s -1000000000")).toMatch(/the reply has more than 600000 elements/);
+});
+
+test("XINFO STREAM FULL refuses too many pending entries without reading them", () => {
+  const log = new Entries().raise();
+  const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+  log.add(...upTo(2_000).map((at) => `xadd x ${at + 1}-0 f v`));
+  for (const group of upTo(34)) log.add(`xgroup create x g${group} 0`, `xreadgroup group g${group} c streams x >`);
+  // Reading all pending entries would exceed the limit on lookups, which has another error.
+  const replica = new Replica(1 << 30, {
+    replies: { ...LARGE_REPLY_LIMITS, readBytesMax: 30 * MIB },
+    command: { ...COMMAND_LIMITS, rowsMax: 40_000 },
+  });
+  replica.apply(log);
+  expect(replica.read("xinfo stream x full count 0")).toMatch(/the reply has more than 600000 elements/);
+  expect(replica.read("xinfo stream x full count 2")).not.toContain("(error)");
 });
 
 test("a script's reply is parsed only if its elements and texts are bounded", () => {

@@ -6,7 +6,9 @@ import {
   EMPTY_BYTES,
   LEVEL_2,
   putU32BigEndian,
+  repeat,
   rulesAt,
+  type Steps,
 } from "../../../../base/index.ts";
 import { ElementBatch, type Tree } from "../../../../storage/btree/index.ts";
 import { chargeForMemory, withTemporaryMemory } from "../collections/budget.ts";
@@ -343,6 +345,18 @@ export class Group {
   eachPending(from: EntryId, visit: (id: EntryId, pending: Pending) => boolean): void {
     const start = inGroup(this.number, Part.pending, undefined, from);
     eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => visit(id, pendingFrom(this.#tree.value)));
+  }
+
+  /** Works like `eachPending` and reads the same pages, but yields after every `stepEntries` entries. */
+  *eachPendingInSteps(from: EntryId, stepEntries: number, visit: (id: EntryId, pending: Pending) => boolean): Steps {
+    const tree = this.#tree;
+    const prefix = inGroup(this.number, Part.pending);
+    tree.seek(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, from));
+    if (!tree.moveToElement()) return;
+    yield* repeat(stepEntries, () => {
+      const { name } = tree;
+      return startsWith(name, prefix) && visit(name.subarray(prefix.length), pendingFrom(tree.value)) && tree.next();
+    });
   }
 
   /** Returns the ID of the pending entry that comes `offset` places after the pending entry `id`. */

@@ -1,6 +1,8 @@
+import { rulesAt } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err, quoted, wrongForm } from "../../machinery/replies/errors.ts";
-import { array, bulk, integer, mapOf } from "../../machinery/replies/replies.ts";
+import { array, bulk, integer, mapOf, replyObjectsMax } from "../../machinery/replies/replies.ts";
+import { tooManyElements } from "../../machinery/replies/reply-errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import { defineCommand, helpCommand } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
@@ -25,6 +27,9 @@ const NO_SUCH_KEY = err("no such key");
 const COUNT_DEFAULT = 10;
 /** The number of entries per radix tree node in Redis, from which the `radix-tree-*` fields are estimated. */
 const NODE_ENTRIES = 100;
+/** The fewest reply objects of an entry, and of a pending entry in the lists of its group and its consumer. */
+const ENTRY_OBJECTS = 5;
+const PENDING_OBJECTS = 9;
 
 type RunOnStream = (stream: Stream, args: Args, nowMs: number) => Reply;
 
@@ -146,6 +151,23 @@ function fullGroup(stream: Stream, group: Group, count: number): Reply {
   ]);
 }
 
+/** Throws if the counts alone show that the reply of FULL has too many elements. Building it would take seconds. */
+function checkFullSize(stream: Stream, count: number): void {
+  const { context } = stream;
+  const objectsMax = replyObjectsMax(context.replyBytesMax);
+  const listed = (length: number): number => (count === 0 ? length : Math.min(count, length));
+  const pendingObjects = (): number =>
+    mapWithPrefetch(context, Group.all(stream), (group) => listed(group.pendingCount)).reduce(
+      (sum, length) => sum + PENDING_OBJECTS * length,
+      0,
+    );
+  // Each pending entry has a record in the tree of the groups, so a small tree need not be read.
+  const isTooLarge =
+    ENTRY_OBJECTS * listed(stream.entries.count) > objectsMax ||
+    (PENDING_OBJECTS * stream.groups.count > objectsMax && pendingObjects() > objectsMax);
+  if (isTooLarge) throw new ReplyError(tooManyElements(objectsMax));
+}
+
 const streamInfo: RunOnStream = (stream, args) => {
   const count = fullCount(args);
   const nodes = Math.ceil(stream.entries.count / NODE_ENTRIES);
@@ -168,6 +190,7 @@ const streamInfo: RunOnStream = (stream, args) => {
       ["last-entry", tree.count === 0 ? NIL : entryAt(tree.count - 1)],
     ]);
   }
+  if (rulesAt(stream.context.level).refusesLargeStreamInfoEarly) checkFullSize(stream, count);
   const found = new ReplyItems(stream.collection.context);
   mapWithPrefetch(stream.context, Group.all(stream), (group) => found.add(fullGroup(stream, group, count)));
   return mapOf([...summary, ["entries", entries(stream, count)], ["groups", array(found.items)]]);

@@ -1,18 +1,19 @@
-import { compareBytes, rulesAt, type Slot } from "../../../../base/index.ts";
+import { compareBytes, rulesAt, type Slot, type Steps } from "../../../../base/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { errorReply, quoted, SYNTAX_ERROR } from "../../machinery/replies/errors.ts";
 import { array, bulk, bulkText, integer, replyObjectsMax } from "../../machinery/replies/replies.ts";
 import { ReplyError, toCheck } from "../../machinery/runtime/abort.ts";
+import { alwaysInSteps, stepElementsOf } from "../../machinery/runtime/steps.ts";
 import { defineCommands } from "../../machinery/spec/define.ts";
 import { NONDETERMINISTIC_OUTPUT } from "../../machinery/spec/tips.ts";
 import { type CommandContext, type CommandSpec, NIL, NIL_ARRAY, ONE_KEY, type Reply } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
-import { mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
+import { forEachInSteps, mapWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { parseInteger } from "../collections/members.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { Group, type Pending } from "./groups.ts";
 import { type EntryId, idReply, parseEnd, parseStart } from "./id.ts";
-import { eachWithPrefetch, Stream } from "./stream.ts";
+import { Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -79,8 +80,9 @@ export class ConsumerNames {
 export const listedMax = ({ level, replyBytesMax }: CommandContext, count: number): number =>
   rulesAt(level).boundsReplyElements ? Math.min(count, Math.floor(replyObjectsMax(replyBytesMax) / 4) + 1) : count;
 
-function list(context: CommandContext, group: Group, filter: PendingFilter): Reply {
+function* list(context: CommandContext, group: Group, filter: PendingFilter): Steps<Reply> {
   const { nowMs } = context;
+  const stepEntries = stepElementsOf(context);
   const { idleMs, from, to } = filter;
   const count = listedMax(context, filter.count);
   const found: (readonly [EntryId, Pending])[] = [];
@@ -98,28 +100,35 @@ function list(context: CommandContext, group: Group, filter: PendingFilter): Rep
   if (consumer === undefined || shouldScan) {
     const matchesConsumer = ({ consumer: owner }: Pending): boolean =>
       consumer === undefined || owner === consumer.number;
-    group.eachPending(from, (id, one) => compareBytes(id, to) <= 0 && (!matchesConsumer(one) || take(id, one)));
+    yield* group.eachPendingInSteps(
+      from,
+      stepEntries,
+      (id, one) => compareBytes(id, to) <= 0 && (!matchesConsumer(one) || take(id, one)),
+    );
   } else {
     const most = idleMs > 0 ? Number.POSITIVE_INFINITY : count;
     const ids = group.pendingOf(consumer.number, from, most, to);
     const prefetch = (id: EntryId): Pending => group.pending(id) as Pending;
-    eachWithPrefetch(ids, (id) => found.length < count && take(id, prefetch(id)), prefetch);
+    yield* forEachInSteps({ prefetch }, ids, stepEntries, (id) => found.length < count && take(id, prefetch(id)));
   }
   const names = new ConsumerNames(group);
   const items = new ReplyItems(context);
-  mapWithPrefetch(context, found, ([id, { consumer: owner, deliveredMs, deliveries }]) => {
+  // At a limit, further charges could change the command's error.
+  const prefetch = ([, { consumer: owner }]: readonly [EntryId, Pending]): unknown =>
+    context.charge(0) && names.of(owner);
+  yield* forEachInSteps({ prefetch }, found, stepEntries, ([id, { consumer: owner, deliveredMs, deliveries }]) => {
     const idle = integer(Math.max(0, nowMs - deliveredMs));
     items.add(array([idReply(id), bulk(names.of(owner)), idle, integer(deliveries)]));
   });
   return array(items.items);
 }
 
-function pending(context: CommandContext, slot: Slot, args: Args): Reply {
+function* pending(context: CommandContext, slot: Slot, args: Args): Steps<Reply> {
   const filter = parseFilter(args);
   const stream = Stream.find(context, slot, arg(args, 0));
   const group = stream === undefined ? undefined : Group.find(stream, arg(args, 1));
   if (group === undefined) throw new ReplyError(noSuchGroup(arg(args, 0), arg(args, 1)));
-  return filter === undefined ? summary(context, group) : list(context, group, filter);
+  return filter === undefined ? summary(context, group) : yield* list(context, group, filter);
 }
 
 export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", [
@@ -139,6 +148,6 @@ export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", 
     replies: ["array"],
     tips: [NONDETERMINISTIC_OUTPUT],
     check: toCheck(parseFilter),
-    run: pending,
+    ...alwaysInSteps(pending),
   },
 ]);
