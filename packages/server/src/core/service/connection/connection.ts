@@ -230,8 +230,10 @@ export class Connection extends Client implements ScheduledWork {
   /** Unless it `overtakesReplies`, a message is never sent before the reply to the command that published it. */
   override append(messages: EncodedMessages, overtakesReplies: boolean): void {
     this.#hasNewMessages = true;
+    // A closing connection waits for its queued output, so new output could keep it open. It gets only the invalidations
+    // and MONITOR lines that accompany its last replies, and none once it has lost its user.
+    if (this.#isClosing && !(overtakesReplies && this.hasPendingCommands && this.user !== undefined)) return;
     if (overtakesReplies) return this.replies.pushAhead(messages);
-    if (this.#isClosing) return;
     // During `#processInput`, the message comes from a command of this same client.
     if (this.#isProcessingInput) this.replies.pushAfterReply(messages);
     else this.replies.push(messages);

@@ -9,7 +9,7 @@ import {
 import { testSecrets } from "../../execution/acl/testing/rules.ts";
 import { integer } from "../../execution/commands/index.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../../execution/resp/input-limits.ts";
-import { encodeKeyOffer, KEY_WAIT } from "../../execution/state-machine/index.ts";
+import { encodeKeyOffer, KEY_WAIT, NO_WRITER } from "../../execution/state-machine/index.ts";
 import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./client-reaper.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testServerInfo } from "./testing/fake-client.ts";
@@ -202,6 +202,29 @@ test("a client that deletes its own user gets the reply, and is then closed", ()
   expect(client.closed).toBe(true);
   expect(node.rows.size).toBe(0);
 });
+
+test.each(["MONITOR", "CLIENT TRACKING ON BCAST"])(
+  "a client that is behind with the output of %s gets no more once its user is deleted",
+  (command) => {
+    const { node, client, admin } = alice("~* +@all");
+    client.pipeline(["HELLO", "3"], command.split(" "));
+    client.slow = true;
+    const write = (key: string): void => {
+      admin.ask("SET", key, "v");
+      node.keyChanges.listener?.changed([[key, NO_WRITER]]);
+      node.iterate();
+    };
+    // The socket's window fills, so that the rest of the output is queued in the connection.
+    for (let n = 0; client.connection.retainedBytes === 0; n += 1) write(String(n).padEnd(32_000, "x"));
+    admin.ask("ACL", "DELUSER", "alice");
+    node.iterate();
+    write("secret");
+    client.take();
+    client.catchUp();
+    node.iterate();
+    expect([JSON.stringify(client.take()).includes("secret"), client.closed]).toEqual([false, true]);
+  },
+);
 
 test("a connection is closed after too many wrong passwords", () => {
   const { connect, node } = start("default >secret");
