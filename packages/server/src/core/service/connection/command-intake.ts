@@ -369,11 +369,15 @@ export class CommandIntake {
     if (!(this.#replies.isEmpty || this.#publishes.allows(spec)) || this.#shared.pause.holdsCommand(spec, args))
       return this.#hold({ spec, args, sessionHeader });
     if (!this.#node.slowdown.admits(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
-    if (this.#shared.waitsForDeliveries(this.#client, spec, args)) return this.#hold({ spec, args, sessionHeader });
+    const call = { spec, args, sessionHeader };
+    // The wait for deliveries comes last, because passing it uses up the client's turn.
+    const run = (): boolean =>
+      this.#shared.waitsForDeliveries(this.#client, spec, args) ? this.#hold(call) : this.#runLocal(spec, args);
     // Only work that is expensive on this node, such as INFO, needs admission control here. A local command with an
     // opcode, such as BLPOP, does its work on shards, which apply admission control themselves.
-    if (spec.opcode !== NO_OPCODE || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
-    return this.#runWhenAdmitted({ spec, args, sessionHeader }, () => this.#runLocal(spec, args));
+    return spec.opcode === NO_OPCODE && isExpensive(spec, this.#shared.pubsub)
+      ? this.#runWhenAdmitted(call, run)
+      : run();
   }
 
   #runWhenAdmitted(call: LocalCall, run: () => boolean): boolean {
@@ -437,10 +441,9 @@ export class CommandIntake {
       spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const call = { spec, args, sessionHeader };
     const publishes = spec.name === "exec" && this.#transactions.publishes;
-    if (publishes && !this.#shared.pubsub.admits(this.#client, false)) return this.#hold(call);
-    return needsAdmission
-      ? this.#runWhenAdmitted(call, () => this.#runTransactionCommand(call))
-      : this.#runTransactionCommand(call);
+    const mustWait = (): boolean => publishes && !this.#shared.pubsub.admits(this.#client, false);
+    const run = (): boolean => (mustWait() ? this.#hold(call) : this.#runTransactionCommand(call));
+    return needsAdmission ? this.#runWhenAdmitted(call, run) : run();
   }
 
   #runTransactionCommand(call: LocalCall): boolean {

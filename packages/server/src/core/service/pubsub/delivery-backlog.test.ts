@@ -166,6 +166,28 @@ test("only publishers that add to the backlog wait while the node is behind, and
   settle();
 });
 
+test("a publisher keeps its turn while it waits for admission", () => {
+  const { node, connections, another, crowd, hear } = crowded();
+  discardOutput(crowd(20, "SUBSCRIBE c"));
+  // With this pattern, PUBLISH needs admission. It does not get that at once, because a write waits for capacity.
+  crowd(1, `PSUBSCRIBE ${"p".repeat(10_000)}`);
+  const write = { client: "writer", runTimeSlice: () => true };
+  const { writesBytesMax } = node.admission.limits;
+  expect([1, 2].map(() => node.admission.beginWrite(write, writesBytesMax))).toEqual([true, false]);
+  const fill = (): void => {
+    while (connections.pubsub.backlog.bytes < 8 * MIB) hear("c", new Uint8Array(MIB));
+  };
+  fill();
+  const [plain, inExec] = [another(), another()];
+  plain.send("PUBLISH", "c", "m");
+  inExec.pipeline(["MULTI"], ["PUBLISH", "c", "m"], ["EXEC"]);
+  for (let n = 0; n < 40; n += 1) {
+    node.iterate();
+    fill();
+  }
+  expect([plain.take(), inExec.take()]).toEqual([[20], ["OK", "QUEUED", [20]]]);
+});
+
 test("a publisher never waits for full sockets, which are closed at the hard limit", () => {
   const { client, crowd, settle } = crowded();
   const [lazy, ...readers] = crowd(20, "SUBSCRIBE c") as [FakeClient, ...FakeClient[]];
