@@ -1,7 +1,7 @@
 /** Applies a node's memory budget to the components that `compose.ts` opens. */
 
 import { isMainThread } from "node:worker_threads";
-import type { MemoryBudget } from "../core/base/index.ts";
+import { type MemoryBudget, RateLimitedLog } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import type { RaftCore } from "../core/raft/index.ts";
 import type { Store, StoreOptions } from "../core/storage/store/index.ts";
@@ -11,6 +11,7 @@ import { availableMemory, ThreadHeap } from "../platform/memory.ts";
 import { limitYoungGeneration } from "../platform/young-generation.ts";
 import { MemoryController } from "./memory-controller.ts";
 import type { NodeConfig } from "./node-config.ts";
+import type { NodeTls } from "./tls.ts";
 
 /**
  * V8 sizes its young generation by the host's memory. The row cache cannot make up for that growth later, because the
@@ -41,15 +42,22 @@ export function controlMemory(
   budget: MemoryBudget,
   { log }: Pick<Env, "log">,
   { engine, store, raft }: { readonly engine: ThreadEngine; readonly store: Store; readonly raft: RaftCore },
+  { clients }: NodeTls,
 ): MemoryController {
   limitYoungGeneration(budget.totalBytes * YOUNG_GENERATION_FRACTION);
   const heap = new ThreadHeap();
+  const warnings = new RateLimitedLog({ log });
   const controller = new MemoryController(budget, {
     heap,
     // An embedded node shares its process with a program that the budget does not limit.
     residentBytes: isMainThread ? () => heap.residentBytes : () => 0,
     engineBytes: engine.memoryBytes,
     raftBytes: () => raft.counters.heldBytes,
+    tlsConnections: () => clients?.identity.connections ?? 0,
+    onTooManyTlsConnections: (connections) => {
+      const message = `the memory budget has room for ${budget.tlsConnections} TLS connections, and more are open, so RSS may exceed it; raise memoryMib`;
+      warnings.log(performance.now(), "warn", "TLS connections", message, { connections });
+    },
     rows: () => store,
     limitRowCache: (bytes) => store.limitCache(bytes),
     limitKeyIndex: (bytes, shrinkAboveBytes) => store.limitKeyIndex(bytes, shrinkAboveBytes),

@@ -15,6 +15,8 @@ class Model {
   keyIndexBytes = 0;
   shrinkAboveBytes = 0;
   residentBytes = 0;
+  tlsConnections = 0;
+  warnings = 0;
 
   constructor(totalMib: number, cacheMib?: number) {
     this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
@@ -26,6 +28,10 @@ class Model {
       },
       engineBytes: () => this.engineBytes,
       raftBytes: () => 0,
+      tlsConnections: () => this.tlsConnections,
+      onTooManyTlsConnections: () => {
+        this.warnings += 1;
+      },
       rows: () => ({ cacheBytes: this.cacheBytes, memtableBytes: 0, keyIndexBytes: this.keyIndexBytes }),
       residentBytes: () => this.residentBytes,
       limitKeyIndex: (_bytes, shrinkAboveBytes) => {
@@ -130,6 +136,22 @@ test("a full row cache leaves room for the engine's growth, and for what only RS
   node.cacheBytes = 0;
   node.run(10, 0);
   expect(node.controller.rowCacheLimitBytes).toBeGreaterThan(800 * MIB);
+});
+
+test("the row cache leaves room for TLS connections, and more than fit cause a warning", () => {
+  const node = new Model(1_024);
+  node.tlsConnections = memoryBudget(1_024 * MIB).tlsConnections;
+  node.otherBytes += node.tlsConnections * 16 * 1024;
+  const outsideHeapBytes = 148 * MIB + node.tlsConnections * 50 * 1024;
+  for (let tick = 0; tick < 100; tick += 1) {
+    node.residentBytes = node.heapBytes + node.engineBytes + outsideHeapBytes;
+    node.run(1, 5);
+  }
+  expect(node.run(100, 5) + outsideHeapBytes).toBeLessThan(1_024 * MIB);
+  expect(node.warnings).toBe(0);
+  node.tlsConnections += 1;
+  node.run(1, 0);
+  expect(node.warnings).toBe(1);
 });
 
 test("the key index takes the row cache's memory down to a floor, and shrinks only when the cache has nothing left", () => {

@@ -1,4 +1,4 @@
-import type { BudgetUse, MemoryBudget } from "../core/base/index.ts";
+import { type BudgetUse, type MemoryBudget, TLS_CONNECTION_NATIVE_BYTES } from "../core/base/index.ts";
 import type { Heap } from "../platform/memory.ts";
 
 const MIB = 1024 * 1024;
@@ -35,6 +35,10 @@ export interface MemoryUsers {
   engineBytes(): number;
   /** Returns the size of the entries in the Raft core. */
   raftBytes(): number;
+  /** Returns the number of the clients' open TLS connections. */
+  tlsConnections(): number;
+  /** Called at each tick at which the budget has no room for that many. */
+  onTooManyTlsConnections(count: number): void;
   /** Returns the size of the rows in memory and of the key index, which are part of the heap. */
   rows(): { readonly cacheBytes: number; readonly memtableBytes: number; readonly keyIndexBytes: number };
   limitKeyIndex(bytes: number, shrinkAboveBytes: number): void;
@@ -110,13 +114,19 @@ export class MemoryController implements BudgetUse {
     const { totalBytes, tableCacheBytes, blockCacheBytes, flushBytes } = this.#budget;
     this.engineBytes = this.#users.engineBytes();
     this.#raftPeakBytes = Math.max(this.#raftPeakBytes, this.#users.raftBytes());
-    const fixedBytes = RUNTIME_BYTES + this.#raftPeakBytes;
+    const fixedBytes = RUNTIME_BYTES + this.#raftPeakBytes + this.#measureTlsBytes();
     const heldBytes = Math.max(0, this.#users.residentBytes() - fixedBytes - this.engineBytes);
     this.#heapPeakBytes = Math.min(heldBytes, Math.max(this.#heapPeakBytes, heapBytes));
     const unexplainedBytes = Math.min(heldBytes - this.#heapPeakBytes, totalBytes * UNEXPLAINED_FRACTION_MAX);
     const engineGrowthBytes = Math.max(0, tableCacheBytes + blockCacheBytes + 2 * flushBytes - this.engineBytes);
     const reservedBytes = engineGrowthBytes + unexplainedBytes + totalBytes * MARGIN_FRACTION;
     return totalBytes - fixedBytes - this.engineBytes - Math.max(reservedBytes, totalBytes * FRAGMENTATION_FRACTION);
+  }
+
+  #measureTlsBytes(): number {
+    const count = this.#users.tlsConnections();
+    if (count > this.#budget.tlsConnections) this.#users.onTooManyTlsConnections(count);
+    return count * TLS_CONNECTION_NATIVE_BYTES;
   }
 
   /** Divides memory between the key index and the row cache. The index shrinks only when the cache has nothing left. */

@@ -12,6 +12,11 @@ const MIB = 1024 * 1024;
 /** With a smaller budget, the runtime, the engine and the flushes would leave no memory for the row cache. */
 export const MEMORY_BUDGET_BYTES_MIN: number = 384 * MIB;
 
+/** The measured memory of an idle TLS connection outside the JavaScript heap: OpenSSL's state, and Node's two buffers. */
+export const TLS_CONNECTION_NATIVE_BYTES: number = 50 * 1024;
+/** The same, together with the connection's objects in the heap. */
+const TLS_CONNECTION_BYTES = 66 * 1024;
+
 export interface MemoryBudget {
   /** The most resident memory that the process should have. */
   readonly totalBytes: number;
@@ -42,6 +47,8 @@ export interface MemoryBudget {
   readonly inputBytes: number;
   /** The replies and messages that clients have not read. */
   readonly outputBytes: number;
+  /** The number of TLS connections for which the row cache can make room. More are accepted, with a warning. */
+  readonly tlsConnections: number;
 }
 
 /** The figures about a node's current memory use that are measured outside core. */
@@ -87,6 +94,7 @@ export function memoryBudget(totalBytes: number, rowCacheBytes: number = ROW_CAC
     raftBytes: share(totalBytes / 8, 64 * MIB, 128 * MIB),
     inputBytes: share(divisible / 4, 0, 2048 * MIB),
     outputBytes: share(divisible / 4, 0, 1024 * MIB),
+    tlsConnections: Math.floor(divisible / TLS_CONNECTION_BYTES / 100) * 100,
   };
 }
 

@@ -53,6 +53,8 @@ export class TlsIdentity {
   };
   /** Handshakes in flight by remote address, each of which may use half of that limit. */
   readonly inFlightByAddress: Map<string, number> = new Map();
+  /** The open connections that those servers have accepted, and whose handshakes have completed. */
+  connections = 0;
   readonly #files: TlsFiles;
   readonly #use: CertificateUse;
   readonly #toleratesFlaws: boolean;

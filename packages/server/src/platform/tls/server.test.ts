@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
-import { createServer } from "node:tls";
+import { connect as connectTls, createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import { TlsIdentity } from "./identity.ts";
@@ -52,3 +52,11 @@ test.each([false, true])(
     expect([...identity.inFlightByAddress]).toEqual([]);
   },
 );
+
+test("a connection is counted from its handshake until it closes", async () => {
+  const { identity, port } = await listen(TLS_HANDSHAKE_MS_MAX, true);
+  const socket = connectTls({ host: HOST, port, rejectUnauthorized: false }).resume();
+  await expect.poll(() => identity.connections).toBe(1);
+  socket.end();
+  await expect.poll(() => identity.connections).toBe(0);
+});

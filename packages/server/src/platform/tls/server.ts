@@ -110,6 +110,7 @@ export function guardTlsServer(
     else inFlightByAddress.set(address, left);
   };
   const fail = failureReporter(identity, what);
+  const onOpen = connectionCounter(identity);
   const start = takeHandshakeStart(server);
   const onFailure: WaitOptions["onFailure"] = (code, address) =>
     fail(code === "ECONNRESET" ? CLIENT_LEFT : TIMED_OUT, address);
@@ -145,6 +146,7 @@ export function guardTlsServer(
     const refusal = refusalOf(socket, clientAuth);
     if (refusal === undefined) {
       counts.handshakes += 1;
+      if (!socket.destroyed) onOpen(socket);
       return;
     }
     fail({ kind: "CERTIFICATE", why: `the certificate of a client is refused: ${refusal}` }, socket.remoteAddress);
@@ -167,6 +169,17 @@ function takeHandshakeStart(server: Server): (socket: Socket) => void {
   const [start] = server.listeners("connection") as [(this: Server, socket: Socket) => void];
   server.off("connection", start);
   return (socket) => start.call(server, socket);
+}
+
+/** Returns a function that counts a connection until it closes. */
+function connectionCounter(identity: TlsIdentity): (socket: TLSSocket) => void {
+  const onClose = (): void => {
+    identity.connections -= 1;
+  };
+  return (socket) => {
+    identity.connections += 1;
+    socket.on("close", onClose);
+  };
 }
 
 /** Returns a function that counts a failed handshake, and logs it at a limited rate. */
