@@ -53,6 +53,8 @@ export class Members {
   /** Corruption needs a stable cluster, which changes could prevent for a whole run. In some runs they wait for it. */
   #awaitsCorruption = false;
   #isCorrupted = false;
+  /** A host has lost rows, and its node has not noticed yet. Losing another host could then cost a group two replicas. */
+  #isCorruptionUnnoticed = false;
   #hasJoined = false;
   /** The number of replicas that the operator wants. It always returns to `COPIES`. */
   #copies = COPIES;
@@ -140,6 +142,7 @@ export class Members {
     if (!lost) return this.#world.after(POLL_MS, () => this.#corruptRows(random, spare));
     this.#awaitsCorruption = false;
     this.#isCorrupted = true;
+    this.#isCorruptionUnnoticed = true;
     if (this.#hasJoined) this.#world.coverage.count("members: corruption after a join");
     this.#world.trace.event(`${host.name} loses rows`);
     this.#world.coverage.count("members: rows corrupted");
@@ -147,6 +150,8 @@ export class Members {
   }
 
   #look(host: SimHost, spare: SimHost): void {
+    const isNoticed = [...(host.node?.replicas() ?? [])].some(({ corruption }) => corruption !== undefined);
+    if (isNoticed || host.refusal !== undefined || !this.#members.has(host)) this.#isCorruptionUnnoticed = false;
     if (!this.#members.has(host)) return;
     if (host.refusal === undefined) return this.#world.after(POLL_MS, () => this.#look(host, spare));
     this.#world.coverage.count("members: corrupt beyond repair");
@@ -177,17 +182,22 @@ export class Members {
     const host = this.#random.pick(this.present.filter(({ mayHaveLostData }) => !mayHaveLostData));
     const begun = this.present.every((one) => one.begun);
     if (!begun || this.#awaitsCorruption) return;
-    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.isStable) this.#abandon(host);
+    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.#mayLoseHost)
+      this.#abandon(host);
     else if (spare === undefined || (this.#members.size > COPIES && this.#random.chance(0.4))) {
       if (this.#members.size > COPIES) this.#remove(host);
     } else if (this.#random.chance(0.5)) {
       this.#spares.shift();
       this.#join(spare, spare.name);
-    } else if (this.isStable) {
+    } else if (this.#mayLoseHost) {
       // Replace a host only in a healthy cluster: a group that already lacks a replica would lose its quorum.
       this.#spares.shift();
       this.#replace(host, spare);
     }
+  }
+
+  get #mayLoseHost(): boolean {
+    return !this.#isCorruptionUnnoticed && this.isStable;
   }
 
   #remove(host: SimHost): void {
