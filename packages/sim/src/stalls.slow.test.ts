@@ -49,6 +49,7 @@ class StallScenario extends Scenario {
           }),
         engine: (engine, { process }) =>
           replaceMethods(engine, {
+            getNow: (...args) => (faults.fetches === undefined ? engine.getNow(...args) : "unread"),
             getMany(...args) {
               if (faults.fetches === undefined) engine.getMany(...args);
               else faults.fetches.push(() => process.run(() => engine.getMany(...args)));
@@ -151,16 +152,17 @@ function timeoutMsBesideFullLink(at: "leader" | "bystander"): number {
   const [entry, bystander] = scenario.others(scenario.leader()) as [SimHost, SimHost];
   const reporter = at === "leader" ? scenario.leader() : bystander;
   scenario.faults.dropsForwards = true;
+  const sentMs = entry.node!.env.monotonicMs();
   const write = scenario.send(entry, "set", "b");
   const pending = write.outcome;
-  let waitedMs = 0;
-  for (; write.outcome === pending && waitedMs < 100_000; waitedMs += 250) {
+  for (let waitedMs = 0; write.outcome === pending && waitedMs < 100_000; waitedMs += 250) {
     entry.process?.run(() =>
       entry.node?.components.peerEvents.onMessage(reporter.info.id, Uint8Array.of(MessageTag.linkFull)),
     );
     scenario.runFor(250);
   }
-  return waitedMs;
+  // The node's own clock decides, and it drifts.
+  return entry.node!.env.monotonicMs() - sentMs;
 }
 
 test("a stuck request fails on time beside another node's full link, and a minute later behind its leader's", () => {
