@@ -1,4 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
+import { REQUEST_MS_MAX } from "sherd/core/base";
 import { ADMISSION_LIMITS, WriteBudget } from "sherd/core/execution/admission";
 import { ShardStateMachine } from "sherd/core/execution/state-machine";
 import { expect, onTestFinished, test } from "vitest";
@@ -172,4 +173,15 @@ test("a follower with a slower disk slows no client, and limits them to its own 
   shard.runFor(1_000);
   expect(longestOf(quiet)).toBeLessThan(300);
   expect(shard.errors).toEqual([]);
+});
+
+test("the writes that wait for the budget of a stuck leader fail instead of waiting for ever", () => {
+  withoutLookAhead();
+  const shard = new ColdShard();
+  shard.pipeline(shard.leader(), 1, coldWrite, 100);
+  shard.runFor(1_000);
+  const replies = shard.pipeline(shard.leader(), 500, coldWrite, 60_000);
+  for (const { process } of shard.cluster.hosts) process!.delaysEngine = (request) => request === "read";
+  shard.runFor(REQUEST_MS_MAX + 4_000);
+  expect(replies.length).toBe(500);
 });

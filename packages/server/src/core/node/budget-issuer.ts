@@ -10,6 +10,8 @@ import type { Upgrade } from "../replication/upgrade/index.ts";
 const WRITES_MAX = 65_536;
 /** A commit or a round trip counts as at most this long. Beyond that, it is probably slow because of the writes. */
 const LATENCY_MS_MAX = 300;
+/** The latency counts this many times, because it varies, and because one pipeline cannot use a whole budget. */
+const LATENCY_FACTOR = 1.5;
 /** A budget is repeated after this many ticks of work, and sooner if the shard's rate has changed by this factor. */
 const RENEWAL_TICKS = BUDGET_TICKS / 4;
 const CHANGE_FACTOR = 1.25;
@@ -49,7 +51,8 @@ export class BudgetIssuer {
   tick(nowMs: number): void {
     const { self, links, map, replicas, writeBudgets, upgrade } = this.#deps;
     const due: MeasuredReplica[] = [];
-    // Followers measure too, so that a new leader knows its rate.
+    // Followers measure too, so that a new leader knows its rate. A leader that makes no progress renews no budget, so
+    // that the waiting writes reach it and time out.
     for (const replica of replicas.values())
       if (replica.requests.applyRate.tick(nowMs, replica.unappliedBytes > 0) && this.#isDue(replica)) due.push(replica);
     if (due.length === 0) return;
@@ -79,7 +82,7 @@ export class BudgetIssuer {
   #budgetOf({ group, requests: { applyRate } }: MeasuredReplica, roundTripMs: number): ShardBudget {
     const { backlogMs, budgetWritesMin } = this.#deps.admission.limits;
     const latencyMs = Math.min(applyRate.commitMs, LATENCY_MS_MAX) + Math.min(roundTripMs, LATENCY_MS_MAX);
-    const writes = Math.ceil((applyRate.commandsPerMs * (backlogMs + latencyMs)) / applyRate.writers);
+    const writes = Math.ceil((applyRate.commandsPerMs * (backlogMs + LATENCY_FACTOR * latencyMs)) / applyRate.writers);
     return { group, writesMax: Math.min(Math.max(writes, budgetWritesMin), WRITES_MAX) };
   }
 }

@@ -71,12 +71,13 @@ export class ApplyRate {
     this.#busySinceMs = isDone ? undefined : nowMs;
   }
 
-  /** Returns whether the replica has had anything to apply since the last tick. Otherwise the results stay the same. */
+  /** Returns whether the replica has applied a command since the last tick. An idle one keeps its results. */
   tick(nowMs: number, hasEntries: boolean): boolean {
     // A snapshot or a configuration change can end the entries outside of a time slice.
     if (!hasEntries) this.#busySinceMs = undefined;
     if (hasEntries) this.onApplied(0, false, nowMs);
     else if (this.#tickCommands === 0) return false;
+    const hasApplied = this.#tickCommands > 0;
     const share = Math.min(1, TICK_BUSY_MS_MAX / this.#tickBusyMs);
     this.#commands = DECAY * this.#commands + share * this.#tickCommands;
     this.#busyMs = DECAY * this.#busyMs + share * this.#tickBusyMs;
@@ -87,6 +88,6 @@ export class ApplyRate {
       forwarded.writes *= DECAY;
       if (forwarded.writes < WRITER_SHARE_MIN) this.#forwarded.delete(node);
     }
-    return true;
+    return hasApplied;
   }
 }
