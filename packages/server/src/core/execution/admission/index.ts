@@ -17,4 +17,4 @@ export * from "./reply-memory.ts";
 export { PERMIT_WAIT_MS_MAX, type PermitRequest, Semaphore } from "./semaphore.ts";
 export { SlicedTasks, SOCKET_WORK_BYTES, type Task } from "./sliced-tasks.ts";
 export { WorkMeter } from "./work-meter.ts";
-export { BUDGET_TICKS, WriteBudget, WriteBudgets } from "./write-budgets.ts";
+export { type AdmittedWrite, BUDGET_TICKS, WriteBudget, WriteBudgets } from "./write-budgets.ts";

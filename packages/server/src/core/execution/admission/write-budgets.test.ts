@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { groupId } from "../../base/index.ts";
-import { BUDGET_TICKS, WriteBudgets } from "./write-budgets.ts";
+import { type AdmittedWrite, BUDGET_TICKS, WriteBudgets } from "./write-budgets.ts";
 
 /** Clients that start writes as long as they may, to a shard that completes them in order. */
 class World {
@@ -12,38 +12,40 @@ class World {
     this.budget.limit(writesMax);
   }
 
-  client(writes: number): Client {
-    const client = new Client(this, writes);
+  client(writes: number, kind = 1): Client {
+    const client = new Client(this, writes, kind);
     client.runTimeSlice();
     return client;
   }
 
   complete(count: number): void {
     for (const client of this.inFlight.splice(0, count)) {
-      client.inFlight -= 1;
-      this.budget.end();
+      client.admitted.shift()?.end();
     }
     this.budgets.runIteration();
   }
 }
 
 class Client {
-  inFlight = 0;
+  readonly admitted: AdmittedWrite[] = [];
   started = 0;
   readonly #world: World;
   readonly #writes: number;
+  readonly #kind: number;
 
-  constructor(world: World, writes: number) {
+  constructor(world: World, writes: number, kind: number) {
     this.#world = world;
     this.#writes = writes;
+    this.#kind = kind;
   }
 
   runTimeSlice(): boolean {
     const { budget, inFlight } = this.#world;
-    while (this.started < this.#writes && budget.admits(this, this.inFlight)) {
-      budget.begin();
+    while (this.started < this.#writes) {
+      const write = budget.admit(this.#kind, this, this.admitted.length);
+      if (write === undefined) break;
+      this.admitted.push(write);
       inFlight.push(this);
-      this.inFlight += 1;
       this.started += 1;
     }
     return true;
@@ -91,4 +93,34 @@ test("a budget that is not renewed ends while it is used, and stays while it is 
   expect([client.started, world.budgets.hasWaiters]).toEqual([8, true]);
   tick(1);
   expect([client.started, world.budgets.hasWaiters]).toEqual([500, false]);
+});
+
+test("a write of another kind does not wait for a crowd", () => {
+  const world = new World(10);
+  for (let left = 1_000; left > 0; left -= 1) world.client(1);
+  const quiet = world.client(1, 2);
+  world.complete(1);
+  world.complete(1);
+  expect(quiet.started).toBe(1);
+});
+
+test("a kind starts with few writes in flight, whatever other kinds have reached, and doubles them with each round trip", () => {
+  const world = new World(10_000);
+  const depthsOf = (writes: number, kind: number): number[] => {
+    const depths: number[] = [];
+    for (world.client(writes, kind); world.inFlight.length > 0; world.complete(world.inFlight.length))
+      depths.push(world.inFlight.length);
+    return depths;
+  };
+  expect(depthsOf(992, 1)).toEqual([32, 64, 128, 256, 512]);
+  expect(depthsOf(512, 1)).toEqual([512]);
+  // Single writes prove nothing about many.
+  for (let left = 1_000; left > 0; left -= 1) depthsOf(1, 2);
+  expect(depthsOf(96, 2)).toEqual([32, 64]);
+  // A kind that was in flight when the budget fell starts again.
+  world.client(1, 1);
+  world.budget.limit(8);
+  world.complete(1);
+  world.budget.limit(10_000);
+  expect(depthsOf(96, 1)).toEqual([32, 64]);
 });

@@ -11,8 +11,41 @@ export const BUDGET_TICKS = 40;
  * Hahne 1998). One pipeline can use four fifths of the budget, and pipelines together leave room for a newcomer.
  */
 const CLIENT_SHARE_FACTOR = 4;
+/** The first and smallest window of a kind of write. */
+const WINDOW_WRITES_MIN = 32;
+/** Kinds whose numbers are equal modulo this prime share a window, because clients can send any number of scripts. */
+const KINDS_MAX = 1_021;
 
 type Waiter = Pick<ScheduledWork, "runTimeSlice">;
+
+/** What the owner of an admitted write holds. It must call `end` once, when the shard is done with the write. */
+export interface AdmittedWrite {
+  end(): void;
+}
+
+/**
+ * The writes of one kind, which is a command or a script. A budget that was measured with cheap writes says nothing
+ * about others, so each kind also has a window. As in TCP's slow start, a window that is used doubles with each round
+ * trip. The leader has then measured the kind before many of its writes are in the log.
+ */
+class Kind implements AdmittedWrite {
+  window: number = WINDOW_WRITES_MIN;
+  inFlight = 0;
+  /** The clients that wait, in the order of their turns. */
+  readonly waiting: Set<Waiter> = new Set();
+  readonly #onEnd: () => void;
+
+  constructor(onEnd: () => void) {
+    this.#onEnd = onEnd;
+  }
+
+  end(): void {
+    // The writes of a full window end together, so the clients that wait for it show that it was used.
+    if (this.waiting.size > 0 || 2 * this.inFlight > this.window) this.window += 1;
+    this.inFlight -= 1;
+    this.#onEnd();
+  }
+}
 
 /** Limits the writes that this node's clients have in flight to one shard. */
 export class WriteBudget {
@@ -20,8 +53,9 @@ export class WriteBudget {
   #ticksLeft = 0;
   #inFlight = 0;
   #isUsed = false;
-  /** The clients that wait, in the order of their turns. */
-  readonly #waiting: Set<Waiter> = new Set();
+  readonly #kinds: Map<number, Kind> = new Map();
+  /** The kinds with waiting clients, in the order of their turns. A crowd thus delays other kinds by only one turn. */
+  readonly #waiting: Set<Kind> = new Set();
   /** The client whose turn it is, and the writes that it may still start in that turn. */
   #current: Waiter | undefined;
   #turnWritesLeft = 0;
@@ -33,33 +67,56 @@ export class WriteBudget {
   }
 
   /**
-   * Whether the client, which has `clientInFlight` commands in flight, may start a write now. If so, it must call `begin`
-   * before anything else runs. Otherwise its `runTimeSlice` is called when it should ask again.
+   * Admits a write of a client that has `clientInFlight` commands in flight. If the result is undefined, the client's
+   * `runTimeSlice` is called when it should ask again. `kindNumber` is any integer that identifies the kind.
    */
-  admits(client: Waiter, clientInFlight: number): boolean {
+  admit(kindNumber: number, client: Waiter, clientInFlight: number): AdmittedWrite | undefined {
+    const kind = this.#kindOf(kindNumber);
     const isInTurn = client === this.#current ? this.#turnWritesLeft > 0 : this.#waiting.size === 0;
-    if (isInTurn && clientInFlight < CLIENT_SHARE_FACTOR * this.#room) return true;
+    const hasRoom = clientInFlight < CLIENT_SHARE_FACTOR * this.#room && this.#fitsWindow(kind);
+    if (isInTurn && hasRoom) return this.#begin(kind);
     coverageProbe("admission: write waits for its shard's budget");
-    this.#waiting.add(client);
-    // A client in its turn is refused only at its own limit, and that changes only when a write ends.
-    if (client !== this.#current && this.#room > 0) this.#onResumable(this);
-    return false;
+    kind.waiting.add(client);
+    this.#waiting.add(kind);
+    // A client in its turn gets further only when a write ends.
+    if (client !== this.#current && hasRoom) this.#onResumable(this);
+    return undefined;
   }
 
-  /** Counts a write, which need not have been admitted. Call `end` when the shard is done with it. */
-  begin(): void {
+  /** Counts a write that does not wait for this budget. */
+  count(kindNumber: number): AdmittedWrite {
+    return this.#begin(this.#kindOf(kindNumber));
+  }
+
+  #kindOf(kindNumber: number): Kind {
+    const number = Math.abs(kindNumber) % KINDS_MAX;
+    let kind = this.#kinds.get(number);
+    if (kind === undefined) {
+      kind = new Kind(this.#onEnd);
+      this.#kinds.set(number, kind);
+    }
+    return kind;
+  }
+
+  #begin(kind: Kind): Kind {
+    kind.inFlight += 1;
     this.#inFlight += 1;
     this.#turnWritesLeft -= 1;
     this.#isUsed = true;
+    return kind;
   }
 
-  end(): void {
+  readonly #onEnd = (): void => {
     this.#inFlight -= 1;
-    if (this.#waiting.size > 0) this.#onResumable(this);
-  }
+    if (this.hasWaiters) this.#onResumable(this);
+  };
 
   get #room(): number {
     return this.#writesMax - this.#inFlight;
+  }
+
+  #fitsWindow(kind: Kind): boolean {
+    return kind.inFlight < kind.window || this.#ticksLeft === 0;
   }
 
   get hasWaiters(): boolean {
@@ -69,21 +126,37 @@ export class WriteBudget {
   limit(writesMax: number): void {
     this.#writesMax = writesMax;
     this.#ticksLeft = BUDGET_TICKS;
-    if (this.#waiting.size > 0) this.#onResumable(this);
+    // A slow kind keeps its small window when cheap writes raise the budget again.
+    for (const kind of this.#kinds.values())
+      if (kind.inFlight > 0) kind.window = Math.max(WINDOW_WRITES_MIN, Math.min(kind.window, writesMax));
+    if (this.hasWaiters) this.#onResumable(this);
   }
 
-  /** Gives the waiting clients equal shares of the room, oldest first. A client that has had its turn queues again. */
+  /** Gives the kinds with waiting clients equal shares of the room. */
   resume(): void {
-    const [first] = this.#waiting;
-    for (let clientsLeft = this.#waiting.size; clientsLeft > 0 && this.#room > 0; clientsLeft -= 1) {
-      const [client] = this.#waiting as Iterable<Waiter> as [Waiter];
-      this.#waiting.delete(client);
+    const kinds = [...this.#waiting];
+    for (const [at, kind] of kinds.entries()) {
+      if (this.#room <= 0) return;
+      this.#resumeKind(kind, Math.ceil(this.#room / (kinds.length - at)));
+      this.#waiting.delete(kind);
+      if (kind.waiting.size > 0) this.#waiting.add(kind);
+    }
+  }
+
+  /** Gives the kind's clients equal shares of `room`, oldest first. A client that has had its turn queues again. */
+  #resumeKind(kind: Kind, room: number): void {
+    const { waiting } = kind;
+    const [first] = waiting;
+    const inFlightMax = this.#inFlight + room;
+    for (let left = waiting.size; left > 0 && this.#inFlight < inFlightMax && this.#fitsWindow(kind); left -= 1) {
+      const [client] = waiting as Iterable<Waiter> as [Waiter];
+      waiting.delete(client);
       this.#current = client;
-      this.#turnWritesLeft = Math.ceil(this.#room / clientsLeft);
+      this.#turnWritesLeft = Math.ceil((inFlightMax - this.#inFlight) / left);
       client.runTimeSlice(Number.POSITIVE_INFINITY);
     }
     // The first client has found the most room, so it comes last in the next round.
-    if (this.#current !== undefined && this.#waiting.delete(first as Waiter)) this.#waiting.add(first as Waiter);
+    if (this.#current !== undefined && waiting.delete(first as Waiter)) waiting.add(first as Waiter);
     this.#current = undefined;
   }
 
@@ -94,7 +167,7 @@ export class WriteBudget {
     }
     this.#isUsed = false;
     // The budget may have ended, and so may a client's commands to other shards, which count against its limit.
-    if (this.#waiting.size > 0) this.#onResumable(this);
+    if (this.hasWaiters) this.#onResumable(this);
   }
 }
 

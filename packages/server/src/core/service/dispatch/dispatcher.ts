@@ -1,5 +1,5 @@
 import { type GroupId, LEVEL_NEWEST, type Slot, u32At, withDatabaseNumber } from "../../base/index.ts";
-import type { ScheduledWork, WriteBudget } from "../../execution/admission/index.ts";
+import type { AdmittedWrite, ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
   isCrossSlotError,
@@ -68,9 +68,14 @@ export interface CostedRequest extends Request {
   cost: number;
   /** The write has passed `NodeApi.slowdown`, and `cost` is set. It starts as false. */
   isCosted: boolean;
-  /** The budget in which the write is counted. The owner must call its `end` when the shard is done with the write. */
-  budget: WriteBudget | undefined;
+  /** Set while the write counts toward its shard's budget. */
+  admitted: AdmittedWrite | undefined;
+  readonly scriptId?: number | undefined;
 }
+
+/** Writes of one kind are likely to take about equally long. */
+const kindOf = ({ spec, scriptId = NOT_A_SCRIPT }: CostedRequest): number =>
+  scriptId === NOT_A_SCRIPT ? spec.opcode : scriptId;
 
 /**
  * Whether a command may use keys that its arguments do not name. Three kinds of commands do:
@@ -255,18 +260,14 @@ export class Dispatcher {
     if (request.cost === 0) return group === undefined || this.admitToLog(request, waiter, group, clientInFlight);
     // An expensive write has a limit of its own. If it needed both at once, it might never get them.
     if (!node.admission.beginWrite(waiter, request.cost)) return false;
-    request.budget = group === undefined ? undefined : node.writeBudgets.of(group);
-    request.budget?.begin();
+    if (group !== undefined) request.admitted = node.writeBudgets.of(group).count(kindOf(request));
     return true;
   }
 
   /** The last step of `admitWrite`, and the only one for a logged read. */
   admitToLog(request: CostedRequest, waiter: ScheduledWork, group: GroupId, clientInFlight: number): boolean {
-    const budget = this.#node.writeBudgets.of(group);
-    if (!budget.admits(waiter, clientInFlight)) return false;
-    budget.begin();
-    request.budget = budget;
-    return true;
+    request.admitted = this.#node.writeBudgets.of(group).admit(kindOf(request), waiter, clientInFlight);
+    return request.admitted !== undefined;
   }
 
   /** Tells admission control that a request has completed. */
@@ -295,11 +296,17 @@ export class Dispatcher {
    */
   executeWhenAdmitted(write: RoutedRequest, client: string): void {
     const complete = (reply: Reply): void => {
-      request.budget?.end();
+      request.admitted?.end();
       this.release(request);
       write.complete(reply);
     };
-    const request: CostedRequest & RoutedRequest = { ...write, cost: 0, isCosted: false, budget: undefined, complete };
+    const request: CostedRequest & RoutedRequest = {
+      ...write,
+      cost: 0,
+      isCosted: false,
+      admitted: undefined,
+      complete,
+    };
     const waiter: ScheduledWork = {
       client,
       runTimeSlice: () => {

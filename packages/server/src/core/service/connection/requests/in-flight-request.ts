@@ -1,6 +1,6 @@
 import { assert, type GroupId, META_GROUP, type Slot } from "../../../base/index.ts";
 import type { User } from "../../../execution/acl/index.ts";
-import type { WriteBudget } from "../../../execution/admission/index.ts";
+import type { AdmittedWrite } from "../../../execution/admission/index.ts";
 import {
   type CommandSpec,
   isExec,
@@ -136,7 +136,7 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
   cost = 0;
   isCosted = false;
   /** The request leaves its budget as soon as the node no longer has it, because it may then wait for its client. */
-  budget: WriteBudget | undefined = undefined;
+  admitted: AdmittedWrite | undefined = undefined;
   /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
   counted = false;
   /** The size of the reply that was last dropped. */
@@ -323,9 +323,9 @@ export class InFlightRequest extends QueuedReply implements CostedRequest, Timed
     const from = this.#state;
     assertTransition(from, to, this.isLogged);
     this.#state = to;
-    if (this.budget !== undefined && (to & AT_NODE) === 0) {
-      this.budget.end();
-      this.budget = undefined;
+    if (this.admitted !== undefined && (to & AT_NODE) === 0) {
+      this.admitted.end();
+      this.admitted = undefined;
     }
     const { requests, order } = this.owner;
     requests.onTransition(from, to);
