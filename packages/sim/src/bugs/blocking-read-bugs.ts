@@ -25,6 +25,10 @@ export const blockingReadBugs: readonly Bug[] = [
       })),
     commandNames: SORTED_SETS,
     profile: "tight",
-    breaks: ["replicas apply entries identically", "replicas have identical rows"],
+    breaks: [
+      "replicas apply entries identically",
+      "replicas have identical rows",
+      "the comparison finds equal replicas",
+    ],
   },
 ];
