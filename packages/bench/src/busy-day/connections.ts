@@ -50,7 +50,7 @@ class Subscribers {
     });
   }
 
-  /** Waits for the messages that are under way, and rejects unless each subscriber then has all of them once. */
+  /** Waits for the messages that are in flight, and rejects unless each subscriber then has all of them once. */
   async check(published: number): Promise<void> {
     // The first reply confirms the subscription.
     const replies = published + 1;

@@ -301,7 +301,7 @@ test("handshakes in flight from one address leave room for other addresses", asy
   // Simulates this many handshakes in flight.
   inFlightByAddress.set(HOST, PER_ADDRESS_MAX);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual([]);
-  expect(ports.warnings[0]?.message).toMatch(/6144 TLS handshakes from its address are under way/);
+  expect(ports.warnings[0]?.message).toMatch(/6144 TLS handshakes from its address are in progress/);
   expect(await open.call(["PING"])).toEqual(["PONG"]);
   inFlightByAddress.set("192.0.2.1", PER_ADDRESS_MAX);
   // A handshake that ends in any way frees its place.

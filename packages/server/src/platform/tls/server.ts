@@ -192,8 +192,8 @@ function failureReporter(identity: TlsIdentity, what: string): (failure: Failure
 }
 
 function tooManyInFlight(all: number, ofAddress: number, max: number): string | undefined {
-  if (all >= max) return `${max} TLS handshakes are under way`;
-  return ofAddress < max / 2 ? undefined : `${max / 2} TLS handshakes from its address are under way`;
+  if (all >= max) return `${max} TLS handshakes are in progress`;
+  return ofAddress < max / 2 ? undefined : `${max / 2} TLS handshakes from its address are in progress`;
 }
 
 /** A socket that is already closed has no address. */
