@@ -31,7 +31,8 @@ class Host {
   /** Returns the handshakes that the iteration has started. */
   async iterate(): Promise<QueuedHandshake[]> {
     for (const work of this.#requested.splice(0)) work.runTimeSlice(Number.POSITIVE_INFINITY);
-    await new Promise((resolve) => setImmediate(resolve));
+    // The second turn has a poll phase, wherever the first began.
+    for (let turn = 0; turn < 2; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return this.#started.splice(0);
   }
 }

@@ -1,3 +1,4 @@
+import { MessageChannel } from "node:worker_threads";
 import { ADMISSION_LIMITS, type AdmissionControl } from "../../core/execution/admission/index.ts";
 import { Lane } from "./lane.ts";
 import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
@@ -28,7 +29,7 @@ export class HandshakeQueue {
   /** A slice has been requested, or is running. */
   #isScheduled = false;
   /** A process without admission control, such as the proxy, runs one slice per turn of its loop. */
-  #requestSlice: () => void = () => void setImmediate(() => this.#beginSlice());
+  #requestSlice: () => void = () => this.#beginSlice();
 
   constructor(nowMs: () => number = () => performance.now()) {
     this.#nowMs = nowMs;
@@ -80,9 +81,18 @@ export class HandshakeQueue {
     return undefined;
   }
 
-  /** The slice follows the current event, so a node first completes its iteration and writes its replies. */
+  /**
+   * The slice runs in the loop's next poll phase, which is where a message arrives. Node.js completes the write of its
+   * answer only in the check phase after that. If it read the client's next message earlier, it would close a refused
+   * connection without sending the alert, and the client could not tell why.
+   */
   #beginSlice(): void {
-    process.nextTick(() => this.#continueSlice(this.#nowMs() + ADMISSION_LIMITS.iterationMs));
+    const { port1, port2 } = new MessageChannel();
+    port1.once("message", () => {
+      port1.close();
+      this.#continueSlice(this.#nowMs() + ADMISSION_LIMITS.iterationMs);
+    });
+    port2.postMessage(undefined);
   }
 
   #continueSlice(endsMs: number): void {

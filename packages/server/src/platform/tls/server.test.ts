@@ -1,20 +1,25 @@
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { connect as connectTls, createServer } from "node:tls";
+import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import { TlsIdentity } from "./identity.ts";
 import { TLS_HANDSHAKE_MS_MAX } from "./limits.ts";
-import { guardTlsServer, tlsServerOptions } from "./server.ts";
+import { type ClientAuth, guardTlsServer, tlsServerOptions } from "./server.ts";
 import { TestAuthority } from "./testing/authority.ts";
 
 const HOST = "127.0.0.1";
 
-async function listen(handshakeTimeout: number, isQueued: boolean): Promise<{ identity: TlsIdentity; port: number }> {
+async function listen(
+  handshakeTimeout: number,
+  isQueued: boolean,
+  { clientAuth = "no", nowMs }: { clientAuth?: ClientAuth; nowMs?: () => number } = {},
+): Promise<{ identity: TlsIdentity; port: number }> {
   const files = await (await TestAuthority.create()).issue("node");
   const identity = await TlsIdentity.open({ files, use: "server", name: "client ports", log: () => {} });
-  const tls = { identity, clientAuth: "no", ...(isQueued && { queue: new HandshakeQueue() }) } as const;
+  const tls = { identity, clientAuth, ...(isQueued && { queue: new HandshakeQueue(nowMs) }) };
   const server = createServer({ ...tlsServerOptions(tls), handshakeTimeout });
   const endHandshakes = guardTlsServer(server, tls, "test port", handshakeTimeout);
   onTestFinished(() => {
@@ -59,4 +64,19 @@ test("a connection is counted from its handshake until it closes", async () => {
   await expect.poll(() => identity.connections).toBe(1);
   socket.end();
   await expect.poll(() => identity.connections).toBe(0);
+});
+
+test("a client without a certificate gets the alert, also if it answers before the server's loop has turned", async () => {
+  // The queue reads its clock after each handshake, so this stands for the other handshakes of a slice.
+  const slowClock = (): number => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+    return 0;
+  };
+  const { port } = await listen(TLS_HANDSHAKE_MS_MAX, true, { clientAuth: "require", nowMs: slowClock });
+  const printError = `require("node:tls")
+    .connect({ port: ${port}, host: "${HOST}", rejectUnauthorized: false })
+    .resume()
+    .on("error", ({ code }) => console.log(code));`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["-e", printError]);
+  expect(stdout).toContain("ALERT_CERTIFICATE_REQUIRED");
 });
