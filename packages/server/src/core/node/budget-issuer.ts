@@ -50,6 +50,7 @@ export class BudgetIssuer {
 
   tick(nowMs: number): void {
     const { self, links, map, replicas, writeBudgets, upgrade } = this.#deps;
+    writeBudgets.keepOnly(map.current.shards);
     const due: MeasuredReplica[] = [];
     // Followers measure too, so that a new leader knows its rate. A leader that makes no progress renews no budget, so
     // that the waiting writes reach it and time out.

@@ -124,3 +124,17 @@ test("a kind starts with few writes in flight, whatever other kinds have reached
   world.budget.limit(10_000);
   expect(depthsOf(96, 1)).toEqual([32, 64]);
 });
+
+test("the budget of a removed shard is forgotten once its writes have ended", () => {
+  const budgets = new WriteBudgets({ requestIteration: () => undefined });
+  const [kept, removed] = [groupId(1), groupId(2)];
+  const before = [budgets.of(kept), budgets.of(removed)];
+  const write = budgets.of(removed).count(0);
+  const isSame = (): boolean[] => {
+    budgets.keepOnly([{ group: kept }]);
+    return [kept, removed].map((group, at) => budgets.of(group) === before[at]);
+  };
+  expect(isSame()).toEqual([true, true]);
+  write.end();
+  expect(isSame()).toEqual([true, false]);
+});

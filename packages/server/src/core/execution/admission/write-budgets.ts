@@ -123,6 +123,10 @@ export class WriteBudget {
     return this.#waiting.size > 0;
   }
 
+  get isIdle(): boolean {
+    return this.#inFlight === 0 && !this.hasWaiters;
+  }
+
   limit(writesMax: number): void {
     this.#writesMax = writesMax;
     this.#ticksLeft = BUDGET_TICKS;
@@ -178,7 +182,6 @@ export class WriteBudget {
  */
 export class WriteBudgets {
   readonly #env: { requestIteration(): void };
-  /** Group ids are not reused, but a cluster has at most a few thousand in its life. */
   readonly #budgets: Map<GroupId, WriteBudget> = new Map();
   #resumable: Set<WriteBudget> = new Set();
 
@@ -193,6 +196,13 @@ export class WriteBudgets {
       this.#budgets.set(group, budget);
     }
     return budget;
+  }
+
+  /** Forgets the idle budgets of removed shards, if there are more budgets than `shards`. */
+  keepOnly(shards: readonly { readonly group: GroupId }[]): void {
+    if (this.#budgets.size <= shards.length) return;
+    const groups = new Set(shards.map(({ group }) => group));
+    for (const [group, budget] of this.#budgets) if (budget.isIdle && !groups.has(group)) this.#budgets.delete(group);
   }
 
   readonly #onResumable = (budget: WriteBudget): void => {
