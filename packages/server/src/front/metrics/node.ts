@@ -153,6 +153,11 @@ export const NODE: readonly MetricDefinition[] = [
     ({ node }) => node.requests.waiting,
   ),
   gauge(
+    "sherd_backlogged_clients",
+    "Clients whose next write waits on this node, because they send writes faster than the shard applies them.",
+    ({ node }) => node.clientsWaitingForBudget,
+  ),
+  gauge(
     "sherd_requests_forwarded",
     "Requests that were forwarded to another node and have no reply yet.",
     ({ node }) => node.requests.forwardsInFlight,

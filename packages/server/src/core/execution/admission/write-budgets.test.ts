@@ -70,6 +70,7 @@ test("pipelines share a budget equally, and leave room for another client", () =
 test("a crowd stays within the budget, and is served in the order of arrival", () => {
   const world = new World(10);
   const crowd = Array.from({ length: 1_000 }, () => world.client(1));
+  expect(world.budgets.waitingClients).toBe(990);
   const order: Client[] = [];
   while (world.inFlight.length > 0) {
     expect(world.inFlight.length).toBeLessThanOrEqual(10);
@@ -77,6 +78,7 @@ test("a crowd stays within the budget, and is served in the order of arrival", (
     world.complete(7);
   }
   expect(order.every((client, at) => client === crowd[at]) && order.length).toBe(1_000);
+  expect(world.budgets.waitingClients).toBe(0);
 });
 
 test("a budget that is not renewed ends while it is used, and stays while it is not", () => {

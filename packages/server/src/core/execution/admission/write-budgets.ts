@@ -123,6 +123,12 @@ export class WriteBudget {
     return this.#waiting.size > 0;
   }
 
+  get waitingClients(): number {
+    let count = 0;
+    for (const kind of this.#waiting) count += kind.waiting.size;
+    return count;
+  }
+
   get isIdle(): boolean {
     return this.#inFlight === 0 && !this.hasWaiters;
   }
@@ -228,5 +234,12 @@ export class WriteBudgets {
   get hasWaiters(): boolean {
     for (const budget of this.#budgets.values()) if (budget.hasWaiters) return true;
     return false;
+  }
+
+  /** A client counts once for each budget that it waits for. */
+  get waitingClients(): number {
+    let count = 0;
+    for (const budget of this.#budgets.values()) count += budget.waitingClients;
+    return count;
   }
 }

@@ -93,6 +93,7 @@ interface CollectorDependencies {
   readonly upgrade: Upgrade;
   readonly recovery: { readonly refusal: { readonly text: string } | undefined };
   readonly routing: Routing;
+  readonly writeBudgets: { readonly waitingClients: number };
   readonly stoppedShards: NonNullable<NodeObservations["stoppedShards"]>;
   readonly bootstrapBarrier: BootstrapBarrier;
   readonly host: ReplicaHost;
@@ -206,6 +207,7 @@ export class StatusCollector {
       logTimesAhead: this.#logTimesAhead(),
       iterations: this.#deps.loop.iterations,
       requests: routing.counts,
+      clientsWaitingForBudget: this.#deps.writeBudgets.waitingClients,
       coordinator: this.#deps.coordinator.counts,
       move: this.#moveTimer.state,
       ...backupTimesOf(this.#deps),

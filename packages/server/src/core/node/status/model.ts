@@ -85,6 +85,7 @@ export interface NodeObservations {
   /** The durations of event-loop iterations. */
   readonly iterations: DurationHistogram;
   readonly requests: RoutingCounts;
+  readonly clientsWaitingForBudget: number;
   /** The work that this node has done while it was the coordinator. */
   readonly coordinator: Readonly<CoordinatorCounts>;
   /** Undefined unless this node coordinates a move of slots. */

@@ -44,6 +44,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
       repliesPostponed: 0,
       repliesDropped: 0,
     },
+    clientsWaitingForBudget: 0,
     coordinator: {
       requests: 0,
       batches: 0,
