@@ -1,9 +1,30 @@
+import type { NodeId } from "sherd/core/base";
 import { MessageReceiver, Publisher, ShardSender } from "sherd/core/node";
+import { MessageTag } from "sherd/core/replication/messages";
 import { DeliveryBacklog } from "sherd/core/service/pubsub";
+import { replaceMethods, type Sabotage } from "../node/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 const MISSES_NOTHING = "a connected subscriber misses no acknowledged message";
+
+/** This is shortly before the publishers stop. */
+const SILENT_FROM_MS = 12_000;
+
+/** A node's last messages never reach one of its peers, as if the node had died with them in its send queue. */
+function lastMessagesLost(): Sabotage {
+  let deaf: NodeId | undefined;
+  return {
+    links: (links, { world }) =>
+      replaceMethods(links, {
+        send(to, message, ...rest) {
+          const isLate = world.nowMs >= SILENT_FROM_MS && message[0] === MessageTag.nodePublished;
+          if (isLate) deaf ??= to;
+          if (!isLate || to !== deaf) links.send(to, message, ...rest);
+        },
+      }),
+  };
+}
 
 export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
   {
@@ -16,6 +37,7 @@ export const pubsubBugs: readonly Bug[] = withProfile("pubsub", [
     name: "publish-not-recorded",
     what: "a PUBLISH that a node has not confirmed is acknowledged without a publish record",
     make: () => patched(Publisher, () => ({ record: (_, done) => done(true) })),
+    timing: lastMessagesLost,
     breaks: MISSES_NOTHING,
   },
   {
