@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"time"
 
@@ -20,6 +21,7 @@ func connect(mode string, addresses []string) redis.Cmdable {
 	return redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: "mymaster", SentinelAddrs: addresses, Password: os.Getenv("PASSWORD"),
 		DialTimeout: time.Second, DialerRetries: 1, ReadTimeout: 2 * time.Second, MaxRetries: -1,
+		Dialer: (&net.Dialer{Timeout: time.Second / 2}).DialContext,
 	})
 }
 
