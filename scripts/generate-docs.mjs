@@ -203,7 +203,15 @@ function defaultsOf(name, setting, defaultText) {
 }
 
 const CONFIGURATION_INTRODUCTION = [
-  "Three commands have settings:",
+  "There are three kinds of settings:",
+  "",
+  "- [Startup settings](#startup-settings) are read when a process starts.",
+  "- [Settings of the cluster](#settings-of-the-cluster) are changed with `CONFIG SET` on any node, for all nodes and permanently.",
+  "- [Settings of a running node](#settings-of-a-running-node) are changed with `CONFIG SET` too, for that node until it stops.",
+  "",
+  "## Startup settings",
+  "",
+  "Three commands have such settings:",
   "",
   "- `sherd node` runs one node.",
   "- `sherd start` runs a whole cluster on one host.",
@@ -245,8 +253,66 @@ const CONFIGURATION_INTRODUCTION = [
   "- *The previous value* is the one that `sherd start` last used with the same data directory.",
 ];
 
-/** docs/run/configuration.md; `settings` is the index of daemon/settings. */
-export function configurationPage(settings) {
+const tableRow = (columns) => `| ${columns.map(cell).join(" | ")} |`;
+const code = (text) => (text === "" ? "empty" : `\`${text}\``);
+
+function clusterSettingsSection({ CLUSTER_SETTINGS, NEW_CLUSTER_SETTINGS, PRESET_SETTINGS, firstLevelOf }) {
+  const rows = Object.entries(CLUSTER_SETTINGS).map(([field, setting]) => {
+    const { name, syntax, rule, laterValue, help, page } = setting;
+    const shown = (value) => code(syntax.format(value));
+    const defaults = [
+      shown(NEW_CLUSTER_SETTINGS[field] ?? setting.default),
+      ...(field in NEW_CLUSTER_SETTINGS ? [`${shown(setting.default)} if created before 0.3.0`] : []),
+      ...(field in PRESET_SETTINGS.redis ? [`${shown(PRESET_SETTINGS.redis[field])} with the preset`] : []),
+    ];
+    const later = laterValue === undefined ? "" : `; ${firstLevelOf(laterValue.rule)} for ${shown(laterValue.value)}`;
+    return tableRow([
+      `[${code(name)}](${page})`,
+      syntax.values,
+      defaults.join("; "),
+      `${firstLevelOf(rule)}${later}`,
+      help,
+    ]);
+  });
+  return [
+    "",
+    "## Settings of the cluster",
+    "",
+    "All nodes apply a change within a second. A setting can be changed once an [upgrade](upgrade.md) to its format level is finished.",
+    "",
+    "| name | values | default | level | description |",
+    "|---|---|---|---|---|",
+    ...rows,
+  ];
+}
+
+function nodeSettingsSection({ live, fixed, inert }) {
+  const namesOf = (some) =>
+    some
+      .map(({ names }) => code(names[0]))
+      .sort()
+      .join(", ");
+  return [
+    "",
+    "## Settings of a running node",
+    "",
+    "| name | values | default | description |",
+    "|---|---|---|---|",
+    ...live.map(({ names, values, get, help }) => tableRow([code(names[0]), values, code(get()), help])),
+    "",
+    "sherd also recognizes the other parameters of Redis 7, so that tools which set them keep working:",
+    "",
+    `- These accept only their current value: ${namesOf(fixed.filter(({ get }) => get() !== undefined))}.`,
+    "- Parameters for passwords, addresses and files cannot be changed, and `CONFIG GET` does not show them.",
+    `- These are stored, but have no effect: ${namesOf(inert)}.`,
+  ];
+}
+
+/**
+ * docs/run/configuration.md. `settings` is the index of daemon/settings, and `core` has the exports of core's folders
+ * base, replication/cluster and service/admin/settings.
+ */
+export function configurationPage(settings, core) {
   const { SETTINGS, GROUPS, settingNames, flagName, variableName, defaultText } = settings;
   const lines = ["# Configuration", "", GENERATED, "", ...CONFIGURATION_INTRODUCTION];
   for (const group of GROUPS) {
@@ -254,7 +320,7 @@ export function configurationPage(settings) {
     if (names.length === 0) continue;
     lines.push(
       "",
-      `## ${group}`,
+      `### ${group}`,
       "",
       "| in a file | flag | variable | commands | values | default | description |",
       "|---|---|---|---|---|---|---|",
@@ -276,6 +342,7 @@ export function configurationPage(settings) {
       lines.push(`| ${columns.map(cell).join(" | ")} |`);
     }
   }
+  lines.push(...clusterSettingsSection(core), ...nodeSettingsSection(core.Settings.describe()));
   return `${lines.join("\n")}\n`;
 }
 
@@ -335,7 +402,14 @@ if (argv[1] !== undefined && import.meta.url === pathToFileURL(argv[1]).href) {
   writeFileSync(join(root, "docs", "formats", "opcodes.md"), opcodesPage(commandsByOpcode));
   writeFileSync(join(root, "docs", "run", "errors.md"), errorsPage(errorCatalogue));
   const settings = await import(pathToFileURL(join(dist, "daemon", "settings", "index.js")).href);
-  writeFileSync(join(root, "docs", "run", "configuration.md"), configurationPage(settings));
+  const folders = ["base", "replication/cluster", "service/admin/settings"];
+  const indexes = await Promise.all(
+    folders.map((folder) => import(pathToFileURL(join(core, folder, "index.js")).href)),
+  );
+  writeFileSync(
+    join(root, "docs", "run", "configuration.md"),
+    configurationPage(settings, Object.assign({}, ...indexes)),
+  );
   const { metricDefinitions, ownProxyMetrics } = await import(
     pathToFileURL(join(dist, "front", "metrics", "index.js")).href
   );

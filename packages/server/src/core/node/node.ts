@@ -7,6 +7,7 @@ import {
   type Rules,
   requestLimitsAt,
   rulesAt,
+  SherdError,
   type Slot,
 } from "../base/index.ts";
 import { type Env, type NewEvent, recordEvent } from "../env/index.ts";
@@ -14,6 +15,7 @@ import { type AdmissionControl, type WorkMeter } from "../execution/admission/in
 import {
   type CommandSpec,
   type ExceptionHandler,
+  err,
   noEffectError,
   OK,
   type Reply,
@@ -29,6 +31,7 @@ import {
   type ClusterSettings,
   coordinatorOf,
   shardInfoOf,
+  storableSettings,
 } from "../replication/cluster/index.ts";
 import type { LeaderHint } from "../replication/leadership/index.ts";
 import type { Published } from "../replication/messages/index.ts";
@@ -38,18 +41,12 @@ import type { Log } from "../storage/wal/index.ts";
 import type { NodeApi } from "./api.ts";
 import { FenceRepair } from "./archive/fence-repair.ts";
 import type { LoadGuard } from "./archive/load-guard.ts";
-import { CANNOT_BE_READ_ONLY, ReadOnlySwitch } from "./archive/read-only-switch.ts";
+import { ReadOnlySwitch } from "./archive/read-only-switch.ts";
 import { ArchiveSource } from "./archive/source.ts";
 import type { StandbyReport } from "./archive/standby-lag.ts";
 import { WriteGate } from "./catch-up/index.ts";
 import {
   CANNOT_COMPARE,
-  CANNOT_COMPRESS,
-  CANNOT_LIMIT,
-  CANNOT_LIMIT_COPIES,
-  CANNOT_ORDER_BY_SLOT,
-  CANNOT_PAGE_SCANS,
-  CANNOT_STORE_NODE_DEFAULTS,
   type ChangeMembers,
   type ReshardCompletion,
   type ReshardRequest,
@@ -270,28 +267,11 @@ export class Node implements NodeApi {
   }
 
   changeSettings(given: Partial<ClusterSettings>, complete: (reply: Reply) => void, isStandbyWriter = false): void {
-    const { mapChanges } = this.components;
-    if ("replicaCopyRate" in given && !clusterRules(this.components).limitsCopyRate)
-      return complete(CANNOT_LIMIT_COPIES);
-    if ("pagedScans" in given && !clusterRules(this.components).pagesScans) return complete(CANNOT_PAGE_SCANS);
-    if (("respPortMode" in given || "closeWhenCutOff" in given) && !clusterRules(this.components).storesNodeDefaults)
-      return complete(CANNOT_STORE_NODE_DEFAULTS);
-    const { readOnly, ...withoutReadOnly } = given;
-    const { hasReadOnly } = clusterRules(this.components);
-    if (readOnly === true && !hasReadOnly) return complete(CANNOT_BE_READ_ONLY);
-    if (readOnly === false && hasReadOnly) return this.readOnly.allowWrites(withoutReadOnly, isStandbyWriter, complete);
-    const settings = hasReadOnly ? given : withoutReadOnly;
-    if ("tableCompression" in settings && !clusterRules(this.components).compressesTables)
-      return complete(CANNOT_COMPRESS);
-    if (settings.orderedPipelines === "slot" && !clusterRules(this.components).ordersPipelinesBySlot)
-      return complete(CANNOT_ORDER_BY_SLOT);
-    const isOfChecks = "replicaCheckInterval" in settings || "replicaCheckRate" in settings;
-    if (isOfChecks && !clusterRules(this.components).comparesReplicas) return complete(CANNOT_COMPARE);
-    // Older releases do not know these two fields, but clients may set their defaults at any level.
-    const { maxDataSize = 0, maxmemoryPolicy = "noeviction", ...others } = settings;
-    const { limitsDataSize } = clusterRules(this.components);
-    if (!limitsDataSize && (maxDataSize !== 0 || maxmemoryPolicy !== "noeviction")) return complete(CANNOT_LIMIT);
-    mapChanges.changeSettings(limitsDataSize ? settings : others, (reply) => {
+    const settings = storableSettings(given, clusterRules(this.components));
+    if (typeof settings === "string") return complete(err(new SherdError("SHERD_LEVEL_NOT_YET", settings).message));
+    const { readOnly, ...others } = settings;
+    if (readOnly === false) return this.readOnly.allowWrites(others, isStandbyWriter, complete);
+    this.components.mapChanges.changeSettings(settings, (reply) => {
       // Send the new map to all nodes before the client gets its reply. No message overtakes a map, so a
       // shard's leader has the new settings, such as `notify-keyspace-events`, before the client's next command.
       if (reply === OK) this.#sendMapToPeers();

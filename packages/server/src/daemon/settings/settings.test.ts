@@ -3,6 +3,9 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { configurationPage } from "../../../../../scripts/generate-docs.mjs";
+import { firstLevelOf } from "../../core/base/index.ts";
+import * as cluster from "../../core/replication/cluster/index.ts";
+import { Settings } from "../../core/service/admin/settings/index.ts";
 import { savedWays } from "../../platform/testing/saved-ways.ts";
 import * as settings from "./index.ts";
 import {
@@ -281,7 +284,9 @@ test("every setting has unique names and a valid default, and round-trips throug
 
 test("docs/run/configuration.md matches the table", () => {
   const committed = readFileSync(new URL("../../../../../docs/run/configuration.md", import.meta.url), "utf8");
-  expect(committed, "stale; run `node scripts/generate-docs.mjs`").toBe(configurationPage(settings));
+  expect(committed, "stale; run `node scripts/generate-docs.mjs`").toBe(
+    configurationPage(settings, { ...cluster, firstLevelOf, Settings }),
+  );
 });
 
 test("--join-token without an address to join gets a warning", () => {

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { clusterSettingsOf, PRESET_SETTINGS } from "../../core/replication/cluster/index.ts";
-import { formatClusterSettings } from "../../core/service/admin/settings/index.ts";
+import { clusterSettingsOf, formatClusterSettings, PRESET_SETTINGS } from "../../core/replication/cluster/index.ts";
 import type { Store } from "../data/index.ts";
 import { beginSettings, differing, settingsIn } from "./settings.ts";
 

@@ -1,7 +1,11 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
-import { type ClusterSettings, clusterSettingsOf, NEW_CLUSTER_SETTINGS } from "../../core/replication/cluster/index.ts";
-import { formatClusterSettings } from "../../core/service/admin/settings/index.ts";
+import {
+  type ClusterSettings,
+  clusterSettingsOf,
+  formatClusterSettings,
+  NEW_CLUSTER_SETTINGS,
+} from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
 import type { Store } from "../data/index.ts";
 import { fieldsOf, textOf } from "../data/replies.ts";

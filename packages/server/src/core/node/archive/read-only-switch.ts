@@ -26,7 +26,7 @@ import type { MapChanges } from "../cluster-map/map-changes.ts";
 import type { ReplicationProgress } from "../replication-progress.ts";
 import { StandbyRelease } from "./standby-release.ts";
 
-export const CANNOT_BE_READ_ONLY: Reply = err(
+const CANNOT_BE_READ_ONLY: Reply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "`read-only` and standbys need format level 6.").message,
 );
 const CANNOT_DEMOTE = err(new SherdError("SHERD_LEVEL_NOT_YET", "Demoting a cluster needs format level 7.").message);

@@ -92,26 +92,8 @@ const NOT_UPGRADED: ErrorReply = err(
 const CANNOT_RECORD: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Recording a backup needs format level 3.").message,
 );
-export const CANNOT_STORE_NODE_DEFAULTS: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`resp-port-mode` and `close-when-cut-off` need format level 7.").message,
-);
-export const CANNOT_LIMIT_COPIES: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`replica-copy-rate` needs format level 7.").message,
-);
-export const CANNOT_PAGE_SCANS: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`paged-scans` needs format level 7.").message,
-);
-export const CANNOT_COMPRESS: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`table-compression` needs format level 4.").message,
-);
 export const CANNOT_COMPARE: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Comparing replicas needs format level 4.").message,
-);
-export const CANNOT_LIMIT: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`max-data-size` and `maxmemory-policy` need format level 4.").message,
-);
-export const CANNOT_ORDER_BY_SLOT: ErrorReply = err(
-  new SherdError("SHERD_LEVEL_NOT_YET", "`ordered-pipelines slot` needs format level 5.").message,
 );
 const CANNOT_MOVE: ErrorReply = err(
   new SherdError("SHERD_LEVEL_NOT_YET", "Moving slots needs format level 3.").message,

@@ -106,10 +106,12 @@ export { OUTDATED } from "./outdated.ts";
 export { placeGroups } from "./placement.ts";
 export { movesTo, planReshard, RESHARD_BYTES_PER_SECOND, type ReshardOrder, type SlotMove } from "./reshard.ts";
 export { SAVED_MAP_FILE, SavedMap } from "./saved-map.ts";
+export { EVENT_CLASSES, parseMemory } from "./setting-syntax.ts";
 export {
-  CHECK_RATE_MIN,
+  CLUSTER_SETTINGS,
   type ClusterSettings,
   clusterSettingsOf,
+  formatClusterSettings,
   MAXMEMORY_POLICIES,
   type MaxmemoryPolicy,
   NEW_CLUSTER_SETTINGS,
@@ -117,9 +119,11 @@ export {
   PRESET_SETTINGS,
   PRESETS,
   type Preset,
+  parseClusterSetting,
   pipelineOrderOf,
   RESP_PORT_MODES,
   type RespPortMode,
+  storableSettings,
 } from "./settings.ts";
 export { MULTI_SLOT_SHARE_MAX, recommendShards, SHARD_BYTES_MAX, type ShardRecommendation } from "./shard-count.ts";
 export { isFenced, isSkipped, pendingSkipOf } from "./skips.ts";

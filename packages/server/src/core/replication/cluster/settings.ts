@@ -1,3 +1,14 @@
+import { firstLevelOf, type Rule, type Rules } from "../../base/index.ts";
+import {
+  byteLimit,
+  EVENT_CLASSES,
+  integerFrom,
+  oneOf,
+  type SettingSyntax,
+  YES_OR_NO,
+  yesNoOr,
+} from "./setting-syntax.ts";
+
 export const MAXMEMORY_POLICIES = [
   "volatile-lru",
   "volatile-lfu",
@@ -22,63 +33,180 @@ export const RESP_PORT_MODES = ["cluster", "standalone", "single"] as const;
 /** `standalone` changes only what a node calls itself. With `single`, the RESP ports of all nodes act as one Redis. */
 export type RespPortMode = (typeof RESP_PORT_MODES)[number];
 
-/** The settings that the cluster map replicates, so that all nodes use the same values. */
+/** The settings that the cluster map replicates, so that all nodes use the same values. `CLUSTER_SETTINGS` describes them. */
 export interface ClusterSettings {
-  /** MGET, MSET, DEL, UNLINK, EXISTS and TOUCH are atomic over all shards, instead of within each shard. */
   readonly atomicMultiKeyCommands: boolean;
-  /** The value `slot` needs format level 5. */
   readonly orderedPipelines: PipelineOrder;
-  /** The keyspace notifications to send, in the letters of Redis' `notify-keyspace-events`. */
   readonly notifyKeyspaceEvents: string;
-  /** A shard's leadership moves to the node that receives most of its requests from clients that are not redirected. */
   readonly leadersFollowTraffic: boolean;
-  /** Leaders serve reads under a lease, without a ReadIndex round. This relies on the rates of the nodes' clocks. */
   readonly readLeases: boolean;
-  /** New SSTables are compressed. It needs format level 4. */
-  readonly tableCompression: boolean;
-  /** The seconds between two background checks of a shard's replicas, or 0 for none. It needs format level 4. */
-  readonly replicaCheckInterval: number;
-  /** The bytes per second that a node reads for those checks. It needs format level 4. */
-  readonly replicaCheckRate: number;
-  /** The ceiling for the logical bytes of the whole cluster, or 0 for none. It needs format level 4. */
-  readonly maxDataSize: number;
-  /** What happens above that ceiling. It needs format level 4. */
-  readonly maxmemoryPolicy: MaxmemoryPolicy;
-  /** Nodes refuse their clients' writes. It needs format level 6. */
   readonly readOnly: boolean;
-  /** SCAN in a script or transaction returns pages in a database of any size. It needs format level 7. */
   readonly pagedScans: boolean;
-  /** These two apply to each node that has no startup setting of the same name. They need format level 7. */
+  readonly tableCompression: boolean;
+  readonly replicaCheckInterval: number;
+  readonly replicaCheckRate: number;
+  readonly replicaCopyRate: number;
+  readonly maxDataSize: number;
+  readonly maxmemoryPolicy: MaxmemoryPolicy;
   readonly respPortMode: RespPortMode;
   readonly closeWhenCutOff: boolean;
-  /** The uncompressed bytes per second of the snapshots that a node sends, or 0 for no limit. It needs format level 7. */
-  readonly replicaCopyRate: number;
+}
+
+type Field = keyof ClusterSettings;
+
+export interface SettingDeclaration<Value> {
+  /** The name in CONFIG GET and CONFIG SET. */
+  readonly name: string;
+  readonly syntax: SettingSyntax<Value>;
+  /** Upgraded clusters get this value, so it must keep the behavior of the releases that did not have the setting. */
+  readonly default: Value;
+  /** Nodes reject a map with a setting that they do not know, so the setting can be changed only under this rule. */
+  readonly rule: Rule;
+  /** A value that was added after the setting. */
+  readonly laterValue?: { readonly value: Value; readonly rule: Rule };
+  /** Before the rule holds, setting the default succeeds and stores nothing, because scripts set it routinely. */
+  readonly acceptsDefaultEarly?: true;
+  readonly help: string;
+  /** The page with the details, relative to docs/run. */
+  readonly page: string;
 }
 
 /** At a lower `replicaCheckRate`, rows would stay pinned for too long. */
-export const CHECK_RATE_MIN: number = 256 * 1024;
+const CHECK_RATE_MIN = 256 * 1024;
+/** A lower `replicaCopyRate` is almost certainly a number whose unit was forgotten. */
+const COPY_RATE_MIN = 256 * 1024;
 
-/**
- * The value of each setting that the map does not contain. A default must keep the behaviour of the releases that did
- * not have the setting, because upgraded clusters get it.
- */
-const DEFAULTS: ClusterSettings = {
-  atomicMultiKeyCommands: false,
-  orderedPipelines: false,
-  notifyKeyspaceEvents: "",
-  leadersFollowTraffic: false,
-  readLeases: false,
-  tableCompression: true,
-  replicaCheckInterval: 86_400,
-  replicaCheckRate: 4 * 1024 * 1024,
-  maxDataSize: 0,
-  maxmemoryPolicy: "noeviction",
-  readOnly: false,
-  pagedScans: false,
-  respPortMode: "cluster",
-  closeWhenCutOff: false,
-  replicaCopyRate: 0,
+export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<ClusterSettings[One]> } = {
+  atomicMultiKeyCommands: {
+    name: "atomic-multi-key-commands",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "hasCoordinator",
+    help: "`MGET`, `MSET`, `DEL`, `UNLINK`, `EXISTS` and `TOUCH` are atomic over all shards, instead of within each.",
+    page: "../guide/guarantees.md#atomicity",
+  },
+  orderedPipelines: {
+    name: "ordered-pipelines",
+    syntax: yesNoOr("slot"),
+    default: false,
+    rule: "hasCoordinator",
+    laterValue: { value: "slot", rule: "ordersPipelinesBySlot" },
+    help: "A connection's requests take effect in order also across shards.",
+    page: "../guide/guarantees.md#order",
+  },
+  notifyKeyspaceEvents: {
+    name: "notify-keyspace-events",
+    syntax: EVENT_CLASSES,
+    default: "",
+    rule: "hasCoordinator",
+    help: "The keyspace notifications to send.",
+    page: "../use/notifications.md#keyspace-notifications",
+  },
+  leadersFollowTraffic: {
+    name: "leaders-follow-traffic",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "hasCoordinator",
+    help: "A shard's leadership moves to the node that receives most of its requests.",
+    page: "operations.md#where-leaders-run",
+  },
+  readLeases: {
+    name: "read-leases",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "hasCoordinator",
+    help: "Leaders serve reads under a lease, which saves a round trip but relies on the rates of the nodes' clocks.",
+    page: "operations.md#read-leases",
+  },
+  readOnly: {
+    name: "read-only",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "hasReadOnly",
+    acceptsDefaultEarly: true,
+    help: "Writes fail with `READONLY`, as on a Redis replica.",
+    page: "../guide/standby.md",
+  },
+  pagedScans: {
+    name: "paged-scans",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "pagesScans",
+    help: "`SCAN` in a script or transaction returns pages in a database of any size.",
+    page: "../use/redis.md#keys-randomkey-and-dbsize",
+  },
+  tableCompression: {
+    name: "table-compression",
+    syntax: YES_OR_NO,
+    default: true,
+    rule: "compressesTables",
+    help: "New SSTables are compressed.",
+    page: "scaling.md#compression",
+  },
+  replicaCheckInterval: {
+    name: "replica-check-interval",
+    syntax: integerFrom(0),
+    default: 86_400,
+    rule: "comparesReplicas",
+    help: "The seconds between two background checks of a shard's replicas, or 0 for none.",
+    page: "verify.md#the-background-check",
+  },
+  replicaCheckRate: {
+    name: "replica-check-rate",
+    syntax: integerFrom(CHECK_RATE_MIN),
+    default: 4 * 1024 * 1024,
+    rule: "comparesReplicas",
+    help: "The bytes per second that a node reads for those checks.",
+    page: "verify.md#the-background-check",
+  },
+  replicaCopyRate: {
+    name: "replica-copy-rate",
+    syntax: byteLimit(COPY_RATE_MIN),
+    default: 0,
+    rule: "limitsCopyRate",
+    help: "The uncompressed bytes per second of the snapshots that a node sends.",
+    page: "watch.md#copies",
+  },
+  maxDataSize: {
+    name: "max-data-size",
+    syntax: byteLimit(),
+    default: 0,
+    rule: "limitsDataSize",
+    acceptsDefaultEarly: true,
+    help: "The ceiling for the logical bytes of the whole cluster.",
+    page: "data-size.md",
+  },
+  maxmemoryPolicy: {
+    name: "maxmemory-policy",
+    syntax: oneOf(MAXMEMORY_POLICIES),
+    default: "noeviction",
+    rule: "limitsDataSize",
+    acceptsDefaultEarly: true,
+    help: "What happens above that ceiling.",
+    page: "data-size.md",
+  },
+  respPortMode: {
+    name: "resp-port-mode",
+    syntax: oneOf(RESP_PORT_MODES),
+    default: "cluster",
+    rule: "storesNodeDefaults",
+    help: "The default of the startup setting `respPortMode`.",
+    page: "install.md#the-preset",
+  },
+  closeWhenCutOff: {
+    name: "close-when-cut-off",
+    syntax: YES_OR_NO,
+    default: false,
+    rule: "storesNodeDefaults",
+    help: "The default of the startup setting `closeWhenCutOff`.",
+    page: "install.md#the-preset",
+  },
 };
+
+const FIELDS = Object.keys(CLUSTER_SETTINGS) as Field[];
+const DEFAULTS = Object.fromEntries(
+  FIELDS.map((field) => [field, CLUSTER_SETTINGS[field].default]),
+) as unknown as ClusterSettings;
 
 /** The settings in which a new cluster differs from an upgraded one. */
 export const NEW_CLUSTER_SETTINGS: Partial<ClusterSettings> = {
@@ -121,11 +249,45 @@ export const pipelineOrderOf = (map: { readonly settings?: Partial<ClusterSettin
 /** True if every field is a known setting with a value of the right type. */
 export function areSettings(plain: unknown): plain is Partial<ClusterSettings> {
   if (typeof plain !== "object" || plain === null || Array.isArray(plain)) return false;
-  if ("maxmemoryPolicy" in plain && !MAXMEMORY_POLICIES.some((name) => name === plain.maxmemoryPolicy)) return false;
-  if ("respPortMode" in plain && !RESP_PORT_MODES.some((name) => name === plain.respPortMode)) return false;
   return Object.entries(plain).every(
-    ([name, value]) =>
-      (name === "orderedPipelines" && value === "slot") ||
-      (Object.hasOwn(DEFAULTS, name) && typeof value === typeof DEFAULTS[name as keyof ClusterSettings]),
+    ([field, value]) =>
+      Object.hasOwn(CLUSTER_SETTINGS, field) && CLUSTER_SETTINGS[field as Field].syntax.isValue(value),
   );
+}
+
+/** Returns the name and the value of every setting of the cluster. */
+export const formatClusterSettings = (settings: ClusterSettings): (readonly [name: string, value: string])[] =>
+  FIELDS.map(<One extends Field>(field: One) => {
+    const { name, syntax } = CLUSTER_SETTINGS[field];
+    return [name, syntax.format(settings[field])];
+  });
+
+/**
+ * Returns the setting, or the reason why the text is rejected. Returns undefined if the cluster has no setting of that
+ * name, which must be in lower case.
+ */
+export function parseClusterSetting(name: string, text: string): Partial<ClusterSettings> | string | undefined {
+  const field = FIELDS.find((one) => CLUSTER_SETTINGS[one].name === name);
+  if (field === undefined) return undefined;
+  const parsed = CLUSTER_SETTINGS[field].syntax.parse(text);
+  return typeof parsed === "string" ? parsed : { [field]: parsed.value };
+}
+
+/**
+ * Returns the settings that a map edit may have under `rules`, or says which one needs a higher format level. Whether
+ * the map can hold settings at all, which is the rule `hasCoordinator`, must be checked against a current map.
+ */
+export function storableSettings(given: Partial<ClusterSettings>, rules: Rules): Partial<ClusterSettings> | string {
+  const storable = { ...given };
+  const lacks = (rule: Rule): boolean => rule !== "hasCoordinator" && !rules[rule];
+  const refusal = (what: string, rule: Rule): string => `\`${what}\` needs format level ${firstLevelOf(rule)}.`;
+  for (const field of FIELDS.filter((one) => one in given)) {
+    const { name, rule, laterValue, acceptsDefaultEarly } = CLUSTER_SETTINGS[field];
+    if (laterValue !== undefined && given[field] === laterValue.value && lacks(laterValue.rule))
+      return refusal(`${name} ${laterValue.value}`, laterValue.rule);
+    if (!lacks(rule)) continue;
+    if (acceptsDefaultEarly !== true || given[field] !== DEFAULTS[field]) return refusal(name, rule);
+    delete storable[field];
+  }
+  return storable;
 }

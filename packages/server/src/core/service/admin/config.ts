@@ -8,8 +8,7 @@ import {
   type Reply,
   SYNTAX_ERROR,
 } from "../../execution/commands/index.ts";
-import { clusterSettingsOf } from "../../replication/cluster/index.ts";
-import { formatClusterSettings } from "./settings/index.ts";
+import { clusterSettingsOf, formatClusterSettings } from "../../replication/cluster/index.ts";
 import { type AdminSources, type Caller, modeFor } from "./sources.ts";
 
 /** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */

@@ -8,5 +8,4 @@
  *
  * It does not: handle the settings that a node is started with (`daemon/settings` does).
  */
-export { formatClusterSettings } from "./cluster-settings.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings.ts";

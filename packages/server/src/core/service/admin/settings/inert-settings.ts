@@ -1,3 +1,4 @@
+import { parseMemory } from "../../../replication/cluster/index.ts";
 import { integerProblem, type Problem, type Setting } from "./setting.ts";
 
 /** Validates a value. Returns its normalized form, or the reason why it is invalid. */
@@ -21,22 +22,10 @@ const integer =
   (text) =>
     integerProblem(text, least, most) ?? { normalized: text };
 
-const UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  b: 1,
-  k: 1e3,
-  kb: 1024,
-  m: 1e6,
-  mb: 1024 ** 2,
-  g: 1e9,
-  gb: 1024 ** 3,
-};
 /** A size with an optional unit, normalized to bytes. */
-export const memory: Validator = (text) => {
-  const [, digits, unit = ""] = /^(\d{1,15})([a-z]{0,2})$/i.exec(text) ?? [];
-  const factor = Object.hasOwn(UNITS, unit.toLowerCase()) ? UNITS[unit.toLowerCase()] : undefined;
-  if (digits === undefined || factor === undefined) return "argument must be a memory value";
-  return { normalized: String(BigInt(digits) * BigInt(factor)) };
+const memory: Validator = (text) => {
+  const parsed = parseMemory(text);
+  return typeof parsed === "string" ? parsed : { normalized: String(parsed.value) };
 };
 
 /** Pairs of seconds and numbers of changes, such as `900 1 300 10`. The list may be empty. */

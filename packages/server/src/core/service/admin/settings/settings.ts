@@ -1,8 +1,7 @@
 import { type Glob } from "../../../base/index.ts";
 import { RDB_TARGETS, type RdbTarget } from "../../../rdb/index.ts";
-import type { ClusterSettings } from "../../../replication/cluster/index.ts";
+import { type ClusterSettings, EVENT_CLASSES, parseClusterSetting } from "../../../replication/cluster/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
-import { parseClusterSetting, parseEventClasses } from "./cluster-settings.ts";
 import { fixedSettings } from "./fixed-settings.ts";
 import { inertSettings } from "./inert-settings.ts";
 import { integerProblem, type Problem, type Setting } from "./setting.ts";
@@ -14,18 +13,26 @@ const TCP_KEEPALIVE_SECONDS_DEFAULT = 300;
 /** The maximum number of client connections of one node, over both RESP ports. */
 export const CONNECTIONS_MAX = 10_000;
 
-type NumberField =
-  | "timeoutSeconds"
-  | "tcpKeepaliveSeconds"
-  | "clientsMax"
-  | "trackedKeysMax"
-  | "slowlogSlowerThanUs"
-  | "slowlogLength"
-  | "largeRequestBytes"
-  | "largeReplyBytes"
-  | "largeRequestLogLength"
-  | "largeReplyLogLength"
-  | "latencyThresholdMs";
+const NUMBER_HELP = {
+  timeoutSeconds: "Idle clients are disconnected after this many seconds. 0 disables the timeout.",
+  tcpKeepaliveSeconds: "The idle seconds before TCP keepalive probes start, for new connections. 0 disables them.",
+  clientsMax: "The most client connections, over both RESP ports. The limit on open files can lower the maximum.",
+  trackedKeysMax: "The keys that the node remembers for client-side caching. With 0, only their memory is limited.",
+  slowlogSlowerThanUs: "Commands that take at least this many microseconds enter the slow log. -1 disables it.",
+  slowlogLength: "The entries that the slow log keeps.",
+  largeRequestBytes: "Requests of at least this many bytes enter their log. -1 disables it.",
+  largeReplyBytes: "Replies of at least this many bytes enter their log. -1 disables it.",
+  largeRequestLogLength: "The entries that the log of large requests keeps.",
+  largeReplyLogLength: "The entries that the log of large replies keeps.",
+  latencyThresholdMs: "The latency monitor records events of at least this many milliseconds. 0 disables it.",
+};
+type NumberField = keyof typeof NUMBER_HELP;
+
+/** A setting that takes effect, with its description in the manual. */
+export interface LiveSetting extends Setting {
+  readonly values: string;
+  readonly help: string;
+}
 
 /** The validated values of one CONFIG SET. */
 export interface SettingsChange {
@@ -40,28 +47,20 @@ export interface SettingsChange {
  * settings, and Redis settings that are stored but have no effect. Values apply to this node only, until it stops.
  */
 export class Settings {
-  /** Idle clients are disconnected after this time. 0 disables the timeout. */
   timeoutSeconds = 0;
-  /** The idle time before TCP keepalive probes start. A change affects new connections only. 0 disables keepalive. */
   tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
   clientsMax: number;
-  /** The keys that the node remembers for client-side caching. With 0, only their memory is limited. */
   trackedKeysMax = 1_000_000;
   /** Until the cluster is at format level 3, `notify-keyspace-events` is only stored here, and has no effect. */
   eventsBeforeUpgrade = "";
-  /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   slowlogSlowerThanUs = 10_000;
   slowlogLength = 128;
-  /** Requests and replies of at least these sizes are added to their logs. -1 disables a log. */
   largeRequestBytes: number = 1024 * 1024;
   largeReplyBytes: number = 1024 * 1024;
   largeRequestLogLength = 128;
   largeReplyLogLength = 128;
-  /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
   latencyThresholdMs = 0;
-  /** The percentiles that INFO latencystats shows. */
   percentiles: readonly number[] = [50, 99, 99.9];
-  /** The servers (Redis, Valkey or both) that must be able to load the RDB file that SYNC sends. */
   rdbTarget: RdbTarget = "any";
   readonly #byName: ReadonlyMap<string, Setting>;
 
@@ -108,13 +107,20 @@ export class Settings {
   }
 
   #acceptEventsBeforeUpgrade(text: string): Problem | (() => void) {
-    const parsed = parseEventClasses(text);
+    const parsed = EVENT_CLASSES.parse(text);
     return typeof parsed === "string" ? parsed : () => void (this.eventsBeforeUpgrade = parsed.value);
   }
 
-  #live(): Setting[] {
-    const number = (name: string, [least, most]: readonly [number, number], field: NumberField): Setting => ({
+  /** Returns the settings of each kind with their defaults, for the manual. */
+  static describe(): { live: LiveSetting[]; fixed: Setting[]; inert: Setting[] } {
+    return { live: new Settings("", "").#live(), fixed: fixedSettings("", ""), inert: inertSettings() };
+  }
+
+  #live(): LiveSetting[] {
+    const number = (name: string, [least, most]: readonly [number, number], field: NumberField): LiveSetting => ({
       names: [name],
+      values: most === Number.MAX_SAFE_INTEGER ? `${least} or more` : `${least} to ${most}`,
+      help: NUMBER_HELP[field],
       get: () => String(this[field]),
       accept: (text) => integerProblem(text, BigInt(least), BigInt(most)) ?? (() => void (this[field] = Number(text))),
     });
@@ -137,6 +143,8 @@ export class Settings {
       number("latency-monitor-threshold", [0, Number.MAX_SAFE_INTEGER], "latencyThresholdMs"),
       {
         names: ["rdb-target"],
+        values: RDB_TARGETS.join(", "),
+        help: "The servers that must be able to load the [RDB file](migrate.md#write-an-rdb-file) that `SYNC` sends.",
         get: () => this.rdbTarget,
         accept: (text) => {
           const target = RDB_TARGETS.find((name) => name === text.toLowerCase());
@@ -146,6 +154,8 @@ export class Settings {
       },
       {
         names: ["latency-tracking-info-percentiles"],
+        values: `up to ${PERCENTILES_MAX} numbers`,
+        help: "The percentiles that `INFO latencystats` shows.",
         get: () => this.percentiles.join(" "),
         accept: (text) => {
           const parts = text.split(" ").filter((part) => part !== "");
