@@ -74,7 +74,7 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
 }
 
 export function progressLines({ copies, nodes }: ClusterStatus): string[] {
-  const kinds = copies.length > 0 ? COPY_PROBLEMS : [...COPY_PROBLEMS, "catching-up"];
+  const kinds = [...COPY_PROBLEMS, "learner-waiting", ...(copies.length > 0 ? [] : ["catching-up"])];
   const problems = nodes.flatMap((node) =>
     node.problems.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => `${node.name}: ${text}`),
   );

@@ -32,6 +32,7 @@ const PROBLEMS: Readonly<Record<string, readonly [Finding["severity"], string]>>
     "Check the node's disk, and keep the other nodes running until the replica is rebuilt.",
   ],
   "catching-up": ["warning", "This ends by itself. Do not stop another node until then."],
+  "learner-waiting": ["notice", "Start the awaited node if it is down. Otherwise this ends by itself."],
   "requests-stalled": [
     "warning",
     "Check the disks, CPU and network of the nodes with these replicas, starting with the leader. The Activity view shows slow commands and hot keys.",

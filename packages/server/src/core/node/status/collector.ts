@@ -57,7 +57,7 @@ import { MoveTimer } from "./move-timer.ts";
 import { overdueGroupsOf, type RequestQueues } from "./overdue-groups.ts";
 import { newPathCounts, type PathCounts } from "./path-counts.ts";
 import { findProblems } from "./problems.ts";
-import { isCatchingUp, ServingMonitor } from "./serving-monitor.ts";
+import { ServingMonitor } from "./serving-monitor.ts";
 import { StallMonitor } from "./stall-monitor.ts";
 
 /** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
@@ -270,7 +270,8 @@ export class StatusCollector {
       damaged: replica.corruption?.message,
       check: checkStatusOf(this.#deps.map.current, replica),
       voterSets: voterSetsOf(stateMachine.applied.confState),
-      isCatchingUp: isCatchingUp(replica, catchUp),
+      isCatchingUp: !catchUp.isCaughtUp(replica),
+      isLearner: stateMachine.applied.confState.learners.includes(replica.id),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,

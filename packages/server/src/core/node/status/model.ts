@@ -223,8 +223,9 @@ export interface ReplicaState extends GroupStatus {
   /** The replica has stopped at a command, and has so many later entries that the WAL cannot be truncated. */
   readonly holdsWal?: boolean;
   readonly isCoordinator: boolean;
-  /** True if the replica is still a learner, or has not caught up with its leader. */
+  /** True if the replica has not caught up with its leader. */
   readonly isCatchingUp: boolean;
+  readonly isLearner?: boolean;
   /** For how long the cross-shard batch that holds locks in the replica has held them, or 0 if there is none. */
   readonly locksHeldMs: number;
   readonly leaderChanges: number;
@@ -266,6 +267,7 @@ export interface Problem {
     | "replica-damaged"
     | "replica-mismatch"
     | "catching-up"
+    | "learner-waiting"
     | "behind"
     | "requests-stalled"
     | "batch-stuck"

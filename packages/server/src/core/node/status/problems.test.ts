@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { clusterId, groupId, index, LEVEL_NEWEST, nodeId, replicaId, term } from "../../base/index.ts";
+import { clusterId, groupId, index, LEVEL_NEWEST, type NodeId, nodeId, replicaId, term } from "../../base/index.ts";
 import { Role } from "../../raft/index.ts";
-import { type ClusterMap, emptyMap } from "../../replication/cluster/index.ts";
+import { type ClusterMap, emptyMap, membershipOf } from "../../replication/cluster/index.ts";
 import { idleStatusModel } from "../testing/status-model.ts";
 import type { NodeObservations, ReplicaState } from "./model.ts";
 import { findProblems } from "./problems.ts";
@@ -111,4 +111,25 @@ test("a leader reports a batch that has held its locks for long, and says whethe
     "!no-leader: no leader can be reached for the coordinator",
     expect.stringMatching(/^batch-stuck: .*start a majority of the coordinator's replicas$/),
   ]);
+});
+
+test("a learner that has caught up says which node it waits for, and is ready only if its group merely grows", () => {
+  const [c, d, e] = ["c", "d", "e"].map((letter) => nodeId(letter.repeat(40))) as [NodeId, NodeId, NodeId];
+  const peers = Object.entries({ b: PEER, c, d, e }).map(([name, node]) => ({ name, node, up: node !== e }));
+  const voters = [PEER, c, d].map((node, at) => ({ node, replica: replicaId(11 + at) }));
+  const learner = follower(1, { isLearner: true, voterSets: [voters.map(({ replica }) => replica)] });
+  const problems = (members: object[], changes: Partial<ReplicaState> = {}, copies = 5): string[] => {
+    const shards = [{ ...MAP.shards[0], replicas: [{ node: SELF, replica: learner.replica }, ...members] }];
+    const map = { ...MAP, shards, membership: { ...membershipOf(MAP), copies, areCopiesChosen: true } };
+    const observed = { map, peers, replicas: [{ ...learner, ...changes }] } as unknown as NodeObservations;
+    return problemsWith(observed).filter((text) => !text.startsWith("node-unreachable"));
+  };
+  const waiting = [expect.stringMatching(/^learner-waiting: caught up in shard 1, and waiting for e, /)];
+  expect(problems(voters)).toEqual(waiting);
+  expect(problems([...voters, { node: e, replica: replicaId(14) }])).toEqual(waiting);
+  const unready = ["!catching-up: catching up in shard 1"];
+  expect(problems(voters, { isCatchingUp: true })).toEqual(unready);
+  expect(problems(voters, {}, 3)).toEqual(unready);
+  for (const gone of [{ leaves: true }, { damaged: true }])
+    expect(problems([{ ...voters[0], ...gone }, ...voters.slice(1)])).toEqual(unready);
 });

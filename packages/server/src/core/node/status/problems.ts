@@ -6,6 +6,7 @@ import { diskHealthProblems } from "./disk-health.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 import { describeGroups, listed } from "./names.ts";
 import { networkHealthProblems } from "./network-health.ts";
+import { waitingLearnerProblems, waitsForSecondLearner } from "./waiting-learners.ts";
 
 const MIB = 1024 * 1024;
 
@@ -111,17 +112,25 @@ function lagProblems(node: NodeObservations): Problem[] {
   const running = node.replicas.filter(({ group, stopped }) => stopped === undefined && !leaderless.has(group));
   const entries = running.reduce((sum, { behind }) => sum + behind, 0);
   const lag = entries === 0 ? "" : `: ${entries} ${entries === 1 ? "entry" : "entries"} behind`;
+  const waiting = running.filter((replica) => waitsForSecondLearner(node, replica));
+  const problems = waitingLearnerProblems(node, waiting);
   const catchingUp = [
     ...(node.bootstrapWaitsFor.length > 0 ? [] : groupsNotCreated(node)),
-    ...running.filter(({ isCatchingUp }) => isCatchingUp).map(({ group }) => group),
+    ...running
+      .filter((one) => one.isCatchingUp || (one.isLearner === true && !waiting.includes(one)))
+      .map(({ group }) => group),
   ];
   if (catchingUp.length > 0) {
     const unready = catchingUp.some((group) => affectsReadiness(node.map, group));
-    return [{ kind: "catching-up", unready, text: `catching up in ${describeGroups(node.map, catchingUp)}${lag}` }];
+    const text = `catching up in ${describeGroups(node.map, catchingUp)}${lag}`;
+    return [{ kind: "catching-up", unready, text }, ...problems];
   }
   const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
-  if (lagging.length === 0) return [];
-  return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` }];
+  if (lagging.length === 0) return problems;
+  return [
+    { kind: "behind", unready: false, text: `behind in ${describeGroups(node.map, lagging)}${lag}` },
+    ...problems,
+  ];
 }
 
 /**

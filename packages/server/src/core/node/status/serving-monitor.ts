@@ -18,9 +18,6 @@ interface ServingDependencies {
   readonly stoppedShards: ReadonlyMap<GroupId, unknown>;
 }
 
-export const isCatchingUp = (replica: Replica, catchUp: CatchUp): boolean =>
-  replica.stateMachine.applied.confState.learners.includes(replica.id) || !catchUp.isCaughtUp(replica);
-
 /** Other replicas do not count, because a higher number of replicas gives all nodes a learner at the same time. */
 function isVoter({ id, stateMachine }: Replica): boolean {
   const { voters, votersOutgoing } = stateMachine.applied.confState;
@@ -85,12 +82,7 @@ export class ServingMonitor {
     const catchingUpMs = new Map<GroupId, number>();
     for (const replica of replicas.values()) {
       const { group } = replica;
-      if (
-        isCatchingUp(replica, catchUp) &&
-        isVoter(replica) &&
-        hints.hasActiveLeader(group) &&
-        !stoppedShards.has(group)
-      )
+      if (!catchUp.isCaughtUp(replica) && isVoter(replica) && hints.hasActiveLeader(group) && !stoppedShards.has(group))
         catchingUpMs.set(group, (this.#catchingUpMs.get(group) ?? 0) + elapsedMs);
     }
     this.#catchingUpMs = catchingUpMs;
