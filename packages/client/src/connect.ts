@@ -3,6 +3,7 @@ import { Client } from "./client.ts";
 import { type Codec, textCodec } from "./codec.ts";
 import { CommandTable } from "./commands.ts";
 import type { Hooks } from "./hooks.ts";
+import { isHost } from "./host.ts";
 import { CALL_TIMEOUT_MS, CLIENT_CONNECT_TIMEOUT_MS, CLIENT_INFLIGHT_MAX, CLIENT_REPLY_TIMEOUT_MS } from "./limits.ts";
 import { Requests } from "./requests.ts";
 import { Router } from "./routing/index.ts";
@@ -34,6 +35,7 @@ export interface ConnectOptions<V = string> {
 }
 
 const DEFAULT_PORTS = { sherd: 7_379, redis: 6_379 } as const;
+const ADDRESS_ADVICE = "Use host:port, such as 10.0.0.1:7379, or pass a URL as the first argument of connect.";
 
 /**
  * Connects to a cluster and fetches its slot map.
@@ -65,8 +67,7 @@ export function connect(where: string): Promise<Client>;
 export function connect<V = string>(where: ConnectOptions<V>): Promise<Client<V>>;
 export async function connect<V>(where: string | ConnectOptions<V>): Promise<Client<V>> {
   const options = typeof where === "string" ? (parseUrl(where) as ConnectOptions<V>) : where;
-  const seeds = options.addresses.map(addressOf);
-  if (seeds.length === 0) throw new RangeError("`addresses` must contain at least one address.");
+  const seeds = seedsOf(options.addresses);
   const timeoutMs = options.timeoutMs ?? CALL_TIMEOUT_MS;
   const router = new Router(seeds, {
     tls: options.tls,
@@ -89,21 +90,29 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
   return new Client(shared, options.codec ?? (textCodec as Codec<unknown> as Codec<V>));
 }
 
-function addressOf(text: string): Address {
-  const name = text.replace(/^\[(.*)\]/, "$1");
-  const address = parseAddress(name, "127.0.0.1");
-  if (address === undefined)
-    throw new RangeError(`${JSON.stringify(text)} is not a valid address. Use host:port, such as 10.0.0.1:7379.`);
-  return address;
+/** The errors quote nothing, because any part of a malformed address may be a password. */
+function seedsOf(addresses: readonly unknown[]): Address[] {
+  if (!Array.isArray(addresses) || addresses.length === 0)
+    throw new RangeError(`\`addresses\` must contain at least one address. ${ADDRESS_ADVICE}`);
+  return addresses.map((text, at) => {
+    const address = typeof text === "string" ? addressOf(text) : undefined;
+    if (address === undefined) throw new RangeError(`\`addresses[${at}]\` is not a valid address. ${ADDRESS_ADVICE}`);
+    return address;
+  });
 }
 
-function parseUrl(url: string): ConnectOptions {
+function addressOf(text: string): Address | undefined {
+  const address = parseAddress(text.trim().replace(/^\[(.*)\]/, "$1"), "127.0.0.1");
+  return address !== undefined && isHost(address.host) ? address : undefined;
+}
+
+function parseUrl(url: string): Pick<ConnectOptions, "addresses" | "username" | "password" | "database" | "tls"> {
   const parts = splitUrl(url);
   if (typeof parts === "string") throw new RangeError(`The URL ${parts}.`);
   const { scheme, tls, servers, ...access } = parts;
-  // A server such as `user:password` lacks its `@host`, and the error of a connection would show it.
-  if (scheme === "http" || servers.some((server) => /^[^:]*:\d*[^:\d][^:]*$/.test(server)))
-    throw new RangeError("The URL must have the form sherd://user:password@host:port,host:port/database.");
+  const malformed = "The URL must have the form sherd://user:password@host:port,host:port/database.";
+  if (scheme === "http") throw new RangeError(malformed);
   const addresses = servers.map((server) => (/:\d+$/.test(server) ? server : `${server}:${DEFAULT_PORTS[scheme]}`));
+  if (addresses.some((address) => addressOf(address) === undefined)) throw new RangeError(malformed);
   return { ...access, addresses, ...(tls && { tls: {} }) };
 }

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { dial, READ_BUFFER_BYTES } from "./dial.ts";
 import { ClientError, type Outcome, UnconfirmedServer } from "./errors.ts";
+import { isHost } from "./host.ts";
 import {
   CONNECT_TIMEOUT_MS,
   INFLIGHT_MAX,
@@ -131,7 +132,7 @@ export class RespConnection implements AsyncDisposable {
 
   /** Starts to connect, and returns at once. To wait for the connection, use {@link RespConnection.open} instead. */
   constructor(options: RespConnectionOptions) {
-    this.host = options.host;
+    this.host = isHost(options.host) ? options.host : "(invalid host)";
     this.port = options.port;
     this.#options = options;
     this.#inflightMax = options.inflightMax ?? INFLIGHT_MAX;
@@ -308,7 +309,8 @@ export class RespConnection implements AsyncDisposable {
   #handleHandshakeReply(result: CommandResult): void {
     if (result instanceof ClientError) return; // The connection has closed, which already failed all waiters.
     if (result instanceof RespError) {
-      this.#closeWith(this.#error("SHERD_CLIENT_HANDSHAKE", `${this.#name}: ${result.message}.`, "unknown", result));
+      const reply = withoutPassword(result, this.#options.password);
+      this.#closeWith(this.#error("SHERD_CLIENT_HANDSHAKE", `${this.#name}: ${reply.message}.`, "unknown", reply));
       return;
     }
     this.#handshakeCommands -= 1;
@@ -458,6 +460,14 @@ function handshakeOf({ resp, username = "default", password, database = 0 }: Res
   else if (password !== undefined) handshake.push(["AUTH", username, password]);
   if (database !== 0) handshake.push(["SELECT", String(database)]);
   return handshake;
+}
+
+/** A server that does not know AUTH or HELLO, or one of their arguments, quotes them in its error. */
+function withoutPassword(reply: RespError, password: string | undefined): RespError {
+  if (!password) return reply;
+  let message = reply.message.replace(/, with args beginning with.*/s, "");
+  for (const quote of "'`\"") message = message.replaceAll(quote + password + quote, "(redacted)");
+  return new RespError(message);
 }
 
 shareClasses({ RespConnection });

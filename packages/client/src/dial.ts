@@ -1,5 +1,6 @@
-import { connect, isIP, type Socket } from "node:net";
+import { connect, isIP, Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { isHost } from "./host.ts";
 import { withServerName } from "./server-name.ts";
 import { Timer } from "./timer.ts";
 
@@ -14,6 +15,7 @@ interface DialOptions {
 
 /** Opens a socket. All reads reuse one buffer, so `onRead` must copy the bytes that it keeps. */
 export function dial({ host, port, tls, dialTimeoutMs }: DialOptions, onRead: (chunk: Uint8Array) => void): Socket {
+  if (!isHost(host)) return new Socket().destroy(new Error("the host must be a host name or an IP address"));
   const callback = (count: number, buffer: Uint8Array): boolean => {
     onRead(buffer.subarray(0, count));
     return true;
