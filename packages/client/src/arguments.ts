@@ -1,3 +1,4 @@
+import { OptionNames } from "./options.ts";
 import { keySlot, type RespValue, textSlot } from "./protocol/index.ts";
 
 /** A key of up to 16 KiB. A string is encoded as UTF-8. */
@@ -24,6 +25,8 @@ export interface TtlOptions {
   /** The TTL in milliseconds, at least 1. If it is omitted, the key does not expire, even if it had a TTL before. */
   readonly ttlMs?: number | undefined;
 }
+
+export const TTL_OPTIONS: OptionNames<TtlOptions> = new OptionNames<TtlOptions>("TtlOptions", { ttlMs: true });
 
 const NO_TTL: readonly string[] = [];
 

@@ -1,6 +1,7 @@
 import { type Key, textOf } from "./arguments.ts";
 import { errorFromReply, PartialFailure } from "./call-errors.ts";
 import type { ClientError } from "./errors.ts";
+import { OptionNames } from "./options.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 
@@ -16,6 +17,14 @@ export interface BloomReserveOptions extends CallOptions {
   /** How many times larger each sub-filter is than the previous one (default 2). With null, the filter does not grow. */
   readonly expansion?: number | null | undefined;
 }
+
+const RESERVE_OPTIONS = new OptionNames<BloomReserveOptions>("BloomReserveOptions", {
+  capacity: true,
+  errorRate: true,
+  expansion: true,
+  timeoutMs: true,
+  signal: true,
+});
 
 /** The result of `BloomFilters.info`. */
 export interface BloomInfo {
@@ -58,7 +67,7 @@ export class BloomFilters {
     const args = ["BF.RESERVE", key, String(errorRate), String(capacity)];
     if (expansion === null) args.push("NONSCALING");
     else if (expansion !== undefined) args.push("EXPANSION", String(expansion));
-    return this.#requests.run({ key, args, writes: true }, () => {}, options);
+    return this.#requests.run({ key, args, writes: true }, () => {}, options, RESERVE_OPTIONS);
   }
 
   /**

@@ -154,6 +154,10 @@ export function errorFromReply(reply: RespError, context?: ErrorContext): Refuse
   return LIMITS.test(reply.message) ? new TooLarge(reply.message, context) : new Refused(reply.message, context);
 }
 
+/** Returns the error for a reply that rejects the credentials or the user's command. */
+export const denialOf = (reply: RespError): Denied | undefined =>
+  DENIALS.has(reply.kind) ? new Denied(reply.message) : undefined;
+
 /** Returns the server's error reply if a connection has failed because the server rejected its password. */
 export function rejectedLoginOf({ cause }: ClientError): RespError | undefined {
   return cause instanceof RespError && DENIALS.has(cause.kind) ? cause : undefined;

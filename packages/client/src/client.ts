@@ -1,21 +1,25 @@
 import { bytesOf, type Key, type TtlOptions, ttlArgs } from "./arguments.ts";
 import { BloomFilters } from "./bloom-filters.ts";
 import type { Codec } from "./codec.ts";
+import type { CommandArgument } from "./command-arguments.ts";
 import type { CommandOptions, CommandTable } from "./commands.ts";
 import { JsonDocuments } from "./json-documents.ts";
 import { CALLS_MAX } from "./limits.ts";
+import { OptionNames } from "./options.ts";
 import type { RespValue } from "./protocol/index.ts";
 import { shareClasses } from "./protocol/index.ts";
-import type { CallOptions, Requests } from "./requests.ts";
+import { CALL_OPTIONS, type CallOptions, type Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
 import { runTransaction } from "./run-transaction.ts";
-import { Scan, type ScanOptions } from "./scan.ts";
-import type { StaleOptions, StaleReads, StaleValue } from "./stale-reads.ts";
-import { type SubscribeOptions, Subscription } from "./subscription.ts";
+import { SCAN_OPTIONS, Scan, type ScanOptions } from "./scan.ts";
+import { STALE_OPTIONS, type StaleOptions, type StaleReads, type StaleValue } from "./stale-reads.ts";
+import { SUBSCRIBE_OPTIONS, type SubscribeOptions, Subscription } from "./subscription.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Options of the calls that write a value: `ttlMs`, `timeoutMs` and `signal`. */
 export type PutOptions = CallOptions & TtlOptions;
+
+const PUT_OPTIONS = new OptionNames<PutOptions>("PutOptions", { ttlMs: true, timeoutMs: true, signal: true });
 
 /** State that a client shares with the clients that `as` derives from it. */
 export interface SharedClientState {
@@ -103,7 +107,7 @@ export class Client<V = string> implements AsyncDisposable {
    */
   put(key: Key, value: V, options?: PutOptions): Promise<void> {
     const args = ["SET", key, this.#codec.encode(value), ...ttlArgs(options)];
-    return this.#requests.run({ key, args, writes: true }, ignoreReply, options);
+    return this.#requests.run({ key, args, writes: true }, ignoreReply, options, PUT_OPTIONS);
   }
 
   /**
@@ -192,7 +196,7 @@ export class Client<V = string> implements AsyncDisposable {
    */
   compareAndSet(key: Key, expected: V | null, next: V | null, options?: PutOptions): Promise<boolean> {
     const expectedBytes = expected === null ? null : bytesOf(this.#codec.encode(expected));
-    return this.transaction(async (transaction) => {
+    const body = async (transaction: Transaction<V>): Promise<boolean> => {
       const current = await transaction.getBytes(key);
       const isExpected =
         current === null || expectedBytes === null
@@ -200,9 +204,10 @@ export class Client<V = string> implements AsyncDisposable {
           : Buffer.compare(current, expectedBytes) === 0;
       if (!isExpected) return false;
       if (next === null) transaction.delete(key);
-      else transaction.put(key, next, options);
+      else transaction.put(key, next, { ttlMs: options?.ttlMs });
       return true;
-    }, options);
+    };
+    return this.#transaction(body, options, PUT_OPTIONS);
   }
 
   /**
@@ -214,8 +219,8 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   putIfAbsent(key: Key, value: V, options?: PutOptions): Promise<boolean> {
-    const ttl = ttlArgs(options);
-    return this.#write(key, ["SET", key, this.#codec.encode(value), "NX", ...ttl], isOk, options);
+    const args = ["SET", key, this.#codec.encode(value), "NX", ...ttlArgs(options)];
+    return this.#requests.run({ key, args, writes: true }, isOk, options, PUT_OPTIONS);
   }
 
   /**
@@ -274,7 +279,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   transaction<T>(body: (transaction: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return this.#requests.router.runMultiStep(() => runTransaction(this.#requests, this.#codec, body, options));
+    return this.#transaction(body, options, CALL_OPTIONS);
   }
 
   /**
@@ -288,6 +293,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   scan(options?: ScanOptions): Scan {
+    SCAN_OPTIONS.check(options, this.#requests.strict);
     return new Scan(this.#requests, options ?? {});
   }
 
@@ -301,6 +307,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async getStale(key: Key, options?: StaleOptions): Promise<StaleValue<V>> {
+    STALE_OPTIONS.check(options, this.#requests.strict);
     const read = () => this.#shared.stale.get(bytesOf(key), options ?? {});
     const { value, ...rest } = await this.#requests.router.runMultiStep(read);
     return { value: value === null ? null : this.#codec.decode(value), ...rest };
@@ -315,15 +322,16 @@ export class Client<V = string> implements AsyncDisposable {
    * signal finds a pop in flight, the call still resolves with that element.
    *
    * @throws `Refused` if the server replies with an error.
-   * @throws `TypeError` for a command that changes connection state, such as MULTI, SUBSCRIBE or SELECT.
+   * @throws `TypeError` for a command that changes connection state, such as MULTI, SUBSCRIBE or SELECT, and for a
+   *   number that is NaN, or 2^53 or more in magnitude.
    * @example
    * ```ts
    * await client.command(["HSET", "user:7", "name", "Ada"]); // 1
-   * await client.command(["BLPOP", "jobs", "5"]); // ["jobs", "first"], or null after 5 seconds
+   * await client.command(["BLPOP", "jobs", 5]); // ["jobs", "first"], or null after 5 seconds
    * ```
    */
-  command(args: Args, options?: CommandOptions): Promise<RespValue> {
-    return this.#shared.commands.run(args, options ?? {});
+  command(args: readonly CommandArgument[], options?: CommandOptions): Promise<RespValue> {
+    return this.#shared.commands.run(args, options);
   }
 
   /**
@@ -336,7 +344,8 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async publish(channel: string, message: V, options?: CallOptions): Promise<number> {
-    return Number(await this.command(["PUBLISH", channel, this.#codec.encode(message)], options));
+    const args = ["PUBLISH", channel, this.#codec.encode(message)];
+    return Number(await this.#shared.commands.run(args, options, CALL_OPTIONS));
   }
 
   /**
@@ -349,6 +358,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   async subscribe(channels: string | readonly string[], options?: SubscribeOptions): Promise<Subscription<V>> {
+    SUBSCRIBE_OPTIONS.check(options, this.#requests.strict);
     return Subscription.open(this.#requests.router, [channels].flat(), this.#codec, options ?? {});
   }
 
@@ -410,6 +420,17 @@ export class Client<V = string> implements AsyncDisposable {
   /** Calls {@link Client.close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #transaction<T>(
+    body: (transaction: Transaction<V>) => T | Promise<T>,
+    options: CallOptions | undefined,
+    names: OptionNames<CallOptions>,
+  ): Promise<T> {
+    return this.#requests.router.runMultiStep(() => {
+      names.check(options, this.#requests.strict);
+      return runTransaction(this.#requests, this.#codec, body, options);
+    });
   }
 
   #write<T>(key: Key, args: Args, decode: (reply: RespValue) => T, options: CallOptions | undefined): Promise<T> {

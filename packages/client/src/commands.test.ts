@@ -62,3 +62,25 @@ test("the timeout and the signal of a command apply while the client waits for C
   const late = client.command(["FLUSHALL"], { timeoutMs: 20 });
   await expect(late).rejects.toMatchObject({ name: "Timeout", mayHaveHappened: false });
 });
+
+test("numbers and bigints are sent as decimal text", async () => {
+  const [client, store] = await start("+OK\r\n");
+  await client.command(["FLUSHALL", 0, -0, -1.5, Number.MAX_SAFE_INTEGER, 2n ** 63n - 1n, [104, 105] as never]);
+  expect(store.commands).toContain("FLUSHALL 0 0 -1.5 9007199254740991 9223372036854775807 hi");
+});
+
+test.each<[unknown]>([
+  [Number.NaN],
+  [-Infinity],
+  [2 ** 53],
+  [true],
+  [null],
+  [undefined],
+  [new Date(0)],
+  [[1, 300]],
+  [Float32Array.of(0.5)],
+])("the argument %o is refused before anything is sent", async (arg) => {
+  const [client, store] = await start();
+  await expect(client.command(["BLPOP", "jobs", arg as never])).rejects.toThrow(/^Argument 2 of BLPOP /);
+  expect(store.commands).toEqual([]);
+});

@@ -1,7 +1,9 @@
 import { sendToAnyNode } from "./any-node.ts";
 import { type Key, slotOf, textOf } from "./arguments.ts";
 import { BlockingCommands } from "./blocking.ts";
+import { type CommandArgument, commandArgs } from "./command-arguments.ts";
 import { Deadline } from "./deadline.ts";
+import { OptionNames } from "./options.ts";
 import { RespError, RespMap, RespPush, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
@@ -12,6 +14,12 @@ export interface CommandOptions extends CallOptions {
   /** If true, bulk strings in the reply are returned as bytes. By default they are decoded as UTF-8. */
   readonly bytes?: boolean;
 }
+
+const COMMAND_OPTIONS = new OptionNames<CommandOptions>("CommandOptions", {
+  bytes: true,
+  timeoutMs: true,
+  signal: true,
+});
 
 /** What the server's reply to COMMAND says about one command. */
 interface CommandInfo {
@@ -69,15 +77,21 @@ export class CommandTable {
     this.#blocking = new BlockingCommands(requests.router, requests.timeoutMs);
   }
 
-  async run(args: Args, options: CommandOptions): Promise<RespValue> {
+  async run(
+    given: readonly CommandArgument[],
+    options: CommandOptions | undefined,
+    names: OptionNames<CallOptions> = COMMAND_OPTIONS,
+  ): Promise<RespValue> {
+    names.check(options, this.#requests.strict);
+    const args = commandArgs(given);
     const name = textOf(args[0]).toUpperCase();
     const alternative = CONNECTION_STATE_COMMANDS.get(name);
     if (alternative !== undefined)
       throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${alternative}.`);
-    const sent = await this.#requests.router.runMultiStep(() => this.#send(name, args, options));
+    const sent = await this.#requests.router.runMultiStep(() => this.#send(name, args, options ?? {}));
     // A blocking command runs outside `runMultiStep`, so that `close` does not wait for it.
     const reply = typeof sent === "function" ? await sent() : sent;
-    return options.bytes === true ? reply : decodeStrings(reply);
+    return options?.bytes === true ? reply : decodeStrings(reply);
   }
 
   /** Sends the command and returns its reply. For a blocking command, returns a function that sends it instead. */

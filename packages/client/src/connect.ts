@@ -5,16 +5,15 @@ import { CommandTable } from "./commands.ts";
 import type { Hooks } from "./hooks.ts";
 import { isHost } from "./host.ts";
 import { CALL_TIMEOUT_MS, CLIENT_CONNECT_TIMEOUT_MS, CLIENT_INFLIGHT_MAX, CLIENT_REPLY_TIMEOUT_MS } from "./limits.ts";
+import { OptionNames } from "./options.ts";
 import { Requests } from "./requests.ts";
 import { Router } from "./routing/index.ts";
 import { type Address, parseAddress } from "./slot-map.ts";
 import { StaleReads } from "./stale-reads.ts";
 import { splitUrl } from "./url.ts";
 
-/** Options of {@link connect}. */
-export interface ConnectOptions<V = string> {
-  /** `host:port` of the RESP port or cluster port of one or more nodes. The client discovers the other nodes. */
-  readonly addresses: readonly string[];
+/** The options that {@link connect} takes beside a URL. They take precedence over the parts of the URL. */
+export interface ClientOptions<V = string> {
   /** The ACL user to authenticate as. The default is `default`. */
   readonly username?: string | undefined;
   /** The user's password. Without a password, the client does not authenticate. */
@@ -32,7 +31,32 @@ export interface ConnectOptions<V = string> {
   readonly timeoutMs?: number;
   /** Callbacks for tracing and metrics. */
   readonly hooks?: Hooks;
+  /** If true, an unknown option of `connect` or of a call is a `TypeError`. By default it causes one warning. */
+  readonly strict?: boolean | undefined;
 }
+
+/** The options of {@link connect} without a URL. */
+export interface ConnectOptions<V = string> extends ClientOptions<V> {
+  /** `host:port` of the RESP port or cluster port of one or more nodes. The client discovers the other nodes. */
+  readonly addresses: readonly string[];
+}
+
+const CLIENT_NAMES = {
+  username: true,
+  password: true,
+  database: true,
+  tls: true,
+  codec: true,
+  timeoutMs: true,
+  hooks: true,
+  strict: true,
+} as const;
+const CLIENT_OPTIONS = new OptionNames<ClientOptions<unknown>>("ClientOptions", { ...CLIENT_NAMES });
+const CONNECT_OPTIONS = new OptionNames<ConnectOptions<unknown>>("ConnectOptions", {
+  addresses: true,
+  ...CLIENT_NAMES,
+});
+const HOOKS = new OptionNames<Hooks>("Hooks", { onCall: true });
 
 const DEFAULT_PORTS = { sherd: 7_379, redis: 6_379 } as const;
 const ADDRESS_ADVICE = "Use host:port, such as 10.0.0.1:7379, or pass a URL as the first argument of connect.";
@@ -40,11 +64,11 @@ const ADDRESS_ADVICE = "Use host:port, such as 10.0.0.1:7379, or pass a URL as t
 /**
  * Connects to a cluster and fetches its slot map.
  *
- * @param where - Options, or a URL of the form `sherd://user:password@host:port,host:port/database`. Only one host is
+ * @param url - A URL of the form `sherd://user:password@host:port,host:port/database`. Only one host is
  *   required, and the default port is 7379. With `redis://` or `valkey://` it is 6379. An added `s`, as in
  *   `sherds://`, enables TLS.
  * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable, or accepts the credentials and
- *   the database number.
+ *   the database number. If a node has rejected the credentials, the error's `cause` is a `Denied`.
  * @throws `RangeError` if the URL or an address is malformed.
  * @example
  * ```ts
@@ -52,12 +76,21 @@ const ADDRESS_ADVICE = "Use host:port, such as 10.0.0.1:7379, or pass a URL as t
  * await client.put("greeting", "hello");
  * ```
  */
-export function connect(where: string): Promise<Client>;
+export function connect(url: string | URL): Promise<Client>;
+/**
+ * Connects to the cluster of a URL, with further options.
+ *
+ * @example
+ * ```ts
+ * const client = await connect("sherds://app@db1,db2", { password, tls: { ca }, strict: true });
+ * ```
+ */
+export function connect<V = string>(url: string | URL, options: ClientOptions<V> | undefined): Promise<Client<V>>;
 /**
  * Connects to a cluster with the given options, and fetches its slot map.
  *
  * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable, or accepts the credentials and
- *   the database number.
+ *   the database number. If a node has rejected the credentials, the error's `cause` is a `Denied`.
  * @throws `RangeError` if `addresses` is empty or an address is malformed.
  * @example
  * ```ts
@@ -65,8 +98,12 @@ export function connect(where: string): Promise<Client>;
  * ```
  */
 export function connect<V = string>(where: ConnectOptions<V>): Promise<Client<V>>;
-export async function connect<V>(where: string | ConnectOptions<V>): Promise<Client<V>> {
-  const options = typeof where === "string" ? (parseUrl(where) as ConnectOptions<V>) : where;
+export async function connect<V>(where: string | URL | ConnectOptions<V>, more?: ClientOptions<V>): Promise<Client<V>> {
+  const options = typeof where === "string" || where instanceof URL ? withUrl(String(where), more) : where;
+  const strict = options.strict === true;
+  if (options === where) CONNECT_OPTIONS.check(options, strict);
+  CLIENT_OPTIONS.check(more, strict);
+  HOOKS.check(options.hooks, strict);
   const seeds = seedsOf(options.addresses);
   const timeoutMs = options.timeoutMs ?? CALL_TIMEOUT_MS;
   const router = new Router(seeds, {
@@ -85,7 +122,7 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
     router.destroy();
     throw error;
   }
-  const requests = new Requests(router, timeoutMs, options.hooks ?? {});
+  const requests = new Requests(router, timeoutMs, options.hooks ?? {}, strict);
   const shared = { requests, commands: new CommandTable(requests), stale: new StaleReads(requests) };
   return new Client(shared, options.codec ?? (textCodec as Codec<unknown> as Codec<V>));
 }
@@ -106,13 +143,20 @@ function addressOf(text: string): Address | undefined {
   return address !== undefined && isHost(address.host) ? address : undefined;
 }
 
-function parseUrl(url: string): Pick<ConnectOptions, "addresses" | "username" | "password" | "database" | "tls"> {
+function withUrl<V>(url: string, options: ClientOptions<V> | undefined): ConnectOptions<V> {
   const parts = splitUrl(url);
   if (typeof parts === "string") throw new RangeError(`The URL ${parts}.`);
-  const { scheme, tls, servers, ...access } = parts;
+  const { scheme, tls, servers, username, password, database } = parts;
   const malformed = "The URL must have the form sherd://user:password@host:port,host:port/database.";
   if (scheme === "http") throw new RangeError(malformed);
   const addresses = servers.map((server) => (/:\d+$/.test(server) ? server : `${server}:${DEFAULT_PORTS[scheme]}`));
   if (addresses.some((address) => addressOf(address) === undefined)) throw new RangeError(malformed);
-  return { ...access, addresses, ...(tls && { tls: {} }) };
+  return {
+    ...options,
+    addresses,
+    username: options?.username ?? username,
+    password: options?.password ?? password,
+    database: options?.database ?? database,
+    tls: options?.tls ?? (tls ? {} : undefined),
+  };
 }

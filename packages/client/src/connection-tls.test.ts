@@ -3,8 +3,9 @@ import type { ConnectionOptions, TlsOptions } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import { type IssuedFiles, TestAuthority } from "../../server/src/platform/tls/testing/authority.ts";
 import { ClusterConnections } from "./cluster.ts";
+import { connect } from "./connect.ts";
 import { RespConnection } from "./connection.ts";
-import { bulk, type FakeHandler, FakeServer } from "./testing/fake-server.ts";
+import { bulk, type FakeHandler, FakeServer, slotsReply } from "./testing/fake-server.ts";
 
 const HOST = "127.0.0.1";
 const servers: FakeServer[] = [];
@@ -83,4 +84,12 @@ test("the client presents its certificate, and all cluster connections use TLS",
   await cluster.refresh();
   expect(await cluster.call(Buffer.from("k"), ["GET", "k"])).toEqual(new Uint8Array(Buffer.from("v")));
   cluster.destroy();
+});
+
+test("connect takes TLS options beside a URL, and a secure URL needs none", async () => {
+  const authority = await TestAuthority.create();
+  const server: FakeServer = await serve(authority, () => slotsReply([0, 16_383, server.port]));
+  const url = `sherds://${HOST}:${server.port}`;
+  await expect(connect(url, { tls: undefined })).rejects.toThrow(/unable to verify|self-signed/);
+  (await connect(url, { tls: { ca: authority.text } })).destroy();
 });

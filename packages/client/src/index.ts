@@ -36,8 +36,9 @@ export {
 export { Client, type PutOptions } from "./client.ts";
 export { ClusterConnections, type ClusterOptions } from "./cluster.ts";
 export { bytesCodec, type Codec, jsonCodec, textCodec } from "./codec.ts";
+export type { CommandArgument } from "./command-arguments.ts";
 export type { CommandOptions } from "./commands.ts";
-export { type ConnectOptions, connect } from "./connect.ts";
+export { type ClientOptions, type ConnectOptions, connect } from "./connect.ts";
 export {
   type Ask,
   type CommandResult,

@@ -1,5 +1,6 @@
 import { type Key, textOf } from "./arguments.ts";
 import { type JsonValue, parseExactly, stringifyExactly } from "./exact-json.ts";
+import { OptionNames } from "./options.ts";
 import type { RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 
@@ -16,6 +17,8 @@ export interface JsonSetOptions extends CallOptions {
   /** Writes only if the path matches nothing (NX), or only if it matches something (XX). */
   readonly onlyIf?: "absent" | "present" | undefined;
 }
+
+const SET_OPTIONS = new OptionNames<JsonSetOptions>("JsonSetOptions", { onlyIf: true, timeoutMs: true, signal: true });
 
 type Decode<T> = (reply: RespValue) => T;
 type PathCommand = readonly [name: string, key: Key, path: JsonPath, ...args: string[]];
@@ -94,7 +97,7 @@ export class JsonDocuments {
   /** Like `set`, for a value that is already JSON text. */
   setText(key: Key, path: JsonPath, text: string, options?: JsonSetOptions): Promise<boolean> {
     const condition = options?.onlyIf === undefined ? [] : [CONDITIONS[options.onlyIf]];
-    return this.#write(["JSON.SET", key, path, text, ...condition], (reply) => reply === "OK", options);
+    return this.#write(["JSON.SET", key, path, text, ...condition], (reply) => reply === "OK", options, SET_OPTIONS);
   }
 
   /** Applies a merge patch (RFC 7396), in which null deletes a member (JSON.MERGE). */
@@ -212,9 +215,14 @@ export class JsonDocuments {
     return this.#requests.run({ key: args[1], args, writes: false }, decode, options);
   }
 
-  #write<T>(args: PathCommand, decode: Decode<T>, options: CallOptions | undefined): Promise<T> {
+  #write<T>(
+    args: PathCommand,
+    decode: Decode<T>,
+    options: CallOptions | undefined,
+    names?: OptionNames<CallOptions>,
+  ): Promise<T> {
     checkPath(args);
-    return this.#requests.run({ key: args[1], args, writes: true }, decode, options);
+    return this.#requests.run({ key: args[1], args, writes: true }, decode, options, names);
   }
 }
 

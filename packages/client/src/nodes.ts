@@ -1,3 +1,4 @@
+import { type Denied, denialOf, rejectedLoginOf } from "./call-errors.ts";
 import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError, detailOf } from "./errors.ts";
 import { ClusterIdentity } from "./identity.ts";
@@ -185,8 +186,8 @@ export class Nodes {
     if (graceMs > 0 && adviceFor(requests) === undefined)
       await waitAtMost(graceUntilMs - performance.now(), Promise.race([adopted, Promise.all(replies)]));
     if (this.#ranges === previous) {
-      const advice = adviceFor(requests);
-      throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", requests.map(reasonOf).join("; "), { advice });
+      const context = { advice: adviceFor(requests), cause: requests.map(denialIn).find(Boolean) };
+      throw new ClientError("SHERD_CLIENT_NO_SLOTS", "not-done", requests.map(reasonOf).join("; "), context);
     }
     // Calls must not wait out the grace period of a silent node, now that another one has replied.
     if (graceMs > 0) for (const { connection, result } of requests) if (result === undefined) connection.destroy();
@@ -231,6 +232,12 @@ function reasonOf({ connection, startedMs, result }: MapRequest): string {
   const reason =
     typeof result === "string" ? result : `no reply within ${Math.round(performance.now() - startedMs)} ms`;
   return `${addressName(connection)}: ${reason}`;
+}
+
+function denialIn({ result }: MapRequest): Denied | undefined {
+  if (typeof result === "string") return denialOf(new RespError(result));
+  const reply = result instanceof ClientError ? rejectedLoginOf(result) : undefined;
+  return reply && denialOf(reply);
 }
 
 function adviceFor(requests: readonly MapRequest[]): string | undefined {

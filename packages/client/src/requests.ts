@@ -2,6 +2,7 @@ import { Aborted, errorFromReply, PartialFailure } from "./call-errors.ts";
 import type { CommandResult } from "./connection.ts";
 import { ClientError, type Outcome } from "./errors.ts";
 import type { CallEnd, Hooks } from "./hooks.ts";
+import { OptionNames } from "./options.ts";
 import { checkArguments } from "./protocol/encode.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import { Call, type Request, type Router } from "./routing/index.ts";
@@ -24,6 +25,11 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+export const CALL_OPTIONS: OptionNames<CallOptions> = new OptionNames<CallOptions>("CallOptions", {
+  timeoutMs: true,
+  signal: true,
+});
+
 /** Maximum number of keys that a multi-key call submits at a time. */
 const CONCURRENT_KEYS_MAX = 4_096;
 
@@ -31,18 +37,30 @@ const CONCURRENT_KEYS_MAX = 4_096;
 export class Requests {
   readonly router: Router;
   readonly timeoutMs: number;
+  /** Whether an unknown option is an error. */
+  readonly strict: boolean;
   readonly transactionLock: TransactionLock = new TransactionLock();
   readonly #hooks: Hooks;
 
-  constructor(router: Router, timeoutMs: number, hooks: Hooks) {
+  constructor(router: Router, timeoutMs: number, hooks: Hooks, strict: boolean) {
     this.router = router;
     this.timeoutMs = timeoutMs;
+    this.strict = strict;
     this.#hooks = hooks;
   }
 
-  /** Submits a request and resolves with `decode(reply)`. If `decode` throws, the promise rejects with that error. */
-  run<T>(request: Request, decode: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
+  /**
+   * Submits a request and resolves with `decode(reply)`. If `decode` throws, the promise rejects with that error. A call
+   * that has more options than `CallOptions` passes their `names`.
+   */
+  run<T>(
+    request: Request,
+    decode: (reply: RespValue) => T,
+    options?: CallOptions,
+    names: OptionNames<CallOptions> = CALL_OPTIONS,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
+      if (options !== undefined) names.check(options, this.strict);
       // A call is encoded only when it is sent, which is too late to reject it without disturbing other calls.
       checkArguments(request.args);
       if (request.transaction !== undefined) for (const args of request.transaction) checkArguments(args);

@@ -1,5 +1,6 @@
 import { sendToAnyNode } from "./any-node.ts";
 import { bytesOf, type Key, textOf } from "./arguments.ts";
+import { OptionNames } from "./options.ts";
 import { keySlot, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 
@@ -12,6 +13,14 @@ export interface ScanOptions extends CallOptions {
   /** The approximate number of keys to fetch per request (SCAN's COUNT). The default is 1,000. */
   readonly pageKeys?: number;
 }
+
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = new OptionNames<ScanOptions>("ScanOptions", {
+  prefix: true,
+  cursor: true,
+  pageKeys: true,
+  timeoutMs: true,
+  signal: true,
+});
 
 const SCAN_COUNT_DEFAULT = 1_000;
 /** Characters that must be escaped in a glob pattern. */

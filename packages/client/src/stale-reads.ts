@@ -4,6 +4,7 @@ import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
 import { LAG_POLL_INTERVAL_MS } from "./limits.ts";
+import { OptionNames } from "./options.ts";
 import { keySlot, RespError, RespMap, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
@@ -17,6 +18,12 @@ export interface StaleOptions extends CallOptions {
    */
   readonly ageMsMax?: number;
 }
+
+export const STALE_OPTIONS: OptionNames<StaleOptions> = new OptionNames<StaleOptions>("StaleOptions", {
+  ageMsMax: true,
+  timeoutMs: true,
+  signal: true,
+});
 
 /** The result of `Client.getStale`. */
 export interface StaleValue<V> {
@@ -114,7 +121,12 @@ export class StaleReads {
       if (options.ageMsMax !== undefined && !((ageMs ?? Number.POSITIVE_INFINITY) <= options.ageMsMax)) continue;
       return { value: result as Uint8Array | null, ageMs, node: addressName(replica.address) };
     }
-    const value = await this.#requests.run({ key, args: ["GET", key], writes: false }, (reply) => reply, options);
+    const value = await this.#requests.run(
+      { key, args: ["GET", key], writes: false },
+      (reply) => reply,
+      options,
+      STALE_OPTIONS,
+    );
     const leader = this.#requests.router.leaderOf(slot);
     return { value: value as Uint8Array | null, ageMs: 0, node: addressName(leader) };
   }

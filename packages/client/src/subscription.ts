@@ -4,6 +4,7 @@ import type { Codec } from "./codec.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { MESSAGES_MAX, PING_INTERVAL_MS, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
+import { OptionNames } from "./options.ts";
 import { encodeCommand, RespError, type RespPush } from "./protocol/index.ts";
 import { closedError, type Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
@@ -18,6 +19,12 @@ export interface SubscribeOptions {
   /** Called after the subscription has reconnected. Messages published while it was disconnected are lost. */
   readonly onGap?: () => void;
 }
+
+export const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = new OptionNames<SubscribeOptions>("SubscribeOptions", {
+  patterns: true,
+  signal: true,
+  onGap: true,
+});
 
 /** A published message, decoded with the client's codec, and the channel to which it was published. */
 export interface Message<V> {

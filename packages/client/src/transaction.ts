@@ -1,4 +1,4 @@
-import { bytesOf, type Key, type TtlOptions, ttlArgs } from "./arguments.ts";
+import { bytesOf, type Key, TTL_OPTIONS, type TtlOptions, ttlArgs } from "./arguments.ts";
 import { errorFromReply } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
 import type { CommandResult, RespConnection } from "./connection.ts";
@@ -28,6 +28,7 @@ const NOT_LEADER_ERRORS = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINAT
 export class Transaction<V> {
   readonly #router: Router;
   readonly #codec: Codec<V>;
+  readonly #strict: boolean;
   readonly #writes: Args[] = [];
   #key: Uint8Array | undefined;
   #slot = -1;
@@ -37,9 +38,10 @@ export class Transaction<V> {
   #interruption: string | undefined;
   #ended = false;
 
-  constructor(router: Router, codec: Codec<V>) {
+  constructor(router: Router, codec: Codec<V>, strict: boolean) {
     this.#router = router;
     this.#codec = codec;
+    this.#strict = strict;
   }
 
   /** Watches a key and returns its stored value, or null if the key does not exist. */
@@ -73,6 +75,7 @@ export class Transaction<V> {
 
   /** Buffers a SET, which replaces the key's value and TTL. */
   put(key: Key, value: V, ttl?: TtlOptions): void {
+    TTL_OPTIONS.check(ttl, this.#strict);
     this.#writes.push(["SET", this.#recordKey(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
   }
 
