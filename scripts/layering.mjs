@@ -250,7 +250,7 @@ function problemOutside(file, target) {
 /** The console's page runs in a browser, so it shares only the RESP codec and the types of its routes with the server. */
 function problemInPage(file, target) {
   const isPure = relative(page, file).startsWith("model/");
-  if (target === "@sherd/client/protocol") return undefined;
+  if (target === "@sherd/client/protocol" || target === "@msgpack/msgpack") return undefined;
   if (!target.startsWith("."))
     return !isPure && /^(preact|uplot)\b/.test(target)
       ? undefined

@@ -94,6 +94,29 @@ test("users sign in, get what their rules allow, and an administrator drains, fi
   await checkLayout(page, "events-members");
 });
 
+test("a user without INFO learns how to get it, and then sees the nodes' versions", async () => {
+  const cluster = await startWithUsers(3);
+  const admin = await dial(cluster, "node-1", ADMIN);
+  await admin.call(["ACL", "SETUSER", "<b>app", "on", ">secret", "~*", "+@read"]);
+  await admin.call(["SET", "greeting", "hello"]);
+  const page = await open(cluster);
+  const signIn = async (): Promise<void> => {
+    await page.getByLabel("User").fill("<b>app");
+    await enter(page, "Password", "secret");
+  };
+  await signIn();
+  await expectText(page.locator("main"), "ACL SETUSER <b>app +info");
+  await checkLayout(page, "no-info");
+  await go(page, "browse keys");
+  await page.getByRole("link", { name: /^greeting/ }).waitFor();
+  await go(page, "Cluster");
+  await expectText(page.locator("main"), "need permission to run INFO");
+  await admin.call(["ACL", "SETUSER", "<b>app", "+info"]);
+  await press(page, "Sign out");
+  await signIn();
+  await expectText(card(page, "Nodes"), /Version[^]*\s\d+\.\d+\.\d+\s*$/);
+});
+
 test("the console works over TLS, where a client certificate counts like a password", async () => {
   const authority = await TestAuthority.create();
   const [own, client] = [await authority.issue("node-1"), await authority.issue("client", { usage: "client" })];

@@ -3,6 +3,8 @@
  * of its large values.
  */
 
+import { gzipSync } from "node:zlib";
+import { encode } from "@msgpack/msgpack";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkLayout, expectText } from "../harness/browser.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -154,6 +156,71 @@ describe("on one cluster", () => {
     for (let pages = 0; pages < 10; pages += 1) await dialog.getByRole("button", { name: "Next" }).press("Enter");
     await expectText(dialog, /name=file 3\s+Bytes 655,360 to/);
     await checkLayout(page, "element");
+  });
+
+  test("JSON, MessagePack and gzip are decoded for display, and edited as they are stored", async () => {
+    const packed = encode({ name: MARKUP, id: 9007199254740993n }, { useBigInt64: true });
+    const fields = {
+      json: Buffer.from('{"2":1.0, "1":"<b>"}'),
+      packed: Buffer.from(packed),
+      zipped: gzipSync(packed),
+      huge: gzipSync(Buffer.alloc(64 * 1024 * 1024, "a")),
+    };
+    await call("HSET", "encoded", ...Object.entries(fields).flat());
+    const page = await open(cluster, "data?key=encoded");
+    const row = (name: string) => page.getByRole("row", { name: new RegExp(`^${name} `) });
+    const unpacked = `{\n  "name": ${JSON.stringify(MARKUP)},\n  "id": 9007199254740993\n}`;
+    await expectText(row("json"), '{\n  "2": 1.0,\n  "1": "<b>"\n}');
+    await expectText(row("packed"), `MessagePack\n${unpacked}`);
+    await expectText(row("zipped"), `gzip, MessagePack\n${unpacked}`);
+    await checkLayout(page, "decoded");
+    await press(page, "Show huge");
+    await expectText(page.getByRole("dialog"), "Only the first 4.0 MiB are shown.");
+    await press(page, "Close");
+    for (const name of ["json", "packed", "zipped"] as const) {
+      await press(page, `Edit ${name}`);
+      await confirm(page, "Save", { "TTL in seconds": "500" });
+      await expectText(row(name), "8 min");
+      expect(await call("HGET", "encoded", name)).toBe(fields[name].toString("latin1"));
+    }
+    await page.getByLabel("Format values").uncheck();
+    await expectText(row("zipped"), "\\x1f\\x8b\\x08");
+
+    await call("RPUSH", "tasks", "[1,2,3,4,5,6,7]");
+    await page.evaluate('location.hash = "#/data?key=tasks"');
+    await expectText(row("0"), "  5,…");
+    await press(page, "Show 0");
+    await expectText(page.getByRole("dialog"), "  7\n]");
+    await press(page, "Close");
+
+    await call("SET", "zipped", fields.zipped);
+    await page.evaluate('location.hash = "#/data?key=zipped"');
+    await expectText(page.locator("pre"), unpacked);
+    await press(page, "Edit");
+    await expectText(page.getByRole("dialog"), "Edit the value as stored (gzip, MessagePack)");
+    await confirm(page, "Save");
+    expect(await call("GET", "zipped")).toBe(fields.zipped.toString("latin1"));
+  });
+
+  test("a stream shows the times of its IDs, and a group's pending entries in pages", async () => {
+    const ms = new Date(2026, 0, 31, 12, 0, 5).getTime();
+    const ids = ["7-0", ...Array.from({ length: 120 }, (_, at) => `${ms}-${at}`)];
+    for (const id of ids) await call("XADD", "mails", id, "to", "ada");
+    await call("XGROUP", "CREATE", "mails", "senders", "0");
+    await call("XREADGROUP", "GROUP", "senders", MARKUP, "STREAMS", "mails", ">");
+    const page = await open(cluster, "data?key=mails");
+    await expectText(page.getByLabel("Elements"), /7-0\s+to=ada[^]*-0\s+2026-01-31 12:00:05\s+to=ada/);
+    await press(page, "121 pending in senders");
+    const pending = card(page, "Pending entries");
+    const shown = () => expect.poll(() => pending.locator("td:first-child").allInnerTexts(), { timeout: 30_000 });
+    await shown().toEqual(ids.slice(0, 100));
+    await expectText(pending, /12:00:05\s+<img.*<\/script>\s+\d+ s\s+1\s/);
+    await checkLayout(page, "pending");
+    await pending.getByRole("button", { name: "Next" }).click();
+    await shown().toEqual(ids.slice(100));
+    await call("XACK", "mails", "senders", ...ids);
+    await press(page, "Refresh");
+    await expectText(pending, "No entries are pending.");
   });
 
   test("an error quotes the user's text unchanged", async () => {

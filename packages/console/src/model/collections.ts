@@ -12,7 +12,7 @@ import {
   readFitting,
   scanPages,
 } from "./commands.ts";
-import { duration } from "./format.ts";
+import { duration, timeOfId } from "./format.ts";
 import { type Form, fieldsOf, seconds } from "./forms.ts";
 
 export interface Element {
@@ -26,6 +26,10 @@ export interface Collection {
   readonly element: readonly [one: string, many: string];
   readonly length: string;
   readonly columns: readonly string[];
+  /** The index of the column whose values are decoded. */
+  readonly valueColumn?: number;
+  /** The positions, from 1, of the columns that a narrow window leaves out. */
+  readonly minor?: readonly number[];
   /** The ways to search the collection or to say where to start, by the labels of their inputs. */
   readonly searches: Readonly<
     Record<string, (key: Uint8Array, text: Uint8Array, isDescending?: boolean) => ReadPage<Element>>
@@ -74,6 +78,7 @@ const hash: Collection = {
   element: ["field", "fields"],
   length: "HLEN",
   columns: ["Field", "Value", "TTL"],
+  valueColumn: 1,
   searches: {
     "Field prefix": (key, prefix) =>
       scanPages({
@@ -110,6 +115,7 @@ const set: Collection = {
   element: ["member", "members"],
   length: "SCARD",
   columns: ["Member"],
+  valueColumn: 0,
   searches: {
     "Member prefix": (key, prefix) =>
       scanPages({
@@ -177,6 +183,7 @@ const list: Collection = {
   length: "LLEN",
   isOrdered: true,
   columns: ["Index", "Element"],
+  valueColumn: 1,
   searches: {
     "Start at index": (key, start, isDescending = false) =>
       rangePages(["LLEN", key], { start: latin1(start), isDescending }, async (caller, from, to, length) => {
@@ -211,6 +218,7 @@ const zset: Collection = {
   length: "ZCARD",
   isOrdered: true,
   columns: ["Rank", "Member", "Score"],
+  valueColumn: 1,
   searches: {
     "Start at rank": (key, start, isDescending) => rankPages(key, latin1(start), isDescending),
     "Start at member": (key, member, isDescending) => async (caller) => {
@@ -241,7 +249,10 @@ function streamPages(key: Uint8Array, start: Uint8Array, isDescending = false, r
     const entries = reply as [Uint8Array, RespValue][];
     const rows = entries.slice(0, pageRows).map(([id, fields]) => {
       const parts = pairsIn(fields).flatMap(([name, value]) => [GAP, name, EQUALS, value]);
-      return { cells: [latin1(id), joined(parts.slice(1))], remove: { writes: [["XDEL", key, id]] } };
+      return {
+        cells: [latin1(id), timeOfId(latin1(id)), joined(parts.slice(1))],
+        remove: { writes: [["XDEL", key, id]] },
+      };
     });
     const following = entries[pageRows]?.[0];
     return { rows, next: following && streamPages(key, following, isDescending, pageRows) };
@@ -252,7 +263,8 @@ const stream: Collection = {
   element: ["entry", "entries"],
   length: "XLEN",
   isOrdered: true,
-  columns: ["ID", "Fields"],
+  columns: ["ID", "Time", "Fields"],
+  minor: [2],
   searches: { "Start at ID": streamPages },
   add: (key) => ({
     fields: fieldsOf({ ID: "*", Field: EMPTY, Value: EMPTY }),

@@ -42,6 +42,15 @@ export const clock = (ms: number): string => new Date(ms).toTimeString().slice(0
 export const dateAndTime = (ms: number): string =>
   `${new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 10)} ${clock(ms)}`;
 
+/** The years 2000 to 2099. An ID outside them is probably a counter that the application has chosen. */
+const [ID_MS_MIN, ID_MS_MAX] = [Date.UTC(2000, 0), Date.UTC(2100, 0)];
+
+/** The local date and time in the ID of a stream's entry, or an empty string if it has none. */
+export function timeOfId(id: string): string {
+  const ms = Number.parseInt(id, 10);
+  return ms >= ID_MS_MIN && ms < ID_MS_MAX ? dateAndTime(ms) : "";
+}
+
 export interface SlotRange {
   readonly from: number;
   readonly to: number;

@@ -1,6 +1,6 @@
 import type { RespValue } from "@sherd/client/protocol";
 import { latin1 } from "./bytes.ts";
-import { type Caller, pairsIn } from "./commands.ts";
+import { type Caller, PAGE_ROWS, pairsIn, type ReadPage, readFitting } from "./commands.ts";
 
 export interface ConsumerGroup {
   readonly name: Uint8Array;
@@ -24,4 +24,34 @@ export async function readGroups(caller: Caller, key: Uint8Array): Promise<Consu
     };
   });
   return groups.sort((left, right) => (right.lag ?? Number.MAX_VALUE) - (left.lag ?? Number.MAX_VALUE));
+}
+
+/** An entry that was delivered to a consumer, and is not acknowledged yet. */
+export interface PendingEntry {
+  readonly id: string;
+  readonly consumer: Uint8Array;
+  /** The time since the last delivery. */
+  readonly idleMs: number;
+  readonly deliveries: number;
+}
+
+export function pendingPages(
+  key: Uint8Array,
+  group: Uint8Array,
+  start = "-",
+  rowsMax: number = PAGE_ROWS,
+): ReadPage<PendingEntry> {
+  return async (caller) => {
+    // One more entry is read, to learn where the next page starts.
+    const read = (rows: number, limited: Caller) => limited.call(["XPENDING", key, group, start, "+", `${rows + 1}`]);
+    const [reply, pageRows] = await readFitting(caller, rowsMax, read);
+    const entries = (reply as [Uint8Array, Uint8Array, number, number][]).map(([id, consumer, idleMs, deliveries]) => ({
+      id: latin1(id),
+      consumer,
+      idleMs: Number(idleMs),
+      deliveries: Number(deliveries),
+    }));
+    const following = entries[pageRows];
+    return { rows: entries.slice(0, pageRows), next: following && pendingPages(key, group, following.id, pageRows) };
+  };
 }

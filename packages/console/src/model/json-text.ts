@@ -13,7 +13,7 @@ const isOpening = (byte: number | undefined): boolean => byte === 0x5b || byte =
 const isClosing = (byte: number | undefined): boolean => byte === 0x5d || byte === 0x7d;
 
 /** Indentation grows with the square of the depth, so the length of the input does not bound the output. */
-const FORMATTED_LENGTH_MAX = 4 * 1024 * 1024;
+export const FORMATTED_LENGTH_MAX: number = 4 * 1024 * 1024;
 
 export type JsonKind = "object" | "array" | "string" | "literal";
 
@@ -43,7 +43,7 @@ export function forEachChild(text: Uint8Array, visit: (start: number, valueStart
 }
 
 /** Gives the characters that are not ordinary text their JSON escapes. The value stays the same. */
-const visible = (json: string): string =>
+export const visible = (json: string): string =>
   escapeHidden(json, (found) =>
     found.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`),
   );
@@ -74,7 +74,8 @@ export function indented(text: Uint8Array, bytesMax: number = FORMATTED_LENGTH_M
 }
 
 /** Indents any bytes that are a JSON object or array, and otherwise returns undefined. */
-export function indentedIfJson(bytes: Uint8Array): Uint8Array | undefined {
+export function indentedIfJson(bytes: Uint8Array, bytesMax: number = FORMATTED_LENGTH_MAX): Uint8Array | undefined {
+  if (bytes.length > bytesMax) return undefined;
   const text = utf8(bytes);
   if (!/^\s*[[{]/.test(text) || !bytesEqual(utf8Bytes(text), bytes)) return undefined;
   try {
@@ -82,5 +83,5 @@ export function indentedIfJson(bytes: Uint8Array): Uint8Array | undefined {
   } catch {
     return undefined;
   }
-  return indented(bytes);
+  return indented(bytes, bytesMax);
 }

@@ -3,9 +3,9 @@ import { BLOOM_TYPE, newFilterForm } from "./bloom.ts";
 import { latin1, leading } from "./bytes.ts";
 import { COLLECTIONS } from "./collections.ts";
 import { type Caller, type Command, isDenial, type ReadPage, scanPages } from "./commands.ts";
+import { type Decoded, decodeValue } from "./decoding.ts";
 import { counted, size } from "./format.ts";
 import { EDITED_BYTES_MAX, type Form, fieldsOf, seconds } from "./forms.ts";
-import { indentedIfJson } from "./json-text.ts";
 import { JSON_TYPE, newDocumentForm } from "./json-tree.ts";
 import { nameOf, patternOf } from "./patterns.ts";
 
@@ -123,8 +123,8 @@ export const STRING_PAGE_BYTES: number = 64 * 1024;
 export interface StringPart {
   readonly offset: number;
   readonly bytes: Uint8Array;
-  /** The whole string with indentation, if it is JSON and short enough to be edited as a whole. */
-  readonly json: Uint8Array | undefined;
+  /** The whole string, if it has a known format and is short enough to be edited as a whole. */
+  readonly decoded: Decoded | undefined;
   readonly edit: Form;
 }
 
@@ -153,9 +153,9 @@ export function stringPages(key: Uint8Array, start: string): ReadPage<StringPart
         return { guard, writes: [["SETRANGE", key, `${offset}`, next]] };
       },
     };
-    const json = isShort ? indentedIfJson(reply) : undefined;
+    const decoded = isShort ? await decodeValue(reply) : undefined;
     return {
-      rows: [{ offset, bytes, json, edit }],
+      rows: [{ offset, bytes, decoded, edit }],
       next: isLast ? undefined : stringPages(key, `${offset + bytes.length}`),
     };
   };

@@ -9,6 +9,7 @@ import { RequestError } from "./common/node.ts";
 import { Badge, Empty, Prose } from "./common/parts.tsx";
 import { Data } from "./data/data.tsx";
 import { Events } from "./events/events.tsx";
+import { NoStatus } from "./no-status.tsx";
 import { healthOf, Overview } from "./overview/overview.tsx";
 import { Terminal } from "./terminal/terminal.tsx";
 
@@ -75,7 +76,9 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
       </header>
       <Alert status={status} showsFindings={view === ""} />
       <main class={error === undefined ? undefined : "stale"}>
-        {refusal !== undefined && view !== "activity" && <Empty>{refusal}</Empty>}
+        {refusal !== undefined &&
+          view !== "activity" &&
+          (view === "" || view === "cluster" ? <NoStatus /> : <Empty>{refusal}</Empty>)}
         {view === "" && cluster && <Overview cluster={cluster} />}
         {view === "cluster" && cluster && <Cluster cluster={cluster} />}
         {view === "activity" && <Activity cluster={cluster} />}

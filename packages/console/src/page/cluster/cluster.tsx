@@ -36,6 +36,7 @@ const COLUMNS = [
   ">Memory",
   ">Free disk",
   ">Uptime",
+  "Version",
   ">Actions",
 ];
 
@@ -46,13 +47,13 @@ function Nodes({ cluster }: Props) {
   const [asked, setAsked] = useState<{ readonly action: MemberAction; readonly member: NodeSummary }>();
   return (
     <Card title="Nodes">
-      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10, 11]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
+      <Table label="Nodes" minor={[3, 4, 5, 6, 7, 8, 9, 10, 11, 12]} columns={mayAct ? COLUMNS : COLUMNS.slice(0, -1)}>
         {cluster.nodes.map((member) => {
           const { id, name, state, leaving, addresses, zone } = member;
           const details = cluster.details[id];
           return (
             <tr key={id}>
-              <th scope="row" title={details && `sherd ${details.version}`}>
+              <th scope="row">
                 {name} {zone && <span class="muted zone">{zone}</span>}
               </th>
               <td title={member.problems.map(({ text }) => text).join("\n")}>
@@ -74,6 +75,7 @@ function Nodes({ cluster }: Props) {
               </td>
               <td class="number">{size(details?.diskFreeBytes)}</td>
               <td class="number">{duration(details?.uptimeMs)}</td>
+              <td>{details?.version ?? "–"}</td>
               {mayAct && (
                 <td class="actions">
                   {offeredFor(member).map((action) => (

@@ -45,7 +45,7 @@ interface TableProps {
   readonly label: string;
   /** A heading that begins with `>` belongs to a column of numbers. */
   readonly columns: readonly string[];
-  /** The positions, from 2 to 10, of the columns that a narrow window leaves out. */
+  /** The positions, from 2 to 12, of the columns that a narrow window leaves out. */
   readonly minor?: readonly number[] | undefined;
   onKeyDown?(event: KeyboardEvent): void;
   readonly children: ComponentChildren;

@@ -2,13 +2,16 @@ import { useMemo, useState } from "preact/hooks";
 import { escaped, leading, PREVIEW_BYTES, plainText, preview, spelledOut, unescaped } from "../../model/bytes.ts";
 import type { Collection, Element } from "../../model/collections.ts";
 import type { Change, ReadPage } from "../../model/commands.ts";
+import { type Decoded, decodeValue } from "../../model/decoding.ts";
 import { count } from "../../model/format.ts";
 import type { Form } from "../../model/forms.ts";
 import { STRING_PAGE_BYTES, stringPages } from "../../model/keys.ts";
 import type { Offers } from "../../model/permissions.ts";
+import { type PreviewedElement, withPreviews } from "../../model/previews.ts";
+import { useLoad } from "../common/hooks.ts";
 import { Marked } from "../common/marked.tsx";
 import { Empty, Failure, moveBetweenRows, Pager, Table } from "../common/parts.tsx";
-import { type Database, useDatabase, usePages } from "./database.ts";
+import { type Database, type Pages, useDatabase, usePages } from "./database.ts";
 import { Search } from "./search.tsx";
 
 /** Opens the dialogs that change the key, or show a whole element. */
@@ -34,31 +37,26 @@ export function StringValue({ database, keyBytes, version, editor, length }: Val
   const text = useMemo(() => part && { plain: plainText(part.bytes), escaped: escaped(part.bytes) }, [part]);
   const isLong = length > STRING_PAGE_BYTES || start !== "";
   const [isFormatted, setFormatted] = useState(true);
-  const json = isFormatted ? part?.json : undefined;
+  const decoded = isFormatted ? part?.decoded : undefined;
   return (
     <>
       <div class="filters">
-        {isLong && !json && <Search label="Start at byte" text={start} onSearch={setStart} />}
+        {isLong && !decoded && <Search label="Start at byte" text={start} onSearch={setStart} />}
         {part && editor.offers.edit && (
-          <button type="button" onClick={() => editor.edit("Edit the value", part.edit)}>
+          <button type="button" onClick={() => editor.edit(`Edit the value${storedAs(part.decoded)}`, part.edit)}>
             Edit
           </button>
         )}
-        {part?.json && (
-          <label class="check">
-            <input type="checkbox" checked={isFormatted} onChange={() => setFormatted(!isFormatted)} />
-            Format JSON
-          </label>
-        )}
+        {part?.decoded && <Toggle label={actionFor(part.decoded)} isOn={isFormatted} onChange={setFormatted} />}
       </div>
       <Failure error={pages.error} />
-      {json && <PagedText key={json.length} bytes={json} />}
-      {text && !json && (
+      {decoded && <DecodedText decoded={decoded} />}
+      {text && !decoded && (
         <pre key={pages.number} tabIndex={0}>
           {text.plain ?? text.escaped}
         </pre>
       )}
-      {!json && (
+      {!decoded && (
         <Pager
           label={
             part ? describePart(part.offset, part.offset + part.bytes.length, isLong, text?.plain !== undefined) : ""
@@ -70,6 +68,34 @@ export function StringValue({ database, keyBytes, version, editor, length }: Val
     </>
   );
 }
+
+const Toggle = ({
+  label,
+  isOn,
+  onChange,
+}: {
+  readonly label: string;
+  readonly isOn: boolean;
+  onChange(isOn: boolean): void;
+}) => (
+  <label class="check">
+    <input type="checkbox" checked={isOn} onChange={() => onChange(!isOn)} />
+    {label}
+  </label>
+);
+
+const actionFor = ({ format }: Decoded): string => (format === "JSON" ? "Format JSON" : `Decode ${format}`);
+
+/** Tells the user that the editor does not show the decoded text. */
+const storedAs = (decoded: Pick<Decoded, "format"> | undefined): string =>
+  decoded === undefined || decoded.format === "JSON" ? "" : ` as stored (${decoded.format})`;
+
+const DecodedText = ({ decoded: { bytes, problem } }: { readonly decoded: Decoded }) => (
+  <>
+    {problem && <p class="muted">{problem}</p>}
+    <PagedText key={bytes.length} bytes={bytes} />
+  </>
+);
 
 const cellText = (cell: Uint8Array | string): string => (typeof cell === "string" ? cell : preview(cell));
 
@@ -87,8 +113,13 @@ export function CollectionValue({
   const searches = Object.entries(collection.searches);
   const [{ used, text }, setSearch] = useState({ used: 0, text: "" });
   const [isDescending, setDescending] = useState(false);
+  const [isFormatted, setFormatted] = useState(true);
   const first = useMemo(
-    () => searches[used]?.[1](keyBytes, unescaped(text), isDescending) as ReadPage<Element>,
+    () =>
+      withPreviews(
+        searches[used]?.[1](keyBytes, unescaped(text), isDescending) as ReadPage<Element>,
+        collection.valueColumn,
+      ),
     [used, text, isDescending],
   );
   // A page that is too large ends its connection, so the elements do not share one with the list of keys.
@@ -105,11 +136,9 @@ export function CollectionValue({
             onSearch={(typed) => setSearch({ used: typed === "" ? 0 : at, text: typed })}
           />
         ))}
-        {collection.isOrdered && (
-          <label class="check">
-            <input type="checkbox" checked={isDescending} onChange={() => setDescending(!isDescending)} />
-            Descending
-          </label>
+        {collection.isOrdered && <Toggle label="Descending" isOn={isDescending} onChange={setDescending} />}
+        {rows.some(({ decoded }) => decoded) && (
+          <Toggle label="Format values" isOn={isFormatted} onChange={setFormatted} />
         )}
         {editor.offers.add && (
           <button type="button" onClick={() => editor.edit(`New ${one}`, collection.add(keyBytes))}>
@@ -123,12 +152,13 @@ export function CollectionValue({
           key={pages.number}
           label="Elements"
           columns={[...collection.columns, ">Actions"]}
+          minor={collection.minor}
           onKeyDown={moveBetweenRows}
         >
           {rows.map((element, at) => (
             <Row
               key={identityOf(element, at)}
-              {...{ element, editor, collection }}
+              {...{ element, editor, collection, isFormatted }}
               isFirst={at === 0}
               isLoading={pages.isLoading}
             />
@@ -138,25 +168,37 @@ export function CollectionValue({
       {pages.value && rows.length === 0 && (
         <Empty>{`No ${many} were found${pages.value.next ? " so far. Next continues the search." : "."}`}</Empty>
       )}
-      <Pager
-        label={pages.isLoading ? "Loading …" : (pages.onNext ?? pages.onPrevious) ? `Page ${pages.number}` : ""}
-        onPrevious={pages.onPrevious}
-        onNext={pages.onNext}
-      />
+      <NumberedPager pages={pages} />
     </>
   );
 }
 
+export const NumberedPager = ({
+  pages: { isLoading, number, onPrevious, onNext },
+}: {
+  readonly pages: Pages<unknown>;
+}) => (
+  <Pager label={isLoading ? "Loading …" : (onNext ?? onPrevious) ? `Page ${number}` : ""} {...{ onPrevious, onNext }} />
+);
+
 interface RowProps {
-  readonly element: Element;
+  readonly element: PreviewedElement;
   readonly collection: Collection;
   readonly editor: Editor;
   readonly isFirst: boolean;
+  readonly isFormatted: boolean;
   /** The row is about to be replaced, so a click might hit another element. */
   readonly isLoading: boolean;
 }
 
-function Row({ element: { cells, edit, remove }, collection, editor, isFirst, isLoading }: RowProps) {
+function Row({
+  element: { cells, edit, remove, decoded },
+  collection,
+  editor,
+  isFirst,
+  isFormatted,
+  isLoading,
+}: RowProps) {
   const texts = useMemo(() => cells.map(cellText), [cells]);
   const [one] = collection.element;
   const name = (texts[0] as string).slice(0, 40);
@@ -179,13 +221,22 @@ function Row({ element: { cells, edit, remove }, collection, editor, isFirst, is
     <tr>
       {texts.map((text, at) => (
         <td class={typeof cells[at] === "string" ? "muted narrow" : "mono bytes"}>
-          <Marked text={text} />
+          {decoded && isFormatted && at === collection.valueColumn ? (
+            <>
+              {decoded.format !== "JSON" && <div class="muted format">{decoded.format}</div>}
+              <Marked text={decoded.text} />
+            </>
+          ) : (
+            <Marked text={text} />
+          )}
         </td>
       ))}
       <td class="actions">
-        {parts.some(([, { length }]) => length > PREVIEW_BYTES) &&
+        {(decoded !== undefined || parts.some(([, { length }]) => length > PREVIEW_BYTES)) &&
           button("Show", () => editor.show(`The whole ${one}`, parts))}
-        {edit && editor.offers.edit && button("Edit", () => editor.edit(`Edit ${one} ${name}`, edit))}
+        {edit &&
+          editor.offers.edit &&
+          button("Edit", () => editor.edit(`Edit ${one} ${name}${storedAs(decoded)}`, edit))}
         {editor.offers.remove &&
           button("Delete", () => editor.remove(`Delete this ${one}?`, spelledOut(texts.join("  ")), remove))}
       </td>
@@ -193,12 +244,18 @@ function Row({ element: { cells, edit, remove }, collection, editor, isFirst, is
   );
 }
 
-export const LongText = ({ label, bytes }: { readonly label: string; readonly bytes: Uint8Array }) => (
-  <section class="long" aria-label={label}>
-    <h3>{label}</h3>
-    <PagedText bytes={bytes} />
-  </section>
-);
+export function LongText({ label, bytes }: { readonly label: string; readonly bytes: Uint8Array }) {
+  const { value: decoded, error, isLoading } = useLoad(() => decodeValue(bytes), [bytes]);
+  const [isFormatted, setFormatted] = useState(true);
+  return (
+    <section class="long" aria-label={label}>
+      <h3>{label}</h3>
+      {decoded && <Toggle label={actionFor(decoded)} isOn={isFormatted} onChange={setFormatted} />}
+      <Failure error={error} />
+      {!isLoading && (decoded && isFormatted ? <DecodedText decoded={decoded} /> : <PagedText bytes={bytes} />)}
+    </section>
+  );
+}
 
 /** Shows bytes in pages, as plain text if they are that. */
 function PagedText({ bytes }: { readonly bytes: Uint8Array }) {
