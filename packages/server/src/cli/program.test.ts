@@ -80,6 +80,10 @@ test.each([
   ["machine restart a --requirepass=secret", "unknown option '--requirepass'\n"],
   ["--url=redis://:secret@db1 status", "unknown option '--url'"],
   ["get k --port redis://me:se@cret@db1", "argument 'redis://...@db1' is invalid"],
+  ["get k --host redis://:secret@127.0.0.1", "--host cannot be a URL with a password. Name the cluster with --url."],
+  ["status --host me:secret@127.0.0.1", "--host cannot be"],
+  ["import redis://me:secret@127.0.0.1", "an argument cannot be"],
+  ["proxy --ca redis://me:secret@127.0.0.1", "--ca cannot be"],
 ])("the usage error for 'sherd %s' does not repeat the password", async (line, expected) => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());

@@ -1,6 +1,7 @@
 /** The tree of commands, from which the help, shell completion and docs/run/cli.md are derived. */
 import { Command, Help } from "commander";
 import { VERSION } from "../daemon/version.ts";
+import { refuseMisplacedUrls } from "./options/misplaced-urls.ts";
 import { checkUnusedOptions } from "./options/unused-options.ts";
 
 interface Subcommand {
@@ -102,7 +103,7 @@ export async function loadProgram(first = ""): Promise<Command> {
       for (const name of names) findCommand(cluster, name)?.helpGroup(task);
     cluster.commandsGroup(HELP).helpCommand(true);
   }
-  return checkUnusedOptions(program).commandsGroup(HELP).helpCommand(true);
+  return checkUnusedOptions(refuseMisplacedUrls(program)).commandsGroup(HELP).helpCommand(true);
 }
 
 /** Builds the top of the tree without loading anything. Its commands have only their names and summaries. */

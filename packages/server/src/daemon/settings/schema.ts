@@ -66,8 +66,9 @@ export function validate(name: SettingName, value: unknown): Validated {
 
 const SHOWN_CHARACTERS_MAX = 64;
 
+/** An invalid address may be a URL, whose credentials are left out. */
 function shown(value: unknown): string {
-  const text = JSON.stringify(value) ?? String(value);
+  const text = (JSON.stringify(value) ?? String(value)).replace(/"[^"]*:.*@/s, '"...@');
   return text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}...` : text;
 }
 

@@ -296,6 +296,11 @@ test("--join-token without an address to join gets a warning", () => {
   expect(warningsWith({ SHERD_JOIN: "127.0.0.1:7100" })).toEqual([]);
 });
 
+test("the error for an address quotes no password of a URL", () => {
+  for (const line of ["host: redis://me:hunter2@db1", 'join: ["me:hunter2@db1:7100"]'])
+    expect(refusal(`${line}\n`).join()).toMatch(/^(?!.*hunter2).*"\.\.\.@db1/);
+});
+
 test("a redis.conf is recognized, and no value of it is quoted", () => {
   expect(refusal("# Note: old\nbind 127.0.0.1 -::1\nport 6379\nhz 10\nrequirepass a: secret\n")).toEqual([
     expect.stringContaining("sherd.yaml looks like a redis.conf"),
