@@ -85,7 +85,7 @@ const mayImport = {
   transport: ["env", "cluster", "messages", "node"],
   resp: ["commands"],
   statistics: ["commands"],
-  "event-log": ["env", "commands", "node"],
+  "event-log": ["env", "commands", "acl", "node"],
   pubsub: ["admission", "commands", "node", "resp"],
   tracking: ["admission", "commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],

@@ -92,7 +92,7 @@ test("gRPC: the same users, passwords and rules as a connection's", async () => 
   expect(entries.map((entry) => [entry[3], entry[7], entry[9]])).toEqual([
     ["command", "del", "alice"],
     ["key", "other", "alice"],
-    ["auth", "gRPC", ""],
+    ["auth", "gRPC", "(unknown user)"],
     ["auth", "gRPC", "alice"],
   ]);
   expect(admin.ask("ACL", "SETUSER", "alice", "off")).toBe("OK");

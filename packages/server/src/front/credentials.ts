@@ -43,9 +43,10 @@ export function userFor(
   if (typeof user === "string" || user.unrestricted) return user;
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
-  logDenial(access, requester, denial.reason, denial.object, user.name);
+  const { reason, object } = denial;
+  access.log.add({ reason, context: "toplevel", object, userName: user.name, client: describe(requester) }, Date.now());
   requester.onDenied?.(user);
-  return denial.reason;
+  return reason;
 }
 
 /**
@@ -68,41 +69,30 @@ function authenticate(node: NodeApi, access: Access, requester: Requester): User
   if (authorization === undefined) return access.isAnonymousAccessUnknown ? "loading" : "unauthenticated";
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!access.areUsersLoaded) return "loading";
-  const name = nameOf(authorization);
-  const host = address.replace(/:\d+$/, "");
-  logDenial(access, requester, "auth", protocol, name);
-  node.warnRateLimited(`auth ${host}`, "a client offered a wrong password", { address: host, user: name, protocol });
+  access.failedLogins.report(node, {
+    name: credentialsIn(authorization)?.name,
+    address,
+    protocol,
+    object: protocol,
+    client: describe(requester),
+    wallMs: Date.now(),
+  });
   return "unauthenticated";
 }
 
-type Reason = Parameters<Access["log"]["add"]>[0]["reason"];
-
-function logDenial(
-  access: Access,
-  { address, protocol }: Requester,
-  reason: Reason,
-  object: string,
-  userName: string,
-): void {
-  const client = `${protocol} addr=${address}`;
-  access.log.add({ reason, context: "toplevel", object, userName, client }, Date.now());
-}
+const describe = ({ address, protocol }: Requester): string => `${protocol} addr=${address}`;
 
 /** Returns undefined if authentication fails. */
 function userOf(access: Access, { authorization, protocol }: Requester): User | undefined {
   // HTTP uses the last known default user, because a node's status is needed most when the node cannot reach its peers.
   if (authorization === undefined) return protocol === "HTTP" ? access.lastKnownAnonymousUser : access.anonymousUser;
-  const encoded = BASIC.exec(authorization)?.[1];
-  const decoded = encoded === undefined ? undefined : Buffer.from(encoded, "base64");
-  const colon = decoded?.indexOf(":") ?? -1;
-  if (decoded === undefined || colon < 0) return undefined;
-  return access.authenticate(decoded.subarray(0, colon), decoded.subarray(colon + 1));
+  const credentials = credentialsIn(authorization);
+  return credentials && access.authenticate(credentials.name, credentials.password);
 }
 
-/** Returns the user name from the header, for the log. It never includes the password. */
-function nameOf(authorization: string): string {
-  const encoded = BASIC.exec(authorization)?.[1] ?? "";
-  return Buffer.from(encoded, "base64").toString("utf8").split(":", 1)[0]?.slice(0, NAME_SHOWN_CHARACTERS) ?? "";
+/** Returns undefined if the header is malformed. */
+function credentialsIn(authorization: string): { readonly name: Buffer; readonly password: Buffer } | undefined {
+  const decoded = Buffer.from(BASIC.exec(authorization)?.[1] ?? "", "base64");
+  const colon = decoded.indexOf(":");
+  return colon < 0 ? undefined : { name: decoded.subarray(0, colon), password: decoded.subarray(colon + 1) };
 }
-
-const NAME_SHOWN_CHARACTERS = 64;

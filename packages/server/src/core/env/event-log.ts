@@ -9,6 +9,7 @@ export const EVENT_LEVELS = {
   "function-load": "info",
   scripts: "info",
   users: "info",
+  "login-failures": "warn",
   settings: "info",
   members: "info",
   "node-started": "info",

@@ -1,5 +1,6 @@
 import { latin1 } from "../../base/index.ts";
 import { AccessLog } from "./access-log.ts";
+import { FailedLogins } from "./failed-logins.ts";
 import { PASSWORD_BYTES_MAX } from "./rules.ts";
 import { constantTimeEqual, type Secrets } from "./secrets.ts";
 import { DEFAULT_USER, DEFAULT_USER_RULES, parseUser, type StoredUser, type User } from "./user.ts";
@@ -15,6 +16,7 @@ const DEFAULT: User = parseUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES 
  */
 export class Access {
   readonly log: AccessLog = new AccessLog();
+  readonly failedLogins: FailedLogins = new FailedLogins(this.log, (name) => this.#users.has(name));
   readonly #secrets: Secrets;
   #stored: readonly StoredUser[] | undefined;
   #users: ReadonlyMap<string, User> = new Map([[DEFAULT_USER, DEFAULT]]);

@@ -16,7 +16,7 @@ export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey } from "./denial.ts"
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
 export { impliedDenials } from "./missing-commands.ts";
-export { hashPasswordModifier, userName } from "./rules.ts";
+export { hashPasswordModifier, isHarmlessRule, userName } from "./rules.ts";
 export type { Secrets } from "./secrets.ts";
 export {
   changeRules,

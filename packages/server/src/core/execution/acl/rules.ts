@@ -278,6 +278,19 @@ export function hashPasswordModifier(modifier: Uint8Array, secrets: Secrets): st
   return (sign === ">" ? "#" : "!") + secrets.sha256Hex(modifier.subarray(1));
 }
 
+/** A rule for a command or category, which may be misspelled. */
+const COMMAND_RULE = /^[+-]@?[a-z][a-z._|-]*$/;
+/** A promotion ends a trial ACL SETUSER with this word, and expects it in the error. */
+const PROMOTION_CHECK = "sherd-promotion-check";
+
+/** Whether a modifier of ACL SETUSER may be shown. Anything that is not a rule may be a password without its `>`. */
+export const isHarmlessRule = (text: string): boolean =>
+  !/^[<>#!]/.test(text) &&
+  (text === PROMOTION_CHECK ||
+    COMMAND_RULE.test(text) ||
+    DATABASE_RULE.test(text) ||
+    new Rules().apply(text) === undefined);
+
 /** Returns the user name in its stored form, or undefined if it is not a valid name. */
 export function userName(bytes: Uint8Array): string | undefined {
   if (bytes.length === 0 || bytes.length > USER_NAME_BYTES_MAX) return undefined;

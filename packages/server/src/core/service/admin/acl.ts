@@ -10,6 +10,7 @@ import {
   denialText,
   describeUser,
   hashPasswordModifier,
+  isHarmlessRule,
   ruleWarnings,
   unsupportedGrant,
   userLine,
@@ -29,6 +30,8 @@ import {
   type NodeHandlers,
   OK,
   parseInt64,
+  quotedName,
+  REDACTED,
   type Reply,
   word,
   wrongArity,
@@ -88,7 +91,7 @@ function setUser(args: readonly Uint8Array[], { node, access }: AdminSources): R
   if (storedBytes(modifiers) > USER_RULES_BYTES_MAX) return TOO_MANY_RULES;
   // Hash the passwords now, because the rules are retained after this call and plaintext passwords must not be.
   const hidden = modifiers.map((modifier) => hashPasswordModifier(modifier, access.secrets));
-  const shown = modifiers.map((modifier) => quoted(isPassword(modifier) ? modifier.subarray(0, 1) : modifier));
+  const signs = modifiers.map((modifier) => /^[<>#!]/.exec(latin1(modifier.subarray(0, 1)))?.[0]);
   return change(
     node,
     (users) => {
@@ -97,7 +100,11 @@ function setUser(args: readonly Uint8Array[], { node, access }: AdminSources): R
         unsupportedGrant(hidden) ??
         changeRules(before ?? (name === DEFAULT_USER ? DEFAULT_USER_RULES : undefined), hidden);
       if ("rules" in changed) return [...users.filter((user) => user.name !== name), { name, rules: changed.rules }];
-      return err(`Error in ACL SETUSER modifier '${shown[changed.at] ?? ""}': ${changed.problem}`);
+      const { at, problem } = changed;
+      const rule = hidden[at] ?? "";
+      const shown = signs[at] ?? (rule === "" || isHarmlessRule(rule) ? quoted(latin1Bytes(rule)) : undefined);
+      const position = shown === undefined ? ` (modifier ${at + 1})` : "";
+      return err(`Error in ACL SETUSER modifier '${shown ?? REDACTED}': ${problem}${position}`);
     },
     () => {
       const warnings = ruleWarnings(hidden).join(". Also, ");
@@ -160,12 +167,12 @@ function generatePassword([requested, ...more]: readonly Uint8Array[], { access 
 function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
   const [userBytes, nameBytes, ...commandArgs] = args as [Uint8Array, Uint8Array, ...Uint8Array[]];
   const user = access.users.get(latin1(userBytes));
-  if (user === undefined) return err(`User '${quoted(userBytes)}' not found`);
+  if (user === undefined) return err(`User '${quotedName(userBytes)}' not found`);
   const command = commandByName(nameBytes);
   const [first] = commandArgs;
   const named: CommandSpec | undefined =
     command?.subcommands === undefined || first === undefined ? command : findSubcommand(command, first);
-  if (named === undefined) return err(`Command '${quoted(nameBytes)}' not found`);
+  if (named === undefined) return err(`Command '${quotedName(nameBytes)}' not found`);
   if (!arityFits(named, commandArgs.length)) return wrongArity(named.name);
   const denial = denialOf(user, named, commandArgs);
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };

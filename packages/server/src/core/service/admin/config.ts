@@ -5,13 +5,14 @@ import {
   err,
   type NodeHandlers,
   OK,
+  quotedName,
   type Reply,
   SYNTAX_ERROR,
 } from "../../execution/commands/index.ts";
 import { clusterSettingsOf, formatClusterSettings } from "../../replication/cluster/index.ts";
 import { type AdminSources, type Caller, modeFor } from "./sources.ts";
 
-/** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
+/** Patterns are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
 
 export const namePattern = (pattern: Uint8Array): Glob =>
@@ -46,7 +47,7 @@ function set(args: readonly Uint8Array[], caller: Caller, { settings, slow, node
   if (args.length % 2 === 1) return SYNTAX_ERROR;
   const pairs: [string, string][] = [];
   for (let at = 0; at < args.length; at += 2) {
-    pairs.push([utf8(args[at] as Uint8Array).slice(0, PATTERN_LENGTH_MAX), utf8(args[at + 1] as Uint8Array)]);
+    pairs.push([quotedName(args[at] as Uint8Array), utf8(args[at + 1] as Uint8Array)]);
   }
   const change = settings.prepare(pairs, isUpgraded(node));
   if (typeof change === "string") return err(change);

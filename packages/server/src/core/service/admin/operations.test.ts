@@ -404,7 +404,7 @@ test("unsupported administrative commands name the alternative", () => {
   expect(client.ask("REPLICAOF", "NO", "ONE")).toMatch(/^-ERR REPLICAOF not allowed in cluster mode\. Leaders are/);
   expect(client.ask("BGSAVE")).toMatch(/^-ERR BGSAVE writes no file here.*`sherd backup/);
   expect(client.ask("SHUTDOWN", "NOSAVE")).toMatch(/SIGTERM/);
-  expect(client.ask("NOSUCH", "a")).toBe("-ERR unknown command 'NOSUCH', with args beginning with: 'a' ");
+  expect(client.ask("NOSUCH", "a")).toBe("-ERR unknown command 'NOSUCH', with args beginning with: '(redacted)' ");
   expect(client.ask("LASTSAVE")).toBe(Math.floor((WALL_MS + 5_000) / 1000));
   const three = world({ nodes: [7379, 7380, 7381].map((clusterPort) => ({ clusterPort })) });
   expect(three.client.ask("ROLE")).toEqual([

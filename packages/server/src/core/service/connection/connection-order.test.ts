@@ -16,7 +16,12 @@ test("replies are sent in the order of the commands, whatever order the commands
   expect(client.take()).toEqual([]);
   node.answer(0);
   node.iterate();
-  expect(client.take()).toEqual(["1", "-ERR unknown command 'NOSUCH', with args beginning with: 'x' ", null, 1]);
+  expect(client.take()).toEqual([
+    "1",
+    "-ERR unknown command 'NOSUCH', with args beginning with: '(redacted)' ",
+    null,
+    1,
+  ]);
 });
 
 test("all replies of an event-loop iteration are sent in one write", () => {

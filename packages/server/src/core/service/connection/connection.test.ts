@@ -75,7 +75,7 @@ test("invalid commands get Redis' error texts", () => {
   const { client } = world();
   const table: [string[], string][] = [
     [["nosuch"], "-ERR unknown command 'nosuch', with args beginning with: "],
-    [["nosuch", "a\r\nb", "c"], "-ERR unknown command 'nosuch', with args beginning with: 'a  b' 'c' "],
+    [["no\r\nsuch", "a", "b"], "-ERR unknown command 'no (redacted)', with args beginning with: '(redacted)' "],
     [["GET"], "-ERR wrong number of arguments for 'get' command"],
     [["get", "a", "b"], "-ERR wrong number of arguments for 'get' command"],
     [["DEL"], "-ERR wrong number of arguments for 'del' command"],
@@ -87,7 +87,7 @@ test("invalid commands get Redis' error texts", () => {
   ];
   for (const [args, text] of table) expect(client.ask(...args), args.join(" ")).toBe(text);
   const long = client.ask("x".repeat(300), "y".repeat(300), "z");
-  expect(long).toBe(`-ERR unknown command '${"x".repeat(128)}', with args beginning with: '${"y".repeat(128)}' `);
+  expect(long).toBe(`-ERR unknown command '${"x".repeat(128)}', with args beginning with: '(redacted)' `);
 });
 
 test("the node accepts at most maxclients connections", () => {

@@ -247,6 +247,10 @@ test("SETUSER says what is wrong, changes nothing, and quotes no password", () =
   expect(admin.ask("ACL", "SETUSER", "alice", "<secret")).toBe(
     "-ERR Error in ACL SETUSER modifier '<': The password you are trying to remove from the user does not exist",
   );
+  expect(admin.ask("ACL", "SETUSER", "alice", "on", "secret")).toBe(
+    "-ERR Error in ACL SETUSER modifier '(redacted)': Syntax error (modifier 2)",
+  );
+  expect(admin.ask("ACL", "SETUSER", "alice", "sherd-promotion-check")).toContain("'sherd-promotion-check'");
   expect(admin.ask("ACL", "SETUSER", "a b", "on")).toBe("-ERR Usernames can't contain spaces or null characters");
   expect(admin.ask("ACL", "LIST")).toEqual(before);
 });

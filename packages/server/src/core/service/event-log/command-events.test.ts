@@ -40,6 +40,7 @@ function eventsOf(line: string, result: Reply | AsyncReply): NewEvent[] {
 test.each([
   ["acl setuser bob on >SECRET <SECRET #SECRET !SECRET", OK],
   ["acl setuser >SECRET", INDETERMINATE],
+  ["acl setuser bob on SECRET", INDETERMINATE],
   ["acl setuser bob SECRET", err("Error in ACL SETUSER modifier 'SECRET'")],
   ["acl setuser bob>SECRET", err("no")],
   ["config set timeout 1 requirepass SECRET", OK],

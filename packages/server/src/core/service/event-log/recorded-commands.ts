@@ -1,10 +1,11 @@
 import { utf8 } from "../../base/index.ts";
 import type { EventKind } from "../../env/index.ts";
+import { isHarmlessRule } from "../../execution/acl/index.ts";
+import { REDACTED } from "../../execution/commands/index.ts";
 
 /** An event shows this many arguments, and this much of each. */
 const ARGUMENTS_MAX = 64;
 const ARGUMENT_BYTES_MAX = 128;
-const REDACTED = "(redacted)";
 
 type Words = readonly string[];
 
@@ -23,6 +24,9 @@ interface Recording {
 
 const isNoDryRun = (args: Words): boolean => !args.includes("dryrun");
 const withoutPasswords = (args: Words): Words => args.map((arg) => (/^[<>#!]/.test(arg) ? arg[0] + REDACTED : arg));
+/** The outcome can be unknown before the rules have been validated. */
+const onlyRules = (args: Words): Words =>
+  withoutPasswords(args).map((arg, at) => (at === 0 || /^[<>#!]/.test(arg) || isHarmlessRule(arg) ? arg : REDACTED));
 const withoutSecretValues = (args: Words): Words =>
   args.map((arg, at) => (at % 2 === 1 && /pass|auth/i.test(args[at - 1] as string) ? REDACTED : arg));
 /** The first line of a library has its name. */
@@ -39,7 +43,7 @@ export const RECORDED_COMMANDS: ReadonlyMap<string, Recording> = new Map<string,
   ["function|load", { kind: "function-load", shown: withoutCode }],
   ["script|flush", { kind: "scripts" }],
   ["acl|deluser", { kind: "users", shown: withoutPasswords }],
-  ["acl|setuser", { kind: "users", shown: withoutPasswords, hasSecrets: true }],
+  ["acl|setuser", { kind: "users", shown: onlyRules, hasSecrets: true }],
   ["config|set", { kind: "settings", shown: withoutSecretValues, hasSecrets: true }],
   ["cluster|replace-after", { kind: "settings" }],
   ["sherd.archive|forget", { kind: "settings" }],

@@ -1,5 +1,6 @@
 import { type CommandSpec, type Reply, replyBytes } from "../../execution/commands/index.ts";
 import { type CommandStatistics, resultOfError } from "./command-statistics.ts";
+import { redactedIfFailed } from "./redacted-command.ts";
 import type { SlowCommands } from "./slow-commands.ts";
 import type { TimedCommand, TimedRequest } from "./timed-command.ts";
 
@@ -112,7 +113,8 @@ export class CommandTimer {
   }
 
   /** Counts a command that the node handled itself, and reports it if it was slow or large. */
-  completedLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
+  completedLocally(given: TimedCommand, reply: Reply, durationUs: number): void {
+    const command = reply.type === "error" ? { ...given, clientArgs: redactedIfFailed(given.spec, given.args) } : given;
     this.countLocal(command.spec, reply, durationUs);
     if (durationUs >= this.#slow.thresholdUs && !waitsOnPurpose(command.spec)) this.#reportSlow(command, durationUs);
     this.checkRequest(command);

@@ -1,4 +1,4 @@
-import { AUTH_FAILURES_MAX, keyOfMapKey, latin1, latin1Bytes, utf8 } from "../../../base/index.ts";
+import { AUTH_FAILURES_MAX, keyOfMapKey } from "../../../base/index.ts";
 import { denialOf, denialText, isAlwaysAllowed, type User } from "../../../execution/acl/index.ts";
 import {
   type CommandSpec,
@@ -78,7 +78,8 @@ export function checkPermission(
   }
   if (denial === undefined) return undefined;
   const context = client.transaction?.isInMulti === true ? "multi" : "toplevel";
-  logDenial(client, shared, { ...denial, context, userName: user.name });
+  const entry = { ...denial, context, userName: user.name, client: describeClient(client) } as const;
+  shared.access.log.add(entry, shared.serverInfo.wallMs());
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
 }
 
@@ -122,19 +123,16 @@ export function authenticate(
   if (client.authFailures >= AUTH_FAILURES_MAX) client.closeAfterReplies();
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!shared.access.areUsersLoaded) return LOADING;
-  const userName = latin1(name.subarray(0, NAME_SHOWN_BYTES_MAX));
-  logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
-  const address = client.socket.remoteAddress.replace(/:\d+$/, "");
-  const fields = { address, user: utf8(latin1Bytes(userName)) };
-  shared.node.warnRateLimited(`auth ${address}`, "a client offered a wrong password", fields);
+  shared.access.failedLogins.report(shared.node, {
+    name,
+    address: client.socket.remoteAddress,
+    protocol: "RESP",
+    object: "AUTH",
+    client: describeClient(client),
+    wallMs: shared.serverInfo.wallMs(),
+  });
   return WRONG_PASSWORD;
 }
 
-const NAME_SHOWN_BYTES_MAX = 64;
-
-type LoggedDenial = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
-
-function logDenial({ publicId, socket, name }: Client, shared: SharedState, denial: LoggedDenial): void {
-  const client = `id=${publicId} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
-  shared.access.log.add({ ...denial, client }, shared.serverInfo.wallMs());
-}
+const describeClient = ({ publicId, socket, name }: Client): string =>
+  `id=${publicId} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;

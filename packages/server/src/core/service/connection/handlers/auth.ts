@@ -11,6 +11,7 @@ import {
   OK,
   parseInt64,
   quoted,
+  REDACTED,
   type Reply,
   SYNTAX_ERROR,
   word,
@@ -61,7 +62,9 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
       withPorts = true;
       at += 1;
     } else {
-      return err(`Syntax error in HELLO option '${quoted(args[at] as Uint8Array)}'`);
+      // Any other word may be a password.
+      const shown = option === "auth" || option === "setname" ? quoted(args[at] as Uint8Array) : REDACTED;
+      return err(`Syntax error in HELLO option '${shown}'`);
     }
   }
   // While the ACL users are loading, a client may already negotiate the protocol, as it may while Redis is loading.

@@ -74,7 +74,7 @@ test("MIGRATE keeps the keys if the target does not answer, and hides its passwo
   answer("RESTORE a 0 x", { status: "lost", text: "timeout" });
   expect(client.take()).toEqual([expect.stringMatching(/^-IOERR/)]);
   expect(other.ask("EXISTS", "a", "b")).toBe(2);
-  expect(JSON.stringify(other.ask("SLOWLOG", "GET"))).toMatch(/"AUTH","\(redacted\)","KEYS"/);
+  expect(JSON.stringify(other.ask("SLOWLOG", "GET"))).toMatch(/^(?!.*secret).*"MIGRATE","\(redacted\)"/);
 });
 
 test("SYNC serves one `redis-cli --rdb` at a time, and no replica", () => {

@@ -38,6 +38,8 @@ export class Monitors {
   show(from: Client, spec: CommandSpec, args: readonly Uint8Array[], wallMs: number): void {
     const [name] = args;
     const sub = spec.opcode > 0 || name === undefined ? undefined : findSubcommand(spec, name);
+    // An unknown subcommand is left out like an unknown command, because it may be a mistyped ACL SETUSER.
+    if (sub === undefined && spec.subcommands !== undefined && name !== undefined) return;
     if ((sub ?? spec).flags.includes("admin")) return;
     const shown =
       sub === undefined

@@ -31,17 +31,18 @@ const QUOTED_BYTES_MAX = 128;
 export const quoted = (bytes: Uint8Array, bytesMax: number = QUOTED_BYTES_MAX): string =>
   utf8(bytes.subarray(0, bytesMax));
 
-export function unknownCommand(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
-  let shown = "";
-  for (const arg of args) {
-    if (shown.length >= QUOTED_BYTES_MAX) break;
-    shown += `'${quoted(arg, QUOTED_BYTES_MAX - shown.length)}' `;
-  }
-  return err(`unknown command '${quoted(name)}', with args beginning with: ${shown}`);
-}
+/** Stands for an argument that may be a password. */
+export const REDACTED = "(redacted)";
+
+/** Quotes an unknown name. It ends at the first separator, because it may be a whole line such as `AUTH password`. */
+export const quotedName = (bytes: Uint8Array): string => quoted(bytes).replace(/([\s=:<>]).+/s, `$1${REDACTED}`);
+
+/** Unlike Redis, this quotes no argument, because the command may be a mistyped AUTH. */
+export const unknownCommand = (name: Uint8Array, args: readonly Uint8Array[]): ErrorReply =>
+  err(`unknown command '${quotedName(name)}', with args beginning with: ${args.length === 0 ? "" : `'${REDACTED}' `}`);
 
 export const unknownSubcommand = (container: string, name: Uint8Array): ErrorReply =>
-  err(`unknown subcommand '${quoted(name)}'. Try ${container.toUpperCase()} HELP.`);
+  err(`unknown subcommand '${quotedName(name)}'. Try ${container.toUpperCase()} HELP.`);
 
 /** The error for a known subcommand with invalid arguments. */
 export const wrongForm = (container: string, name: string): ErrorReply =>
