@@ -57,9 +57,9 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
   ["cluster|recover", FIRST],
   ["command", COMMAND_NAMES],
   ["config", FIRST],
-  // MONITOR omits it, and `redactedIfFailed` leaves only the settings that sherd has accepted.
+  // MONITOR omits these two, and `redactedIfFailed` leaves only the forms that sherd has accepted.
+  ["debug", () => (_, at) => at < 2],
   ["config|set", (args) => (_, at) => at % 2 === 0 || !/pass|auth/.test(word(args[at - 1] as Uint8Array))],
-  ["debug", FIRST],
   ["hello", hello],
   ["migrate", migrate],
   ["module", NOTHING],
