@@ -127,21 +127,27 @@ export async function connect<V>(where: string | URL | ConnectOptions<V>, more?:
   return new Client(shared, options.codec ?? (textCodec as Codec<unknown> as Codec<V>));
 }
 
-/** The errors quote nothing, because any part of a malformed address may be a password. */
+/**
+ * The messages quote nothing, because any part of a malformed address may be a password. An entry with a port but an
+ * invalid host is like an unreachable node, so it fails the call only if no other entry is left.
+ */
 function seedsOf(addresses: readonly unknown[]): Address[] {
   if (!Array.isArray(addresses) || addresses.length === 0)
     throw new RangeError(`\`addresses\` must contain at least one address. ${ADDRESS_ADVICE}`);
-  return addresses.map((text, at) => {
-    const address = typeof text === "string" ? addressOf(text) : undefined;
-    if (address === undefined) throw new RangeError(`\`addresses[${at}]\` is not a valid address. ${ADDRESS_ADVICE}`);
-    return address;
-  });
+  const invalid = (at: number): string => `\`addresses[${at}]\` is not a valid address. ${ADDRESS_ADVICE}`;
+  const parsed = addresses.map((text) => (typeof text === "string" ? addressOf(text) : undefined));
+  if (parsed.includes(undefined)) throw new RangeError(invalid(parsed.indexOf(undefined)));
+  const seeds = parsed.filter(hasHost);
+  if (seeds.length === 0) throw new RangeError(invalid(0));
+  if (seeds.length < parsed.length)
+    process.emitWarning(invalid(parsed.findIndex((one) => !hasHost(one))), { code: "SHERD_CLIENT_INVALID_ADDRESS" });
+  return seeds;
 }
 
-function addressOf(text: string): Address | undefined {
-  const address = parseAddress(text.trim().replace(/^\[(.*)\]/, "$1"), "127.0.0.1");
-  return address !== undefined && isHost(address.host) ? address : undefined;
-}
+const addressOf = (text: string): Address | undefined =>
+  parseAddress(text.trim().replace(/^\[(.*)\]/, "$1"), "127.0.0.1");
+
+const hasHost = (address: Address | undefined): address is Address => address !== undefined && isHost(address.host);
 
 function withUrl<V>(url: string, options: ClientOptions<V> | undefined): ConnectOptions<V> {
   const parts = splitUrl(url);
@@ -150,7 +156,7 @@ function withUrl<V>(url: string, options: ClientOptions<V> | undefined): Connect
   const malformed = "The URL must have the form sherd://user:password@host:port,host:port/database.";
   if (scheme === "http") throw new RangeError(malformed);
   const addresses = servers.map((server) => (/:\d+$/.test(server) ? server : `${server}:${DEFAULT_PORTS[scheme]}`));
-  if (addresses.some((address) => addressOf(address) === undefined)) throw new RangeError(malformed);
+  if (!addresses.map(addressOf).every(hasHost)) throw new RangeError(malformed);
   return {
     ...options,
     addresses,

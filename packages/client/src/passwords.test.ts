@@ -39,7 +39,7 @@ test.each<unknown>([
     "db.invalid:6379,password=Hunter2",
     "db.invalid?password=Hunter2:6379",
     new URL("redis://app:Hunter2@db.invalid:6379"),
-  ].map((address) => ({ addresses: ["db.invalid:6379", address] })),
+  ].map((address) => ({ addresses: [address] })),
   { addresses: "redis://app:Hunter2@db.invalid:6379" },
   "redis://app:Hunter2",
   "redis://app:Hunter:2",
@@ -55,6 +55,16 @@ test.each<unknown>([
   expect(error).toBeInstanceOf(RangeError);
   expect(printed(error)).not.toMatch(PASSWORD);
   expect(lookups).toEqual([]);
+});
+
+test("an invalid host beside a valid one is skipped with a warning", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const error = await failureOf(connect({ addresses: ["db.invalid:7379", "redis://app:Hunter2@db.invalid:6379"] }));
+  expect(error).toMatchObject({ code: "SHERD_CLIENT_NO_SLOTS" });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("addresses[1]"), expect.anything()]]);
+  expect(printed([error, warn.mock.calls])).not.toMatch(PASSWORD);
+  expect(lookups).toEqual(["db.invalid"]);
 });
 
 test("host names of every kind still reach the resolver", async () => {
