@@ -1,36 +1,76 @@
 # Prometheus alerting rules. Load them with `rule_files: [sherd.rules.yml]`, and scrape the nodes in a job named `sherd`,
-# or give their targets the label `app="sherd"`, as the Helm chart does. Each cluster needs its own job.
+# or give their targets the label `app="sherd"`, as the Helm chart does.
+#
+# Nodes belong to one cluster if they report the same id, and their targets agree in `job`, `namespace` and `cluster`.
+# The id alone is not enough, because a copy of a cluster file or of Helm values gives the same one.
 groups:
   - name: sherd
     rules:
+      # The name and cluster id of each target. They are remembered while it is down, and for 15 minutes after it is gone.
+      - record: sherd:node:id
+        expr: >-
+          topk by (job, namespace, cluster, instance) (1,
+            group by (job, namespace, cluster, instance, node, cluster_id) (sherd_info)
+            or on (job, namespace, cluster, instance) (sherd:node:id and on (job, namespace, cluster, instance) (up or last_over_time(sherd_info[15m])))
+          )
+      # Gives each target the label `sherd_cluster`, such as prod/db-sherd-nodes/5712bdbe. Every rule that combines nodes joins it.
+      # Nodes before 0.8.0 report no id. A cluster that has such a member goes without its id, so that an upgrade does not split it.
+      - record: sherd:node:cluster
+        expr: >-
+          group by (job, namespace, cluster, instance, node, sherd_cluster) (label_replace(label_join(label_replace(
+            sherd:node:id unless on (job, namespace, cluster, cluster_id) (
+              label_replace(last_over_time(sherd_peer_up[15m]) * on (job, namespace, cluster, instance) group_left (cluster_id) sherd:node:id, "node", "$1", "peer", "(.*)")
+              and on (job, namespace, cluster, node) sherd:node:id{cluster_id=""}
+              unless on (job, namespace, cluster, cluster_id, node) sherd:node:id
+            )
+            or on (job, namespace, cluster, instance) group without (cluster_id) (sherd:node:id),
+            "id", "$1", "cluster_id", "(.{8}).*"),
+            "sherd_cluster", "/", "cluster", "namespace", "job", "id"),
+            "sherd_cluster", "$1", "sherd_cluster", "/*(.*?)/?"))
       - alert: SherdShardWithoutLeader
-        expr: sum by (job, shard) (sherd_raft_role{role="leader"}) == 0
+        expr: >-
+          sum by (job, namespace, cluster, sherd_cluster, shard) (
+            sherd_raft_role{role="leader"}
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Shard {{ $labels.shard }} has no leader
+          summary: Shard {{ $labels.shard }} of {{ $labels.sherd_cluster }} has no leader
           description: The shard's keys cannot be read or written. A quorum of its replicas must be running and connected. If their nodes are lost for good, see `sherd cluster recover`.
       - alert: SherdRequestsStalled
-        expr: max by (job, shard) (max_over_time(sherd_shard_stalled[1m])) == 1
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster, shard) (
+            max_over_time(sherd_shard_stalled[1m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) == 1
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: Requests to shard {{ $labels.shard }} keep waiting or timing out
+          summary: Requests to shard {{ $labels.shard }} of {{ $labels.sherd_cluster }} keep waiting or timing out
           description: Run `sherd status`, and check the disk, CPU and network of the shard's leader (docs/guide/runbook.md#requests-are-slow-or-stuck).
       - alert: SherdQuorumInOnePlace
         # The range bridges a change of leader.
-        expr: count by (job, domain) (max by (job, domain, shard) (max_over_time(sherd_shard_at_risk{cause="placement"}[2m])))
+        expr: >-
+          count without (shard) (max by (job, namespace, cluster, sherd_cluster, domain, shard) (
+            max_over_time(sherd_shard_at_risk{cause="placement"}[2m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ))
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: A single {{ $labels.domain }} holds the quorum of {{ $value }} shards of {{ $labels.job }}
+          summary: A single {{ $labels.domain }} holds the quorum of {{ $value }} shards of {{ $labels.sherd_cluster }}
           description: Its loss can lose acknowledged writes. `sherd status` names the shards (docs/guide/runbook.md#one-failure-would-cost-a-quorum).
       - alert: SherdRedundancyLost
-        expr: count by (job, domain) (max by (job, domain, shard) (max_over_time(sherd_shard_at_risk{cause="outage"}[2m])))
+        expr: >-
+          count without (shard) (max by (job, namespace, cluster, sherd_cluster, domain, shard) (
+            max_over_time(sherd_shard_at_risk{cause="outage"}[2m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ))
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} shards of {{ $labels.job }} would not survive the loss of another {{ $labels.domain }}"
+          summary: "{{ $value }} shards of {{ $labels.sherd_cluster }} would not survive the loss of another {{ $labels.domain }}"
           description: Start or replace the nodes that are down. `sherd status` names the shards (docs/guide/runbook.md#one-failure-would-cost-a-quorum).
       - alert: SherdReplicaStopped
         expr: sherd_raft_stopped == 1
@@ -98,17 +138,25 @@ groups:
           summary: The disk of {{ $labels.instance }} will soon be full
           description: Less than 1 GiB is free, or the disk will be full within a day. Below 128 MiB, writes that add data are rejected.
       - alert: SherdDataFull
-        expr: max by (job) (max_over_time(sherd_data_full[5m])) == 1
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            max_over_time(sherd_data_full[5m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) == 1
         labels: { severity: critical }
         annotations:
-          summary: The data of {{ $labels.job }} has reached its ceiling
+          summary: The data of {{ $labels.sherd_cluster }} has reached its ceiling
           description: Writes that add data fail with OOM. Delete keys, or raise `max-data-size`.
       - alert: SherdDataFillsUp
-        expr: max by (job) (sherd_data_size_bytes / ignoring (policy) (sherd_max_data_size_bytes{policy="noeviction"} > 0)) > 0.9
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            sherd_data_size_bytes / ignoring (policy) (sherd_max_data_size_bytes{policy="noeviction"} > 0)
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 0.9
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The data of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its ceiling
+          summary: The data of {{ $labels.sherd_cluster }} is at {{ $value | humanizePercentage }} of its ceiling
           description: Above `max-data-size`, writes that add data will fail with OOM.
       - alert: SherdNodeDown
         expr: up{job="sherd"} == 0 or up{app="sherd"} == 0
@@ -119,14 +167,18 @@ groups:
           description: If another node fails while this one is down, shards may lose their quorum.
       - alert: SherdNodeMissing
         # A pod that cannot be scheduled has no address. It is then no target, and SherdNodeDown cannot report it.
+        # The last line covers a pod that has been down since it got its address.
         expr: >-
-          max by (job, peer) (sherd_peer_up) == 0
-          unless on (job, peer) label_replace(sherd_info, "peer", "$1", "node", "(.*)")
-          unless on (job) up == 0
+          max by (job, namespace, cluster, sherd_cluster, peer) (
+            sherd_peer_up
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) == 0
+          unless on (sherd_cluster, peer) label_replace(sherd:node:cluster and on (job, namespace, cluster, instance) (up or sherd_info), "peer", "$1", "node", "(.*)")
+          unless on (job, namespace, cluster, peer) label_replace(up == 0, "peer", "$1", "pod", "(.*)")
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Neither Prometheus nor any node is connected to {{ $labels.peer }}
+          summary: Neither Prometheus nor any node of {{ $labels.sherd_cluster }} is connected to {{ $labels.peer }}
           description: If another node fails while this one is down, shards may lose their quorum.
       - alert: SherdNodeNotReady
         expr: sherd_ready == 0
@@ -166,7 +218,9 @@ groups:
           description: Run `sherd status`, which shows the remaining time (docs/guide/runbook.md#a-copy-is-slow-or-begins-again).
       - alert: SherdNodesNotConnected
         # This matches only peers that are running. SherdNodeDown reports the others.
-        expr: sherd_peer_up == 0 and on (job, peer) label_replace(sherd_info, "peer", "$1", "node", "(.*)")
+        expr: >-
+          (sherd_peer_up == 0) * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          and on (sherd_cluster, peer) label_replace(sherd:node:cluster and on (job, namespace, cluster, instance) sherd_info, "peer", "$1", "node", "(.*)")
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -181,67 +235,102 @@ groups:
           summary: The link from {{ $labels.instance }} to {{ $labels.peer }} is relayed or unstable
           description: Run `sherd status` before you stop a node, because a quorum may depend on a relay (docs/guide/runbook.md#a-link-is-broken-relayed-or-unstable).
       - alert: SherdBatchStuck
-        expr: sherd_batch_locks_held_seconds > 10 and on (job, instance, shard) sherd_raft_role{role="leader"} == 1
+        expr: sherd_batch_locks_held_seconds > 10 and ignoring (role) sherd_raft_role{role="leader"} == 1
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
           description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
       - alert: SherdExpirySuspended
-        expr: max by (job) (sherd_expiry_suspended_databases) > 0 unless min by (job) (sherd_standby_lag_seconds)
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            sherd_expiry_suspended_databases
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 0
+          unless on (sherd_cluster) sherd_standby_lag_seconds * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: Keys of {{ $labels.job }} do not expire, because a migration is not finished
+          summary: Keys of {{ $labels.sherd_cluster }} do not expire, because a migration is not finished
           description: Run `sherd copy --finish`, or run `sherd import` again. If the migration was abandoned, send SHERD.EXPIRY RESUME.
       - alert: SherdBackupOld
-        expr: min by (job) (sherd_last_backup_age_seconds) > 26 * 3600
+        expr: >-
+          min by (job, namespace, cluster, sherd_cluster) (
+            sherd_last_backup_age_seconds
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 26 * 3600
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The latest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+          summary: The latest backup of {{ $labels.sherd_cluster }} is {{ $value | humanizeDuration }} old
           description: The daily backup has failed or has not run. See `journalctl --unit sherd-backup` on the host that makes it.
       - alert: SherdBackupMissing
-        expr: count by (job) (sherd_info) unless count by (job) (sherd_last_backup_age_seconds)
+        expr: >-
+          count by (job, namespace, cluster, sherd_cluster) (
+            sherd_info
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          )
+          unless on (sherd_cluster) sherd_last_backup_age_seconds * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
         for: 26h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} has never had a backup"
+          summary: "{{ $labels.sherd_cluster }} has never had a backup"
           description: Schedule `sherd backup`, or report other backups with SHERD.LASTBACKUP.
       - alert: SherdArchiveBehind
-        expr: time() - max by (job) (max_over_time(sherd_archive_restorable_timestamp_seconds[10m])) > 300
+        expr: >-
+          time() - max by (job, namespace, cluster, sherd_cluster) (
+            max_over_time(sherd_archive_restorable_timestamp_seconds[10m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 300
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The continuous backup of {{ $labels.job }} is more than 5 minutes behind
+          summary: The continuous backup of {{ $labels.sherd_cluster }} is more than 5 minutes behind
           description: Read the output of `sherd backup --follow`. It may have stopped, or may still be copying a base. If it was ended on purpose, send SHERD.ARCHIVE FORGET.
       - alert: SherdStandbyBehind
-        expr: min by (job) (sherd_standby_lag_seconds) > 120
+        expr: >-
+          min by (job, namespace, cluster, sherd_cluster) (
+            sherd_standby_lag_seconds
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 120
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The standby {{ $labels.job }} is more than 2 minutes behind its source
+          summary: The standby {{ $labels.sherd_cluster }} is more than 2 minutes behind its source
           description: Read the output of `sherd restore --follow` and of the source's `sherd backup --follow`. One of them may have stopped, or the initial load may still be running.
       - alert: SherdReplicaMismatch
-        expr: max by (job) (sherd_replica_mismatches) > 0
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            sherd_replica_mismatches
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Replicas of {{ $labels.job }} have differed, so clients and backups may have read wrong values
+          summary: Replicas of {{ $labels.sherd_cluster }} have differed, so clients and backups may have read wrong values
           description: "`sherd cluster verify --list` names the keys. The alert lasts until `sherd cluster verify --acknowledge`."
       - alert: SherdReplicaCheckOld
-        expr: max by (job) (sherd_replica_check_age_seconds) > 3 * 86400
+        expr: >-
+          max by (job, namespace, cluster, sherd_cluster) (
+            sherd_replica_check_age_seconds
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 3 * 86400
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: A shard of {{ $labels.job }} has had no complete check of its replicas for {{ $value | humanizeDuration }}
+          summary: A shard of {{ $labels.sherd_cluster }} has had no complete check of its replicas for {{ $value | humanizeDuration }}
           description: Run `sherd cluster verify`. If it succeeds, see the settings replica-check-interval and replica-check-rate.
       - alert: SherdReplicaCheckMissing
-        expr: count by (job) (sherd_replica_mismatches) unless count by (job) (sherd_replica_check_age_seconds)
+        expr: >-
+          count by (job, namespace, cluster, sherd_cluster) (
+            sherd_replica_mismatches
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          )
+          unless on (sherd_cluster) sherd_replica_check_age_seconds * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
         for: 72h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} has never had a complete check of its replicas"
+          summary: "{{ $labels.sherd_cluster }} has never had a complete check of its replicas"
           description: Run `sherd cluster verify`, which says what is missing.
       - alert: SherdClockOff
         expr: abs(sherd_clock_offset_seconds) > 1
@@ -265,7 +354,7 @@ groups:
           summary: A shard on {{ $labels.instance }} is {{ $value | humanizeDuration }} ahead of the clocks
           description: Keys may have expired early, and TTLs do not work until the shard has set its time back. See `sherd status`.
       - alert: SherdLogSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(sherd_log_sync_duration_seconds_bucket[5m]))) > 0.5
+        expr: histogram_quantile(0.99, rate(sherd_log_sync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -278,6 +367,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is rejecting connections"
           description: The number of client connections has reached `maxclients`.
+      - alert: SherdLoginsFail
+        expr: >-
+          sum by (job, namespace, cluster, sherd_cluster) (
+            increase(sherd_access_denied_total{reason="auth"}[5m])
+            * on (job, namespace, cluster, instance) group_left (sherd_cluster) sherd:node:cluster
+          ) > 100
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.sherd_cluster }} has refused {{ $value | humanize }} logins in 5 minutes"
+          description: A client has an outdated password, or someone is guessing. `ACL LOG` names the users and addresses (docs/guide/runbook.md#many-logins-fail).
       - alert: SherdCertificateExpires
         # The last line covers the nodes of releases that do not name the certificate.
         expr: >-

@@ -149,7 +149,8 @@ test("docs/run/metrics.md matches the definitions", () => {
 });
 
 /** Returns the metrics that a PromQL expression uses. */
-const askedBy = (expr: string): readonly string[] => expr.match(/\b(?:sherd|process|nodejs)_[a-z0-9_]+/g) ?? [];
+const askedBy = (expr: string): readonly string[] =>
+  expr.match(/\b(?!sherd_cluster\b)(?:sherd|process|nodejs)_[a-z0-9_]+/g) ?? [];
 const familyOf = (name: string): string => name.replace(/_(bucket|sum|count)$/, "");
 
 /** Checks the page's declarations, because a metric such as garbage collection has no sample before its first event. */
@@ -178,6 +179,14 @@ test("the dashboard uses only existing metrics, and covers all of sherd's metric
   expect(metricDefinitions.map(({ name }) => name).filter((name) => !shown(name))).toEqual([]);
 });
 
+test("every query of the dashboard is limited to the chosen cluster", () => {
+  const { panels } = JSON.parse(committed("run/grafana/sherd.json")) as { panels: readonly Panel[] };
+  const chosen = '{job="$job",namespace="$namespace",cluster="$cluster",instance=~"$instance"';
+  for (const { expr } of panels.flatMap(({ targets }) => targets ?? [])) {
+    expect(expr.split(chosen).length - 1, expr).toBe(askedBy(expr).length);
+  }
+});
+
 interface Alert {
   readonly alert: string;
   readonly expr: string;
@@ -186,7 +195,7 @@ interface Alert {
 
 test("the alerts use only existing metrics and labels", () => {
   const { groups } = parseYaml(committed("run/prometheus/sherd.rules.yml")) as { groups: { rules: Alert[] }[] };
-  const alerts = groups.flatMap(({ rules }) => rules);
+  const alerts = groups.flatMap(({ rules }) => rules).filter((rule) => "alert" in rule);
   expect(alerts.length).toBeGreaterThan(10);
   for (const { alert, expr, annotations } of alerts) {
     const asked = askedBy(expr);
@@ -195,7 +204,8 @@ test("the alerts use only existing metrics and labels", () => {
     expect(asked.filter((name) => !exists(name) && !ownProxyMetrics.some((of) => of.name === name))).toEqual([]);
     const labels = metricDefinitions
       .filter(({ name }) => asked.map(familyOf).includes(name))
-      .flatMap((of) => of.labels);
+      .flatMap((of) => of.labels)
+      .concat(expr.includes("group_left (sherd_cluster)") ? ["sherd_cluster"] : []);
     const named = [...JSON.stringify(annotations).matchAll(/\$labels\.([a-z_]+)/g)].map(([, label]) => label);
     expect(
       named.filter((label) => label !== "instance" && label !== "job" && !labels.includes(label as string)),

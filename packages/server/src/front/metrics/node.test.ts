@@ -13,3 +13,10 @@ test("dropped messages are reported for each peer", () => {
     { labels: { peer: "fast" }, value: 0 },
   ]);
 });
+
+test("the cluster's id stays the same when a membership change replaces the map's", () => {
+  const info = NODE.find(({ name }) => name === "sherd_info");
+  for (const map of [{ clusterId: "first" }, { clusterId: "second", membership: { firstId: "first" } }]) {
+    expect(info?.collect({ node: { map } } as unknown as Scrape)).toMatchObject([{ labels: { cluster_id: "first" } }]);
+  }
+});

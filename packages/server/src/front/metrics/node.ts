@@ -1,5 +1,5 @@
 import { databasesIn } from "../../core/base/index.ts";
-import { comparisonOf } from "../../core/replication/cluster/index.ts";
+import { comparisonOf, originalIdOf } from "../../core/replication/cluster/index.ts";
 import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 
@@ -10,9 +10,9 @@ export const NODE: readonly MetricDefinition[] = [
     name: "sherd_info",
     type: "gauge",
     heading: "Node",
-    help: "Always 1. The labels give the node's name and version.",
-    labels: ["node", "version"],
-    collect: ({ node, version }) => one(1, { node: node.name, version }),
+    help: "Always 1. The labels give the node's name and version, and the id that its cluster was created with. Unlike the id in `sherd status`, that one never changes.",
+    labels: ["node", "version", "cluster_id"],
+    collect: ({ node, version }) => one(1, { node: node.name, version, cluster_id: originalIdOf(node.map) }),
   },
   gauge("sherd_ready", "1 if the node is serving and has caught up, as reported by /readyz; otherwise 0.", ({ node }) =>
     Number(node.ready),
