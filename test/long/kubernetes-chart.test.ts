@@ -1,9 +1,14 @@
 /** The Helm chart renders and checks its values, its Jobs' scripts work, and alerts fire (needs `helm` and `promtool`). */
+import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
+import { SHERD_CLI } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
+import { mapEventsOf } from "../../packages/server/src/core/node/cluster-map/map-events.ts";
+import type { ClusterMap } from "../../packages/server/src/core/replication/cluster/index.ts";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { newDirectory } from "../harness/directory.ts";
@@ -139,7 +144,7 @@ test("the schema and the list of known values name every value", () => {
     );
   const names = inValues(read("values.yaml")) as object;
   expect(inSchema(read("values.schema.json"))).toEqual(names);
-  expect(read("files/known-values.yaml")).toEqual({ ...names, global: null });
+  expect(inValues(read("files/known-values.yaml"))).toEqual({ ...names, global: null });
 });
 
 test("a security context is merged into the defaults, or omitted", async ({ skip }) => {
@@ -196,7 +201,7 @@ test("one alert fires for a pod that is down, for a pod that is no target, for s
   });
   const link = `sherd_peer_up{${labels},peer="db-sherd-1"}`;
   const tests = [
-    scenario("SherdNodeDown", link, `up{${labels}}`, 'up{job="other"}'),
+    scenario("SherdNodeDown", link, `up{${labels},pod="db-sherd-1"}`, 'up{job="other"}'),
     scenario("SherdNodeMissing", link),
     ...["relayed", "unstable"].map((state) => ({
       interval: "1m",
@@ -245,6 +250,8 @@ test("one alert fires for a pod that is down, for a pod that is no target, for s
       })),
     },
   ];
+  for (const { input_series } of tests)
+    input_series.push({ series: `sherd_info{${labels},node="db-sherd-0"}`, values: "1+0x80" });
   const file = join(newDirectory(), "alerts.json");
   writeFileSync(
     file,
@@ -267,7 +274,8 @@ test.for([
   ["rollback", "restore.from=backup", "That revision restores a backup"],
 ] as const)("the check refuses the %s to %s", async ([action, value, reason], { skip }) => {
   if (!hasHelm) skip(NO_HELM);
-  expect(await podWithMember("db-sherd-3").check(action, BACKUP, [...BACKUP, value])).toEqual(refusal(reason));
+  const four = [...BACKUP, "replicaCount=4"];
+  expect(await podWithMember("db-sherd-3").check(action, four, [...four, value])).toEqual(refusal(reason));
 });
 
 test("only an upgrade can unset `bootstrap.done`", async ({ skip }) => {
@@ -277,6 +285,45 @@ test("only an upgrade can unset `bootstrap.done`", async ({ skip }) => {
   expect(await pod.check("rollback", done, done)).toEqual(PASSED);
   expect(await pod.check("rollback", [], [])).toEqual(PASSED);
   expect(await pod.check("upgrade", done, [])).toEqual(PASSED);
+  expect(await pod.check("sync", done, [])).toEqual(refusal("lacks bootstrap.done"));
+  expect(await pod.check("sync", [], done)).toEqual(PASSED);
+});
+
+test("without Helm's lookup, the settings of 0.6.0's pods cannot change", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [pod, changed] = [podWithMember("db-sherd-2"), ["settings.logLevel=warn"]];
+  await pod.mount("live/legacy", []);
+  expect(await pod.check("sync", undefined, changed)).toEqual(refusal("pods of the 0.6.0 chart"));
+  expect(await pod.check("sync", undefined, [])).toEqual(PASSED);
+  expect(await pod.check("upgrade", undefined, changed)).toEqual(PASSED);
+});
+
+test("a pod that may be joining is not deleted, unlike a removed or an unscheduled one", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const peerPort = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  onTestFinished(() => void peerPort.close());
+  await once(peerPort, "listening");
+  const { port } = peerPort.address() as AddressInfo;
+  const pods = (count: number) => Array.from({ length: count }, (_, at) => ({ name: `db-sherd-${at}.test`, port }));
+  const shrink = (text: string, ...counts: readonly number[]): Promise<Run> => {
+    const pod = new JobPod({}, { status: `echo '{"nodes":[]}'`, events: `echo '${JSON.stringify({ text })}'` });
+    pod.records = counts.map(pods);
+    return pod.check("upgrade", ["replicaCount=4"], []);
+  };
+  const mapOf = (version: number, ...names: readonly string[]) =>
+    ({ version, nodes: new Map(names.map((name) => [name, { id: name, name }])) }) as unknown as ClusterMap;
+  const removalOf = (name: string): string => `${mapEventsOf(mapOf(1, name), mapOf(2))[0]?.text}`;
+  const [removal, other] = [removalOf("db-sherd-3"), removalOf("db-sherd-4")];
+  const joining = refusal("may still be joining the cluster: db-sherd-3.");
+  // A new pod has the name of a removed one.
+  expect(await shrink(removal, 4)).toEqual(joining);
+  // A removed node has just been restarted, and exits again.
+  peerPort.once("connection", () => peerPort.close());
+  expect(await shrink(removal, 4)).toEqual(PASSED);
+  expect(await shrink(other, 4)).toEqual(joining);
+  expect(await shrink(other, 3, 4)).toEqual(joining);
+  expect(await shrink(other, 3)).toEqual(PASSED);
+  expect(await shrink(other, 0)).toEqual(refusal("DNS lists none"));
 });
 
 /** Starts a node with a password. Returns the variables of a Job, and a function that sends a command. */
@@ -335,4 +382,74 @@ test("a restore that is locked out at its end says that the data is complete", a
     await call("CLIENT KILL TYPE normal");
   });
   expect(job).toEqual(refusal("The data has been restored"));
+});
+
+const RESTORING = [...BACKUP, "restore.from=backup"];
+const ENDED = [...BACKUP, "bootstrap.done=true"];
+const UNFINISHED = refusal("The restore has not succeeded");
+const HELD = refusal("a restore is running or has not succeeded");
+
+/** Runs the gate of a backup in a release with these values. */
+async function gate(pod: JobPod, values: readonly string[]): Promise<Run> {
+  await pod.mount("etc/sherd", values);
+  return pod.run("backup-gate.cjs", "/backups");
+}
+
+test("without Helm's lookup, backups begin only after a restore has succeeded", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { cluster, call, env } = await startNode();
+  const pod = new JobPod(env, { wait: "true", restore: "test -e succeeds" });
+  await call("SET some keys");
+  // The Job has not run yet.
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(UNFINISHED);
+  expect(await gate(pod, RESTORING)).toEqual(HELD);
+
+  // An earlier backup of this cluster says nothing about the restore.
+  await call("SHERD.LASTBACKUP NOW");
+  expect(await pod.run("restore.cjs", "/backups")).toEqual(refusal("exit code 1"));
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(UNFINISHED);
+  expect(await gate(pod, ENDED)).toEqual(HELD);
+
+  writeFileSync(join(pod.root, "succeeds"), "");
+  expect(await pod.run("restore.cjs", "/backups")).toEqual(PASSED);
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(PASSED);
+  expect(await gate(pod, ENDED)).toEqual(PASSED);
+
+  await cluster.kill(cluster.firstNode.name);
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(refusal("cannot be asked whether the restore"));
+});
+
+test("a real backup is restored into a new cluster, and the restore is ended", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const [lost, { call, env }, backups] = [await startNode(), await startNode(), newDirectory()];
+  await lost.call("SET key value");
+  const backup = await run(process.execPath, [SHERD_CLI, "backup", backups, "--users"], { env: lost.env });
+  expect(backup.code, backup.output).toBe(0);
+  const pod = new JobPod(env, { wait: "true" });
+  expect(await pod.run("restore.cjs", backups, "--users")).toEqual({ code: 0, output: expect.any(String) });
+  expect([await call("DBSIZE"), await call("ACL USERS")]).toEqual([1, [expect.anything()]]);
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(PASSED);
+});
+
+test("a restore stops an archiver that still runs, and can be given up", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { call, env } = await startNode();
+  await call("SET some keys");
+  const pod = new JobPod(env, {
+    wait: "true",
+    // The second start of the archiver ends its script.
+    backup: "test -e archiver && exit; echo $$ > archiver; exec sleep 60",
+    restore: 'test -d "/proc/$(cat archiver)" || exit 7',
+  });
+  await pod.mount("etc/sherd", ENDED);
+  const archiver = pod.run("archiver.cjs", "/archive");
+  await expect.poll(() => existsSync(join(pod.root, "archiver")), PATIENCE).toBe(true);
+  expect(await pod.run("restore.cjs", "/archive")).toEqual(refusal("exit code 7"));
+
+  const accepted = [...ENDED, "restore.acceptUnfinished=true"];
+  const other = new JobPod(env);
+  expect(await gate(other, accepted)).toEqual(PASSED);
+  expect(await other.check("sync", RESTORING, accepted)).toEqual(PASSED);
+  expect(await gate(other, ENDED)).toEqual(PASSED);
+  expect(await archiver).toEqual({ code: 0, output: expect.stringContaining("A restore has begun") });
 });

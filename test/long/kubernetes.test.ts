@@ -163,7 +163,9 @@ describe.skipIf(missing !== undefined).concurrent("Kubernetes", { timeout: 900_0
     await site.must(`${restore} --set restore.at=2001-01-01T00:00:00Z
       k wait --for condition=Failed job/db-sherd-restore --timeout 120s`);
     expect(await site.refused(manual("Restoring", 1))).toContain("The restore has not succeeded");
-    await site.must(`k delete job db-sherd-restore; ${restore} --set restore.at= --wait --wait-for-jobs`);
+    const withoutJob = `k delete job db-sherd-restore\n${manual("Restoring", 1)}`;
+    expect(await site.refused(withoutJob)).toContain("The restore has not succeeded");
+    await site.must(`${restore} --set restore.at= --wait --wait-for-jobs`);
     await site.verify(await site.password("db-password-2"));
 
     // The second loss takes the Secret too.

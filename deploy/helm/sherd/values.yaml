@@ -3,7 +3,7 @@
 image:
   # Build deploy/Dockerfile, and push the image to your registry.
   repository: sherd
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. Quote a tag such as "1.0" or "007", which YAML would change.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -126,6 +126,7 @@ networkPolicy:
 backup:
   enabled: false
   schedule: "17 3 * * *"
+  # With null, all backups are kept.
   keep: 7
   # Whether backups include the ACL users, with the hashes of their passwords.
   users: true
@@ -165,6 +166,8 @@ restore:
   settings: true
   # Further options of `sherd restore`, such as --skip-existing after an interruption.
   extraArgs: []
+  # Ends a restore that has not succeeded. The cluster's data then becomes the newest backup, even if it is incomplete.
+  acceptUnfinished: false
   # The default is that of `archive` or `backup`.
   resources: {}
 

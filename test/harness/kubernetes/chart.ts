@@ -31,9 +31,12 @@ export const settingsOf = (values: readonly string[]): string[] =>
   [`bootstrap.id=${CLUSTER_ID}`, ...values].flatMap((value) => ["--set", value]);
 
 /** Renders the release `db` in the namespace `test`, without its hooks. Throws Helm's error. */
-export async function renderAll(...values: readonly string[]): Promise<Manifest[]> {
-  const args = ["template", "db", CHART, "--namespace", "test", "--no-hooks", ...settingsOf(values)];
-  const { code, output } = await run("helm", args);
+export const renderAll = (...values: readonly string[]): Promise<Manifest[]> =>
+  renderWith("--no-hooks", ...settingsOf(values));
+
+/** Renders that release with the given options of `helm template`. */
+export async function renderWith(...options: readonly string[]): Promise<Manifest[]> {
+  const { code, output } = await run("helm", ["template", "db", CHART, "--namespace", "test", ...options]);
   if (code !== 0) throw new Error(output);
   return parseAllDocuments(output).map((document) => document.toJS() as Manifest);
 }

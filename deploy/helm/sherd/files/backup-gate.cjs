@@ -1,14 +1,23 @@
-// Keeps a new cluster from writing to a destination that has the backups of a lost one. Its empty state would
-// otherwise become the newest backup, which a restore chooses. The arguments are the destination, and optionally --wait.
+// Keeps a cluster from writing to a destination while its restore is unfinished, or while it is new and the destination has
+// the backups of a lost one. Its state would otherwise become the newest backup, which a restore chooses.
+// The arguments are the destination, and optionally --wait.
 const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { Connection, main, report, Unreachable } = require("./sherd.cjs");
+const { Connection, main, mounted, report, Unreachable } = require("./sherd.cjs");
 
 /** Each look lists the destination, which costs requests to object storage. */
 const HELD_POLL_MS = 15_000;
 const UNREACHABLE_POLL_MS = 2_000;
 
 class Held extends Error {}
+
+const readConfig = (name) => JSON.parse(readFileSync(mounted(`etc/sherd/${name}`), "utf8"));
+
+/** Argo CD without pruning and `kubectl apply` leave the backups running while restore.from is set. */
+async function isHeldByRestore(connection) {
+  const { restores, acceptsUnfinished } = readConfig("release.json");
+  return restores || (!acceptsUnfinished && (await connection.hasUnfinishedRestore()));
+}
 
 async function check(destination) {
   const connection = new Connection();
@@ -17,11 +26,15 @@ async function check(destination) {
     if (SHERD_PASSWORD && !(await connection.signIn(SHERD_PASSWORD))) {
       throw new Error("The cluster does not accept the password of auth.existingSecret (docs/run/kubernetes.md).");
     }
-    const { begun } = JSON.parse(readFileSync("/etc/sherd/cluster.json", "utf8"));
+    if (await isHeldByRestore(connection)) {
+      throw new Held(`Nothing is written to ${destination}, because a restore is running or has not succeeded.
+Repeat and end it, or give it up with restore.acceptUnfinished (docs/run/kubernetes.md#restoring).`);
+    }
+    const { begun } = readConfig("cluster.json");
     if (begun && (await connection.hasKeys())) return;
     // A cluster remembers that it has been backed up or archived. Its id cannot tell, because values may reuse one.
     const { timelines, backups } = report(["restore", destination, "--list"]);
-    const lacksBackups = backups.length > 0 && (await connection.must("SHERD.LASTBACKUP")) === "$-1";
+    const lacksBackups = backups.length > 0 && !(await connection.hasBeenBackedUp());
     const lacksArchive = timelines.length > 0 && report(["status"]).restorableToMs === undefined;
     if (!lacksBackups && !lacksArchive) return;
     throw new Held(`Nothing is written to ${destination}, because it has backups that this cluster has not made.
@@ -48,4 +61,4 @@ async function passGate(destination, waits) {
 
 if (require.main === module) main(() => passGate(process.argv[2], process.argv[3] === "--wait"));
 
-module.exports = { passGate };
+module.exports = { isHeldByRestore, passGate };

@@ -1,25 +1,48 @@
-// Runs before Helm upgrades or rolls back a release, and fails if the change would harm the running cluster.
+// Runs before an upgrade, a rollback or a sync of Argo CD, and fails if the change would harm the running cluster.
 // /target has the revision that is to be applied, and /live has the ConfigMaps of the present one.
-const { resolveSrv } = require("node:dns/promises");
 const { readFileSync } = require("node:fs");
-const { join } = require("node:path");
+const { checkMembers } = require("./members.cjs");
 const { rotatePassword } = require("./password.cjs");
-const { Connection, main, readIfExists, report, sherd, Unreachable } = require("./sherd.cjs");
+const { Connection, main, mounted, RESTORE_MARKER, readIfExists, sherd, Unreachable } = require("./sherd.cjs");
 
 const SHARDS_DEFAULT = 5;
-
-/** The volumes are mounted beside that of the scripts. */
-const mounted = (path) => join(process.argv[1], "../..", path);
 
 const isRollback = process.argv[2] === "rollback";
 const target = JSON.parse(readFileSync(mounted("target/release.json"), "utf8"));
 /** A release of the 0.6.0 chart has no such file. */
 const live = JSON.parse(readIfExists(mounted("live/current/release.json")) ?? "{}");
 const { name, namespace } = target;
+/**
+ * Helm never upgrades to revision 1, so this comes from `helm template`, as with Argo CD. The templates could then look
+ * nothing up, and the change may be a rollback.
+ */
+const isFromTemplate = !isRollback && target.revision === 1;
+
+/** Calls `action` with a connection that has the present or the previous password. */
+async function signedIn(action) {
+  const connection = new Connection();
+  try {
+    for (const password of [process.env.SHERD_PASSWORD, process.env.PREVIOUS_PASSWORD]) {
+      if (password && (await connection.signIn(password))) break;
+    }
+    return await action(connection);
+  } finally {
+    connection.close();
+  }
+}
 
 function checkSettings() {
   const { status, stderr } = sherd(["config", "node", "--config", mounted("target/sherd.yaml"), "--name", `${name}-0`]);
   if (status !== 0) throw new Error(`The nodes would not start with these settings.\n${stderr}`);
+}
+
+/** Only Helm can keep the ConfigMap of the 0.6.0 chart as it is. */
+function checkLegacySettings() {
+  if (!isFromTemplate || live.name !== undefined) return;
+  const read = (path) => readIfExists(mounted(path))?.replaceAll('"', "").trim();
+  if (read("live/legacy/sherd.yaml") === read("target/sherd.yaml")) return;
+  throw new Error(`The pods of the 0.6.0 chart would get the changed settings when they restart.
+Replace that chart without changing settings, tls or insecure, and change them after the rollout.`);
 }
 
 /** The numbers of shards with which a volume may have been created for a node to accept this file. */
@@ -30,7 +53,8 @@ function acceptedShards({ shards, preset, nodes, replicas }) {
 
 function checkBootstrap(before) {
   const after = JSON.parse(readFileSync(mounted("target/cluster.json"), "utf8"));
-  if (isRollback && before.begun && !after.begun) {
+  const mayBeRollback = isRollback || (isFromTemplate && !target.restores);
+  if (mayBeRollback && before.begun && !after.begun) {
     throw new Error(`That revision lacks bootstrap.done, so pods that lose their volumes could form an empty cluster.
 Choose a later one, or upgrade with its values and bootstrap.done=true.`);
   }
@@ -54,50 +78,40 @@ Only if the pods already refuse the present values, and the new ones are those t
 async function checkRestore() {
   if (!target.restores || live.restores) return;
   if (isRollback) throw new Error("That revision restores a backup, and would stop the backups. Choose a later one.");
-  const connection = new Connection();
   try {
-    for (const password of [process.env.SHERD_PASSWORD, process.env.PREVIOUS_PASSWORD]) {
-      if (password && (await connection.signIn(password))) break;
-    }
-    if (!(await connection.hasKeys())) return;
+    if (!(await signedIn((connection) => connection.hasKeys()))) return;
     throw new Error(`The cluster has keys, and restore.from would stop its backups. A restore needs an empty cluster.
 Leave restore.from empty, and keep bootstrap.done (docs/run/kubernetes.md#restoring).`);
   } catch (error) {
     // Pods that have lost their volumes do not answer until this upgrade unsets bootstrap.done.
     if (!(error instanceof Unreachable)) throw error;
-  } finally {
-    connection.close();
+    console.log(`${error.message} The restore will fail if the cluster has keys.`);
   }
 }
 
-const isDropped = (pod) => pod.startsWith(`${name}-`) && Number(pod.slice(name.length + 1)) >= target.replicaCount;
-
-/** DNS also knows the pods that `kubectl scale` or the 0.6.0 chart has added. */
-async function dropsPods() {
-  if (live.replicaCount > target.replicaCount) return true;
-  const records = await resolveSrv(`_peer._tcp.${target.domain}.`).catch((error) => {
-    if (error.code === "ENOTFOUND" || error.code === "ENODATA") return [];
-    throw new Error(`The pods cannot be listed: ${error.message}.`);
+/** A Job that has never run leaves no marker, so its success needs evidence too. */
+async function checkRestoreEnd() {
+  if (!live.restores || target.restores || target.acceptsUnfinished) return;
+  const advice = `Keep restore.from, and read \`kubectl -n ${namespace} logs job/${name}-restore\`.
+restore.acceptUnfinished=true ends the restore anyway. The cluster's data then becomes the newest backup, even if it is incomplete.`;
+  const hasSucceeded = await signedIn(
+    async (connection) => (await connection.hasBeenBackedUp()) && !(await connection.hasUnfinishedRestore()),
+  ).catch((error) => {
+    throw new Error(`The cluster cannot be asked whether the restore has succeeded. ${error.message}\n${advice}`);
   });
-  return records.some((record) => isDropped(record.name.split(".")[0]));
+  if (!hasSucceeded) throw new Error(`The restore has not succeeded, so backups must not begin. ${advice}`);
 }
 
-async function checkMembers() {
-  if (!(await dropsPods())) return;
-  let status;
+/** While the value is set, the backups ignore the marker, so a failure to delete it is no reason to refuse. */
+async function acceptUnfinishedRestore() {
+  if (!target.acceptsUnfinished) return;
   try {
-    status = report(["status"]);
+    await signedIn((connection) => connection.change("ACL", "DELUSER", RESTORE_MARKER));
   } catch (error) {
-    throw new Error(`The change deletes pods, and the cluster cannot be asked whether it still needs them.
-Keep replicaCount until the cluster answers, and do not change the password or TLS at the same time.\n${error.message}`);
+    console.log(
+      `${error.message}\nThe user ${RESTORE_MARKER} may remain. Backups would then stop when restore.acceptUnfinished is unset.`,
+    );
   }
-  const members = status.nodes.map((node) => node.name).filter(isDropped);
-  if (members.length === 0) return;
-  const exec = `  kubectl -n ${namespace} exec ${name}-0 -- sherd`;
-  throw new Error(`replicaCount ${target.replicaCount} would leave out members of the cluster, which can cost a quorum: ${members.join(", ")}.
-Keep replicaCount, or first move their data to the other nodes:
-${members.map((member) => `${exec} cluster remove ${member}\n${exec} wait --ready`).join("\n")}
-Then repeat the change. Once those pods are gone and \`sherd status\` does not list them, delete their volume claims.`);
 }
 
 // Helm counts a refused rollback as a revision, so a second `helm rollback` without a number has another target.
@@ -112,9 +126,12 @@ main(async () => {
     // Argo CD runs this hook before the installation too.
     if (file === undefined) return;
     await checkRestore();
+    await checkRestoreEnd();
     checkBootstrap(JSON.parse(file));
-    await checkMembers();
+    checkLegacySettings();
+    await checkMembers(live, target);
     await rotatePassword(live, target);
+    await acceptUnfinishedRestore();
   } catch (error) {
     const lines = [
       "Refused. No pod has been changed.",

@@ -1,98 +1,100 @@
-# The names of all values, for the warning about unknown ones. A template can read neither values.yaml nor the schema.
+# The names of all values, with the types to which templates/_values.tpl converts them. A value without a type is used as it is.
+# A template can read neither values.yaml nor the schema.
 global:
 image:
-  repository:
-  tag:
-  pullPolicy:
-  pullSecrets:
-replicaCount:
+  repository: optional
+  tag: tag
+  pullPolicy: optional
+  pullSecrets: references
+replicaCount: count
 bootstrap:
   id:
-  preset:
-  nodes:
-  shards:
-  replicas:
-  done:
+  preset: optional
+  nodes: count
+  shards: count
+  replicas: count
+  done: boolean
 auth:
-  existingSecret:
-  passwordKey:
-  previousSecret:
-  revokedSecret:
+  existingSecret: optional
+  passwordKey: optional
+  previousSecret: optional
+  revokedSecret: optional
 tls:
-  existingSecret:
-  clients:
-  requireClientCertificate:
-  clientSecret:
-insecure:
+  existingSecret: optional
+  clients: boolean
+  requireClientCertificate: boolean
+  clientSecret: optional
+insecure: boolean
 resources:
 persistence:
-  size:
-  storageClass:
+  size: optional
+  storageClass: optional
 settings:
-antiAffinity:
-nodeSelector:
-tolerations:
-priorityClassName:
+antiAffinity: optional
+nodeSelector: texts
+tolerations: items
+priorityClassName: optional
 nodeAffinity:
 topologySpreadConstraints:
-clusterDomain:
-serviceAccountName:
-commonLabels:
-commonAnnotations:
-podSecurityContext:
-containerSecurityContext:
-podLabels:
-podAnnotations:
-extraEnv:
+clusterDomain: optional
+serviceAccountName: optional
+commonLabels: labels
+commonAnnotations: labels
+podSecurityContext: securityContext
+containerSecurityContext: securityContext
+podLabels: labels
+podAnnotations: labels
+extraEnv: items
 extraEnvFrom:
 extraVolumes:
 extraVolumeMounts:
 initContainers:
 sidecars:
 jobs:
-  podLabels:
-  podAnnotations:
-  extraEnv:
+  podLabels: labels
+  podAnnotations: labels
+  extraEnv: items
   extraVolumes:
   extraVolumeMounts:
   checkResources:
 service:
-  type:
-  labels:
-  annotations:
-  loadBalancerClass:
+  type: optional
+  labels: labels
+  annotations: labels
+  loadBalancerClass: optional
   loadBalancerSourceRanges:
-  externalTrafficPolicy:
+  externalTrafficPolicy: optional
   nodePorts:
 networkPolicy:
-  enabled:
+  enabled: boolean
   clients:
   monitoring:
   extraIngress:
 backup:
-  enabled:
-  schedule:
-  keep:
-  users:
-  existingClaim:
+  enabled: boolean
+  schedule: optional
+  keep: count
+  users: boolean
+  existingClaim: optional
   resources:
 archive:
-  enabled:
-  url:
-  existingClaim:
-  existingSecret:
-  serviceAccountName:
-  keepDays:
-  users:
+  enabled: boolean
+  url: optional
+  existingClaim: optional
+  existingSecret: optional
+  serviceAccountName: optional
+  keepDays: decimal
+  users: boolean
   resources:
 restore:
-  from:
-  at:
-  settings:
+  from: optional
+  at: optional
+  settings: boolean
   extraArgs:
+  acceptUnfinished: boolean
   resources:
 serviceMonitor:
-  enabled:
-  interval:
-  labels:
-  credentialsSecret:
+  enabled: boolean
+  interval: duration
+  labels: labels
+  credentialsSecret: optional

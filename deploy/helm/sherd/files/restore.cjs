@@ -1,8 +1,8 @@
-// Waits for the new cluster, and runs `sherd restore` with this script's arguments.
+// Waits for the new cluster, and runs `sherd restore` with this script's arguments. The cluster is marked until that has succeeded.
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { Connection, hashOf, main, Unreachable } = require("./sherd.cjs");
+const { ARCHIVER_POLL_MS, Connection, hashOf, main, RESTORE_MARKER, Unreachable } = require("./sherd.cjs");
 
 /** The pods may have to wait for new hosts and volumes. This is the longest wait that `sherd wait` allows. */
 const READY_S_MAX = 86_400;
@@ -21,7 +21,8 @@ async function signedIn(action) {
     try {
       if (connection === undefined) {
         connection = new Connection();
-        if (!(await connection.signIn(SHERD_PASSWORD))) throw new Error("The cluster does not accept the password.");
+        if (SHERD_PASSWORD && !(await connection.signIn(SHERD_PASSWORD)))
+          throw new Error("The cluster does not accept the password.");
       }
       return await action(connection);
     } catch (error) {
@@ -52,15 +53,29 @@ async function run(...args) {
 main(async () => {
   await run("wait", "--ready", `--timeout=${READY_S_MAX}`);
   const args = process.argv.slice(2);
-  if (!(SHERD_PASSWORD && args.includes("--users"))) return run("restore", ...args);
-  // The restored default user has its old password. An open connection stays signed in, and adds that of the Secret.
-  await ping();
+  const change = (...words) => signedIn((open) => open.change(...words));
+  await change("ACL", "SETUSER", RESTORE_MARKER, "off");
+  // An archiver that still runs must see the marker before the first key.
+  await sleep(3 * ARCHIVER_POLL_MS);
   const restore = run("restore", ...args);
   await staySignedInDuring(restore);
-  const failure = await signedIn((open) => open.changeUser(`#${hashOf(SHERD_PASSWORD)}`)).catch((error) => error);
-  connection?.close();
+  // The restored default user has its old password. An open connection stays signed in, and adds that of the Secret.
+  const failure =
+    SHERD_PASSWORD && args.includes("--users")
+      ? await signedIn((open) => open.changeUser(`#${hashOf(SHERD_PASSWORD)}`)).catch((error) => error)
+      : undefined;
   await restore;
-  if (failure === undefined) return;
-  throw new Error(`The data has been restored, but the password of auth.existingSecret has not been added. ${failure.message}
-Delete this Job, and end the restore with auth.previousSecret set to a Secret that has the restored password.`);
+  if (failure !== undefined) {
+    throw new Error(`The data has been restored, but the password of auth.existingSecret has not been added. ${failure.message}
+End the restore with restore.acceptUnfinished=true, and with auth.previousSecret set to a Secret that has the restored password.`);
+  }
+  try {
+    // All data is now that of a backup. The check tells by this record that the Job has run.
+    await change("SHERD.LASTBACKUP", "NOW");
+    await change("ACL", "DELUSER", RESTORE_MARKER);
+  } catch (error) {
+    throw new Error(`The data has been restored, but the cluster has not recorded that. ${error.message}
+End the restore with restore.acceptUnfinished=true.`);
+  }
+  connection.close();
 });

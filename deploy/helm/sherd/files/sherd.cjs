@@ -4,6 +4,7 @@ const { createHash } = require("node:crypto");
 const { once } = require("node:events");
 const { existsSync, readFileSync } = require("node:fs");
 const net = require("node:net");
+const { join } = require("node:path");
 const tls = require("node:tls");
 
 const RESP_PORT = 6379;
@@ -13,7 +14,15 @@ const REPLY_MS_MAX = 20_000;
 const OUTPUT_BYTES_MAX = 256 * 1024 * 1024;
 
 /** An election makes the outcome of one change unknown. More in a row mean that the cluster is not stable. */
-const ACL_ATTEMPTS_MAX = 3;
+const CHANGE_ATTEMPTS_MAX = 3;
+
+/**
+ * This user, who cannot log in, exists from the start of a restore until its success. The cluster thus knows of a failed
+ * restore however the manifests are applied. A key would not do, because a restore needs an empty cluster.
+ */
+const RESTORE_MARKER = "sherd-restore-unfinished";
+/** The interval at which a running archiver looks for the nodes and for that user. */
+const ARCHIVER_POLL_MS = 1_000;
 
 /** The cluster did not answer. */
 class Unreachable extends Error {}
@@ -32,6 +41,9 @@ function report(args, env) {
   if (status === 0 || (status === 1 && stdout !== "")) return JSON.parse(stdout);
   throw stderr.includes("SHERD_UNREACHABLE") ? new Unreachable(stderr) : new Error(stderr);
 }
+
+/** The volumes are mounted beside that of the scripts. */
+const mounted = (path) => join(process.argv[1], "../..", path);
 
 const readIfExists = (path) => (existsSync(path) ? readFileSync(path, "utf8") : undefined);
 
@@ -81,15 +93,33 @@ class Connection {
     return reply;
   }
 
-  /** Applies ACL rules to the default user. They must be idempotent, because an unknown outcome repeats them. */
-  async changeUser(...rules) {
+  /** Runs a command that must be idempotent, because an unknown outcome repeats it. */
+  async change(...words) {
     for (let attempt = 1; ; attempt++) {
-      const reply = await this.call("ACL", "SETUSER", "default", ...rules);
-      if (reply === "+OK") return;
-      if (!reply.startsWith("-INDETERMINATE") || attempt === ACL_ATTEMPTS_MAX) {
-        throw new Error(`The password change has failed, and can be repeated: ${reply.slice(1)}`);
+      const reply = await this.call(...words);
+      if (!reply.startsWith("-")) return;
+      if (!reply.startsWith("-INDETERMINATE") || attempt === CHANGE_ATTEMPTS_MAX) {
+        throw new Error(`${words[0]} ${words[1]} has failed, and can be repeated: ${reply.slice(1)}`);
       }
     }
+  }
+
+  /** Applies ACL rules to the default user. */
+  changeUser(...rules) {
+    return this.change("ACL", "SETUSER", "default", ...rules);
+  }
+
+  /** If this returns true, the connection must be closed, because the rest of the reply may be unread. */
+  async hasUnfinishedRestore() {
+    const reply = await this.call("ACL", "GETUSER", RESTORE_MARKER);
+    if (/^\*\d/.test(reply)) return true;
+    // A default user without access to ACL cannot have begun a restore.
+    if (/^([$*]-1|-NOPERM)/.test(reply)) return false;
+    throw new Unreachable(`The cluster cannot tell whether a restore is unfinished: ${reply.slice(1)}`);
+  }
+
+  async hasBeenBackedUp() {
+    return (await this.must("SHERD.LASTBACKUP")) !== "$-1";
   }
 
   /** Signs in as the default user, and returns whether the password is right. */
@@ -124,4 +154,15 @@ function main(body) {
   });
 }
 
-module.exports = { Connection, hashOf, main, readIfExists, report, sherd, Unreachable };
+module.exports = {
+  ARCHIVER_POLL_MS,
+  Connection,
+  hashOf,
+  main,
+  mounted,
+  RESTORE_MARKER,
+  readIfExists,
+  report,
+  sherd,
+  Unreachable,
+};

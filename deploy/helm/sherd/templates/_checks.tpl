@@ -10,6 +10,9 @@
 {{- fail "tls.requireClientCertificate needs tls.existingSecret and tls.clients." -}}
 {{- end -}}
 {{- $clientAuth := .Values.settings.tlsClientAuth | default (ternary "require" "no" (hasKey .Values.settings "tlsCa")) -}}
+{{- if not (has $clientAuth (list "no" "optional" "require")) -}}
+{{- fail "settings.tlsClientAuth must be no or optional. To require client certificates, set tls.requireClientCertificate." -}}
+{{- end -}}
 {{- if and (eq $clientAuth "require") (not .Values.tls.requireClientCertificate) -}}
 {{- fail "The settings require client certificates, which the probes would lack. Set tls.requireClientCertificate instead." -}}
 {{- end -}}
@@ -21,8 +24,8 @@
 {{- if lt (int .Values.replicaCount) (int .Values.bootstrap.nodes) -}}
 {{- fail "replicaCount must be at least bootstrap.nodes. For a new cluster of one node, set bootstrap.nodes and bootstrap.replicas to 1." -}}
 {{- end -}}
-{{- if gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes) -}}
-{{- fail "bootstrap.replicas must be at most bootstrap.nodes." -}}
+{{- if or (not .Values.bootstrap.replicas) (gt (int .Values.bootstrap.replicas) (int .Values.bootstrap.nodes)) -}}
+{{- fail "bootstrap.replicas must be at least 1, and at most bootstrap.nodes." -}}
 {{- end -}}
 {{- if not (has (.Values.bootstrap.preset | default "") (list "" "redis")) -}}
 {{- fail "bootstrap.preset must be redis or empty." -}}
@@ -35,6 +38,12 @@
 {{- end -}}
 {{- if and (.Values.restore).from .Values.bootstrap.done -}}
 {{- fail "restore.from needs a new cluster, so it excludes bootstrap.done. After a restore, set restore.from to an empty string." -}}
+{{- end -}}
+{{- if and .Values.restore.from .Values.restore.acceptUnfinished -}}
+{{- fail "restore.acceptUnfinished ends a restore, so it excludes restore.from. Unset it before you begin another one." -}}
+{{- end -}}
+{{- if and .Values.backup.enabled (eq (toString .Values.backup.keep) "0") -}}
+{{- fail "backup.keep must be at least 1. With null, all backups are kept." -}}
 {{- end -}}
 {{- if not (has .Values.antiAffinity (list "required" "preferred")) -}}
 {{- fail "antiAffinity must be required or preferred." -}}
@@ -50,7 +59,7 @@
 {{- $prefix := last . -}}
 {{- range $key, $value := first . -}}
 {{- if not (hasKey $known $key) }} {{ $prefix }}{{ $key }}
-{{- else if and (get $known $key) (kindIs "map" $value) }}{{ include "sherd.unknownValues" (list $value (get $known $key) (printf "%s%s." $prefix $key)) }}
+{{- else if and (kindIs "map" (get $known $key)) (kindIs "map" $value) }}{{ include "sherd.unknownValues" (list $value (get $known $key) (printf "%s%s." $prefix $key)) }}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -48,6 +48,7 @@
   "domain" (include "sherd.domain" .)
   "replicaCount" (int .Values.replicaCount)
   "restores" (not (empty (.Values.restore).from))
+  "acceptsUnfinished" (not (empty .Values.restore.acceptUnfinished))
   "backsUp" (not (empty (or .Values.backup.enabled (.Values.archive).enabled)))
   "auth" (dict "secret" ($auth.existingSecret | default "") "key" $auth.passwordKey "previousSecret" ($auth.previousSecret | default "") "revokedSecret" ($auth.revokedSecret | default ""))
   | toPrettyJson -}}

@@ -1,3 +1,4 @@
+{{- include "sherd.readValues" . -}}
 {{- if and (.Values.archive).enabled (not (.Values.restore).from) -}}
 {{- $archive := .Values.archive -}}
 {{- $destination := include "sherd.destination" (list . "archive") | fromJson -}}

@@ -1,6 +1,8 @@
+{{- include "sherd.readValues" . -}}
 {{- if and .Values.backup.enabled (not (.Values.restore).from) -}}
 {{- $destination := include "sherd.destination" (list . "backup") | fromJson -}}
-{{- $command := list "sherd" "backup" $destination.path (print "--keep=" (int .Values.backup.keep)) -}}
+{{- $command := list "sherd" "backup" $destination.path -}}
+{{- with .Values.backup.keep }}{{ $command = append $command (print "--keep=" .) }}{{ end -}}
 {{- if dig "users" true .Values.backup }}{{ $command = append $command "--users" }}{{ end -}}
 apiVersion: batch/v1
 kind: CronJob

@@ -1,6 +1,7 @@
+{{- include "sherd.readValues" . -}}
 {{- /* A rollback renders nothing, but it runs the hooks that were stored with its target. */ -}}
 {{- $name := include "sherd.fullname" . -}}
-{{- $scripts := include "sherd.scripts" (list . "check.cjs" "password.cjs") | fromJson -}}
+{{- $scripts := include "sherd.scripts" (list . "check.cjs" "members.cjs" "password.cjs") | fromJson -}}
 {{- $release := set (include "sherd.release" . | fromJson) "revision" .Release.Revision -}}
 {{- $target := dict "release.json" (toJson $release) "sherd.yaml" (include "sherd.settings" .) "cluster.json" (include "sherd.clusterFile" (list . .Values.bootstrap.preset)) -}}
 {{- /* A Job is immutable, and `helm template | kubectl apply` leaves it behind, so other values give it another name. */ -}}

@@ -1,6 +1,8 @@
+{{- include "sherd.readValues" . -}}
 {{- /*
 Pods of the 0.6.0 chart mount this ConfigMap, and must be able to restart until the rollout has replaced them. It keeps
-its contents, and is dropped once no pod needs it. Without access to Kubernetes, it is rendered as 0.6.0 would.
+its contents, and is dropped once no pod needs it. Without access to Kubernetes, it is rendered as 0.6.0 would,
+and the check refuses settings that would change it.
 */ -}}
 {{- $name := include "sherd.fullname" . -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}

@@ -1,4 +1,4 @@
-{{- include "sherd.check" . -}}
+{{- include "sherd.readValues" . -}}
 # All revisions of the pods share this file, so that bootstrap.done restarts none. The check refuses other changes.
 apiVersion: v1
 kind: ConfigMap

@@ -1,3 +1,4 @@
+{{- include "sherd.readValues" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,3 +1,4 @@
+{{- include "sherd.readValues" . -}}
 {{- if (.Values.networkPolicy).enabled -}}
 {{- $policy := .Values.networkPolicy -}}
 apiVersion: networking.k8s.io/v1

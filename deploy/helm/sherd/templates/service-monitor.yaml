@@ -1,3 +1,4 @@
+{{- include "sherd.readValues" . -}}
 {{- if .Values.serviceMonitor.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -12,7 +13,7 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      # The alert rules recognize sherd's targets by this label. The job has the Service's name, which keeps releases apart.
+      # The alert rules recognize sherd's targets by this label. The labels job and namespace keep releases apart.
       relabelings:
         - { action: replace, targetLabel: app, replacement: sherd }
       {{- if include "sherd.clientTls" . }}

@@ -1,3 +1,4 @@
+{{- include "sherd.readValues" . -}}
 {{- $service := .Values.service | default dict -}}
 # This Service gives every pod a DNS name. The nodes must find each other before any of them is ready.
 apiVersion: v1

@@ -1,6 +1,7 @@
+{{- include "sherd.readValues" . -}}
 {{- $name := include "sherd.fullname" . -}}
 {{- $domain := include "sherd.domain" . -}}
-{{- $stopWait := int (dig "stopWaitSeconds" 600 (.Values.settings | default dict)) -}}
+{{- $stopWait := int (dig "stopWaitSeconds" 600 .Values.settings) -}}
 {{- $files := dict "sherd.yaml" (include "sherd.settings" .) -}}
 {{- if .Values.tls.requireClientCertificate }}{{ $_ := set $files "probe.cjs" (.Files.Get "files/probe.cjs") }}{{ end -}}
 apiVersion: apps/v1
@@ -184,4 +185,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size }}
+            storage: {{ .Values.persistence.size | required "Set persistence.size." | quote }}
