@@ -9,6 +9,8 @@ const PROGRAM = inPackages("server/program");
 const CLIENT = inPackages("client/dist");
 const CLIENT_CJS = join(CLIENT, "cjs");
 const CLIENT_ENTRIES = ["index", "protocol/index"];
+/** Every start would have to read the other comments. */
+export const COMMENTS = { legal: true, annotation: false, jsdoc: false };
 
 function write(path, text) {
   mkdirSync(dirname(path), { recursive: true });
@@ -53,7 +55,13 @@ export async function bundleLibraries(options) {
     moduleSideEffects: (id) => ([SERVER, CLIENT].some((own) => id.startsWith(own)) ? false : undefined),
   };
   const server = await rolldown({ ...options, input: join(SERVER, "index.js"), treeshake });
-  await server.write({ file: join(PROGRAM, "index.mjs"), codeSplitting: false });
-  await server.write({ file: join(PROGRAM, "index.cjs"), codeSplitting: false, format: "cjs", strict: true });
+  await server.write({ file: join(PROGRAM, "index.mjs"), codeSplitting: false, comments: COMMENTS });
+  await server.write({
+    file: join(PROGRAM, "index.cjs"),
+    codeSplitting: false,
+    comments: COMMENTS,
+    format: "cjs",
+    strict: true,
+  });
   await server.close();
 }

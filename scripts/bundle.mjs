@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bundleConsole, isConsoleCurrent } from "./bundle-console.mjs";
-import { bundleLibraries, writeEntryPoints } from "./bundle-libraries.mjs";
+import { bundleLibraries, COMMENTS, writeEntryPoints } from "./bundle-libraries.mjs";
 
 const PACKAGE = fileURLToPath(new URL("../packages/server", import.meta.url));
 const COMPILED = join(PACKAGE, "dist");
@@ -45,6 +45,18 @@ const places = {
     }),
 };
 
+const HTTP = "\0http.cjs";
+/**
+ * Loads `node:http` with `require`. An `import` reads all of its exports, and one of them loads Node's implementation of
+ * `fetch`, which takes about 40 ms in each thread.
+ */
+const httpWithoutFetch = {
+  name: "http without fetch",
+  resolveId: (id, importer, { kind }) =>
+    /^(node:)?http$/.test(id) && importer !== HTTP && kind === "import-statement" ? HTTP : undefined,
+  load: (id) => (id === HTTP ? 'module.exports = require("node:http");' : undefined),
+};
+
 /**
  * Returns the licences of the libraries whose code is in `modules`. The licences must be distributed with that code.
  */
@@ -68,12 +80,18 @@ async function bundle() {
   writeEntryPoints();
   const { rolldown } = await import("rolldown");
   const input = Object.fromEntries(ENTRIES.map((name) => [name, join(COMPILED, `${name}.js`)]));
-  const options = { platform: "node", plugins: [places], external: OPTIONAL, checks: { eval: false } };
+  const options = {
+    platform: "node",
+    plugins: [places, httpWithoutFetch],
+    external: OPTIONAL,
+    checks: { eval: false },
+  };
   const build = await rolldown({ ...options, input });
   const { output } = await build.write({
     dir: PROGRAM,
     entryFileNames: "[name].js",
     chunkFileNames: "shared/[name]-[hash].js",
+    comments: COMMENTS,
   });
   await build.close();
   const modules = output.flatMap((chunk) => (chunk.type === "chunk" ? Object.keys(chunk.modules) : []));
@@ -86,6 +104,12 @@ try {
   if (folder() !== "program") await bundle();
   if (!isConsoleCurrent()) await bundleConsole(noticeOf);
 } catch (error) {
+  // A package has no libraries outside the bundle. npm sets this variable while it builds one from a git URL.
+  const { npm_command: command, _PACOTE_NO_PREPARE_: gitUrl } = process.env;
+  if (command === "pack" || command === "publish" || gitUrl !== undefined) {
+    const advice = "Build it with Node.js 22.12 or newer, or install sherd from its tarball.";
+    throw new Error(`Bundling failed, so the package cannot be built. ${advice}`, { cause: error });
+  }
   // The bundler supports fewer platforms and versions of Node than sherd does.
   console.error(
     "Bundling failed. sherd still works, but has no console or CommonJS build, and may start more slowly.",

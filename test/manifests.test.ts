@@ -6,11 +6,13 @@ const here = (path: string): string => fileURLToPath(new URL(path, import.meta.u
 
 type Manifest = Readonly<Record<string, unknown>>;
 
-test("the published package has the same dependencies and exports as packages/server", () => {
+test("the published package has the same exports as packages/server", () => {
   const read = (path: string) => JSON.parse(readFileSync(here(path), "utf8")) as Manifest;
   const server = read("../packages/server/package.json");
   const installed = read("../package.json");
-  for (const field of ["name", "version", "engines", "dependencies"]) expect(installed[field]).toEqual(server[field]);
+  for (const field of ["name", "version", "engines"]) expect(installed[field]).toEqual(server[field]);
+  // The bundle contains all other libraries.
+  expect(installed["dependencies"]).toEqual({ "@sherd/client": server["version"] });
 
   // The texts are compared, because the order of conditions matters.
   for (const field of ["bin", "main", "types", "typesVersions", "exports"]) {

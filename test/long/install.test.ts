@@ -8,14 +8,16 @@ import { expect, test } from "vitest";
 import { newDirectory } from "../harness/directory.ts";
 import { NO_REGISTRY, run } from "../harness/external-programs.ts";
 import { installAndUse, TIMEOUT } from "../harness/install.ts";
+import { testRecipe } from "../harness/test-recipe.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const COMPILERS = ["typescript-5@npm:typescript@5.9.3", "typescript@7.0.2"];
-const TOOLS = [...COMPILERS, "@types/node@20.19.43", "jest@30.5.2"];
+const TOOLS = [...COMPILERS, "@types/node@20.19.43", "jest@30.5.2", "ioredis@6.0.0"];
 
 const BOTH_BUILDS = `
   const assert = require("node:assert");
+  for (const name of ["sherd/core/node", "sherd/platform/leveldb"]) import(name);
   for (const name of ["sherd", "sherd/client", "@sherd/client", "@sherd/client/protocol"]) import(name).then((esm) => {
     const cjs = require(name);
     assert.deepEqual(Object.keys(cjs).sort(), Object.keys(esm));
@@ -62,6 +64,7 @@ test(
     await node("--eval", 'import("./program.mjs").then(({ main }) => main())');
     await node("--eval", BOTH_BUILDS);
     writeFileSync(join(cwd, "program.test.js"), 'test("sherd", require("./program.js").main, 60_000);');
+    writeFileSync(join(cwd, "recipe.test.js"), testRecipe("jest"));
     await node("node_modules/jest/bin/jest.js");
   },
 );

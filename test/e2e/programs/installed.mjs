@@ -1,9 +1,13 @@
 // Run where sherd is installed: node installed.mjs PORT PORT PORT PORT PORT. A node in this program, used by the client
 // and by the command, each of which finds its files in the installed package.
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { argv } from "node:process";
+import { createServer } from "node:http";
+import { devNull } from "node:os";
+import { argv, env } from "node:process";
 import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import { startNode } from "sherd";
 import { RespConnection } from "sherd/client";
 
@@ -22,6 +26,30 @@ for (const path of ["/", "/console/app.js", "/console/app.css", "/console/api/st
   const text = await response.text();
   if (!response.ok) throw new Error(`The console's ${path} is not served: ${text}`);
 }
+
+// The client for S3 is loaded at its first use. This server has no objects, and accepts every upload.
+const uploads = [];
+const bucket = createServer((request, response) => {
+  if (request.method === "PUT") uploads.push(request.url);
+  else response.statusCode = 404;
+  request
+    .resume()
+    .on("end", () => response.end(request.method === "GET" ? "<Error><Code>NoSuchKey</Code></Error>" : ""));
+});
+await once(bucket.listen(0, "127.0.0.1"), "listening");
+const aws = {
+  AWS_ENDPOINT_URL: `http://127.0.0.1:${bucket.address().port}`,
+  AWS_ACCESS_KEY_ID: "test",
+  AWS_SECRET_ACCESS_KEY: "test",
+  AWS_CONFIG_FILE: devNull,
+  AWS_SHARED_CREDENTIALS_FILE: devNull,
+  AWS_REGION: "us-east-1",
+  AWS_EC2_METADATA_DISABLED: "true",
+};
+const exporting = ["export", "s3://bucket/keys.jsonl", "--port", `${respPort}`];
+await promisify(execFile)("node_modules/.bin/sherd", exporting, { env: { PATH: env.PATH, ...aws } });
+bucket.close();
+if (!uploads.some((url) => url.includes("keys.jsonl"))) throw new Error("The export was not uploaded.");
 
 // The README's program, with this node's port in place of the default one.
 writeFileSync("readme.mjs", readFileSync("readme.mjs", "utf8").replace(":7379", `:${clusterPort}`));

@@ -22,6 +22,7 @@ import { EventLog } from "../core/service/event-log/index.ts";
 import { openStore, type Store } from "../core/storage/store/index.ts";
 import { type Log, type LogHandler, openLog } from "../core/storage/wal/index.ts";
 import { openPeers, type Peers, type PeersHandler } from "../core/transport/index.ts";
+import { loadGrpc } from "../front/index.ts";
 import { FileApplyMarker, openPlatformDisk } from "../platform/disk/index.ts";
 import { newOperationTable, type OperationTable, oldestOperationsIn } from "../platform/disk-operations.ts";
 import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
@@ -73,6 +74,8 @@ interface Parts {
 /** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
 export const startNode: StartNode = async (config) => {
   checkPlatform();
+  // A node with peers does this before they wait for its replies.
+  if (config.temporaryCluster === undefined) await loadGrpc();
   const cleanup = new CleanupStack((what, ms) => {
     if (ms >= CLOSE_SLOW_MS) config.logger.info({ component: "node", ms: Math.round(ms) }, `closing ${what} was slow`);
   });
@@ -325,6 +328,12 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly isBootstrapped = (): boolean =>
     this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
   readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (request, answer) => {
+    const { temporaryCluster, clusterId: cluster, name } = this.#config;
+    if (temporaryCluster !== undefined) {
+      // A node with a cluster file expects a member of its own cluster at this address.
+      if (request.plan !== undefined) return answer({ kind: "other", cluster, detail: name });
+      return answer({ kind: "no", cluster, detail: `${name} is a temporary node, which admits no other nodes` });
+    }
     const { token } = request;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With peer TLS, the sender has already presented a certificate signed by the cluster's CA.
@@ -356,6 +365,11 @@ class ComposedNode implements RunningNode {
     this.ready = new Promise((resolve) => {
       markReady = resolve;
     });
+    const checkReady = (): void => {
+      if (this.#isReady || !node.status().ready) return;
+      this.#isReady = true;
+      markReady();
+    };
     const rescue = new RescueWatch(parts.config.dataDirectory, node);
     let checkedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
@@ -367,15 +381,14 @@ class ComposedNode implements RunningNode {
         this.#checkDisk();
         void rescue.poll();
       }
-      if (!this.#isReady && node.status().ready) {
-        this.#isReady = true;
-        markReady();
-      }
+      checkReady();
     });
     const clock = new TickClock(env, peers, node.components.loop, (ms) => timer.set(ms));
     scheduler.start(() => {
       node.components.loop.runIteration();
       clock.afterIteration();
+      // A temporary node has nothing to catch up on, so it needs only a few of these checks.
+      if (parts.config.temporaryCluster !== undefined) checkReady();
     });
     scheduler.request();
     this.#checkDisk();

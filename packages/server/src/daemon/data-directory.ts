@@ -7,6 +7,7 @@ import { PEERS_FILE } from "../core/transport/index.ts";
 import type { ClusterFile } from "../planning/cluster-file.ts";
 import { belongsToVolume, lockDirectory } from "../platform/disk/index.ts";
 import { explainPermissionError } from "../platform/owner.ts";
+import { skipsSyncs } from "../platform/syncs.ts";
 import { ensureDirectory, syncDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,
@@ -20,6 +21,7 @@ import {
   writeIdentity,
 } from "./identity.ts";
 import type { StartProgress } from "./start-progress.ts";
+import { checkKindOfDirectory } from "./temporary-directory.ts";
 
 /** The directory holds all values and password hashes, so other users of the host must not read it. */
 const PRIVATE = 0o700;
@@ -69,6 +71,7 @@ export async function openDataDirectory(
   const path = resolve(directory);
   return usingDirectory(path, async () => {
     checkAccess(path);
+    checkKindOfDirectory(path);
     checkForeign(path);
     ensureDirectory(dirname(path));
     ensureDirectory(path, { mode: PRIVATE });
@@ -107,7 +110,7 @@ export async function openDataDirectory(
         writeProgress: async (progress) => {
           const { runFile } = dataPaths(path);
           await writeFile(runFile + TEMP_SUFFIX, `${JSON.stringify({ ...run, progress }, undefined, 2)}\n`, {
-            flush: true,
+            flush: !skipsSyncs(),
           });
           await rename(runFile + TEMP_SUFFIX, runFile);
         },

@@ -1,5 +1,6 @@
 import * as nodeFs from "node:fs";
 import { dirname } from "node:path";
+import { skipsSyncs } from "../platform/syncs.ts";
 
 /** The subset of `node:fs` in use. Tests replace it to simulate a crash between any two calls. */
 export type FileSystem = Pick<
@@ -28,7 +29,7 @@ export function writeFileDurably(path: string, text: string, fs: FileSystem = no
   try {
     const bytes = Buffer.from(text);
     for (let at = 0; at < bytes.length; ) at += fs.writeSync(file, bytes, at);
-    fs.fsyncSync(file);
+    if (!skipsSyncs()) fs.fsyncSync(file);
   } finally {
     fs.closeSync(file);
   }
@@ -73,7 +74,7 @@ export function ensureDirectory(
 
 export function syncDirectory(path: string, fs: FileSystem = nodeFs): void {
   // Windows cannot open a directory. Its file system journals directory changes instead.
-  if (process.platform === "win32") return;
+  if (process.platform === "win32" || skipsSyncs()) return;
   const directory = fs.openSync(path, "r");
   try {
     fs.fsyncSync(directory);

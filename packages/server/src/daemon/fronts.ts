@@ -128,7 +128,8 @@ export async function openFronts(
   try {
     open.push(await startResp(connections, { ...at(addresses.respPort), redirect: false }));
     open.push(await startResp(connections, { ...at(addresses.clusterPort), redirect: true }));
-    open.push(await startGrpc(node, { ...at(addresses.grpcPort), ...grpcOptions(config, grpc), access }));
+    const onDemand = config.temporaryCluster !== undefined;
+    open.push(await startGrpc(node, { ...at(addresses.grpcPort), ...grpcOptions(config, grpc), access, onDemand }));
     const http = await startHttp(node, {
       ...at(addresses.httpPort),
       socketLimit: httpLimit,

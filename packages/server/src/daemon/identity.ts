@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import * as nodeFs from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { z } from "zod";
 import {
   type BootCounter,
@@ -28,7 +28,9 @@ import { bootstrapPlan } from "../planning/plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "../planning/plan-json.ts";
 import { presetVariantsOf } from "../planning/preset.ts";
 import { belongsToVolume } from "../platform/disk/index.ts";
+import { skipsSyncs } from "../platform/syncs.ts";
 import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
+import { temporaryDataError } from "./temporary-directory.ts";
 
 /** The subdirectory that holds the lock (see `platform/disk`). */
 export const LOCK_DIRECTORY = "lock";
@@ -37,6 +39,8 @@ export const BOOTSTRAPPED = "bootstrapped";
 /** This file marks that the node was removed from its cluster and should not be restarted. */
 export const REMOVED = "removed";
 const IDENTITY_FILE = "identity.json";
+/** A temporary node stores this in place of its identity, so no release can open its directory or a copy of it. */
+const TEMPORARY_IDENTITY = '{ "temporary": true }\n';
 
 /** The identity of a data directory, stored in `identity.json`. */
 export interface Identity {
@@ -186,6 +190,7 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 
 /** The identity is durable when this function returns. */
 export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
+  if (skipsSyncs()) return writeFileDurably(dataPaths(path).identity, TEMPORARY_IDENTITY, fs);
   const { directoryLevel: format, minPeerLevel: least, deadNodes: without, createdLevel: created } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
   const levelFields = format === LEVEL_1 ? { format } : { format, least, without, created };
@@ -198,6 +203,7 @@ export const identityOf = (path: string): Identity => readIdentity(dataPaths(pat
 
 function readIdentity(path: string, fs: FileSystem): Identity {
   const text = fs.readFileSync(path, "utf8");
+  if (text === TEMPORARY_IDENTITY) throw temporaryDataError(dirname(path));
   let json: unknown;
   try {
     json = JSON.parse(text);

@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import type { ClusterId } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { type ClusterMap, originalIdOf } from "../core/replication/cluster/index.ts";
+import { skipsSyncs } from "../platform/syncs.ts";
 import { syncDirectory } from "./durable-file.ts";
 
 const PREFIX = "changed-";
@@ -38,7 +39,7 @@ export class MembershipMarker {
     const path = membershipMarkerPath(this.#data, originalIdOf(map));
     try {
       // Other nodes on this host may write the file concurrently. That is harmless, because only its existence matters.
-      if (!existsSync(path)) writeFileSync(path, TEXT, { flush: true });
+      if (!existsSync(path)) writeFileSync(path, TEXT, { flush: !skipsSyncs() });
       syncDirectory(this.#data);
     } catch (error) {
       // The node may lack write permission in the parent. It continues, because an operator can achieve the same

@@ -11,6 +11,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import type { DebugCommand, ReportedRole } from "../core/service/admin/index.ts";
 import type { ConsoleSettings } from "../core/service/console/index.ts";
+import type { ClusterFile } from "../planning/cluster-file.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
 
@@ -44,6 +45,8 @@ export interface GivenSettings {
   readonly closeWhenCutOff?: boolean | undefined;
   /** The size up to which the WAL may grow for an absent replica or archiver. */
   readonly walRetentionBytes?: number | undefined;
+  /** Set for a temporary node. It is the node's cluster, which has no file and admits no other node. */
+  readonly temporaryCluster?: ClusterFile | undefined;
   /** The default is the mode `protected`, without further host names. */
   readonly console?: ConsoleSettings;
   /** Overrides the defaults of the gRPC server. */

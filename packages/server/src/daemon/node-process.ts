@@ -130,7 +130,7 @@ async function run(
   const { users: userSettings, ...given } = options;
   const users = usersOfSettings(userSettings ?? {}, (warning) => warnings.push(warning));
   const { clusterFile } = options;
-  const file = clusterFile === undefined ? undefined : readClusterFile(clusterFile);
+  const file = clusterFile === undefined ? options.temporaryCluster : readClusterFile(clusterFile);
   const joins = options.join !== undefined && file?.nodes.some(({ name }) => name === options.name) !== true;
   const planned =
     file === undefined || joins ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);

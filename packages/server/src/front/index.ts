@@ -9,7 +9,7 @@
  * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */
 export { type Admitted, type ConsoleRequest, type ConsoleService, consoleRoutes, Refused } from "./console/index.ts";
-export { type CallOptions, type FinishedCall, GrpcStatistics, startGrpc } from "./grpc/index.ts";
+export { type CallOptions, type FinishedCall, GrpcStatistics, loadGrpc, startGrpc } from "./grpc/index.ts";
 export { type ExtraRoutes, openHttp, startHttp } from "./http/index.ts";
 export type { Front, ListenOptions } from "./listen.ts";
 export { MetricsEndpoint } from "./metrics/index.ts";

@@ -1,3 +1,4 @@
+import { tmpdir } from "node:os";
 import type { Worker } from "node:worker_threads";
 import { SherdError } from "../../core/base/index.ts";
 import type { NodeStatus } from "../../core/node/index.ts";
@@ -12,16 +13,20 @@ import {
 } from "../../planning/cluster-file.ts";
 import { startThread } from "../../platform/thread.ts";
 import { joinThreadPool } from "../../platform/thread-pool.ts";
+import { usingDirectory } from "../data-directory.ts";
 import { type Deferred, deferred, ignoreRejection } from "../deferred.ts";
 import { errorOf } from "../failure.ts";
 import { THREAD_END_MS_MAX } from "../limits.ts";
 import { type LocalCluster, openLocalCluster } from "../local-cluster.ts";
 import { nodeOptions } from "../node-options.ts";
-import { withFreePorts } from "../ports.ts";
-import { checkSettings, type SettingValues } from "../settings/index.ts";
+import { socketText, withFreePorts } from "../ports.ts";
+import { checkSettings } from "../settings/index.ts";
+import type { SettingValues } from "../settings/values.ts";
 import { EXIT_FAILED } from "../supervision.ts";
+import { createTemporaryDirectory, TEMPORARY_NODE_NAME, type TemporaryDirectory } from "../temporary-directory.ts";
 import { withTimeout } from "../timeout.ts";
 import type { FromWorker, ToWorker, WorkerData } from "./messages.ts";
+import { temporaryCluster } from "./temporary.ts";
 
 /** Another process can take a free port before the node listens on it. The start is then retried with other ports. */
 const FREE_PORTS_ATTEMPTS_MAX = 4;
@@ -30,10 +35,15 @@ const FREE_PORTS_ATTEMPTS_MAX = 4;
  * The settings of `sherd node` (docs/run/configuration.md), under the names used in a configuration file. Environment
  * variables and configuration files are not read.
  *
- * `data` is required. Without `cluster`, the node forms a single-node cluster, which is created at its first start. A
+ * `data` or `temporary` is required. Without `cluster`, the node forms a single-node cluster, which is created at its first start. A
  * port of 0 picks a free port. Without `cluster`, `respPort: 0` also picks free ports for those that are not set.
  */
 export interface EmbeddedOptions extends Omit<SettingValues, "proxyPort"> {
+  /**
+   * Starts a node for tests. It has the preset `redis`, listens on free loopback ports, never syncs, and removes its
+   * files when it stops. It cannot be combined with `data`, or with the settings for joining a cluster.
+   */
+  readonly temporary?: boolean;
   /** The number of shards of the single-node cluster that is created if `cluster` is not set. */
   readonly shards?: number;
   /** Makes that cluster behave like one Redis. It has no effect on existing data. */
@@ -48,6 +58,8 @@ export interface EmbeddedOptions extends Omit<SettingValues, "proxyPort"> {
 
 /** A node that runs in this program. */
 export interface EmbeddedNode {
+  /** The URL of `respPort` for any client, such as `redis://127.0.0.1:6379`, or `rediss://` with TLS. It has no password. */
+  readonly url: string;
   readonly name: string;
   readonly host: string;
   /** The port for any Redis client. `clusterPort` redirects like Redis Cluster instead of forwarding. */
@@ -80,18 +92,27 @@ export async function startNode(options: EmbeddedOptions): Promise<EmbeddedNode>
   if (typeof options !== "object" || options === null) {
     throw new SherdError("SHERD_CONFIG_INVALID", 'startNode requires an options object, such as { data: "./data" }.');
   }
-  const { onFatal, ...given } = options;
+  const { onFatal, temporary = false, ...given } = options;
+  if (typeof temporary !== "boolean")
+    throw new SherdError("SHERD_CONFIG_INVALID", "temporary: expected true or false.");
   const settings = checkSettings(given);
   if (settings.proxyPort !== undefined)
     throw new SherdError("SHERD_CONFIG_INVALID", "proxyPort is a setting of `sherd start`: call startProxy instead.");
-  if (settings.data === undefined) {
+  if (temporary) return retryingPorts(true, () => startTemporary(settings, onFatal));
+  const { data, cluster } = settings;
+  if (data === undefined) {
     throw new SherdError("SHERD_CONFIG_INVALID", "data is not set: it must name the directory for the node's data.");
   }
   const picksPorts = PORT_NAMES.some((which) => settings[which] === ANY_PORT);
+  return retryingPorts(picksPorts, () =>
+    cluster === undefined ? startAlone(settings, data, onFatal) : startInCluster(settings, cluster, onFatal),
+  );
+}
+
+async function retryingPorts(picksPorts: boolean, start: () => Promise<EmbeddedNode>): Promise<EmbeddedNode> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      if (settings.cluster === undefined) return await startAlone(settings, settings.data, onFatal);
-      return await startInCluster(settings, settings.cluster, onFatal);
+      return await start();
     } catch (error) {
       const isTaken = error instanceof SherdError && error.code === "SHERD_ADDRESS_IN_USE";
       if (!picksPorts || !isTaken || attempt === FREE_PORTS_ATTEMPTS_MAX) throw error;
@@ -138,6 +159,16 @@ async function startAlone(
   );
 }
 
+async function startTemporary(settings: SettingValues, onFatal: EmbeddedOptions["onFatal"]): Promise<EmbeddedNode> {
+  const file = await temporaryCluster(settings);
+  // Validate the combination of settings first, so that an error cannot leak the directory.
+  nodeOptions(settings, true);
+  const directory = await usingDirectory(tmpdir(), createTemporaryDirectory);
+  const node = file.nodes[0] as ClusterFileNode;
+  const named = { ...settings, ...portsOf((which) => node[which]), data: directory.path, name: TEMPORARY_NODE_NAME };
+  return ThreadNode.start(named, file, onFatal, directory);
+}
+
 const portsOf = (port: (which: PortName) => number): Record<PortName, number> =>
   Object.fromEntries(PORT_NAMES.map((which) => [which, port(which)])) as Record<PortName, number>;
 
@@ -155,6 +186,7 @@ async function openAlone(settings: SettingValues, data: string): Promise<LocalCl
 }
 
 class ThreadNode implements EmbeddedNode {
+  readonly url: string;
   readonly name: string;
   readonly host: string;
   readonly respPort: number;
@@ -167,7 +199,7 @@ class ThreadNode implements EmbeddedNode {
   readonly #ended: Deferred<void> = deferred();
   readonly #pendingStatus: Map<number, Deferred<NodeStatus>> = new Map();
   readonly #onFatal: ((error: Error) => void) | undefined;
-  readonly #cluster: LocalCluster | undefined;
+  readonly #directory: LocalCluster | TemporaryDirectory | undefined;
   #lastRequestId = 0;
   #failure: Error | undefined;
   #isListening = false;
@@ -180,9 +212,9 @@ class ThreadNode implements EmbeddedNode {
     settings: SettingValues & { readonly name: string },
     file: ClusterFile,
     onFatal: EmbeddedOptions["onFatal"],
-    cluster?: LocalCluster,
+    directory?: LocalCluster | TemporaryDirectory,
   ): Promise<EmbeddedNode> {
-    const node = new ThreadNode(settings, file, onFatal, cluster);
+    const node = new ThreadNode(settings, file, onFatal, directory);
     await node.#listening.promise;
     return node;
   }
@@ -191,7 +223,7 @@ class ThreadNode implements EmbeddedNode {
     settings: SettingValues & { readonly name: string },
     file: ClusterFile,
     onFatal: EmbeddedOptions["onFatal"],
-    cluster: LocalCluster | undefined,
+    directory: LocalCluster | TemporaryDirectory | undefined,
   ) {
     const inFile = nodeOfFile(file, settings.name, settings.cluster ?? "The cluster");
     this.name = settings.name;
@@ -201,11 +233,15 @@ class ThreadNode implements EmbeddedNode {
     this.grpcPort = settings.grpcPort ?? inFile.grpcPort;
     this.httpPort = settings.httpPort ?? inFile.httpPort;
     this.#onFatal = onFatal;
-    this.#cluster = cluster;
+    this.#directory = directory;
     ignoreRejection(this.#ready.promise);
-    const workerData: WorkerData = { options: nodeOptions(settings, true) };
+    const isTemporary = directory !== undefined && "removeAtExit" in directory;
+    const options = { ...nodeOptions(settings, true), temporaryCluster: isTemporary ? file : undefined };
+    this.url = `${options.tls?.clients === undefined ? "redis" : "rediss"}://${socketText(this.host, this.respPort)}`;
+    const workerData: WorkerData = { options };
     const leaveThreadPool = joinThreadPool();
     this.#worker = startThread(new URL("worker.js", import.meta.url), { workerData, name: `sherd ${settings.name}` });
+    if (isTemporary) directory.removeAtExit(() => void this.#worker.terminate());
     this.#worker.on("message", (message: FromWorker) => this.#onMessage(message));
     // Errors that the node cannot catch itself, such as a failure to load or running out of memory.
     this.#worker.on("error", (error) => {
@@ -292,7 +328,7 @@ class ThreadNode implements EmbeddedNode {
       this.#failure ??= new SherdError("SHERD_NODE_FAILED", `The node's thread exited with code ${code}.`);
     const gone = this.#gone();
     // Release the lock before the start is rejected, because the caller may retry immediately.
-    if (this.#cluster !== undefined) await withTimeout(THREAD_END_MS_MAX, this.#cluster.release());
+    if (this.#directory !== undefined) await withTimeout(THREAD_END_MS_MAX, this.#directory.release());
     this.#listening.reject(gone);
     this.#ready.reject(gone);
     for (const answer of this.#pendingStatus.values()) answer.reject(gone);

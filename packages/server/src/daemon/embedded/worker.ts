@@ -1,5 +1,6 @@
 /** The main module of the node's thread, which runs the same code as `sherd node`. `start.ts` is the other side. */
 import { parentPort, workerData } from "node:worker_threads";
+import { skipSyncsInThisThread } from "../../platform/syncs.ts";
 import { startNode } from "../compose.ts";
 import { failureOf } from "../failure.ts";
 import { type HostProcess, runNode } from "../node-process.ts";
@@ -22,4 +23,6 @@ const host: HostProcess = {
   exit: (code) => process.exit(code),
 };
 
-await runNode((workerData as WorkerData).options, startNode, host);
+const { options } = workerData as WorkerData;
+if (options.temporaryCluster !== undefined) skipSyncsInThisThread();
+await runNode(options, startNode, host);

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RateLimitedLog } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
 import type { LoggedEvent } from "../../core/service/event-log/index.ts";
+import { skipsSyncs } from "../../platform/syncs.ts";
 import { TEMP_SUFFIX } from "../durable-file.ts";
 import { parseEvents } from "./schema.ts";
 
@@ -67,7 +68,7 @@ export class EventFiles {
       const path = join(this.#directory, name + SUFFIX);
       try {
         await mkdir(this.#directory, { recursive: true });
-        await writeFile(path + TEMP_SUFFIX, `${JSON.stringify(events)}\n`, { flush: true });
+        await writeFile(path + TEMP_SUFFIX, `${JSON.stringify(events)}\n`, { flush: !skipsSyncs() });
         await rename(path + TEMP_SUFFIX, path);
       } catch (error) {
         this.#unsaved.set(name, events);

@@ -13,5 +13,5 @@
  * It does not: retry a write that may have taken effect, unless the write has a sequence number in a session.
  */
 export type { CallOptions, FinishedCall } from "./calls.ts";
-export { startGrpc } from "./server.ts";
+export { loadGrpc, startGrpc } from "./port.ts";
 export { GrpcStatistics } from "./statistics.ts";

@@ -1,33 +1,34 @@
+import type { Socket } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { PARTIAL_COMMAND_CHECK_MS } from "../../core/base/index.ts";
 import { type NodeApi, onDemotion } from "../../core/node/index.ts";
 import { LingeringSockets } from "../lingering-close.ts";
-import { CLOSE_GRACE_MS, type Front, type ListenOptions, listen, type SocketServer, socketServer } from "../listen.ts";
+import { CLOSE_GRACE_MS } from "../listen.ts";
 import { AuthFailureLimit } from "./auth-failure-limit.ts";
 import { authInterceptor, methodsOf } from "./auth-interceptor.ts";
 import { type CallOptions, Calls } from "./calls.ts";
 import { Health, isHealthy } from "./health.ts";
 import { addKvStore } from "./kvstore.ts";
-import {
-  GRPC_CONNECTIONS_MAX,
-  KEEPALIVE_MS,
-  KEEPALIVE_REPLY_MS,
-  RECEIVE_BYTES_MAX,
-  STREAMS_PER_CONNECTION_MAX,
-} from "./limits.ts";
+import { KEEPALIVE_MS, KEEPALIVE_REPLY_MS, RECEIVE_BYTES_MAX, STREAMS_PER_CONNECTION_MAX } from "./limits.ts";
 import { PartialRequests } from "./partial-requests.ts";
 import { loadProto } from "./protos.ts";
 import { addReflection } from "./reflection.ts";
 import { addCluster } from "./v1/cluster.ts";
 import { addStore } from "./v1/store.ts";
 
-export interface GrpcOptions extends ListenOptions, CallOptions {
+export interface GrpcServerOptions extends CallOptions {
   /** The share of the memory budget for input. */
   readonly inputBytes?: number;
 }
 
-/** Starts the `sherd.v1` and `KVStore` services, and the standard health and reflection services. */
-export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Front> {
+export interface GrpcServer {
+  accept(socket: Socket): void;
+  /** Finishes the calls in flight, and closes the connections. */
+  close(): Promise<void>;
+}
+
+/** Creates the `sherd.v1` and `KVStore` services, and the standard health and reflection services. */
+export function createGrpcServer(node: NodeApi, options: GrpcServerOptions): GrpcServer {
   const [proto, kvStoreProto, healthProto] = [
     loadProto("sherd.proto"),
     loadProto("kvstore.proto"),
@@ -56,35 +57,26 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     () => node.map.nodes.keys(),
   );
   addReflection(server, loadProto("reflection.proto"), [proto, kvStoreProto, healthProto]);
-  const sockets = ownSockets(server, node, options, authFailures);
-  sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
-  const port = await listen(sockets.server, "gRPC", options);
   const checks = setInterval(() => {
     partials.store.check();
     partials.open.check();
   }, PARTIAL_COMMAND_CHECK_MS);
   return {
-    host: options.host,
-    port,
+    accept: acceptor(server, node, authFailures),
     close: async () => {
       health.close();
       maps.close();
-      await Promise.all([close(server), closeSockets(sockets)]);
+      await close(server);
       clearInterval(checks);
     },
   };
 }
 
 /**
- * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
- * A demotion ends them with GOAWAY, after which a channel resolves its target's name again.
+ * Returns a function that injects a connection into grpc-js. A demotion ends the connections with GOAWAY, after which a
+ * channel resolves its target's name again.
  */
-function ownSockets(
-  server: Server,
-  node: NodeApi,
-  options: ListenOptions,
-  authFailures: AuthFailureLimit,
-): SocketServer {
+function acceptor(server: Server, node: NodeApi, authFailures: AuthFailureLimit): GrpcServer["accept"] {
   let injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   onDemotion(node, () => {
     // At the end of its grace period, `drain` also destroys later connections, so those get a new injector.
@@ -93,13 +85,12 @@ function ownSockets(
     injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   });
   const lingering = new LingeringSockets();
-  const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };
-  return socketServer(options, "gRPC", socketOptions, (socket) => {
+  return (socket) => {
     // grpc-js has finished writing and waits for the client to close, which a hung or vanished client never does.
     socket.once("finish", () => lingering.add(socket));
     authFailures.opened(socket);
     injector.injectConnection(socket);
-  });
+  };
 }
 
 function close(server: Server): Promise<void> {
@@ -109,13 +100,5 @@ function close(server: Server): Promise<void> {
       clearTimeout(grace);
       resolve();
     });
-  });
-}
-
-/** grpc-js closes the established connections. */
-function closeSockets({ server, endHandshakes }: SocketServer): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    endHandshakes();
   });
 }

@@ -19,6 +19,7 @@ import { dirname, join } from "node:path";
 import type { SherdError } from "../../core/base/index.ts";
 import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
 import { DiskOperations, newOperationTable, type OperationTable } from "../disk-operations.ts";
+import { skipsSyncs } from "../syncs.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
 import { belongsToVolume } from "./volume.ts";
@@ -197,6 +198,7 @@ function replaceFile(file: string, bytes: Uint8Array): void {
 
 /** Syncs the content of a file, or the entries of a directory. */
 function syncPath(path: string): void {
+  if (skipsSyncs()) return;
   const descriptor = openSync(path, constants.O_RDONLY);
   try {
     fsyncSync(descriptor);
@@ -216,6 +218,11 @@ async function createZeroed(
   const zeros = new Uint8Array(Math.min(ZERO_PIECE_BYTES, bytes));
   const file = await step(open(path, "wx"));
   try {
+    // Writing the zeros only serves to make later syncs cheap.
+    if (skipsSyncs()) {
+      await step(file.truncate(bytes));
+      return true;
+    }
     for (let at = 0; at < bytes; ) {
       if (!wanted()) return false;
       const { bytesWritten } = await step(file.write(zeros, 0, Math.min(zeros.length, bytes - at), at));
@@ -231,6 +238,7 @@ async function createZeroed(
 }
 
 async function syncParent(path: string): Promise<void> {
+  if (skipsSyncs()) return;
   const directory = await open(dirname(path), "r");
   try {
     await directory.sync();

@@ -1,7 +1,8 @@
-import { close, constants, fdatasync, openSync, read, writev } from "node:fs";
+import { close, constants, fdatasync, openSync, read, writev, writevSync } from "node:fs";
 import { assert, type SherdError } from "../../core/base/index.ts";
 import type { DiskFile } from "../../core/env/index.ts";
 import type { DiskOperations } from "../disk-operations.ts";
+import { skipsSyncs } from "../syncs.ts";
 import { readFailed, type SystemError, writeFailed } from "./errors.ts";
 
 /**
@@ -9,6 +10,8 @@ import { readFailed, type SystemError, writeFailed } from "./errors.ts";
  * cache. So on other platforms every write is followed by `fdatasync`, which libuv turns into a full sync.
  */
 const DSYNC: number = process.platform === "linux" ? (constants.O_DSYNC ?? 0) : 0;
+
+const WROTE_NOTHING = "a write was accepted and wrote nothing";
 
 /** A file whose writes are durable when they complete. */
 export class NodeFile implements DiskFile {
@@ -26,7 +29,7 @@ export class NodeFile implements DiskFile {
     this.#path = path;
     this.#fatal = fatal;
     try {
-      this.#descriptor = openSync(path, constants.O_RDWR | DSYNC);
+      this.#descriptor = openSync(path, constants.O_RDWR | (skipsSyncs() ? 0 : DSYNC));
     } catch (error) {
       fatal(writeFailed(path, error as SystemError));
     }
@@ -37,7 +40,8 @@ export class NodeFile implements DiskFile {
     this.#writing = true;
     this.#writeId = this.#operations.begin("WAL write");
     this.#pending += 1;
-    this.#writeFrom(position, parts, done);
+    if (skipsSyncs()) this.#writeToPageCache(position, parts, done);
+    else this.#writeFrom(position, parts, done);
   }
 
   read(position: number, length: number, done: (bytes: Uint8Array) => void): void {
@@ -50,13 +54,28 @@ export class NodeFile implements DiskFile {
     this.#closeWhenIdle();
   }
 
+  /** A write without a sync takes less time than handing it to the thread pool. */
+  #writeToPageCache(position: number, parts: readonly Uint8Array[], done: () => void): void {
+    try {
+      for (let at = position, left = parts; left.length > 0; ) {
+        const written = writevSync(this.#descriptor, left, at);
+        at += written;
+        left = remainder(left, written);
+        if (written === 0 && left.length > 0) throw new Error(WROTE_NOTHING);
+      }
+    } catch (error) {
+      this.#fatal(writeFailed(this.#path, error as SystemError));
+    }
+    setImmediate(() => this.#written(done));
+  }
+
   /** Writes `parts`, and continues with the remainder after a short write. */
   #writeFrom(position: number, parts: readonly Uint8Array[], done: () => void): void {
     writev(this.#descriptor, parts, position, (error, written) => {
       if (error !== null) this.#fatal(writeFailed(this.#path, error));
       const left = remainder(parts, written);
       if (written === 0 && left.length > 0) {
-        this.#fatal(writeFailed(this.#path, new Error("a write was accepted and wrote nothing")));
+        this.#fatal(writeFailed(this.#path, new Error(WROTE_NOTHING)));
       }
       if (left.length > 0) this.#writeFrom(position + written, left, done);
       else if (DSYNC === 0) this.#syncAfterWrite(done);

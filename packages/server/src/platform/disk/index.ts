@@ -3,7 +3,7 @@
  *
  * Invariants
  * - A completed write is durable, through `O_DSYNC` on Linux and `fdatasync` elsewhere. A created, renamed or deleted
- *   name is made durable by syncing its directory.
+ *   name is made durable by syncing its directory. Only a temporary node skips all syncs (`../syncs.ts`).
  * - A failed write or sync is never retried. It goes to `fatal` with the file's name.
  * - Completion callbacks run from the event loop, never inside the call.
  *

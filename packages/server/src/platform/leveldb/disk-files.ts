@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { type DiskOperations } from "../disk-operations.ts";
+import { skipsSyncs } from "../syncs.ts";
 import type { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 
@@ -31,6 +32,7 @@ export function diskFiles(diskWorker: DiskWorker): Files {
       for (const end = at + bytes; at < end; ) at += writeSync(file, from, at, end - at);
     },
     sync: (file, created, serve) => {
+      if (skipsSyncs()) return;
       const directory = created ? dirname(written.get(file) as string) : undefined;
       if (serve !== undefined) return diskWorker.sync(file, directory, serve);
       fdatasyncSync(file);
@@ -74,6 +76,7 @@ export function trackedFiles(files: Files, operations: DiskOperations): Files {
 }
 
 export function syncDirectory(path: string): void {
+  if (skipsSyncs()) return;
   const directory = openSync(path, "r");
   try {
     fsyncSync(directory);

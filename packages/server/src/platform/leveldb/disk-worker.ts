@@ -1,6 +1,8 @@
+import { unlinkSync } from "node:fs";
 import { getSystemErrorName } from "node:util";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from "node:worker_threads";
 import { type OperationTable } from "../disk-operations.ts";
+import { skipsSyncs } from "../syncs.ts";
 import { startThread } from "../thread.ts";
 import type { Extent } from "./files.ts";
 import { Results, requireDiskWorker, type SharedState, type Sleeper } from "./wake.ts";
@@ -34,7 +36,8 @@ export type DiskWorkerJob =
  * cache.
  */
 export class DiskWorker {
-  readonly #thread: Worker;
+  readonly #workerData: DiskWorkerData;
+  #thread: Worker | undefined;
   readonly #results: Results;
   readonly #sleeper: Sleeper;
   readonly #loaded: MessagePort;
@@ -44,12 +47,18 @@ export class DiskWorker {
     this.#results = new Results(sleeper.shared);
     const { port1, port2: loaded } = new MessageChannel();
     this.#loaded = port1;
-    const workerData: DiskWorkerData = { shared: sleeper.shared, operationTable, loaded };
-    this.#thread = startThread(new URL("disk-worker-thread.js", import.meta.url), {
-      workerData,
-      transferList: [loaded],
+    this.#workerData = { shared: sleeper.shared, operationTable, loaded };
+    // Without syncs, only loads need the thread, and most temporary nodes never have one.
+    if (!skipsSyncs()) this.#started();
+  }
+
+  #started(): Worker {
+    this.#thread ??= startThread(new URL("disk-worker-thread.js", import.meta.url), {
+      workerData: this.#workerData,
+      transferList: [this.#workerData.loaded],
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
     });
+    return this.#thread;
   }
 
   /** Calls `serve` whenever a request arrives during the sync. `serve` must call `Sleeper.acknowledge`. */
@@ -61,12 +70,17 @@ export class DiskWorker {
   }
 
   remove(path: string): void {
-    this.#thread.postMessage({ kind: "remove", path } satisfies DiskWorkerJob);
+    if (this.#thread !== undefined) return this.#thread.postMessage({ kind: "remove", path } satisfies DiskWorkerJob);
+    try {
+      unlinkSync(path);
+    } catch {
+      // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
+    }
   }
 
   /** The engine's thread is woken when the load has completed. */
   load(id: number, extents: readonly Extent[]): void {
-    this.#thread.postMessage({ kind: "load", id, extents } satisfies DiskWorkerJob);
+    this.#started().postMessage({ kind: "load", id, extents } satisfies DiskWorkerJob);
   }
 
   /** Returns the id of a completed load, if there is one. */
@@ -77,6 +91,7 @@ export class DiskWorker {
 
   /** Returns when all jobs are done. */
   end(): void {
+    if (this.#thread === undefined) return;
     this.#await(
       (resultIndex) => ({ kind: "end", resultIndex }),
       () => this.#sleeper.acknowledge(),
@@ -85,7 +100,7 @@ export class DiskWorker {
 
   #await(job: (resultIndex: number) => DiskWorkerJob, serve: () => void): number {
     return this.#results.await(
-      (resultIndex) => this.#thread.postMessage(job(resultIndex)),
+      (resultIndex) => this.#started().postMessage(job(resultIndex)),
       () => {
         if (this.#sleeper.isNotified) serve();
         else this.#sleeper.sleep();

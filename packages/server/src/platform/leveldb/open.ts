@@ -5,6 +5,7 @@ import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
 import { descriptorShares } from "../descriptors.ts";
 import { newOperationTable, type OperationTable } from "../disk-operations.ts";
+import { skipsSyncs } from "../syncs.ts";
 import { startThread } from "../thread.ts";
 import { BlockingReplies } from "./blocking-replies.ts";
 import { type DatabaseOptions, failureCodeOf } from "./database.ts";
@@ -116,6 +117,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     operationTable: given.operationTable ?? newOperationTable(),
     startPauseMs: given.startPauseMs ?? START_PAUSE_MS,
     reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
+    skipsSyncs: skipsSyncs(),
   };
   const thread = startThread(new URL("thread.js", import.meta.url), {
     workerData,

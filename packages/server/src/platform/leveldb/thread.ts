@@ -3,6 +3,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { DiskOperations, type OperationTable } from "../disk-operations.ts";
+import { skipSyncsInThisThread } from "../syncs.ts";
 import { type BlockingChannel, postBlockingReply } from "./blocking-replies.ts";
 import { ColdReads } from "./cold-reads.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
@@ -27,10 +28,13 @@ export interface ThreadData {
   /** See `LevelEngineOptions`. */
   readonly startPauseMs: number;
   readonly reclaimAfterMs: number;
+  /** True if the thread that has opened the engine skips syncs. */
+  readonly skipsSyncs: boolean;
 }
 
 const { module, options, port, blocking, shared, operationTable, startPauseMs, reclaimAfterMs } =
   workerData as ThreadData;
+if ((workerData as ThreadData).skipsSyncs) skipSyncsInThisThread();
 const sleeper = new Sleeper(shared);
 const diskWorker = new DiskWorker(sleeper, operationTable);
 const operations = new DiskOperations(operationTable, "engine");
