@@ -113,5 +113,6 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
   if (isUnfinished)
     report += "The target is not ready for clients: its keys do not expire until --finish, or its import, has ended.\n";
   const fields = { keys, differences: reasonFields(differences), hasOtherFunctions, functionsRefusal, isUnfinished };
-  return reporter.finish(isEqual, fields, isEqual ? `${report}Both sides are equal.\n` : report);
+  const verdict = functionsRefusal === undefined ? "Both sides are equal.\n" : "The keys are equal.\n";
+  return reporter.finish(isEqual, fields, isEqual ? report + verdict : report);
 }

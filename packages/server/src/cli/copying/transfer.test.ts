@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +16,7 @@ import "../backup/dated.ts";
 import "../backup/restore-target.ts";
 import "../../transfer/stopped/index.ts";
 
-const REPLIES_OF_EMPTY_REDIS = { INFO: bulk(""), SCAN: `*2\r\n${bulk("0")}*0\r\n` };
+const REPLIES_OF_EMPTY_REDIS = { INFO: bulk("# Keyspace\r\n"), SCAN: `*2\r\n${bulk("0")}*0\r\n` };
 
 /** Starts a server that knows only these commands, and returns the options that name it. */
 async function serve(replies: Readonly<Record<string, string>>): Promise<string[]> {
@@ -68,8 +69,11 @@ async function json(name: keyof typeof COMMANDS, ...args: string[]): Promise<Rec
   return { code, ...(JSON.parse(out) as object) };
 }
 
-const serveAt = async (replies: Readonly<Record<string, string>> = {}): Promise<string> =>
-  `127.0.0.1:${(await serve({ ...REPLIES_OF_EMPTY_REDIS, SET: "+OK\r\n", SELECT: "+OK\r\n", ...replies })).at(-1)}`;
+async function serveAt(replies: Readonly<Record<string, string>> = {}): Promise<string> {
+  const INFO = bulk(`run_id:${randomBytes(20).toString("hex")}\r\n# Keyspace\r\n`);
+  const options = await serve({ ...REPLIES_OF_EMPTY_REDIS, INFO, SET: "+OK\r\n", SELECT: "+OK\r\n", ...replies });
+  return `127.0.0.1:${options.at(-1)}`;
+}
 
 function setUrl(url: string): void {
   vi.stubEnv("SHERD_URL", url);

@@ -2,7 +2,7 @@ import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { encodeFunctions } from "../../core/rdb/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { bufferOf, confirmingRefusal, fieldsOf, isUnknownCommand, listOf } from "./replies.ts";
+import { bufferOf, confirmingRefusal, fieldsOf, isUnknownCommand, requireList, unexpectedReply } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
@@ -19,15 +19,18 @@ const ANY_KEY = Buffer.alloc(0);
 /** The first line of a library is at most this long in sherd. */
 const HEADER_BYTES_MAX = 1_024;
 
-/** Reads the function libraries. A server from before Redis 7 has none. */
+/** Reads the function libraries. A server from before Redis 7 has none, but a later one may hide the command. */
 export async function readFunctions(store: Store): Promise<StoredFunctions> {
   const reply = await confirmingRefusal(() => store.call(ANY_KEY, ["FUNCTION", "LIST", "WITHCODE"]));
-  if (isUnknownCommand(reply)) return { texts: [] };
+  const { kind, version = "0" } = store.topology;
+  if (isUnknownCommand(reply) && (kind === "sherd" || Number.parseInt(version, 10) < 7)) return { texts: [] };
   // Proxies and hosted servers reject the command in their own words.
-  if (reply instanceof RespError && reply.kind === "ERR" && store.topology.kind !== "sherd")
+  if (reply instanceof RespError && reply.kind === "ERR" && kind !== "sherd")
     return { texts: [], refusal: sentence(reply.message) };
   if (reply instanceof RespError) return refused(store, "reading", reply);
-  return { texts: listOf(reply).map((library) => fieldsOf(library).get("library_code") as Uint8Array) };
+  const texts = requireList(reply).map((library) => fieldsOf(library).get("library_code"));
+  if (texts.every((text) => text instanceof Uint8Array)) return { texts };
+  throw unexpectedReply("the source of a function library");
 }
 
 const nameOf = (text: Uint8Array): string =>

@@ -1,6 +1,6 @@
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
 import { CHUNK_BYTES, READ_MEMBERS_FIRST, READ_MEMBERS_MAX } from "./limits.ts";
-import { type Command, clockMs, isTooLarge, listOf, showsChange } from "./replies.ts";
+import { type Command, clockMs, isTooLarge, listOf, requireList, showsChange } from "./replies.ts";
 import { outageOf } from "./retrier.ts";
 import { UnreadableKey } from "./source.ts";
 import type { Store } from "./store.ts";
@@ -61,7 +61,7 @@ export class IncrementalReader {
       }
       const fitting = Math.floor((count * CHUNK_BYTES) / (1 + bytesOfReply(reply)));
       this.#count = Math.max(1, Math.min(fitting, count * COUNT_GROWTH_FACTOR, READ_MEMBERS_MAX));
-      return listOf(this.#throwIfError(reply));
+      return requireList(this.#throwIfError(reply));
     }
   }
 

@@ -18,6 +18,7 @@
  *   changes.
  * - A source returns the databases and slots that it has completed, and a transfer fails if any are missing
  *   (`coverage.ts`). A file proves the same with its footers.
+ * - A refusal, a missing field or a reply of another form never counts as "empty" or "equal" (`info.ts`, `replies.ts`).
  * - The value and the expiry time of a record are read atomically. Different records are from the same moment only if
  *   they come from a cluster snapshot.
  * - A sink receives only complete values, and a key of the target never holds a partial value (`staging.ts`).
@@ -48,6 +49,7 @@ export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extra
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { filesAt, openReadStream } from "./files/index.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
+export { Info } from "./info.ts";
 export { type Input, openInput } from "./input.ts";
 export { encodeBytes } from "./json-bytes.ts";
 export { SCRIPT_COMMAND_WORDS_MAX, SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
@@ -64,8 +66,11 @@ export {
   firstError,
   isUnknownCommand,
   listOf,
+  requireInteger,
+  requireList,
   SHERD_HELLO,
   textOf,
+  unexpectedReply,
   type Word,
 } from "./replies.ts";
 export {
@@ -77,7 +82,7 @@ export {
   pace,
 } from "./report.ts";
 export { OutageTimeout, outageOf, type RetryOptions } from "./retrier.ts";
-export { isSameStore } from "./same-store.ts";
+export { compareIdentities, describeUnknownIdentity } from "./same-store.ts";
 export { scanAllKeys } from "./scan.ts";
 export { type StoredScripts, storeScripts } from "./scripts.ts";
 export { WeightedSemaphore } from "./semaphore.ts";

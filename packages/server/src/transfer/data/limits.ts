@@ -38,6 +38,8 @@ export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
 export const BATCH_KEYS_MAX = 64;
 /** The COUNT option of SCAN. A shard's leader reads this many keys at a time. */
 export const SCAN_COUNT = 1_000;
+/** The number of databases that are scanned one by one if INFO does not tell which have keys. */
+export const PROBED_DATABASES_MAX = 16_384;
 /** The number of slot ranges that are scanned concurrently. A leader runs this many scan steps at once. */
 export const CONCURRENT_SCANS_MAX = 4;
 /**

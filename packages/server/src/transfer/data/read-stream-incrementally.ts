@@ -2,7 +2,7 @@ import { createHash, type Hash } from "node:crypto";
 import type { RespValue } from "@sherd/client";
 import type { IncrementalReader } from "./incremental-reader.ts";
 import { PENDING_BUFFERED_MAX, READ_MEMBERS_MAX } from "./limits.ts";
-import { bulksOf, type Fields, fieldsOf, listOf, textOf } from "./replies.ts";
+import { bulksOf, type Fields, fieldsOf, listOf, requireInteger, requireList, textOf } from "./replies.ts";
 import { compareIds, type Entry, type Pending, type StreamSource, stepsOf } from "./stream-steps.ts";
 import type { Item } from "./value.ts";
 
@@ -28,7 +28,7 @@ async function openStream(reader: IncrementalReader, state: Hash): Promise<Strea
     );
   const info = fieldsOf(await reader.call(["XINFO", "STREAM", key]));
   note(info, "length", "last-generated-id", "entries-added", "max-deleted-entry-id");
-  const groups = listOf(await reader.call(["XINFO", "GROUPS", key])).map(fieldsOf);
+  const groups = requireList(await reader.call(["XINFO", "GROUPS", key])).map(fieldsOf);
   for (const group of groups) note(group, "name", "consumers", "pending", "last-delivered-id", "entries-read");
   return {
     info,
@@ -36,7 +36,7 @@ async function openStream(reader: IncrementalReader, state: Hash): Promise<Strea
     async consumersOf(group) {
       if (group.get("consumers") === 0) return [];
       const reply = await reader.call(["XINFO", "CONSUMERS", key, group.get("name") as Uint8Array]);
-      const consumers = listOf(reply).map(fieldsOf);
+      const consumers = requireList(reply).map(fieldsOf);
       for (const consumer of consumers) note(consumer, "name", "pending");
       return consumers;
     },
@@ -92,7 +92,7 @@ async function* pendingOf(
       (group): Cursor => ({
         group: group.get("name") as Uint8Array,
         from: "0-0",
-        unfetched: Number(group.get("pending")),
+        unfetched: requireInteger(group.get("pending")),
         buffer: [],
       }),
     )

@@ -1,5 +1,5 @@
 import { RespError, type RespValue } from "@sherd/client";
-import { latin1 } from "../../core/base/index.ts";
+import { latin1, SherdError } from "../../core/base/index.ts";
 
 /* Accessors for RESP2 replies. */
 
@@ -20,9 +20,27 @@ export function textOf(value: RespValue | undefined): string {
   return typeof value === "string" || typeof value === "number" || typeof value === "bigint" ? `${value}` : "";
 }
 
+/** Any other reply counts as an empty list. Use `requireList` wherever that would pass for "there is nothing". */
 export const listOf = (value: RespValue | undefined): readonly RespValue[] => (Array.isArray(value) ? value : []);
 
-export const bulksOf = (value: RespValue | undefined): readonly Uint8Array[] => listOf(value) as readonly Uint8Array[];
+export const unexpectedReply = (expected: string): SherdError =>
+  new SherdError("SHERD_OPERATION_FAILED", `A server has sent another reply where ${expected} was expected.`, {
+    advice: "The server, or a proxy before it, is not compatible with Redis.",
+  });
+
+export function requireList(value: RespValue | undefined): readonly RespValue[] {
+  if (Array.isArray(value)) return value;
+  throw unexpectedReply("a list");
+}
+
+/** Accepts an integer, or its digits as a text. */
+export function requireInteger(value: RespValue | undefined): number {
+  if (/^-?\d+$/.test(textOf(value))) return Number(textOf(value));
+  throw unexpectedReply("an integer");
+}
+
+export const bulksOf = (value: RespValue | undefined): readonly Uint8Array[] =>
+  requireList(value) as readonly Uint8Array[];
 
 export type Fields = ReadonlyMap<string, RespValue>;
 
@@ -49,8 +67,8 @@ export const showsChange = ({ kind, message }: RespError): boolean =>
 
 /** Converts the reply to TIME, which has seconds and microseconds. */
 export function clockMs(reply: RespValue | undefined): number {
-  const [seconds = 0, microseconds = 0] = listOf(reply).map((part) => Number(textOf(part)));
-  return seconds * 1000 + Math.floor(microseconds / 1000);
+  const [seconds, microseconds] = requireList(reply);
+  return requireInteger(seconds) * 1000 + Math.floor(requireInteger(microseconds) / 1000);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { ELEMENT_BYTES_MAX } from "../../core/base/index.ts";
 import { ITEM_PARTS_MAX, READ_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
-import { type Command, clockMs, firstError, isUnknownCommand, listOf, textOf } from "./replies.ts";
+import { type Command, clockMs, firstError, isUnknownCommand, listOf, requireInteger, textOf } from "./replies.ts";
 import type { Store } from "./store.ts";
 import { bytesOfItem, type ChunkedValue, type Item, safeTime, type Value, withFieldExpiry } from "./value.ts";
 
@@ -41,7 +41,7 @@ const MISSING = -2;
 /** Joins the fields of a hash with their replies to HPEXPIRETIME, and drops those that have expired meanwhile. */
 export const withExpiries = (fields: readonly Item[], expiries: readonly RespValue[]): Item[] =>
   fields.flatMap((field, at) =>
-    expiries[at] === MISSING ? [] : [withFieldExpiry(field, safeTime(Number(expiries[at])))],
+    expiries[at] === MISSING ? [] : [withFieldExpiry(field, safeTime(requireInteger(expiries[at])))],
   );
 
 /** The replies about one key, all from one moment. */

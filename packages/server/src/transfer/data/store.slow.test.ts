@@ -28,8 +28,8 @@ test.each([
 });
 
 test("a store that does not tell which databases it has is refused, because their keys would be missed", async () => {
-  const store = await open((name) => (name === "INFO" ? "-NOPERM this user may not run INFO\r\n" : undefined));
-  await expect(databasesOf(store)).rejects.toThrow("does not tell which databases have keys (INFO): NOPERM");
+  const store = await open((name) => (["INFO", "SCAN"].includes(name) ? "-NOPERM no\r\n" : undefined));
+  await expect(databasesOf(store)).rejects.toThrow(/does not tell which databases have keys.*NOPERM/);
 });
 
 test("an unavailable store is announced once, and fails all requests after the timeout", async () => {

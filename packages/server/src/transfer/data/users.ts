@@ -2,14 +2,14 @@ import { RespError } from "@sherd/client";
 import { latin1Bytes, SherdError, utf8 } from "../../core/base/index.ts";
 import { changeRules, impliedDenials, ruleWarnings, withoutUnsupportedGrants } from "../../core/execution/acl/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { listOf, textOf } from "./replies.ts";
+import { requireList, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
 /** The lines of ACL LIST, which have the hashes of the passwords. */
 export async function readUsers(store: Store): Promise<string[]> {
   const reply = await store.call(Buffer.alloc(0), ["ACL", "LIST"]);
-  if (!(reply instanceof RespError)) return listOf(reply).map(textOf);
+  if (!(reply instanceof RespError)) return requireList(reply).map(textOf);
   throw new SherdError("SHERD_OPERATION_FAILED", `reading the users at ${store.name}: ${sentence(reply.message)}`);
 }
 

@@ -2,10 +2,11 @@ import { RespError, type RespValue } from "@sherd/client";
 import { LEVEL_2_REQUEST_LIMITS, SherdError } from "../../core/base/index.ts";
 import { compare } from "./compare.ts";
 import { restoreCommand, setCommand, sparseSetCommand } from "./create-command.ts";
+import { Info } from "./info.ts";
 import { IN_FLIGHT_BYTES_MAX } from "./limits.ts";
 import { Reader } from "./read.ts";
 import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
-import { type Command, textOf, type Word } from "./replies.ts";
+import type { Command, Word } from "./replies.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
 import { ShardBatches } from "./shard-batches.ts";
 import { keyInSlot } from "./slot-keys.ts";
@@ -276,11 +277,13 @@ async function awaitAll(work: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
 }
 
-/** A user who may not run INFO gets no warning. */
+/** A release without `max_data_size` does not evict keys. */
 async function warnIfEvicting(store: Store): Promise<void> {
   if (store.topology.kind !== "sherd") return;
-  const info = textOf(await store.call(keyInSlot(0), ["INFO", "memory"]));
-  if (!/^max_data_size:[1-9]/m.test(info) || /^maxmemory_policy:noeviction/m.test(info)) return;
+  const info = new Info(await store.call(keyInSlot(0), ["INFO", "memory"]));
+  if (info.refusal !== undefined)
+    return store.notify(`warning: ${store.name} does not tell whether it evicts keys (INFO): ${info.refusal}\n`);
+  if ((info.integer("max_data_size") ?? 0) === 0 || info.field("maxmemory_policy") === "noeviction") return;
   store.notify(`warning: ${store.name} evicts keys above max-data-size. Set that to 0 if all keys must be kept.\n`);
 }
 

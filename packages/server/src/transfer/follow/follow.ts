@@ -5,7 +5,7 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
-import { namingFile, type Store } from "../data/index.ts";
+import { describeUnknownIdentity, namingFile, type Store } from "../data/index.ts";
 import {
   type Checkpoint,
   CheckpointKey,
@@ -52,7 +52,14 @@ export function follow(
   return withSpool(options, async () => {
     const { target, notify } = options;
     const masters = new Masters(options.source);
-    if (await masters.sharesDataWith(target)) {
+    const isShared = await masters.sharesDataWith(target);
+    if (isShared === undefined) {
+      const detail = describeUnknownIdentity(options.source, target);
+      const advice =
+        "--start-over could delete the source's keys. Empty the target yourself, and leave that option out.";
+      if (options.startsOver) throw new SherdError("SHERD_CONFIG_INVALID", detail, { advice });
+      notify(`warning: ${detail}\n`);
+    } else if (isShared) {
       const detail = `${target.name} is the source itself, or its master or replica. Name another store in --to.`;
       throw new SherdError("SHERD_CONFIG_INVALID", detail);
     }

@@ -3,13 +3,12 @@ import {
   addressName,
   ClientError,
   parseClusterSlots,
-  RespError,
   type RespValue,
   type SlotRange,
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { type Store, textOf } from "../data/index.ts";
+import { Info, type Store } from "../data/index.ts";
 import { type Scope, slotsMove } from "../replay/index.ts";
 import type { Position } from "./master-link.ts";
 
@@ -35,9 +34,6 @@ export interface MasterState {
 
 /** Redis counts hash fields under the third name, and Valkey under the fourth. */
 const REMOVAL_COUNTERS = ["expired_keys", "evicted_keys", "expired_subkeys", "expired_fields"];
-
-const infoField = (info: RespValue, name: string): string | undefined =>
-  new RegExp(`^${name}:(\\S+)`, "m").exec(textOf(info))?.[1];
 
 /** Describes a master's slots. The text stays the same when a replica takes over. */
 export const layoutOf = ({ slots }: Pick<Master, "slots">): string =>
@@ -96,14 +92,14 @@ export class Masters {
   /** Whether the master waits for its replicas before it exits. */
   async isShuttingDown(index: number): Promise<boolean> {
     const reply = await this.#askOnce((this.list[index] as Master).address, ["INFO", "server"]);
-    return reply !== undefined && infoField(reply, "shutdown_in_milliseconds") !== undefined;
+    return new Info(reply).field("shutdown_in_milliseconds") !== undefined;
   }
 
   /** Whether a connection that has passed the identity check finds this `run_id` at the address. */
   async runsAt(address: Address, processId: string | undefined): Promise<boolean> {
     if (this.store.topology.kind === "single") return true;
     const reply = await this.#askOnce(address, ["INFO", "server"]);
-    return reply !== undefined && infoField(reply, "run_id") === processId;
+    return processId !== undefined && new Info(reply).field("run_id") === processId;
   }
 
   /** Returns undefined if the server does not answer. */
@@ -118,34 +114,38 @@ export class Masters {
 
   /**
    * Whether the other store is one of these masters under any address, or a master or replica of one. All such servers
-   * have the same replication id.
+   * have the same replication id. Returns undefined if one of them does not tell its id.
    */
-  async sharesDataWith(other: Store): Promise<boolean> {
-    const id = infoField(await other.call(Buffer.alloc(0), ["INFO", "replication"]), "master_replid");
+  async sharesDataWith(other: Store): Promise<boolean | undefined> {
+    if (other.topology.kind === "sherd") return false;
+    const id = new Info(await other.call(Buffer.alloc(0), ["INFO", "replication"])).field("master_replid");
     const infos = await Promise.all(this.list.map((_, index) => this.#infoOf(index)));
-    return id !== undefined && infos.some((info) => infoField(info, "master_replid") === id);
+    const ids = infos.map((info) => info.field("master_replid"));
+    if (id === undefined) return undefined;
+    return ids.includes(id) || (ids.includes(undefined) ? undefined : false);
   }
 
-  #infoOf(index: number): Promise<RespValue> {
-    return this.store.retry(() =>
-      this.store.withConnection((this.list[index] as Master).address, (connection) => connection.call(["INFO"])),
-    );
+  async #infoOf(index: number): Promise<Info> {
+    const ask = (): Promise<RespValue> =>
+      this.store.withConnection((this.list[index] as Master).address, (connection) => connection.call(["INFO"]));
+    return new Info(await this.store.retry(ask));
   }
 
+  /** Each missing field gets the value that makes the copier more careful. */
   async stateOf(index: number): Promise<MasterState> {
-    const reply = await this.#infoOf(index);
-    const field = (name: string): string | undefined => infoField(reply, name);
-    const number = (name: string): number => Number(field(name) ?? 0);
-    if (field("master_repl_offset") === undefined) {
-      const reason = reply instanceof RespError ? reply.message : "it has no master_repl_offset";
+    const info = await this.#infoOf(index);
+    const number = (name: string): number => info.integer(name) ?? 0;
+    const offset = info.integer("master_repl_offset");
+    if (offset === undefined) {
+      const reason = info.refusal ?? "it has no master_repl_offset";
       throw new SherdError("SHERD_FOLLOW_REFUSED", `INFO at ${this.store.name}: ${sentence(reason)}`);
     }
     return {
-      offset: number("master_repl_offset"),
+      offset,
       backlogBytes: number("repl_backlog_size"),
       removed: REMOVAL_COUNTERS.reduce((sum, name) => sum + number(name), 0),
-      isReplica: field("role") !== "master",
-      inherited: { replicationId: field("master_replid2") ?? "", offset: number("second_repl_offset") - 1 },
+      isReplica: ["slave", "replica"].includes(info.field("role") ?? ""),
+      inherited: { replicationId: info.field("master_replid2") ?? "", offset: number("second_repl_offset") - 1 },
     };
   }
 }

@@ -67,7 +67,7 @@ export async function verify(
     keys: 0,
     differences: new LeftOut(),
     hasOtherFunctions: wanted.texts.some((text) => !libraries.has(textOf(text))),
-    functionsRefusal: wanted.refusal ?? found.refusal,
+    functionsRefusal: wanted.refusal ?? (wanted.texts.length > 0 ? found.refusal : undefined),
     isUnfinished: checkpoints.length > 0,
     holdsTtls: checkpoints.some(({ held }) => held !== "suspended"),
   };

@@ -47,7 +47,9 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
 
 /** A copy of a database onto itself would undo the writes and deletions that happen while it runs. */
 async function mustBeTwoStores(source: data.Store, target: data.Store): Promise<void> {
-  if (!(await data.isSameStore(source, target))) return;
+  const identities = await data.compareIdentities(source, target);
+  if (identities === "unknown") source.notify(`warning: ${data.describeUnknownIdentity(source, target)}\n`);
+  if (identities !== "same") return;
   const what = target.topology.kind === "single" ? "the same server or replicate the same data" : "the same cluster";
   const detail = `The source ${source.name} and the target ${target.name} are ${what}, so the keys would be copied onto themselves.`;
   throw new SherdError("SHERD_CONFIG_INVALID", detail, { advice: "Name another cluster or database with --to." });

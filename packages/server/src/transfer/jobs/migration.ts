@@ -30,7 +30,9 @@ export async function compareSides(
   { target, only }: Sides,
   monitor: Monitor,
 ): Promise<Verified & { readonly isEqual: boolean }> {
-  if (only?.from === only?.to && (await data.isSameStore(source, target)))
+  const identities = only?.from === only?.to ? await data.compareIdentities(source, target) : "different";
+  if (identities === "unknown") source.notify(`warning: ${data.describeUnknownIdentity(source, target)}\n`);
+  if (identities === "same")
     source.notify(
       `warning: ${target.name} is the source itself, or its master or replica, so this verifies no copy.\n`,
     );

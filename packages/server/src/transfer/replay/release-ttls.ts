@@ -1,5 +1,5 @@
 import { keySlot, RespError, type RespValue } from "@sherd/client";
-import { bulksOf, type Command, listOf, type Store, textOf } from "../data/index.ts";
+import { bulksOf, type Command, requireInteger, requireList, type Store, textOf } from "../data/index.ts";
 import { HELD_IN_LUA, type Held, RELEASED_IN_LUA } from "./held-ttls.ts";
 import { type Scope, scanScope } from "./scope.ts";
 
@@ -75,7 +75,7 @@ function batchesOf({ topology }: Store, keys: readonly Uint8Array[]): Uint8Array
 /** Returns whether it may have released a time, as the next function does. */
 async function releaseKeys(store: Store, keys: readonly Uint8Array[], held: Held): Promise<boolean> {
   const { found, reply } = await runScript(store, RELEASE_KEYS, keys, [held.field ? "1" : "0"]);
-  const inLargeHashes = await Promise.all(bulksOf(reply[1]).map((key) => releaseLargeHash(store, key)));
+  const inLargeHashes = await Promise.all(bulksOf(reply[1] ?? []).map((key) => releaseLargeHash(store, key)));
   return found || inLargeHashes.includes(true);
 }
 
@@ -88,7 +88,7 @@ async function releaseLargeHash(store: Store, key: Uint8Array): Promise<boolean>
   do {
     const step = await call(store, key, ["HSCAN", key, cursor, ...options]);
     cursor = step.length === 0 ? "0" : textOf(step[0]);
-    const names = bulksOf(step[1]).filter((_, at) => !hasValues || at % 2 === 0);
+    const names = bulksOf(step[1] ?? []).filter((_, at) => !hasValues || at % 2 === 0);
     // HSCAN returns all fields of a listpack at once.
     for (let from = 0; from < names.length; from += SCRIPT_FIELDS_MAX)
       if ((await runScript(store, RELEASE_FIELDS, [key], names.slice(from, from + SCRIPT_FIELDS_MAX))).found)
@@ -102,7 +102,7 @@ async function runScript(store: Store, script: string, keys: readonly Uint8Array
   const command = ["EVAL", script, String(keys.length), ...keys, ...words];
   const reply = await call(store, keys[0] as Uint8Array, command, () => void (sends += 1));
   // An attempt whose reply was lost may have released times.
-  return { found: sends > 1 || Number(reply[0]) > 0, reply };
+  return { found: sends > 1 || requireInteger(reply[0] ?? 0) > 0, reply };
 }
 
 /** Returns an empty list if a client has replaced a hash with another type. */
@@ -113,7 +113,7 @@ async function call(
   onSend?: () => void,
 ): Promise<readonly RespValue[]> {
   const reply = await store.call(key, command, onSend);
-  if (!(reply instanceof RespError)) return listOf(reply);
+  if (!(reply instanceof RespError)) return requireList(reply);
   if (/WRONGTYPE/.test(reply.message)) return [];
   throw store.failure("storing", key, reply);
 }

@@ -1,7 +1,7 @@
 /* The last phase of a promotion, which makes the target ready for clients. Each step can be repeated. */
 import { RespError } from "@sherd/client";
 import { describeBytes } from "../../remote/types.ts";
-import { countOfKeys, describeUsers, ownUserOf, type Store, storeUsers } from "../data/index.ts";
+import { countOfKeys, describeUsers, ownUserOf, requireInteger, type Store, storeUsers } from "../data/index.ts";
 import type { Monitor } from "../driver/index.ts";
 import { isCheckpointKey, resumeExpiry } from "../replay/index.ts";
 import { checkpointKeyOf, decodeNames, PENDING_KEY, type StandbyCheckpoint } from "./checkpoint.ts";
@@ -26,7 +26,10 @@ export async function endFollowing(
 
 /** Deletes the staging keys, and reports the other pending ones, which no follower will repair. */
 async function dropPending(store: Store, monitor: Reporter): Promise<void> {
-  const [checkpointKey, length] = [checkpointKeyOf(store), Number(await callOrThrow(store, "LLEN", PENDING_KEY))];
+  const [checkpointKey, length] = [
+    checkpointKeyOf(store),
+    requireInteger(await callOrThrow(store, "LLEN", PENDING_KEY)),
+  ];
   const named: string[] = [];
   let count = 0;
   for (let at = 0; at < length; at += 1) {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type ClusterIdentity, identityOf, isSameCluster } from "../../core/archive/index.ts";
 import { type Lsn, lsnAt } from "../../core/base/index.ts";
 import { type ClusterMap, decodeMap } from "../../core/replication/cluster/index.ts";
-import { fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
+import { fieldsOf, listOf, requireInteger, requireList, type Store, textOf, unexpectedReply } from "../data/index.ts";
 import { RELOAD_STANDBY } from "../replay/index.ts";
 import type { MirrorPosition } from "./mirror-types.ts";
 import { callOrThrow, notPromoted } from "./promote-errors.ts";
@@ -46,8 +46,8 @@ export class PromotionSource {
   }
 
   async timeMs(): Promise<number> {
-    const [seconds, microseconds] = listOf(await callOrThrow(this.store, "TIME")).map(textOf);
-    return Number(seconds) * 1_000 + Number(microseconds) / 1_000;
+    const [seconds, microseconds] = requireList(await callOrThrow(this.store, "TIME"));
+    return requireInteger(seconds) * 1_000 + requireInteger(microseconds) / 1_000;
   }
 
   async isReadOnly(): Promise<boolean> {
@@ -56,7 +56,8 @@ export class PromotionSource {
 
   /** Makes all shards refuse writes. The returned function tells whether a position has all that they have accepted. */
   async fence(): Promise<(position: MirrorPosition) => boolean> {
-    const pairs = listOf(await callOrThrow(this.store, "SHERD.STANDBY", "FENCE")).map(Number);
+    const pairs = requireList(await callOrThrow(this.store, "SHERD.STANDBY", "FENCE")).map(requireInteger);
+    if (pairs.length === 0) throw unexpectedReply("the end of each shard's log");
     return ({ lsns, lastGroup }) => {
       const applied = new Map(lsns);
       // A shard that the position lacks is new to it, or has been removed after the fence.

@@ -1,6 +1,6 @@
 /* A Redis remembers its promotion as a script, until it restarts. Unlike a key, that does not show in its data. */
 import { createHash } from "node:crypto";
-import { listOf, type Store } from "../data/index.ts";
+import { requireInteger, requireList, type Store } from "../data/index.ts";
 import { askTarget } from "./target-checks.ts";
 
 const MARK = "return 'promoted by sherd'";
@@ -10,8 +10,10 @@ export async function markPromoted(redis: Store): Promise<void> {
 }
 
 export async function isMarkedPromoted(redis: Store): Promise<boolean> {
-  const [exists] = listOf(await askTarget(redis, "SCRIPT", "EXISTS", createHash("sha1").update(MARK).digest("hex")));
-  return Number(exists) === 1;
+  const [exists] = requireList(
+    await askTarget(redis, "SCRIPT", "EXISTS", createHash("sha1").update(MARK).digest("hex")),
+  );
+  return requireInteger(exists) === 1;
 }
 
 /** Call this before a load, which brings the source's scripts. */

@@ -4,7 +4,7 @@ import { identityOf } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterMap, clusterSettingsOf, decodeMap } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { type Command, fieldsOf, listOf, type Store, textOf } from "../data/index.ts";
+import { type Command, fieldsOf, Info, listOf, type Store, textOf } from "../data/index.ts";
 import { describeLostSuspension, type TargetCommand } from "../replay/index.ts";
 import type { Counters, StandbyCheckpoint } from "./checkpoint.ts";
 
@@ -37,20 +37,38 @@ const PASSING_REFUSAL = /^(EXECABORT [^:]*: -?)?(OOM|MISCONF|NOREPLICAS|READONLY
 export const isPassingRefusal = (error: unknown): error is SherdError =>
   error instanceof SherdError && error.cause instanceof RespError && PASSING_REFUSAL.test(error.cause.message);
 
-export function countersOf(reply: RespValue | undefined): Counters {
-  const info = textOf(reply);
+const NO_COUNTERS = "Its INFO lacks the statistics that reveal writes by other clients.";
+
+/** Returns undefined if the server does not report them all. */
+export function countersOf(reply: RespValue | undefined): Counters | undefined {
+  const info = new Info(reply);
+  const [processId, counts, changes] = [
+    info.field("run_id"),
+    info.keyCounts(),
+    info.integer("rdb_changes_since_last_save"),
+  ];
+  if (processId === undefined || counts === undefined || changes === undefined) return undefined;
+  const keys = Array.from(counts, ([database, count]) => `db${database}:keys=${count}`).join(" ");
+  // A command that has never run is not listed.
   return {
-    processId: /^run_id:(\w+)/m.exec(info)?.[1] ?? "",
-    keys: (info.match(/^db\d+:keys=\d+/gm) ?? []).join(" "),
-    changes: Number(/^rdb_changes_since_last_save:(-?\d+)/m.exec(info)?.[1] ?? 0),
-    pfcounts: Number(/^cmdstat_pfcount:calls=(\d+)/m.exec(info)?.[1] ?? 0),
+    processId,
+    keys,
+    changes,
+    pfcounts: Number(/^calls=(\d+)/.exec(info.field("cmdstat_pfcount") ?? "")?.[1] ?? 0),
   };
+}
+
+/** Returns a sentence if a Redis would not reveal writes by other clients. */
+export async function describeMissingCounters(store: Store): Promise<string | undefined> {
+  if (store.topology.kind !== "single") return undefined;
+  return countersOf(await askTarget(store, ...READ_COUNTERS.command)) === undefined ? NO_COUNTERS : undefined;
 }
 
 /** What the next transaction finds if nobody else writes. */
 export const expectedAfter = (last: Counters): Counters => ({ ...last, changes: last.changes + OWN_CHANGES });
 
-export function describeForeignChange(expected: Counters, found: Counters): string | undefined {
+export function describeForeignChange(expected: Counters, found: Counters | undefined): string | undefined {
+  if (found === undefined) return NO_COUNTERS;
   if (found.keys !== expected.keys)
     return `Another client or eviction has changed its keys from "${expected.keys}" to "${found.keys}".`;
   // PFCOUNT is a read, but counts as a change if it caches its result. A save lowers the count.
@@ -76,14 +94,18 @@ export async function queuedBytesMaxOf(store: Store): Promise<number> {
   return configured === undefined ? DEFAULT_QUEUED_BYTES_MAX : Number(textOf(configured));
 }
 
-const describePolicy = (limitBytes: number, policy: string | undefined): string | undefined =>
-  limitBytes > 0 && policy !== "noeviction" ? `It may evict keys (maxmemory-policy ${policy}).` : undefined;
+function describePolicy(limitBytes: number | undefined, policy: string | undefined): string | undefined {
+  if (limitBytes === 0 || policy === "noeviction") return undefined;
+  return policy === undefined
+    ? "It does not tell whether it evicts keys (INFO)."
+    : `It may evict keys (maxmemory-policy ${policy}).`;
+}
 
 /** A sherd cluster evicts nothing while expiry is suspended, so it may have the source's policy. */
 export async function describeEviction(store: Store): Promise<string | undefined> {
   if (store.topology.kind === "sherd") return undefined;
-  const info = textOf(await askTarget(store, "INFO", "memory"));
-  return describePolicy(Number(/^maxmemory:(\d+)/m.exec(info)?.[1]), /^maxmemory_policy:(\S+)/m.exec(info)?.[1]);
+  const info = new Info(await askTarget(store, "INFO", "memory"));
+  return describePolicy(info.integer("maxmemory"), info.field("maxmemory_policy"));
 }
 
 /** Returns a sentence if a sherd cluster may have lost writes, or has lost a setting that protects its keys. */

@@ -8,7 +8,7 @@ import { mustAllowDemotion } from "./demotion.ts";
 import type { ArchiveMirror } from "./mirror-types.ts";
 import { unmarkPromoted } from "./promoted-mark.ts";
 import { mustBeReplaceable, type StartOverOptions } from "./start-over.ts";
-import { askTarget, currentMapOf, describeEviction, wasStandby } from "./target-checks.ts";
+import { askTarget, currentMapOf, describeEviction, describeMissingCounters, wasStandby } from "./target-checks.ts";
 
 /** Throws if the target cannot become a standby. It changes nothing. */
 export async function mustSuit(store: Store, startsOver: boolean): Promise<void> {
@@ -17,6 +17,11 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
     throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} cannot be a standby. ${eviction}`, {
       advice: "Set its maxmemory-policy to noeviction.",
     });
+  const missing = await describeMissingCounters(store);
+  if (missing !== undefined)
+    throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} cannot be a standby. ${missing}`, {
+      advice: "Use a sherd cluster, a Redis or a Valkey.",
+    });
   if (startsOver) return;
   if (await wasStandby(store))
     throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has been promoted, so clients may be using it.`, {
@@ -24,7 +29,13 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
       lastResort: RELOAD_STANDBY,
     });
   const [used] = await databasesToRead(store);
-  if (used === undefined && (await readFunctions(store)).texts.length === 0) return;
+  const { texts, refusal } = await readFunctions(store);
+  // After any other refusal, the server has no functions that the follower could replace.
+  if (refusal?.startsWith("NOPERM") === true)
+    throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} does not list its function libraries: ${refusal}`, {
+      advice: "The follower's user needs +@all.",
+    });
+  if (used === undefined && texts.length === 0) return;
   const contents = used === undefined ? "function libraries" : `keys in database ${used}`;
   throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
     advice: "It may have been promoted, so clients may be using it. Use an empty target.",

@@ -3,7 +3,7 @@ import { encodeFunctions } from "../../core/rdb/index.ts";
 import { idOf } from "../../core/storage/btree/index.ts";
 import { RowKind } from "../../core/storage/store/index.ts";
 import { timeText } from "../../terminal/output.ts";
-import { type Command, type Source, storeScripts } from "../data/index.ts";
+import { type Command, requireInteger, type Source, storeScripts } from "../data/index.ts";
 import { isCheckpointKey, RELOAD_STANDBY, type TargetCommand } from "../replay/index.ts";
 import { commandsOfChange, LastingFailure, needsOldVersion } from "./changes/index.ts";
 import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoint.ts";
@@ -93,7 +93,7 @@ export class TargetWriter {
   /** Stores the pending keys, the scripts and the functions. `state` must be at the checkpoint's position. */
   async repair(state: MirrorState): Promise<void> {
     const { store, checkpoint } = this.#target;
-    const length = Number(await askTarget(store, "LLEN", PENDING_KEY));
+    const length = requireInteger(await askTarget(store, "LLEN", PENDING_KEY));
     let stored = 0;
     for (let at = 0; at < length; at += 1) {
       const element = await askTarget(store, "LINDEX", PENDING_KEY, String(at));

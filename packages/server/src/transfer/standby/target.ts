@@ -277,7 +277,7 @@ export class StandbyTarget {
     const [expected, found] = [this.#counters && expectedAfter(this.#counters), countersOf(replies[0])];
     this.#counters = countersOf(replies.at(-1));
     if (expected === undefined) return;
-    this.#hasRestarted ||= found.processId !== expected.processId;
+    this.#hasRestarted ||= found?.processId !== expected.processId;
     await this.#stopIf(describeForeignChange(expected, found));
   }
 

@@ -3,7 +3,7 @@ import { stored } from "../../../core/execution/commands/index.ts";
 import { type Element, valuePrefixesOf } from "../../../core/storage/btree/index.ts";
 import { digestOfFacts } from "../digest.ts";
 import { collected, readAtomically } from "../read-whole.ts";
-import { bulksOf, listOf, textOf } from "../replies.ts";
+import { bulksOf, listOf, requireList, textOf } from "../replies.ts";
 import { type Attempt, fieldExpiryCommands, type Source, withExpiries } from "../source.ts";
 import { ChunkedValue, fieldExpiryOf, filled, firstPart, isFieldExpired, itemsOf, withFieldExpiry } from "../value.ts";
 import { inlineElementsOf } from "../value-walk.ts";
@@ -22,7 +22,7 @@ export const hashType: TransferType = {
     scanMembers(reader, 2, ["HLEN", "HSCAN"], async (fields) => {
       if (!source.hasFieldExpiry) return fields.forEach(add);
       const replies = await Promise.all(fieldExpiryCommands(reader.key, fields).map((command) => reader.call(command)));
-      withExpiries(fields, replies.flatMap(listOf)).forEach(add);
+      withExpiries(fields, replies.flatMap(requireList)).forEach(add);
     }),
   fromRow({ payload }, timeMs) {
     const elements = inlineElementsOf(payload);

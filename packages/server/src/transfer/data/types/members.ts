@@ -3,7 +3,7 @@ import type { Element } from "../../../core/storage/btree/index.ts";
 import { AttemptAborted, type IncrementalReader } from "../incremental-reader.ts";
 import { READ_MEMBERS_MAX, STEP_MEMBERS_MAX } from "../limits.ts";
 import { collected, readAtomically } from "../read-whole.ts";
-import { bulksOf, type Command, textOf, type Word } from "../replies.ts";
+import { bulksOf, type Command, requireInteger, textOf, type Word } from "../replies.ts";
 import type { Attempt, Source } from "../source.ts";
 import { type Chunk, ChunkedValue, filled, type Item, itemsOf } from "../value.ts";
 import { inlineElementsOf } from "../value-walk.ts";
@@ -29,7 +29,7 @@ export const byRange =
   (size: 1 | 2, lengthCommand: string, command: string, ...options: string[]): TransferType["readItems"] =>
   async (reader, add) => {
     const { key } = reader;
-    const length = Number(await reader.call([lengthCommand, key]));
+    const length = requireInteger(await reader.call([lengthCommand, key]));
     for (let at = 0; at < length; ) {
       const reply = await reader.nextMembers((count) => [command, key, String(at), String(at + count - 1), ...options]);
       if (reply.length === 0) return false;
@@ -48,7 +48,7 @@ export async function scanMembers(
   take: (items: Item[]) => Promise<void> | void,
 ): Promise<boolean> {
   const { key } = reader;
-  const length = Number(await reader.call([lengthCommand, key]));
+  const length = requireInteger(await reader.call([lengthCommand, key]));
   let cursor = "0";
   let members = 0;
   do {

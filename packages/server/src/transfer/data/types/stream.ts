@@ -11,7 +11,7 @@ import { digestOfFacts } from "../digest.ts";
 import { SCRIPT_COMMAND_WORDS_MAX } from "../limits.ts";
 import { readStreamIncrementally } from "../read-stream-incrementally.ts";
 import { attemptOf, readAtomically } from "../read-whole.ts";
-import { bulksOf, fieldsOf, listOf, textOf } from "../replies.ts";
+import { bulksOf, fieldsOf, listOf, requireList, textOf } from "../replies.ts";
 import type { Attempt, Source } from "../source.ts";
 import { readStoredStream } from "../stored-stream.ts";
 import { commandsOfSteps, compareIds, factsOfStep, type Pending, type StreamSource, stepsOf } from "../stream-steps.ts";
@@ -51,9 +51,11 @@ async function readStream(source: Source, key: Uint8Array): Promise<Attempt> {
   const found = await readAtomically(source, key, [["XINFO", "STREAM", key, "FULL", "COUNT", "0"]]);
   if ("status" in found) return found;
   const info = fieldsOf(found.replies[0]);
+  // Kvrocks omits the groups from this reply. An incremental read asks for them separately.
+  if (!Array.isArray(info.get("groups"))) return { status: "too-large" };
   const groups = listOf(info.get("groups")).map(fieldsOf);
   const pending = groups.flatMap((group) =>
-    listOf(group.get("pending"))
+    requireList(group.get("pending"))
       .map(listOf)
       .map(
         ([id, consumer, deliveredMs, deliveries]): Pending => ({
@@ -68,8 +70,8 @@ async function readStream(source: Source, key: Uint8Array): Promise<Attempt> {
   const stream: StreamSource = {
     info,
     groups,
-    consumersOf: (group) => Promise.resolve(listOf(group.get("consumers")).map(fieldsOf)),
-    entries: listOf(info.get("entries"))
+    consumersOf: (group) => Promise.resolve(requireList(group.get("consumers")).map(fieldsOf)),
+    entries: requireList(info.get("entries"))
       .map(listOf)
       .map(([id, fields]) => ({ id: textOf(id), fields: bulksOf(fields) })),
     pending: pending.sort((one, other) => compareIds(one.id, other.id)).values(),

@@ -3,6 +3,7 @@ import { digestOfPieces } from "../digest.ts";
 import { extentsOf } from "../holes.ts";
 import { CHUNK_BYTES, UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
 import { readAtomically } from "../read-whole.ts";
+import { requireInteger } from "../replies.ts";
 import type { Attempt, Source } from "../source.ts";
 import { type ChunkedValue, filled, firstPart } from "../value.ts";
 import { lengthOf, whyTooLarge } from "./sizes.ts";
@@ -14,7 +15,7 @@ export const stringType: TransferType = {
   readWhole: readString,
   async readItems(reader, add) {
     const { key } = reader;
-    const length = Number(await reader.call(["STRLEN", key]));
+    const length = requireInteger(await reader.call(["STRLEN", key]));
     for (let at = 0; at < length; at += CHUNK_BYTES) {
       add([(await reader.call(["GETRANGE", key, String(at), String(at + CHUNK_BYTES - 1)])) as Uint8Array]);
     }
