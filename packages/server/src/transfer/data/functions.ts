@@ -2,7 +2,15 @@ import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { encodeFunctions } from "../../core/rdb/index.ts";
 import { sentence } from "../../remote/types.ts";
-import { bufferOf, confirmingRefusal, fieldsOf, isUnknownCommand, requireList, unexpectedReply } from "./replies.ts";
+import {
+  bufferOf,
+  confirmingRefusal,
+  fieldsOf,
+  isUnknownCommand,
+  requireList,
+  textOf,
+  unexpectedReply,
+} from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
@@ -50,14 +58,16 @@ export async function storeFunctions(
   if (existing.refusal !== undefined) return existing;
   const textByName = new Map(existing.texts.map((text) => [nameOf(text), bufferOf(text)]));
   const differs = (text: Uint8Array): boolean => textByName.get(nameOf(text))?.equals(text) === false;
-  const texts = given.texts.filter((text) => !differs(text));
+  // Concatenated exports may repeat a library, which one command must not.
+  const distinct = [...new Map(given.texts.map((text) => [textOf(text), text])).values()];
+  const texts = distinct.filter((text) => !differs(text));
   // With REPLACE, a retry after a lost reply succeeds too.
   const command = ["FUNCTION", "RESTORE", encodeFunctions(texts), "REPLACE"];
   for (const key of store.topology.kind === "cluster" ? keyOfEachServer(store) : [ANY_KEY]) {
     const reply = await store.call(key, command);
     if (reply instanceof RespError) return refused(store, "storing", reply);
   }
-  return { texts, differing: given.texts.filter(differs).map(nameOf) };
+  return { texts, differing: distinct.filter(differs).map(nameOf) };
 }
 
 /**

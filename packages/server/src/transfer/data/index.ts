@@ -24,7 +24,7 @@
  * - A sink receives only complete values, and a key of the target never holds a partial value (`staging.ts`).
  * - The data in flight is bounded in bytes, whatever the number and the size of the values (`limits.ts`).
  * - A file gets its final name only when it is finished, and an incomplete export never replaces a complete one. A file
- *   is validated to its end before any of it is stored.
+ *   is validated to its end before any of it is stored, with the parsers of a node (`line-checks.ts`).
  *
  * This module does not delete keys, follow writes that happen after it has read a key, or parse options.
  */
@@ -53,6 +53,8 @@ export { Info } from "./info.ts";
 export { type Input, openInput } from "./input.ts";
 export { encodeBytes } from "./json-bytes.ts";
 export { SCRIPT_COMMAND_WORDS_MAX, SNAPSHOT_ATTEMPTS_MAX } from "./limits.ts";
+export { type LineChecks, lineChecksFor } from "./line-checks.ts";
+export { CodeCheck, newLua } from "./lua.ts";
 export { PageLoader, type PageRef } from "./page-loader.ts";
 export { Reader } from "./read.ts";
 export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./read-file.ts";
@@ -90,9 +92,10 @@ export { keyInSlot } from "./slot-keys.ts";
 export { Source } from "./source.ts";
 export { Store } from "./store.ts";
 export { addStream, type Entry, idText, type Pending } from "./stream-steps.ts";
+export { whyItemTooLarge } from "./types/sizes.ts";
 export { digestOf, sourceOf, transferTypeOf } from "./types/table.ts";
 export type { LeafCheck, ValueCheck } from "./types/transfer-type.ts";
-export { checkUsers, ownUserOf, rulesFor, storeUsers } from "./users.ts";
+export { ownUserOf, rulesFor, storeUsers } from "./users.ts";
 export {
   bytesOfItem,
   ChunkedValue,

@@ -107,7 +107,7 @@ export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Bu
 export const leftOutLine = ({ key, database, reason }: LeftOutKey): string =>
   lineOf({ leftOutKey: encodeBytes(key.subarray(0, KEY_BYTES_MAX)), database, reason });
 
-/** Throws InvalidLine. `decode` gives the bytes of a key and of its value, except for a stream. */
+/** Throws InvalidLine. `decode` gives the bytes of a value, unless `LineChecks` needs them. */
 export function parseLine(text: string, decode: Decode = decodeBytes): Line {
   let line: unknown;
   try {
@@ -166,7 +166,12 @@ function parseHeader({ format, version, database = 0, cluster, snapshotAt, expir
 function parseChunk(fields: Fields, decode: Decode): Line {
   const { chunk: number, zeros = 0 } = fields;
   if (!isCount(zeros)) throw new InvalidLine(`"zeros" is ${quoted(zeros)}, but must be a whole number of bytes`);
-  return { kind: "chunk", number, zeros, itemsAs: (type) => decodeItems(type, fields, decode) };
+  return {
+    kind: "chunk",
+    number,
+    zeros,
+    itemsAs: (type) => decodeItems(type, fields, type === "string" ? decodeBytes : decode),
+  };
 }
 
 function parseUser({ user }: Fields): Line {
@@ -198,7 +203,7 @@ function parseLeftOut({ leftOutKey, database, reason }: Fields): Line {
 function parseKey(fields: Fields, decode: Decode): KeyLine {
   const { type = "string", expiresAtMs: givenMs, chunks } = fields;
   if (!isValueType(type)) throw new InvalidLine(`the type ${quoted(type)} is not supported`);
-  const key = decode(fields["key"], KEY_BYTES_MAX, '"key"');
+  const key = decodeBytes(fields["key"], KEY_BYTES_MAX, '"key"');
   if (givenMs !== undefined && !isTime(givenMs)) {
     throw new InvalidLine(`"expiresAtMs" is ${quoted(givenMs)}, but must be a Unix time in whole milliseconds`);
   }
@@ -215,7 +220,7 @@ const decodeParts = (parts: readonly unknown[], decode: Decode): Uint8Array[] =>
   parts.map((part) => decode(part, ELEMENT_BYTES_MAX, 'an element of "value"'));
 
 function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decode: Decode): Chunk {
-  const { lineForm, module } = TRANSFER_TYPES[type];
+  const { lineForm, module, checkItems } = TRANSFER_TYPES[type];
   const size = lineForm === "pairs" ? 2 : 1;
   // The validation of a module's value needs its bytes.
   if (lineForm === "bytes")
@@ -225,7 +230,7 @@ function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields, decod
     throw new InvalidLine(`"value" of a ${type} must be a non-empty array with ${contents}`);
   }
   if (lineForm === "steps") return value.map(decodeStep);
-  const items = itemsOf(size, decodeParts(value, decode));
+  const items = itemsOf(size, decodeParts(value, checkItems === undefined ? decode : decodeBytes));
   if (type !== "hash" || fieldsExpireAtMs === undefined) return items;
   if (
     !Array.isArray(fieldsExpireAtMs) ||

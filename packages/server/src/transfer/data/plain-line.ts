@@ -1,4 +1,5 @@
 import { KEY_BYTES_MAX } from "../../core/base/index.ts";
+import { scoreIn } from "../../core/execution/commands/index.ts";
 import type { ValueType } from "../../core/rdb/index.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import type { KeyLine } from "./line.ts";
@@ -48,7 +49,10 @@ export class PlainLineParser {
     this.#assembles = assembles;
   }
 
-  /** Returns what `parseLine` would, or undefined for any other line, which may still be valid. */
+  /**
+   * Returns what `parseLine` would, or undefined for any other line, which may still be valid. It also declines a line
+   * with an invalid score, because `LineChecks` needs its items.
+   */
   parse(start: number): KeyLine | undefined {
     this.#at = start;
     if (!this.#skip(KEY) || !this.#skipString(KEY_BYTES_MAX)) return undefined;
@@ -66,16 +70,17 @@ export class PlainLineParser {
     const type = COLLECTIONS.find(({ opening }) => this.#skip(opening))?.type;
     if (type === undefined) return undefined;
     const isPair = TRANSFER_TYPES[type].lineForm === "pairs";
-    do if (!this.#readItem(items, isPair)) return undefined;
+    do if (!this.#readItem(items, isPair, type === "zset")) return undefined;
     while (this.#skipComma());
     return this.#skip(CLOSING_BRACKET) ? type : undefined;
   }
 
-  #readItem(items: Item[], isPair: boolean): boolean {
+  #readItem(items: Item[], isPair: boolean, isScored = false): boolean {
     const start = this.#at;
     if (!this.#skipString(UNSPLIT_STRING_BYTES_MAX)) return false;
     const middle = this.#at;
     if (isPair && !(this.#skipComma() && this.#skipString(UNSPLIT_STRING_BYTES_MAX))) return false;
+    if (isScored && Number.isNaN(scoreIn(this.#unquoted(middle + 1, this.#at)))) return false;
     if (!this.#assembles) return true;
     const first = this.#unquoted(start, middle);
     items.push(isPair ? [first, this.#unquoted(middle + 1, this.#at)] : [first]);

@@ -3,7 +3,9 @@ import type { Extras, Origin } from "./extras.ts";
 import { holesOf } from "./holes.ts";
 import { type Input, openInput } from "./input.ts";
 import { checkBytes, type Decode, decodeBytes, InvalidLine } from "./json-bytes.ts";
+import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import { type KeyLine, type Line, parseLine } from "./line.ts";
+import type { LineChecks, ValueChecks } from "./line-checks.ts";
 import { LineWarnings } from "./line-warnings.ts";
 import { linesOf } from "./lines.ts";
 import { PlainLineParser } from "./plain-line.ts";
@@ -13,8 +15,8 @@ import { TRANSFER_TYPES } from "./types/table.ts";
 import { ChunkedValue, disposeValue, mayHaveHoles, type Value } from "./value.ts";
 
 export interface ExportHandlers {
-  /** Sees the users while a file is validated, and throws to refuse it. */
-  readonly checkUsers?: ((lines: readonly string[]) => void) | undefined;
+  /** Sees the lines of an export when they are first read. */
+  readonly checks?: LineChecks | undefined;
   /** Called with the number of keys when a regular file has been validated, before any record is delivered. */
   onChecked(keys: number): void;
   /** The handler disposes of the values. */
@@ -61,21 +63,22 @@ export async function clusterOfExport(path: string): Promise<string | undefined>
 
 /** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
 export async function readInput(input: Input, handlers: ExportHandlers): Promise<ExportSummary> {
-  if (input.isRepeatable)
-    handlers.onChecked((await readLines(input.open(), input.name, undefined, handlers.checkUsers)).keys);
+  if (!input.isRepeatable) return readLines(input.open(), input.name, handlers, handlers.checks);
+  handlers.onChecked((await readLines(input.open(), input.name, undefined, handlers.checks)).keys);
   return readLines(input.open(), input.name, handlers);
 }
 
+/** A long line may have items that are too large, which only their bytes show. */
 const parseUnlessBlank = (text: string, decode: Decode): Line | undefined =>
-  text.trim() === "" ? undefined : parseLine(text, decode);
+  text.trim() === "" ? undefined : parseLine(text, text.length > UNSPLIT_STRING_BYTES_MAX ? decodeBytes : decode);
 
 async function readLines(
   input: AsyncIterable<Buffer>,
   name: string,
   handlers: ExportHandlers | undefined,
-  checkUsers?: ExportHandlers["checkUsers"],
+  checks?: LineChecks,
 ): Promise<ExportSummary> {
-  const parser = new SectionParser(handlers !== undefined);
+  const parser = new SectionParser(handlers !== undefined, checks);
   const decode = handlers === undefined ? checkBytes : decodeBytes;
   const warnings = new LineWarnings();
   let last = 0;
@@ -99,9 +102,7 @@ async function readLines(
     }
     if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
     const extras = parser.takeExtras();
-    if (extras === undefined) continue;
-    checkUsers?.(extras.users);
-    await handlers?.takeExtras(extras);
+    if (extras !== undefined) await handlers?.takeExtras(extras);
   }
   if (last > 0 && !parser.isInSection && !parser.expectsSection)
     return { keys: parser.keys, leftOut: parser.leftOut, warnings: warnings.describe(name) };
@@ -113,6 +114,7 @@ async function readLines(
 interface OpenValue {
   readonly line: KeyLine;
   readonly value: ChunkedValue;
+  readonly checks: ValueChecks | undefined;
   chunks: number;
   zeros: number;
 }
@@ -134,11 +136,13 @@ class SectionParser {
   readonly records: DataRecord[] = [];
   #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; users: string[] } | undefined;
   readonly #assembles: boolean;
+  readonly #checks: LineChecks | undefined;
   #keysBeforeSection = 0;
   #namedInSection = new LeftOut();
   #open: OpenValue | undefined;
 
-  constructor(assembles: boolean) {
+  constructor(assembles: boolean, checks: LineChecks | undefined) {
+    this.#checks = checks;
     this.#assembles = assembles;
   }
 
@@ -158,6 +162,8 @@ class SectionParser {
       case "script":
       case "function":
       case "user":
+        if (line.kind === "user") this.#checks?.user(line.text);
+        else this.#checks?.code(line.kind, line.text);
         this.#extras ??= { scripts: [], functions: [], users: [] };
         if (line.kind === "user") this.#extras.users.push(line.text);
         else this.#extras[`${line.kind}s`].push(line.text);
@@ -193,10 +199,17 @@ class SectionParser {
   }
 
   #beginValue(line: KeyLine): void {
-    const { type, items, chunks } = line;
-    if (chunks > 0) this.#open = { line, value: new ChunkedValue(type), chunks: 0, zeros: 0 };
-    else
-      this.#complete(line, () => (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)));
+    const { key, type, items, chunks } = line;
+    // A string on one line cannot be refused, and `PlainLineParser` omits items only if they are valid.
+    const needsChecks = chunks > 0 || (type !== "string" && items.length > 0);
+    const checks = needsChecks ? this.#checks?.value({ database: this.database, key }, type) : undefined;
+    if (chunks > 0) {
+      this.#open = { line, value: new ChunkedValue(type), checks, chunks: 0, zeros: 0 };
+      return;
+    }
+    checks?.add(items, 0);
+    checks?.end();
+    this.#complete(line, () => (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)));
   }
 
   #continueValue(open: OpenValue, line: Line): void {
@@ -210,12 +223,14 @@ class SectionParser {
       throw new InvalidLine('only the chunks of a string or a Bloom filter may have "zeros"');
     if (open.zeros > STRING_BYTES_MAX)
       throw new InvalidLine(`"zeros" adds up to ${open.zeros} bytes for this key; ${STRING_BYTES_MAX} are allowed`);
+    open.checks?.add(items, line.zeros);
     if (this.#needsValue(open.line)) {
       for (const hole of holesOf(line.zeros)) open.value.add([hole]);
       for (const item of items) open.value.add(item);
     }
     open.chunks = expected;
     if (expected < open.line.chunks) return;
+    open.checks?.end();
     this.#open = undefined;
     this.#complete(open.line, () => open.value);
   }

@@ -13,6 +13,7 @@ import type { DataRecord } from "./record.ts";
 import { type Command, firstError, listOf, type Word } from "./replies.ts";
 import { stagingKeysOf } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
+import { hasStreamCounters } from "./stream-steps.ts";
 import { TRANSFER_TYPES } from "./types/table.ts";
 import { type ChunkedValue, plainTypeOf } from "./value.ts";
 
@@ -114,7 +115,7 @@ function singleCommandOf(write: StagedWrite): Command | undefined {
 }
 
 const commandsOf = ({ value, store, cutoffMs }: StagedWrite): Iterable<Command> =>
-  TRANSFER_TYPES[value.type].commands(value, { hasCounters: !/^[0-6]\./.test(store.topology.version ?? ""), cutoffMs });
+  TRANSFER_TYPES[value.type].commands(value, { hasCounters: hasStreamCounters(store.topology.version), cutoffMs });
 
 /** Most collections are small and new. One command is atomic by itself, so they need no staging key. */
 async function create(

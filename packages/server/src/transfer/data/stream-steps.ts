@@ -123,30 +123,44 @@ function claimsOf<T>(step: readonly T[]): (readonly T[])[] {
   return claims;
 }
 
-/** The commands, without the key, that carry out the steps. `hasCounters` is false for Redis before version 7. */
-export function* commandsOfSteps(steps: Iterable<Item>, hasCounters: boolean): Generator<Command> {
-  const positions: Command[] = [];
-  let hasEntries = false;
-  for (const step of steps) {
+/** Streams have their counters since Redis 7. */
+export const hasStreamCounters = (version: string | undefined): boolean => !/^[0-6]\./.test(version ?? "");
+
+/** Turns the steps of one stream into commands without the key. */
+export class StepTranslator {
+  /** The commands that follow all steps. Redis 8 caps a group's `entries-read` at the stream's `entries-added`. */
+  readonly last: Command[] = [];
+  readonly #hasCounters: boolean;
+  #hasEntries = false;
+
+  constructor(hasCounters: boolean) {
+    this.#hasCounters = hasCounters;
+  }
+
+  commandsOf(step: Item): Command[] {
     const name = keyword(step[0]);
     if (name === "deleted") {
       // XCLAIM needs the entry to exist. XDEL would mark the id as deleted, which is wrong for an entry that was
       // trimmed.
       const id = step[1] as Uint8Array;
-      yield ["xadd", id, "deleted", ""];
-      for (const words of claimsOf(step)) yield claim(id, words);
-      yield hasEntries ? ["xdel", id] : ["xtrim", "maxlen", "0"];
-    } else if (name === "xgroup" && keyword(step[1]) === "create") {
-      const counter = step.findIndex((word, at) => at > 3 && keyword(word) === "entriesread");
-      yield [name, "create", ...step.slice(2, 4), "mkstream"];
-      if (counter >= 0) positions.push([name, "setid", ...step.slice(2, 4), ...step.slice(counter, counter + 2)]);
-    } else {
-      hasEntries ||= name === "xadd";
-      yield [name, ...step.slice(1, name === "xsetid" && !hasCounters ? 2 : undefined)];
+      const claims = claimsOf(step).map((words) => claim(id, words));
+      return [["xadd", id, "deleted", ""], ...claims, this.#hasEntries ? ["xdel", id] : ["xtrim", "maxlen", "0"]];
     }
+    if (name === "xgroup" && keyword(step[1]) === "create") {
+      const counter = step.findIndex((word, at) => at > 3 && keyword(word) === "entriesread");
+      if (counter >= 0 && this.#hasCounters)
+        this.last.push([name, "setid", ...step.slice(2, 4), ...step.slice(counter, counter + 2)]);
+      return [[name, "create", ...step.slice(2, 4), "mkstream"]];
+    }
+    this.#hasEntries ||= name === "xadd";
+    return [[name, ...step.slice(1, name === "xsetid" && !this.#hasCounters ? 2 : undefined)]];
   }
-  // Redis 8 caps a group's `entries-read` at the stream's `entries-added`, so the groups' counters come last.
-  if (hasCounters) yield* positions;
+}
+
+export function* commandsOfSteps(steps: Iterable<Item>, hasCounters: boolean): Generator<Command> {
+  const translator = new StepTranslator(hasCounters);
+  for (const step of steps) yield* translator.commandsOf(step);
+  yield* translator.last;
 }
 
 /**

@@ -1,6 +1,15 @@
 import { RespError } from "@sherd/client";
-import { latin1Bytes, SherdError, utf8 } from "../../core/base/index.ts";
-import { changeRules, impliedDenials, ruleWarnings, withoutUnsupportedGrants } from "../../core/execution/acl/index.ts";
+import { latin1Bytes, SherdError, USER_RULES_BYTES_MAX, utf8 } from "../../core/base/index.ts";
+import {
+  changeRules,
+  hashPasswordModifier,
+  impliedDenials,
+  ruleWarnings,
+  userName,
+  withoutUnsupportedGrants,
+} from "../../core/execution/acl/index.ts";
+import { usersProblem } from "../../core/replication/cluster/index.ts";
+import { platformSecrets } from "../../platform/secrets.ts";
 import { sentence } from "../../remote/types.ts";
 import { requireList, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
@@ -26,7 +35,7 @@ export async function storeUsers(
   lines: readonly string[],
   beforeOwnUser?: () => Promise<void>,
 ): Promise<void> {
-  checkUsers(store, lines, "All keys were imported, but no users.");
+  checkUsers(store, lines);
   const users = lines.map((line) => {
     const [, name = "", ...rules] = line.split(" ");
     if (store.topology.kind === "sherd") {
@@ -50,20 +59,34 @@ export async function storeUsers(
   if (lines.length > 0 && store.address.credentials !== undefined) warnOfDefaultUser(store, lines);
 }
 
-/** Throws for a rule that sherd would refuse. `outcome` is a sentence that says what has been imported. */
-export function checkUsers({ name, topology }: Store, lines: readonly string[], outcome: string): void {
+function checkUsers({ name, topology }: Store, lines: readonly string[]): void {
   if (topology.kind !== "sherd") return;
+  const check = new UserCheck();
   for (const line of lines) {
-    const [, user = "", ...rules] = line.split(" ");
-    // ACL LIST has only hashes. A password in an edited file is left to the server, which hashes it.
-    const changed = changeRules(
-      undefined,
-      rules.map((rule) => (/^[<>]/.test(rule) ? "on" : rule)),
-    );
-    if ("rules" in changed) continue;
-    const problem = `${changed.problem} (word ${changed.at + 3} of its line in ACL LIST)`;
-    const detail = `storing the user ${utf8(latin1Bytes(user))} at ${name}: ${problem}. ${outcome}`;
+    const problem = check.whyRefused(line);
+    if (problem === undefined) continue;
+    const detail = `storing the users at ${name}: ${problem}. All keys were imported, but no users.`;
     throw new SherdError("SHERD_OPERATION_FAILED", detail);
+  }
+}
+
+/** Applies the rules and the limits of sherd's ACL SETUSER to the lines of one ACL LIST. */
+export class UserCheck {
+  readonly #users: Map<string, { readonly name: string; readonly rules: string }> = new Map();
+
+  whyRefused(line: string): string | undefined {
+    const [, name = "", ...given] = line.split(" ");
+    if (userName(latin1Bytes(name)) === undefined) return "the name of the user is too long or has invalid characters";
+    const refused = (problem: string): string => `the user ${utf8(latin1Bytes(name))} is refused: ${problem}`;
+    // ACL LIST has only hashes, but an edited file may have passwords.
+    const rules = given.map((rule) => hashPasswordModifier(latin1Bytes(rule), platformSecrets));
+    if (` reset ${rules.join(" ")}`.length > USER_RULES_BYTES_MAX)
+      return refused(`its rules exceed ${USER_RULES_BYTES_MAX} bytes`);
+    const changed = changeRules(undefined, rules);
+    if (!("rules" in changed)) return refused(`${changed.problem} (word ${changed.at + 3} of its line in ACL LIST)`);
+    this.#users.set(name, { name, rules: changed.rules });
+    const problem = usersProblem([...this.#users.values()]);
+    return problem && refused(problem);
   }
 }
 

@@ -1,5 +1,5 @@
 import { Glob } from "../../core/base/index.ts";
-import { type DataRecord, disposeValue, LeftOut } from "../data/index.ts";
+import { type DataRecord, disposeValue, type KeyName, LeftOut, type LineChecks } from "../data/index.ts";
 
 /** What is transferred. The default is everything but the ACL users. */
 export interface Selection {
@@ -36,10 +36,24 @@ export class KeyFilter {
     return picked;
   }
 
-  #picks({ database, key, expiresAtMs }: DataRecord, nowMs: number): boolean {
-    const { database: only = database, expired } = this.#selection;
-    if (database !== only) return false;
-    if (this.#patterns?.some((pattern) => pattern.matches(Buffer.from(key).toString("latin1"))) === false) return false;
+  /** Returns checks that ignore what is not selected. */
+  restrict(checks: LineChecks): LineChecks {
+    const selection = this.#selection;
+    return {
+      value: (name, type) => (this.#matches(name) ? checks.value(name, type) : undefined),
+      code: (kind, text) => (isPartial(selection) ? undefined : checks.code(kind, text)),
+      user: (line) => (selection.users === true ? checks.user(line) : undefined),
+    };
+  }
+
+  #matches({ database, key }: KeyName): boolean {
+    if (database !== (this.#selection.database ?? database)) return false;
+    return this.#patterns?.some((pattern) => pattern.matches(Buffer.from(key).toString("latin1"))) !== false;
+  }
+
+  #picks(record: DataRecord, nowMs: number): boolean {
+    if (!this.#matches(record)) return false;
+    const [{ database, key, expiresAtMs }, { expired }] = [record, this.#selection];
     this.matched += 1;
     if (expired === undefined || expiresAtMs === undefined || expiresAtMs > nowMs) return true;
     this.expired.add({ database, key, reason: EXPIRY_REASONS[expired] });

@@ -16,7 +16,7 @@ export const storeSink =
       take: (records) => writer.take(records.filter((record) => !isSuspendedCheckpoint(record))),
       leaveOut: (key) => writer.leaveOut(key),
     };
-    await fill(sink, (users) => data.checkUsers(store, users, "No keys or users were imported."));
+    await fill(sink, data.lineChecksFor(store));
     await writer.end();
     const scripts = await data.storeScripts(store, { texts: extras.scripts });
     const functions = await data.storeFunctions(store, { texts: extras.functions }, existing === "replace");

@@ -1,5 +1,5 @@
 import type { Progress } from "../../terminal/progress.ts";
-import { type ExportHandlers, type Extras, LeftOut, type Sink, type UnreadExtras } from "../data/index.ts";
+import { type Extras, LeftOut, type LineChecks, type Sink, type UnreadExtras } from "../data/index.ts";
 import { isPartial, KeyFilter, type Selection } from "./selection.ts";
 import type {
   Monitor,
@@ -41,12 +41,12 @@ export async function transfer(
     if (label !== undefined) progress = monitor.startProgress(label, total);
   };
   let summary: SourceSummary = {};
-  const fill = async (target: Sink, checkUsers?: ExportHandlers["checkUsers"]): Promise<LeftOut> => {
+  const fill = async (target: Sink, checks?: LineChecks): Promise<LeftOut> => {
     startProgress(source.total);
     summary = await source
       .read({
         onChecked: startProgress,
-        checkUsers: selection.users === true ? checkUsers : undefined,
+        checks: checks && filter.restrict(checks),
         async take(records) {
           signal?.throwIfAborted();
           await target.take(filter.pick(records));

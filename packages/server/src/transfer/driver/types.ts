@@ -3,6 +3,7 @@ import type {
   ExportHandlers,
   Extras,
   LeftOut,
+  LineChecks,
   Origin,
   Sink,
   StoredFunctions,
@@ -39,10 +40,10 @@ export interface SourceSummary {
 
 /**
  * Opens the target, calls `fill` once, and finishes the target. `fill` returns the keys that the source lacks. The lists
- * in `extras` grow until it returns. `checkUsers` sees the selected users of a regular file before its keys are read.
+ * in `extras` grow until it returns. `checks` sees the selected lines of a regular file before its keys are read.
  */
 export type TransferSink = (
-  fill: (sink: Sink, checkUsers?: ExportHandlers["checkUsers"]) => Promise<LeftOut>,
+  fill: (sink: Sink, checks?: LineChecks) => Promise<LeftOut>,
   extras: Extras,
 ) => Promise<SinkSummary>;
 

@@ -33,6 +33,6 @@ test("a refused rule in a file ends the import before its keys", async () => {
   onTestFinished(() => open.mockRestore());
   const sink = storeSink(target().store, { existing: "replace" });
   const run = async (users: boolean) => transfer(fileSource(await openInput(file)), { users }, sink, options);
-  await expect(run(true)).rejects.toThrow(/some databases.* No keys or users were imported/);
+  await expect(run(true)).rejects.toThrow(/export.jsonl:\d+: the user u is refused: .*some databases/);
   await expect(run(false)).resolves.toMatchObject({ users: { found: 1, stored: 0 } });
 });

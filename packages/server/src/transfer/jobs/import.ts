@@ -41,14 +41,21 @@ const importKeys = (source: TransferSource, { store, existing, users, monitor }:
 /** A snapshot alone is imported like an export. Commands after it must be replayed. */
 async function importRedis(input: rdb.RedisInput, job: ImportJob): Promise<Imported> {
   const { notify, startProgress } = job.monitor;
-  const options = { name: input.name, scope: { only: undefined }, skipsUnsupported: job.skipsUnsupported, notify };
+  const checksCode = job.store.topology.kind === "sherd";
+  const options = {
+    name: input.name,
+    checksCode,
+    scope: { only: undefined },
+    skipsUnsupported: job.skipsUnsupported,
+    notify,
+  };
   try {
     const found = await replay.survey(input, options);
     await warnOfModeForFile(input.name, job.store);
     const { commands } = found;
     if (found.isTruncated) notify(`${input.name} ends with an unfinished command or transaction, which is ignored.\n`);
     if (commands === 0) {
-      const source: TransferSource = { read: (handlers) => replay.readSnapshot(input, found, handlers, notify) };
+      const source: TransferSource = { read: (handlers) => replay.readSnapshot(input, found, handlers, options) };
       return { format: "rdb", report: await importKeys(source, job) };
     }
     const keys = found.snapshot?.keys ?? 0;

@@ -9,7 +9,7 @@ import {
   type ValueVisitor,
 } from "../../core/rdb/index.ts";
 import { describeBytes } from "../../remote/types.ts";
-import { type DataRecord, LeftOut, textOf } from "../data/index.ts";
+import { CodeCheck, type DataRecord, LeftOut, textOf } from "../data/index.ts";
 import type { ByteStream } from "./byte-stream.ts";
 import { ValueCollector } from "./to-value.ts";
 
@@ -17,6 +17,8 @@ import { ValueCollector } from "./to-value.ts";
 const STEP_BYTES = 64 * 1024;
 /** Scripts and libraries are held in memory. sherd stores less than this. */
 const CODE_BYTES_MAX = 256 * 1024 * 1024;
+/** A report names a script or a library by its beginning. */
+const CODE_NAME_BYTES = 60;
 const MODULES_NAMED_MAX = 100;
 
 export interface ReadOptions {
@@ -28,6 +30,8 @@ export interface ReadOptions {
   readonly mapExpiry?: (ms: number, of: "key" | "field") => number;
   /** This many records have been delivered before, and are not delivered again. */
   readonly skippedKeys?: number;
+  /** Scripts and function libraries that sherd would refuse count as unsupported. */
+  readonly checksCode?: boolean;
 }
 
 /** What a file has besides its records. */
@@ -99,27 +103,37 @@ class RecordCollector implements FileVisitor {
   #open: OpenKey | undefined;
   #complete: OpenKey[] = [];
   #codeBytes = 0;
+  #codeCheck: CodeCheck | undefined;
 
   constructor(options: ReadOptions) {
-    this.#options = { databaseFor: (database) => database, mapExpiry: (ms) => ms, skippedKeys: 0, ...options };
+    this.#options = {
+      databaseFor: (database) => database,
+      mapExpiry: (ms) => ms,
+      skippedKeys: 0,
+      checksCode: false,
+      ...options,
+    };
   }
 
   auxiliary(name: string, value: Uint8Array): void {
-    if (name === "lua") this.contents.scripts.push(this.#code(value));
+    if (name === "lua") this.#addCode("script", value);
     if (name === "redis-ver") this.contents.redisVersion = textOf(value);
     if (name === "valkey-ver") this.contents.valkeyVersion = textOf(value);
     if (name === "repl-stream-db") this.contents.streamDatabase = Math.max(0, Number(textOf(value)) || 0);
   }
 
   library(code: Uint8Array): void {
-    this.contents.functions.push(this.#code(code));
+    this.#addCode("function", code);
   }
 
-  #code(code: Uint8Array): Uint8Array {
+  #addCode(kind: "script" | "function", code: Uint8Array): void {
     this.#codeBytes += code.length + 100;
     if (this.#codeBytes > CODE_BYTES_MAX)
       throw new InvalidRdb(`its scripts and functions exceed ${CODE_BYTES_MAX} bytes`);
-    return code.slice();
+    if (this.#options.checksCode) this.#codeCheck ??= new CodeCheck();
+    const reason = this.#codeCheck?.[kind](code);
+    if (reason === undefined) this.contents[`${kind}s`].push(code.slice());
+    else this.contents.unsupported.add({ database: 0, key: code.slice(0, CODE_NAME_BYTES), reason });
   }
 
   moduleData(name: string): void {

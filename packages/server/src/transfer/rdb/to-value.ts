@@ -1,8 +1,7 @@
-import { ELEMENT_BYTES_MAX, EMPTY_BYTES, latin1Bytes, STRING_BYTES_MAX } from "../../core/base/index.ts";
+import { EMPTY_BYTES, latin1Bytes, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { StreamEntry, StreamGroup, StreamState, ValueType, ValueVisitor } from "../../core/rdb/index.ts";
 import {
   addStream,
-  bytesOfItem,
   ChunkedValue,
   type Entry,
   filled,
@@ -13,6 +12,7 @@ import {
   scoreText,
   textOf,
   type Value,
+  whyItemTooLarge,
   withFieldExpiry,
 } from "../data/index.ts";
 
@@ -41,7 +41,7 @@ export class ValueCollector implements ValueVisitor {
 
   #add(item: Item): void {
     this.isEmpty = false;
-    if (bytesOfItem(item) > ELEMENT_BYTES_MAX) this.problem ??= `a member is larger than ${ELEMENT_BYTES_MAX} bytes`;
+    this.problem ??= whyItemTooLarge(item);
     if (this.problem === undefined) this.#items?.add(item);
   }
 
@@ -70,6 +70,10 @@ export class ValueCollector implements ValueVisitor {
   }
 
   streamState(state: StreamState): void {
+    // A pending entry that follows the last entry is rebuilt by deleting it, and XSETID cannot go below a deleted id.
+    const deletedIds = this.isEmpty ? [] : state.groups.map(({ pending }) => pending.at(-1)?.id ?? 0n);
+    if ([state.maxDeletedId, ...deletedIds].some((id) => id > state.lastId))
+      this.problem ??= "a stream has a deleted entry after its last id";
     this.isEmpty = false;
     this.#stream = state;
   }

@@ -1,7 +1,14 @@
 import { createHash } from "node:crypto";
 import { SherdError } from "../../core/base/index.ts";
 import { isRdb, MAGIC_BYTES } from "../../core/rdb/index.ts";
-import { describeLeftOut, type ExportHandlers, type ExportSummary, LeftOut, type Store } from "../data/index.ts";
+import {
+  CodeCheck,
+  describeLeftOut,
+  type ExportHandlers,
+  type ExportSummary,
+  LeftOut,
+  type Store,
+} from "../data/index.ts";
 import {
   ByteStream,
   CommandParser,
@@ -26,6 +33,7 @@ import {
 import { Replayer, type ReplayOptions } from "./replayer.ts";
 import { describeLostSuspension, resumeExpiry, suspendExpiry } from "./target-expiry.ts";
 import { Translator } from "./translator.ts";
+import { whyCodeRefused } from "./validate.ts";
 
 /** `redis-cli --rdb -` leaves the marker that ends the transfer behind the file. */
 const MARKER = /^[0-9a-z]{40}$/;
@@ -54,7 +62,9 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
   }
   const stream = new ByteStream(hashed());
   try {
-    const snapshot = isRdb(await stream.peek(MAGIC_BYTES)) ? await readRdb(stream, input.name, {}) : undefined;
+    const snapshot = isRdb(await stream.peek(MAGIC_BYTES))
+      ? await readRdb(stream, input.name, { checksCode: options.checksCode === true })
+      : undefined;
     if (MARKER.test((await stream.peek(41)).toString("latin1"))) await stream.skip(40);
     const { unsupported, unfinishedBytes, ...commands } = await surveyCommands(
       stream,
@@ -79,10 +89,15 @@ export async function survey(input: RedisInput, options: ReplayOptions): Promise
   }
 }
 
-async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions, jsonDialect: JsonDialect | undefined) {
+async function surveyCommands(
+  stream: ByteStream,
+  { scope, checksCode }: ReplayOptions,
+  jsonDialect: JsonDialect | undefined,
+) {
   const parser = new CommandParser(0);
   const translator = new Translator(scope, new TtlHolder("suspended"), 0, "redis", jsonDialect);
   const unsupported = new LeftOut();
+  const code = checksCode === true ? new CodeCheck() : undefined;
   let [commands, commandBytes, bytes, transactionStart] = [0, 0, 0, 0];
   for await (const chunk of stream) {
     bytes += chunk.length;
@@ -91,9 +106,11 @@ async function surveyCommands(stream: ByteStream, { scope }: ReplayOptions, json
       const action = await translator.next(logged);
       if (action.kind !== "nothing") commands += 1;
       if (!translator.isInTransaction) commandBytes = logged.end;
-      if (action.kind !== "unsupported") continue;
+      const refusal = action.kind === "code" && code !== undefined ? whyCodeRefused(action.command, code) : undefined;
+      const reason = action.kind === "unsupported" ? action.reason : refusal;
+      if (reason === undefined) continue;
       const key = Buffer.from(logged.words[1]?.subarray(0, 1_024) ?? []);
-      unsupported.add({ database: translator.database, key, reason: action.reason });
+      unsupported.add({ database: translator.database, key, reason });
     }
   }
   return {
@@ -109,13 +126,13 @@ export async function readSnapshot(
   input: RedisInput,
   { snapshot }: Survey,
   handlers: ExportHandlers,
-  notify: (text: string) => void,
+  { notify, checksCode = false }: Pick<ReplayOptions, "notify" | "checksCode">,
 ): Promise<ExportSummary> {
   if (snapshot === undefined) return { keys: 0, leftOut: new LeftOut() };
   handlers.onChecked(snapshot.keys);
   const stream = new ByteStream(input.open());
   try {
-    const contents = await readRdb(stream, input.name, { take: (records) => handlers.take(records) });
+    const contents = await readRdb(stream, input.name, { take: (records) => handlers.take(records), checksCode });
     await handlers.takeExtras({ scripts: contents.scripts, functions: contents.functions });
     notify(describeModules(contents));
     return { keys: contents.keys, leftOut: contents.unsupported };

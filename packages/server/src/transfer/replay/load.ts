@@ -68,6 +68,7 @@ export async function loadSnapshot(
     databaseFor: (database) => databaseIn(options.scope, database),
     mapExpiry: holder.hold,
     skippedKeys: start.keys,
+    checksCode: options.checksCode === true,
     async take(records) {
       await writer.take(records);
       keys += records.length;

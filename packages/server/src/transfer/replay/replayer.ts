@@ -31,6 +31,8 @@ export interface ReplayOptions {
   readonly scope: Scope;
   /** What the target cannot take is left out, instead of stopping the work. */
   readonly skipsUnsupported: boolean;
+  /** The target is sherd, so scripts and function libraries are compiled before anything is stored. */
+  readonly checksCode?: boolean;
   /** An import may split them, because its target is not used before the end. */
   readonly maySplitTransactions?: boolean;
   readonly notify: (line: string) => void;

@@ -8,8 +8,9 @@ import {
   sizeRefusalOf,
   wholeKeyspaceCommandOf,
 } from "../../core/execution/commands/index.ts";
-import type { Command } from "../data/index.ts";
-import { Unsupported } from "./rewrite.ts";
+import { decodeFunctions, InvalidRdb, openPayload } from "../../core/rdb/index.ts";
+import type { CodeCheck, Command } from "../data/index.ts";
+import { keyword, Unsupported } from "./rewrite.ts";
 
 const LIMITS = requestLimitsAt(LEVEL_NEWEST);
 
@@ -28,4 +29,23 @@ export function mustBeValid(command: Command): void {
   if (refusal?.type === "error") throw new Unsupported(`sherd refuses ${spec.name.toUpperCase()}: ${refusal.text}`);
   if (keysOf(spec, args).some(({ length }) => length > KEY_BYTES_MAX))
     throw new Unsupported(`a key is longer than ${KEY_BYTES_MAX / 1024} KiB`);
+}
+
+/** Returns why sherd would refuse the code in a FUNCTION or SCRIPT command, whatever libraries it has. */
+export function whyCodeRefused(command: Command, check: CodeCheck): string | undefined {
+  const words = command.map((word) => (typeof word === "string" ? Buffer.from(word) : word));
+  const name = `${keyword(words[0])} ${keyword(words[1])}`;
+  const last = words.at(-1) as Uint8Array;
+  if (name === "script load") return check.script(last);
+  if (name === "function load") return check.function(last, true);
+  if (name !== "function restore") return undefined;
+  const payload = openPayload(words[2] ?? last, false);
+  if (payload === undefined) return "FUNCTION RESTORE has a payload of an unknown version";
+  try {
+    const codes = decodeFunctions(payload, LIMITS.argumentBytesMax);
+    return codes.map((code) => check.function(code, true)).find((reason) => reason !== undefined);
+  } catch (error) {
+    if (error instanceof InvalidRdb) return error.message;
+    throw error;
+  }
 }

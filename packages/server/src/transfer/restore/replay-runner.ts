@@ -8,7 +8,8 @@ import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import { describeSize } from "../../terminal/output.ts";
 import type { Progress } from "../../terminal/progress.ts";
 import type { GroupRows } from "../archive/types.ts";
-import { type Cleanups, newLua, openScratchStore, runCleanups, runTask, type ScratchStore } from "../scratch/index.ts";
+import { newLua } from "../data/index.ts";
+import { type Cleanups, openScratchStore, runCleanups, runTask, type ScratchStore } from "../scratch/index.ts";
 
 const ROW_CACHE_BYTES: number = 128 * 1024 * 1024;
 /** SSTables and chunks are compressed differently, so a base is refused only if less than this share of it fits. */

@@ -6,5 +6,5 @@
  */
 
 export { describeExtras, extrasOf } from "./extras.ts";
-export { type Cleanups, newLua, openScratchStore, runCleanups, runTask, type ScratchStore } from "./scratch-store.ts";
+export { type Cleanups, openScratchStore, runCleanups, runTask, type ScratchStore } from "./scratch-store.ts";
 export { leaveOutUnknown, readStoredKeys } from "./stored-keys.ts";

@@ -1,10 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { StoreTask } from "../../core/archive/index.ts";
-import { latin1, MEMORY_BUDGET_BYTES_MIN, memoryBudget } from "../../core/base/index.ts";
+import { MEMORY_BUDGET_BYTES_MIN, memoryBudget } from "../../core/base/index.ts";
 import type { Env } from "../../core/env/index.ts";
-import { LuaRuntimes } from "../../core/execution/scripting/index.ts";
 import { openStore, type Store, StoredRows } from "../../core/storage/store/index.ts";
 import { engineLimits, storeLimits } from "../../daemon/budget-wiring.ts";
 import { usingDirectory } from "../../daemon/data-directory.ts";
@@ -14,7 +13,6 @@ import { availableMemory } from "../../platform/memory.ts";
 import { EXIT } from "../../terminal/exit-codes.ts";
 
 const BUDGET = memoryBudget(MEMORY_BUDGET_BYTES_MIN);
-const WASM_FOLDER = new URL("../../../wasm/", import.meta.url);
 
 export type Cleanups = (() => Promise<void> | void)[];
 
@@ -72,8 +70,6 @@ export async function runTask<Result>(task: StoreTask<Result>, afterWait?: () =>
     afterWait?.();
   }
 }
-
-export const newLua = (): LuaRuntimes => new LuaRuntimes((file) => readFileSync(new URL(file, WASM_FOLDER)), latin1);
 
 /** An error that would stop a node also stops the command. */
 function fatal(error: Error): never {

@@ -1,7 +1,8 @@
 import { type GroupId, SherdError } from "../../core/base/index.ts";
 import { allShardsOf, type ClusterMap, isFenced } from "../../core/replication/cluster/index.ts";
 import { isMoreAdvanced } from "../../core/replication/recovery/index.ts";
-import { type Cleanups, newLua, runCleanups } from "../scratch/index.ts";
+import { newLua } from "../data/index.ts";
+import { type Cleanups, runCleanups } from "../scratch/index.ts";
 import { ReplayedShard, StartOver, type Stop } from "./replayed-shard.ts";
 import { StoppedNode, type StoppedReplica } from "./stopped-node.ts";
 

@@ -46,6 +46,7 @@ export {
   functionStats,
   functions,
   LIBRARY_NOT_FOUND,
+  RestoredLibraries,
   repetitionArgument,
 } from "./families/scripting/functions.ts";
 export {
@@ -60,6 +61,7 @@ export {
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
 export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";
+export { scoreIn } from "./families/sorted-sets/score.ts";
 export {
   dependsOnTime,
   entriesReady,
@@ -67,6 +69,7 @@ export {
   onlyGroupChangedBy,
   servesAllWaiters,
 } from "./families/streams/blocking.ts";
+export { StreamDryRun } from "./families/streams/dry-run.ts";
 export { versionOf } from "./families/transactions/watch.ts";
 export { NUMBER_BYTES_MAX } from "./machinery/arguments/decimal.ts";
 export { hasOtherShards, ONE_SHARD } from "./machinery/arguments/derived-keys.ts";

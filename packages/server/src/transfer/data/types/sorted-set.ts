@@ -1,5 +1,6 @@
-import { stored } from "../../../core/execution/commands/index.ts";
+import { scoreIn, stored } from "../../../core/execution/commands/index.ts";
 import { digestOfFacts } from "../digest.ts";
+import { quoted } from "../json-bytes.ts";
 import { textOf } from "../replies.ts";
 import { firstPart, type Item, scoreText } from "../value.ts";
 import { addCommands, byRange, readAll, storedElements, whyMemberTooLarge } from "./members.ts";
@@ -7,6 +8,14 @@ import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 
 const scoreOf = (item: Item): number => Number(textOf(item[1]).replace(/inf$/i, "Infinity"));
+
+function whyInvalid([member, score]: Item): string | undefined {
+  if (!Number.isNaN(scoreIn(score as Uint8Array))) return undefined;
+  const [name, text] = [member, score].map((part) =>
+    quoted(Buffer.from((part as Uint8Array).subarray(0, 100)).toString()),
+  );
+  return `the score of ${name} is ${text}, but must be a number such as "1.5", "2e3" or "-inf"`;
+}
 
 export const sortedSetType: TransferType = {
   lineForm: "pairs",
@@ -23,6 +32,7 @@ export const sortedSetType: TransferType = {
     members: value.map((item) => ({ member: firstPart(item), score: scoreOf(item) })),
   }),
   whyUnstorable: whyMemberTooLarge,
+  checkItems: () => ({ add: whyInvalid }),
   commands: (value) => addCommands("zadd", [1, 0], value),
   digest: (value) => digestOfFacts(value, (item) => [[textOf(item[0]), String(scoreOf(item))]]),
 };

@@ -14,6 +14,7 @@ import { attemptOf, readAtomically } from "../read-whole.ts";
 import { bulksOf, fieldsOf, listOf, requireList, textOf } from "../replies.ts";
 import type { Attempt, Source } from "../source.ts";
 import { readStoredStream } from "../stored-stream.ts";
+import { StreamCheck } from "../stream-check.ts";
 import { commandsOfSteps, compareIds, factsOfStep, type Pending, type StreamSource, stepsOf } from "../stream-steps.ts";
 import { type ChunkedValue, filled, type Item } from "../value.ts";
 import { estimateByCount, whyTooLarge } from "./sizes.ts";
@@ -33,6 +34,7 @@ export const streamType: TransferType = {
   toSource: (value, nowMs) => ({ type: "stream", entries: () => entriesOf(value), state: stateOf(value, nowMs) }),
   whyUnstorable: async (value, { store }, key) =>
     whyTooWide(value) ?? whyTooLarge(store, key, value.largestItemBytes - STEP_OVERHEAD_BYTES, "members"),
+  checkItems: ({ hasCounters }) => new StreamCheck(hasCounters),
   commands: (value, { hasCounters }) => commandsOfSteps(value.items(), hasCounters),
   digest: (value) => digestOfFacts(value, (step) => factsOfStep(step.map(textOf))),
 };

@@ -29,6 +29,8 @@ export interface TransferType {
   toSource(value: ChunkedValue, nowMs: number): ValueSource;
   /** The reason for leaving the key out, if the target cannot hold its value. */
   whyUnstorable(value: ChunkedValue, target: Source, key: Uint8Array): Promise<string | undefined>;
+  /** Begins to check one value of a file. Only for a type whose items a server may refuse for what they contain. */
+  readonly checkItems?: (options: Pick<BuildOptions, "hasCounters">) => ItemCheck;
   /** The commands, without the key, that build the value. */
   commands(value: ChunkedValue, options: BuildOptions): Iterable<Command>;
   /** See `digestOf`. */
@@ -45,6 +47,12 @@ export interface ModuleTraits {
   readonly wholeBytesMax: number;
   /** Takes over a value from a file, and returns it in its stored form. See `problemOf` for its errors. */
   validated(value: ChunkedValue): ChunkedValue;
+}
+
+/** Each method returns why a server would refuse the value, if it would. */
+export interface ItemCheck {
+  add(item: Item): string | undefined;
+  end?(): string | undefined;
 }
 
 export type Add = (item: Item) => void;

@@ -101,26 +101,49 @@ function codesIn(bytes: Uint8Array, rules: Rules): readonly Uint8Array[] | Error
   }
 }
 
-/** Examines the libraries of a payload, which must not conflict with each other. */
+/** The libraries of one FUNCTION RESTORE, which must not conflict with each other. */
+export class RestoredLibraries {
+  readonly #found: Map<string, Library> = new Map();
+  readonly #functionNames: Set<string> = new Set();
+  #bytes = 0;
+  #imageBytes = 0;
+
+  get all(): Libraries {
+    return new Libraries([...this.#found.values()]);
+  }
+
+  /** Returns an error instead if the library does not fit to the others. */
+  add(library: Library): Reply | undefined {
+    if (this.#found.has(library.name)) return alreadyExists(library);
+    const taken = library.functions.find(({ name }) => this.#functionNames.has(name.toLowerCase()));
+    if (taken !== undefined) return err(`Function ${taken.name} already exists`);
+    const bytes = this.#bytes + sizeOfLibrary(library);
+    if (bytes > LIBRARIES_BYTES_MAX) return LIBRARIES_FULL;
+    this.#bytes = bytes;
+    this.#imageBytes += library.imageBytes;
+    this.#found.set(library.name, library);
+    for (const { name } of library.functions) this.#functionNames.add(name.toLowerCase());
+    return undefined;
+  }
+
+  /** The command checks this limit only at its end, together with the libraries that it keeps. */
+  whyImageTooLarge({ imageBytes }: Library): Reply | undefined {
+    return this.#imageBytes + imageBytes > LIBRARY_IMAGES_BYTES_MAX ? IMAGES_FULL : undefined;
+  }
+}
+
+/** Examines the libraries of a payload. */
 function librariesIn(context: CommandContext, payload: Uint8Array): Libraries | Reply {
   if (!context.charge(payload.length)) abortCommand();
   const codes = codesIn(payload, rulesAt(context.level));
   if ("type" in codes) return codes;
-  const found = new Map<string, Library>();
-  const functionNames = new Set<string>();
-  let bytes = 0;
+  const found = new RestoredLibraries();
   for (const code of codes) {
     const library = context.scripts.examineLibrary(context, code);
-    if ("type" in library) return library;
-    if (found.has(library.name)) return alreadyExists(library);
-    const taken = library.functions.find(({ name }) => functionNames.has(name.toLowerCase()));
-    if (taken !== undefined) return err(`Function ${taken.name} already exists`);
-    bytes += sizeOfLibrary(library);
-    if (bytes > LIBRARIES_BYTES_MAX) return LIBRARIES_FULL;
-    found.set(library.name, library);
-    for (const { name } of library.functions) functionNames.add(name.toLowerCase());
+    const refusal = "type" in library ? library : found.add(library);
+    if (refusal !== undefined) return refusal;
   }
-  return new Libraries([...found.values()]);
+  return found.all;
 }
 
 const restore: Change = (context, libraries, [payload, given], mayRepeat) => {

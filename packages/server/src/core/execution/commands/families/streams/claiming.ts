@@ -75,6 +75,12 @@ function claimOptions(args: Args, nowMs: number): ClaimOptions {
   return { ids, deliveredMs, deliveries, isForced, onlyIds, lastId };
 }
 
+/** Throws for the arguments that XCLAIM refuses once it has found its group. */
+export function checkClaim(args: Args): void {
+  parseIntegerAtLeast(arg(args, 3), ANY, NO_IDLE_TIME);
+  claimOptions(args, 0);
+}
+
 const unknownOption = (option: Uint8Array): Reply => err(`Unrecognized XCLAIM option '${quoted(option)}'`);
 
 /** Transfers pending entries of a group to one of its consumers. */

@@ -18,7 +18,7 @@ type Args = readonly Uint8Array[];
 const NO_KEY = err(
   "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.",
 );
-const BUSY = errorReply("BUSYGROUP", "Consumer Group name already exists");
+export const BUSY: Reply = errorReply("BUSYGROUP", "Consumer Group name already exists");
 const READ_NEGATIVE = err("value for ENTRIESREAD must be positive or -1");
 
 export const noGroupOf = (key: Uint8Array, group: Uint8Array): Reply =>
@@ -49,8 +49,11 @@ function groupOptions(args: Args, acceptsMkstream: boolean): GroupOptions {
 }
 
 /** Parses a group's last delivered ID. `$` means the last ID of the stream. */
-const lastDeliveredId = (text: Uint8Array, stream: Stream, parse: (text: Uint8Array) => EntryId): EntryId =>
-  text.length === 1 && latin1(text) === "$" ? stream.lastId : parse(text);
+export const lastDeliveredId = (
+  text: Uint8Array,
+  stream: Pick<Stream, "lastId">,
+  parse: (text: Uint8Array) => EntryId,
+): EntryId => (text.length === 1 && latin1(text) === "$" ? stream.lastId : parse(text));
 
 type RunInGroup = (stream: Stream, group: Group, args: Args, nowMs: number) => Reply;
 

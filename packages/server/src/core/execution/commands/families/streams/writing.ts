@@ -37,7 +37,7 @@ interface AddOptions extends TrimOptions {
   readonly fields: Args;
 }
 
-function addOptions(args: Args, hasPolicies = true): AddOptions {
+export function addOptions(args: Args, hasPolicies = true): AddOptions {
   const { trimming, mustExist, id, end } = trimOptions(args, true, hasPolicies);
   const fields = args.slice(end + 1);
   if (fields.length < 2 || fields.length % 2 === 1) throw new ReplyError(wrongArity("xadd"));
@@ -46,7 +46,7 @@ function addOptions(args: Args, hasPolicies = true): AddOptions {
 }
 
 /** Returns the ID for a new entry, which must be greater than all earlier IDs. */
-function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number): EntryId {
+export function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number): EntryId {
   if (given === undefined) {
     const now = idAt(nowMs);
     if (compareBytes(now, lastId) > 0) return now;
@@ -131,7 +131,7 @@ function* remove(context: CommandContext, slot: Slot, args: Args): Steps<Reply> 
   return integer(removed);
 }
 
-const NO_SUCH_KEY = err("no such key");
+export const NO_SUCH_KEY: Reply = err("no such key");
 const ADDED_NEGATIVE = err("entries_added must be positive");
 const BELOW_GIVEN = err("The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
 const BELOW_DELETED = err("The ID specified in XSETID is smaller than current max_deleted_entry_id");
@@ -144,7 +144,7 @@ interface SetIdOptions {
   readonly maxDeletedId: EntryId;
 }
 
-function setIdOptions(args: Args): SetIdOptions {
+export function setIdOptions(args: Args): SetIdOptions {
   const id = parseId(arg(args, 1));
   let added: number | undefined;
   let maxDeletedId = ID_ZERO;
@@ -162,15 +162,22 @@ function setIdOptions(args: Args): SetIdOptions {
   return { id, added, maxDeletedId };
 }
 
-const setId: Handler = (context, slot, args): Reply => {
-  const { id, added, maxDeletedId } = setIdOptions(args);
-  const stream = Stream.find(context, slot, arg(args, 0));
-  if (stream === undefined) throw new ReplyError(NO_SUCH_KEY);
+type StreamEnd = Pick<Stream, "maxDeletedId" | "lastExistingId"> & { readonly entries: { readonly count: number } };
+
+export function checkLastId(stream: StreamEnd, { id, added }: SetIdOptions): void {
   if (compareBytes(id, stream.maxDeletedId) < 0) throw new ReplyError(BELOW_DELETED);
   if (stream.entries.count > 0) {
     if (compareBytes(id, stream.lastExistingId) < 0) throw new ReplyError(BELOW_TOP);
     if (added !== undefined && added < stream.entries.count) throw new ReplyError(BELOW_LENGTH);
   }
+}
+
+const setId: Handler = (context, slot, args): Reply => {
+  const options = setIdOptions(args);
+  const { id, added, maxDeletedId } = options;
+  const stream = Stream.find(context, slot, arg(args, 0));
+  if (stream === undefined) throw new ReplyError(NO_SUCH_KEY);
+  checkLastId(stream, options);
   stream.lastId = id;
   stream.added = added ?? stream.added;
   if (!isZero(maxDeletedId)) stream.maxDeletedId = maxDeletedId;
