@@ -155,26 +155,11 @@ const COMMANDS = [
   "XGROUP CREATE empty g 0 MKSTREAM",
 ];
 const WORDS = [
-  ...[
-    "",
-    "0",
-    "1",
-    "-1",
-    "-2",
-    "1,5",
-    "1e999",
-    "1e-999",
-    " 1",
-    "0x10",
-    "+.5",
-    "nan",
-    "Infinity",
-    "9223372036854775808",
-  ],
-  ...["0-0", "1-1", "2-0", "3-1", "9-9", "3-*", "*", "$", "+", "18446744073709551615-18446744073709551615", "g", "h"],
-  ...["xadd", "xsetid", "XGROUP", "xclaim", "deleted", "create", "setid", "destroy", "delconsumer", "help", "maxlen"],
-  ...["nomkstream", "entriesread", "entriesadded", "lastid"],
-];
+  ["", "0", "1", "-1", "-2", "1,5", "1e999", "1e-999", " 1", "0x10", "+.5", "nan", "Infinity", "9223372036854775808"],
+  ["0-0", "1-1", "2-0", "3-1", "9-9", "3-*", "*", "$", "+", "18446744073709551615-18446744073709551615", "g", "h"],
+  ["xadd", "xsetid", "XGROUP", "xclaim", "deleted", "create", "setid", "destroy", "delconsumer", "help", "maxlen"],
+  ["nomkstream", "entriesread", "entriesadded", "lastid"],
+].flat();
 const NUMBERS = [0, -1, 1, 1.5, 2 ** 53, 1e30];
 
 /** Changes one place of a line. `pick(count)` chooses a number below `count`. */

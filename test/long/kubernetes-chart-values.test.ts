@@ -40,11 +40,12 @@ function booleansAs(text: string, values: object = read("values.yaml")): string 
 }
 
 test("the chart knows the type of every setting", () => {
-  const typeOf = ({ type, choices }: Setting): string | null => {
+  const typeOf = (setting: Setting): string | null => {
+    const { type } = setting;
     if (type === "integer" || type === "port") return "count";
     if (type === "boolean") return type;
     if (type === "sockets") return null;
-    return choices?.includes("no") ? "choice" : "text";
+    return type === "choice" && setting.choices.includes("no") ? "choice" : "text";
   };
   const types = Object.fromEntries(settingNames("node").map((name) => [name, typeOf(SETTINGS[name])]));
   // The chart also accepts a list of hosts.

@@ -48,7 +48,7 @@ export async function surveyDatabases(store: Store): Promise<{ readonly toRead: 
 async function databasesOfSherd(store: Store): Promise<number[]> {
   const counts = await (store.isRouting ? countsOfEachShard(store) : countsOfEachServer(store));
   const found = await Promise.all(
-    EVERY_DATABASE.map((database) => counts?.has(database) === true || mayHaveKeys(store, database, counts)),
+    EVERY_DATABASE.map(async (database) => counts?.has(database) === true || mayHaveKeys(store, database, counts)),
   );
   return EVERY_DATABASE.filter((_, at) => found[at]);
 }

@@ -97,7 +97,6 @@ export { digestOf, sourceOf, transferTypeOf } from "./types/table.ts";
 export type { LeafCheck, ValueCheck } from "./types/transfer-type.ts";
 export { ownUserOf, rulesFor, storeUsers } from "./users.ts";
 export {
-  bytesOfItem,
   ChunkedValue,
   disposeValue,
   fieldExpiryOf,
