@@ -45,7 +45,7 @@ test("the chart knows the type of every setting", () => {
     if (type === "integer" || type === "port") return "count";
     if (type === "boolean") return type;
     if (type === "sockets") return null;
-    return type === "choice" && setting.choices.includes("no") ? "choice" : "text";
+    return type === "choice" && setting.choices?.includes("no") ? "choice" : "text";
   };
   const types = Object.fromEntries(settingNames("node").map((name) => [name, typeOf(SETTINGS[name])]));
   // The chart also accepts a list of hosts.
