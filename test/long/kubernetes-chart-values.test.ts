@@ -99,7 +99,17 @@ describe.skipIf(!hasHelm)("values", () => {
     expect(settings).not.toHaveProperty("logLevel");
   });
 
+  test("an empty choice is unset, and does not mean no", async () => {
+    const all = await renderFiles('settings: {console: "", tlsClientAuth: ""}');
+    const pod = (all.find(({ kind }) => kind === "StatefulSet") as Manifest).spec.template;
+    expect(pod.metadata.annotations["files.sherd/sherd.yaml"]).not.toMatch(/console:|tlsClientAuth/);
+  });
+
   test.for([
+    [
+      "{tls: {existingSecret: s, requireClientCertificate: true}, settings: {tlsClientAuth: no}}",
+      "would turn tls.requireClientCertificate off",
+    ],
     ["bootstrap: {done: later}", "bootstrap.done must be true or false"],
     ["bootstrap: {replicas: 0}", "bootstrap.replicas must be at least 1"],
     ["replicaCount: 3.5", "replicaCount must be a whole number"],

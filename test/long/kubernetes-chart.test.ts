@@ -419,6 +419,16 @@ test("without Helm's lookup, backups begin only after a restore has succeeded", 
   expect(await pod.check("sync", RESTORING, ENDED)).toEqual(refusal("cannot be asked whether the restore"));
 });
 
+test("an emptied cluster's earlier backups do not count for a restore whose Job has never run", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { call, env } = await startNode();
+  const pod = new JobPod(env, { wait: "true" });
+  await call("SHERD.LASTBACKUP NOW");
+  expect(await pod.check("sync", ENDED, RESTORING)).toEqual(PASSED);
+  expect(await pod.check("sync", RESTORING, ENDED)).toEqual(UNFINISHED);
+  expect(await gate(pod, ENDED)).toEqual(HELD);
+});
+
 test("a real backup is restored into a new cluster, and the restore is ended", async ({ skip }) => {
   if (!hasHelm) skip(NO_HELM);
   const [lost, { call, env }, backups] = [await startNode(), await startNode(), newDirectory()];

@@ -89,6 +89,19 @@ Leave restore.from empty, and keep bootstrap.done (docs/run/kubernetes.md#restor
   }
 }
 
+/** A cluster that has been backed up before gets its marker now, in case the Job never runs. */
+async function markRestore() {
+  if (!target.restores || live.restores) return;
+  try {
+    await signedIn(async (connection) => {
+      if (await connection.hasBeenBackedUp()) await connection.change("ACL", "SETUSER", RESTORE_MARKER, "off");
+    });
+  } catch (error) {
+    // `checkRestore` has reported this.
+    if (!(error instanceof Unreachable)) throw error;
+  }
+}
+
 /** A Job that has never run leaves no marker, so its success needs evidence too. */
 async function checkRestoreEnd() {
   if (!live.restores || target.restores || target.acceptsUnfinished) return;
@@ -132,6 +145,7 @@ main(async () => {
     await checkMembers(live, target);
     await rotatePassword(live, target);
     await acceptUnfinishedRestore();
+    await markRestore();
   } catch (error) {
     const lines = [
       "Refused. No pod has been changed.",

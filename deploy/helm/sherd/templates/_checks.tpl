@@ -16,6 +16,9 @@
 {{- if and (eq $clientAuth "require") (not .Values.tls.requireClientCertificate) -}}
 {{- fail "The settings require client certificates, which the probes would lack. Set tls.requireClientCertificate instead." -}}
 {{- end -}}
+{{- if and .Values.tls.requireClientCertificate (ne (.Values.settings.tlsClientAuth | default "require") "require") -}}
+{{- fail "settings.tlsClientAuth would turn tls.requireClientCertificate off. Remove one of them." -}}
+{{- end -}}
 {{- range list "cluster" "name" "join" "data" "host" "listen" "respPort" "clusterPort" "grpcPort" "peerPort" "httpPort" -}}
 {{- if hasKey $.Values.settings . -}}
 {{- fail (printf "Remove settings.%s. The chart sets the nodes' names, addresses and paths, because its Services, probes and volumes depend on them." .) -}}

@@ -37,9 +37,13 @@ YAML has turned `no` into false and 20270101 into a float by now, and a template
 {{- $_ := set .in .key (eq $truth "true") -}}
 {{- end -}}
 
-{{/* A word of which `no` or `yes` is a possible value. */}}
+{{/* A word of which `no` or `yes` is a possible value. An empty string unsets it. */}}
 {{- define "sherd.read.choice" -}}
+{{- if eq (toString .value) "" -}}
+{{- $_ := unset .in .key -}}
+{{- else -}}
 {{- with include "sherd.truth" .value }}{{ $_ := set $.in $.key (eq . "true" | ternary "yes" "no") }}{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* A string. A whole number becomes its digits. Other types are rejected, because their spelling is lost. */}}
