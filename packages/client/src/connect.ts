@@ -99,9 +99,11 @@ export function connect<V = string>(url: string | URL, options: ClientOptions<V>
  */
 export function connect<V = string>(where: ConnectOptions<V>): Promise<Client<V>>;
 export async function connect<V>(where: string | URL | ConnectOptions<V>, more?: ClientOptions<V>): Promise<Client<V>> {
-  const options = typeof where === "string" || where instanceof URL ? withUrl(String(where), more) : where;
+  const isUrl = typeof where === "string" || where instanceof URL;
+  // JavaScript lets a caller pass two objects. Ignoring the second could drop `tls`.
+  const options = isUrl ? withUrl(String(where), more) : more === undefined ? where : { ...where, ...more };
   const strict = options.strict === true;
-  if (options === where) CONNECT_OPTIONS.check(options, strict);
+  if (!isUrl) CONNECT_OPTIONS.check(where, strict);
   CLIENT_OPTIONS.check(more, strict);
   HOOKS.check(options.hooks, strict);
   const seeds = seedsOf(options.addresses);
@@ -156,7 +158,9 @@ function withUrl<V>(url: string, options: ClientOptions<V> | undefined): Connect
   const malformed = "The URL must have the form sherd://user:password@host:port,host:port/database.";
   if (scheme === "http") throw new RangeError(malformed);
   const addresses = servers.map((server) => (/:\d+$/.test(server) ? server : `${server}:${DEFAULT_PORTS[scheme]}`));
-  if (!addresses.map(addressOf).every(hasHost)) throw new RangeError(malformed);
+  // A server such as `user:password` lacks its `@host`, so the others may be parts of the password.
+  const hasPassword = servers.some((server) => /^[^:]*:\d*[^:\d][^:]*$/.test(server));
+  if (hasPassword || !addresses.map(addressOf).some(hasHost)) throw new RangeError(malformed);
   return {
     ...options,
     addresses,

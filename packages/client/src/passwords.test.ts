@@ -47,7 +47,6 @@ test.each<unknown>([
   "redis://app:Hunter2%40db.invalid:6379",
   "redis://app:Hunter2 db.invalid:6379",
   "redis://[app:Hunter2]",
-  "redis://db.invalid:6379,password=Hunter2",
   "redis://db.invalid;password=Hunter2",
   "app:Hunter2@db.invalid:6379",
 ])("%j is refused without showing or resolving the password", async (where) => {
@@ -57,14 +56,22 @@ test.each<unknown>([
   expect(lookups).toEqual([]);
 });
 
-test("an invalid host beside a valid one is skipped with a warning", async () => {
+test.each<unknown>([
+  { addresses: ["db.invalid:7379", "redis://app:Hunter2@db.invalid:6379"] },
+  "redis://db.invalid:6379,password=Hunter2",
+])("in %j, the invalid host is skipped with a warning", async (where) => {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   onTestFinished(() => warn.mockRestore());
-  const error = await failureOf(connect({ addresses: ["db.invalid:7379", "redis://app:Hunter2@db.invalid:6379"] }));
+  const error = await failureOf(connect(where as ConnectOptions));
   expect(error).toMatchObject({ code: "SHERD_CLIENT_NO_SLOTS" });
   expect(warn.mock.calls).toEqual([[expect.stringContaining("addresses[1]"), expect.anything()]]);
   expect(printed([error, warn.mock.calls])).not.toMatch(PASSWORD);
   expect(lookups).toEqual(["db.invalid"]);
+});
+
+test("a second object of options is not ignored", async () => {
+  const twoObjects = connect({ addresses: ["db.invalid:7379"], pasword: "" } as never, { strict: true });
+  await expect(twoObjects).rejects.toThrow(TypeError);
 });
 
 test("host names of every kind still reach the resolver", async () => {

@@ -6,7 +6,7 @@ import { describeGroups, listed } from "./names.ts";
 /**
  * True if the replica is a learner that has caught up, in a group that only grows by two (`growsByTwo` in the
  * controller). The group's voters are complete without it, so its node may be ready. Any other learner may replace a
- * voter that is gone, and another node must not be stopped before it votes.
+ * voter that the map has given up, and another node must not be stopped before it votes.
  */
 export function waitsForSecondLearner({ map }: NodeObservations, replica: ReplicaState): boolean {
   const [voters = [], outgoing] = replica.voterSets ?? [];

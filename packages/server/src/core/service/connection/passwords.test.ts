@@ -73,6 +73,8 @@ test.each([
   "COMMAND GETKEYSANDFLAGS AUHT PW",
   "SHERD.AWAIT 0 AUTH PW",
   "EVAL redis.call('AUTH','PW') 0",
+  "EVAL r=redis.call;r('auth','PW') 0",
+  "EVAL redis.call([[auth]],[[PW]]) 0",
   "EVAL redis.call('AUHT',ARGV[1]) 0 PW",
   "EVAL redis.call(unpack(ARGV)) 1 k AUTH PW",
   "EVAL redis.call(unpack(ARGV)) 0 CONFIG SET requirepass PW",

@@ -72,15 +72,20 @@ const ruleOf = ({ name }: CommandSpec): Rule | undefined =>
   RULES.get(name) ?? RULES.get(name.slice(0, Math.max(0, name.indexOf("|"))));
 
 const CALL = /\b(?:redis|server)\.p?call\s*\(\s*["']([^"']*)["']/g;
+/** Matches a call under any name, such as a local alias of `redis.call`. */
+const CALL_OF_LOGIN = /\(\s*(?:["']|\[\[)(?:auth|acl|hello|migrate)["'\]]+\s*,/i;
 /** Matches the first two words of ARGV, for a script that runs whatever command it is given. */
 const GIVEN_COMMAND = /^(auth |acl |migrate |hello [23]$|config set$)/;
 
 /** Whether a script's text calls a command that may carry a password, or one that may be mistyped. */
-const callsWithSecrets = (text: Uint8Array): boolean =>
-  Array.from(latin1(text.subarray(0, SCRIPT_SEARCHED_BYTES_MAX)).matchAll(CALL)).some(([, name = ""]) => {
+function callsWithSecrets(script: Uint8Array): boolean {
+  const text = latin1(script.subarray(0, SCRIPT_SEARCHED_BYTES_MAX));
+  const hasSecrets = ([, name = ""]: RegExpMatchArray): boolean => {
     const spec = commandByName(utf8Bytes(name));
     return spec === undefined || ruleOf(spec) !== undefined;
-  });
+  };
+  return CALL_OF_LOGIN.test(text) || Array.from(text.matchAll(CALL)).some(hasSecrets);
+}
 
 /** Scripts cannot run the commands with passwords, but one that tries has the password in its text or arguments. */
 function scriptRuleOf({ name, hasUndeclaredKeys }: CommandSpec, args: Args): Rule | undefined {
