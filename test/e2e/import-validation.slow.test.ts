@@ -69,6 +69,9 @@ test.each<[string, ...object[]]>([
   ["Invalid stream ID", stream("xadd 2027-01-01 a b")],
   ["step 2 of the stream", stream("xadd 2-0 a b", "xadd 1-0 a b")],
   ["No such consumer group 'g'", stream("xadd 1-0 a b", "xclaim g c 0 1-0")],
+  ["has no such entry", stream("xgroup create g 0 mkstream", "xadd 5-1 a b", "xclaim g c 0 55-1 force")],
+  ["has no such entry", stream("xgroup create g 0 mkstream", "xadd 5-1 a b", "xclaim g c 0 5 force")],
+  ["lacks FORCE", stream("xgroup create g 0 mkstream", "xadd 5-1 a b", "xclaim g c 0 5-1")],
   ["already exists", stream("xgroup create g 0", "xgroup create g 0")],
   ["smaller than the target stream length", stream("xadd 1-0 a b", "xsetid 1-0 entriesadded 0")],
   ["the string is longer", { key: "k", chunks: 1 }, { chunk: 1, zeros: STRING_BYTES_MAX, value: "x" }],
@@ -191,7 +194,7 @@ const outcomeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof SherdError ? error.code : Promise.reject(error)),
   );
 
-test("the validation refuses a changed line exactly if the node would", async () => {
+test("the validation refuses a changed line exactly if the node would, or if it claims nothing", async () => {
   for (const command of COMMANDS) expect(await node.call(command.split(" "))).not.toBeInstanceOf(RespError);
   await writeExport(path, async (sink) => void (await readStore(store, sink)));
   const exported = readFileSync(path, "utf8")
@@ -212,10 +215,11 @@ test("the validation refuses a changed line exactly if the node would", async ()
   for (let run = 0; run < 400; run += 1) {
     const line = mutated(lines[pick(lines.length)], pick) as object;
     write(line);
-    const outcome = await outcomeOf(runImport());
+    const imported = runImport();
+    const outcome = await outcomeOf(imported);
     expect(["stored", "SHERD_EXPORT_LINE"], JSON.stringify(line)).toContain(outcome);
     if (outcome === "stored") counts.stored += 1;
-    else {
+    else if (!String(await imported.catch(String)).includes("claims nothing")) {
       const withoutChecks = await outcomeOf(send(unchecked));
       expect(withoutChecks, JSON.stringify(line)).not.toBe("stored");
       if (withoutChecks === "SHERD_OPERATION_FAILED") counts.refusedByChecks += 1;

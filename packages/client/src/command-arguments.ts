@@ -7,10 +7,11 @@ export type CommandArgument = string | Uint8Array | number | bigint;
 const isByte = (value: unknown): boolean => Number.isInteger(value) && Number(value) >= -128 && Number(value) <= 255;
 
 /** Converts numbers to text. Throws for an argument that the server would receive as another value than was meant. */
-export function commandArgs(args: readonly CommandArgument[]): Args {
+export function commandArgs(args: readonly CommandArgument[], strict: boolean): Args {
+  if (!Array.isArray(args as unknown)) throw new TypeError('Pass a command as one array, such as ["GET", "key"].');
   const converted = args.map((arg, at) => {
     if (typeof arg === "string" || arg instanceof Uint8Array) return arg;
-    const problem = problemOf(arg);
+    const problem = problemOf(arg, strict);
     if (problem !== undefined) throw new TypeError(`Argument ${at} of ${String(args[0])} ${problem}.`);
     return typeof arg === "object" ? arg : String(arg);
   });
@@ -19,7 +20,7 @@ export function commandArgs(args: readonly CommandArgument[]): Args {
   return converted;
 }
 
-function problemOf(arg: unknown): string | undefined {
+function problemOf(arg: unknown, strict: boolean): string | undefined {
   if (typeof arg === "bigint") return undefined;
   if (typeof arg === "number") {
     if (Number.isNaN(arg)) return "is NaN";
@@ -29,7 +30,10 @@ function problemOf(arg: unknown): string | undefined {
       : undefined;
   }
   // The encoder takes any array for bytes, and keeps only the lowest byte of each element.
-  if (Array.isArray(arg) || (ArrayBuffer.isView(arg) && "length" in arg))
+  if (Array.isArray(arg) || (ArrayBuffer.isView(arg) && "length" in arg)) {
+    // An array of small numbers may be meant as several arguments, but programs may also rely on passing bytes so.
+    if (strict) return "is an array, but no Uint8Array. Spread or encode it";
     return (arg as unknown[]).every(isByte) ? undefined : "is an array of other values than bytes. Spread or encode it";
+  }
   return `must be a string, a Uint8Array, a number or a bigint, but its type is ${arg === null ? "null" : typeof arg}`;
 }

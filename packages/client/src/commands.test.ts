@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { commandArgs } from "./command-arguments.ts";
 import { type Client, connect } from "./index.ts";
 import { FakeStore } from "./testing/fake-store.ts";
 
@@ -83,4 +84,9 @@ test.each<[unknown]>([
   const [client, store] = await start();
   await expect(client.command(["BLPOP", "jobs", arg as never])).rejects.toThrow(/^Argument 2 of BLPOP /);
   expect(store.commands).toEqual([]);
+});
+
+test("a strict client refuses a plain array as an argument, and any client a command that is no array", () => {
+  expect(() => commandArgs(["RPUSH", "list", [1, 2] as never], true)).toThrow("Spread or encode it");
+  expect(() => commandArgs("PING" as never, false)).toThrow("as one array");
 });

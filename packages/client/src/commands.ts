@@ -83,7 +83,7 @@ export class CommandTable {
     names: OptionNames<CallOptions> = COMMAND_OPTIONS,
   ): Promise<RespValue> {
     names.check(options, this.#requests.strict);
-    const args = commandArgs(given);
+    const args = commandArgs(given, this.#requests.strict);
     const name = textOf(args[0]).toUpperCase();
     const alternative = CONNECTION_STATE_COMMANDS.get(name);
     if (alternative !== undefined)

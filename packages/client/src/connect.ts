@@ -31,7 +31,7 @@ export interface ClientOptions<V = string> {
   readonly timeoutMs?: number;
   /** Callbacks for tracing and metrics. */
   readonly hooks?: Hooks;
-  /** If true, an unknown option of `connect` or of a call is a `TypeError`. By default it causes one warning. */
+  /** If true, an unknown option of `connect` or of a call is a `TypeError`, and so is a plain array as an argument of `command`. */
   readonly strict?: boolean | undefined;
 }
 

@@ -76,9 +76,9 @@ function claimOptions(args: Args, nowMs: number): ClaimOptions {
 }
 
 /** Throws for the arguments that XCLAIM refuses once it has found its group. */
-export function checkClaim(args: Args): void {
+export function checkClaim(args: Args): Pick<ClaimOptions, "ids" | "isForced"> {
   parseIntegerAtLeast(arg(args, 3), ANY, NO_IDLE_TIME);
-  claimOptions(args, 0);
+  return claimOptions(args, 0);
 }
 
 const unknownOption = (option: Uint8Array): Reply => err(`Unrecognized XCLAIM option '${quoted(option)}'`);

@@ -12,6 +12,10 @@ import { addOptions, checkLastId, idFor, NO_SUCH_KEY, setIdOptions } from "./wri
 
 type Args = readonly Uint8Array[];
 
+/** A node accepts these forms of XCLAIM, but they claim nothing, so the pending entry would be lost. */
+const NOT_FORCED = err("it claims nothing, because it lacks FORCE");
+const NO_ENTRY = err("it claims nothing, because the stream has no such entry");
+
 /**
  * Finds the error that a node would return to the commands that build a new stream. It keeps the ids at the stream's
  * end and the names of its groups, but no entries. Where it cannot know whether an entry is gone, it assumes that the
@@ -22,6 +26,7 @@ export class StreamDryRun {
   readonly #groups: Set<string> = new Set();
   readonly #stream = { lastId: ID_ZERO, maxDeletedId: ID_ZERO, lastExistingId: ID_ZERO, entries: { count: 0 } };
   #exists = false;
+  #hasPending = false;
   /** The id of the entry before the last one, or a greater id. */
   #previousId: EntryId = ID_ZERO;
 
@@ -84,7 +89,16 @@ export class StreamDryRun {
 
   #claim(args: Args): void {
     this.#mustHaveGroup(arg(args, 1));
-    checkClaim(args);
+    const { ids, isForced } = checkClaim(args);
+    this.#hasPending ||= isForced;
+    if (!this.#hasPending) throw new ReplyError(NOT_FORCED);
+    if (ids.length === 0 || ids.some((id) => this.#lacks(id))) throw new ReplyError(NO_ENTRY);
+  }
+
+  /** True if the stream certainly has no such entry. An export claims each entry right after it has added it. */
+  #lacks(id: EntryId): boolean {
+    const order = compareBytes(id, this.#stream.lastExistingId);
+    return this.#stream.entries.count === 0 || order > 0 || (order < 0 && compareBytes(id, this.#previousId) > 0);
   }
 
   #changeGroup(subcommand: string, args: Args): void {
