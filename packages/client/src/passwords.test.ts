@@ -17,9 +17,11 @@ const failureOf = (result: Promise<unknown>): Promise<unknown> =>
 let lookups: string[];
 beforeEach(() => {
   lookups = [];
-  const lookup = (name: string, _: unknown, done: (error: Error) => void): void => {
+  const original = dns.lookup;
+  const lookup = (name: string, ...rest: unknown[]): void => {
     // A server looks up even an IP address before it listens.
-    if (name === "127.0.0.1") return process.nextTick(done, null, [{ address: name, family: 4 }]);
+    if (name === "127.0.0.1") return Reflect.apply(original, dns, [name, ...rest]);
+    const done = rest.at(-1) as (error: Error) => void;
     lookups.push(name);
     process.nextTick(done, new Error(`getaddrinfo ENOTFOUND ${name}`));
   };
