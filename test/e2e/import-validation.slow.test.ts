@@ -219,7 +219,7 @@ test("the validation refuses a changed line exactly if the node would, or if it 
     const outcome = await outcomeOf(imported);
     expect(["stored", "SHERD_EXPORT_LINE"], JSON.stringify(line)).toContain(outcome);
     if (outcome === "stored") counts.stored += 1;
-    else if (!String(await imported.catch(String)).includes("claims nothing")) {
+    else if (!(await imported.then(() => "", String)).includes("claims nothing")) {
       const withoutChecks = await outcomeOf(send(unchecked));
       expect(withoutChecks, JSON.stringify(line)).not.toBe("stored");
       if (withoutChecks === "SHERD_OPERATION_FAILED") counts.refusedByChecks += 1;
