@@ -279,15 +279,18 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
   test("a value that the target refuses halfway leaves nothing behind", async () => {
     const { connection, port } = await startRedis();
     const file = temporaryFile();
-    const value = [...range(3_000).map(String), "member", "no score"];
+    // The validation cannot foresee that the value does not fit.
+    await run(connection, "CONFIG SET maxmemory 12mb");
+    const value = range(100_000).flatMap((at) => [`${at}`.padEnd(200, "m"), `${at}`]);
     writeFileSync(
       file,
       `{"format":"sherd-export","version":1}\n${JSON.stringify({ key: "z", type: "zset", value })}\n{"keys":1}\n`,
     );
     expect(await sherd("import", file, "--port", `${port}`)).toEqual({
       code: 2,
-      output: expect.stringMatching(/storing "z".*float/),
+      output: expect.stringMatching(/storing "z".*OOM/),
     });
+    expect(String(await run(connection, "INFO commandstats"))).toMatch(/cmdstat_zadd:calls=[1-9]/);
     expect(await run(connection, "DBSIZE")).toEqual([0]);
   });
 
