@@ -17,7 +17,9 @@ const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "Suspending expir
 const handlerOf =
   (spec: CommandSpec, node: NodeApi): NodeHandler<unknown> =>
   (args) => {
-    const isUpgraded = rulesAt(node.inspect().levels.minPeerLevel).suspendsExpiry;
+    // A new cluster can be ready one tick before this node's directory records the level.
+    const { minPeerLevel, inForce } = node.inspect().levels;
+    const isUpgraded = rulesAt(Math.max(minPeerLevel, inForce)).suspendsExpiry;
     if (!isUpgraded || !mayCoordinate(ALL_SHARDS, node)) return NOT_UPGRADED;
     const asyncReply = new AsyncReply();
     const complete = (reply: Reply): void => asyncReply.complete(reply);
