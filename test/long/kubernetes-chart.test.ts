@@ -351,6 +351,26 @@ test("a restore cannot begin on a cluster that has keys", async ({ skip }) => {
   expect(await pod.check("upgrade", BACKUP, restore)).toMatchObject({ code: 0 });
 });
 
+test("the first password takes effect although a restore has stored the users", async ({ skip }) => {
+  if (!hasHelm) skip(NO_HELM);
+  const { host, respPort: port } = (await TestCluster.start({ nodes: 1, replicas: 1, shards: 1 })).firstNode;
+  const signsIn = async (password: string): Promise<boolean> => {
+    const connection = await RespConnection.open({ host, port });
+    onTestFinished(() => connection.close());
+    return (await connection.call(["AUTH", "default", password])) === "OK";
+  };
+  const url = { SHERD_URL: `${host}:${port}` };
+  const upgrade = () =>
+    podWithMember("db-sherd-2", { ...url, SHERD_PASSWORD: "secret" }).check("upgrade", [], ["auth.existingSecret=a"]);
+  // Without stored users, the pods' settings bring the password, so that a rollback removes it.
+  expect(await upgrade()).toEqual(PASSED);
+  expect(await signsIn("wrong")).toBe(true);
+
+  expect(await new JobPod(url, { wait: "true", restore: "true" }).run("restore.cjs", "/backups")).toEqual(PASSED);
+  expect(await upgrade()).toEqual(PASSED);
+  expect([await signsIn("wrong"), await signsIn("secret")]).toEqual([false, true]);
+});
+
 const PATIENCE = { timeout: 15_000 };
 
 /** Runs the restore's script, with `body` in the place of `sherd restore`. */

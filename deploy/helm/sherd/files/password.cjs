@@ -1,4 +1,5 @@
 // Makes the cluster accept the password of auth.existingSecret, and reject that of auth.revokedSecret.
+const { randomUUID } = require("node:crypto");
 const { Connection, hashOf, Unreachable } = require("./sherd.cjs");
 
 const { SHERD_PASSWORD: current, PREVIOUS_PASSWORD: previous, REVOKED_PASSWORD: revoked } = process.env;
@@ -23,6 +24,9 @@ async function rotatePassword(live, target) {
         throw new Error(`The cluster does not accept the password in ${secret}${previousSecret ? `, nor one in ${previousSecret}` : ""}, so backups would fail.
 Upgrade with auth.previousSecret set to a Secret that has a working password. The cluster then accepts both.`);
       } else return;
+    } else if (!live.auth?.secret && (await connection.signIn(randomUUID())) && (await connection.hasStoredUsers())) {
+      // The cluster has had no password, and the pods would ignore the one that they now get.
+      await connection.changeUser(`#${hashOf(current)}`);
     }
     if (revoked !== undefined && (await connection.signIn(revoked))) {
       // Removing an absent password is an error. Adding it in the same command makes the change idempotent.

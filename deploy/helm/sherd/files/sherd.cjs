@@ -129,6 +129,11 @@ class Connection {
     throw new Unreachable(`The cluster cannot check a password: ${reply.slice(1)}`);
   }
 
+  /** Once a cluster has stored users, its nodes ignore the password in their settings. */
+  async hasStoredUsers() {
+    return /^users_version:[1-9]/m.test(await this.must("INFO", "sherd"));
+  }
+
   async hasKeys() {
     return /^db\d+:keys=[1-9]/m.test(await this.must("INFO", "keyspace"));
   }

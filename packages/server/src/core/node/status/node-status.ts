@@ -5,6 +5,7 @@ import {
   type NodeLevels,
   type RespPortMode,
   toMismatchStatus,
+  usersVersion,
 } from "../../replication/cluster/index.ts";
 import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
@@ -134,6 +135,7 @@ export function statusNumbers(model: StatusModel): Record<string, number> {
     atomic_read_conflicts_total: atomicReads.conflicts,
     batch_locks_held_ms: Math.round(Math.max(0, ...model.replicas.map(({ locksHeldMs }) => locksHeldMs))),
     expiry_suspended_databases: databasesIn(model.expirySuspended).length,
+    users_version: usersVersion(model.map),
     raft_memory_bytes: model.raftMemoryBytes,
     log_retained_bytes: model.walRetainedBytes,
     store_memtable_bytes: store.memtableBytes,
