@@ -215,6 +215,7 @@ export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
 export type { RestartTracker } from "./restart-tracker.ts";
 export { RowContext } from "./row-context.ts";
 export { RowLookups } from "./row-lookups.ts";
+export * from "./search-reads.ts";
 export { readShardMessage, SHARD_MESSAGES_CODEC, writeShardMessage } from "./shard-messages.ts";
 export { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";

@@ -29,6 +29,7 @@ import {
 import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
+import { INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./search-reads.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
 import type { DatabaseKeys } from "./types.ts";
 
@@ -84,6 +85,8 @@ const KEY_READS = [
   SLOT_KEYS,
   RANDOM_KEY,
   KEY_WAIT,
+  SEARCH,
+  INDEX_STATUS,
 ] as const;
 
 /** Finds one of the reads above by its opcode. */
@@ -172,7 +175,8 @@ export function decodeKeyScanRequest(args: readonly Uint8Array[]): KeyScanReques
 export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === SLOT_STATS)
     return args[0]?.length === 2 && (args.length === 1 || (args.length === 2 && args[1]?.length === 0));
-  if (spec === SNAPSHOT_OPEN) return args.length === 1;
+  if (spec === SNAPSHOT_OPEN || spec === INDEX_STATUS) return args.length === 1;
+  if (spec === SEARCH) return args.length > 2 && tryDecode(SEARCH_REQUEST_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === KEY_WAIT) return isValidKeyWait(args);

@@ -117,12 +117,15 @@ const OtherOpcode = {
   snapshotFlush: 0xff19,
   /** Asks the coordinator for a cluster snapshot. */
   snapshotOpen: 0xff1a,
+  // Reads of a shard's indexes (`search-reads.ts`).
+  search: 0xff1b,
+  indexStatus: 0xff1c,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.snapshotOpen;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.indexStatus;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 

@@ -1,0 +1,167 @@
+/** The internal reads of FT.SEARCH and FT.INFO, and their formats (docs/formats/messages.md). */
+
+import { type ByteReader, type ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
+import type { Hit, SortValue } from "../../search/index.ts";
+import { array, bulk, type CommandSpec, defineInternalCommand, NO_KEYS, type Reply } from "../commands/index.ts";
+import { readRange, writeRange } from "./moves/format.ts";
+import { Opcode } from "./opcodes.ts";
+import { type Codec, codec, readFlag, readList, writeFlag, writeList } from "./two-phase/wire.ts";
+
+const read = (name: string, opcode: number): CommandSpec =>
+  defineInternalCommand({ name, opcode, level: 8, arity: -2, flags: ["readonly"], keys: NO_KEYS });
+
+/**
+ * Searches one shard. The arguments are a `SearchRequest`, and then those of FT.SEARCH. It is a long poll: the reply
+ * is a `ShardResult`, an error, or after SEARCH_POLL_MS a `SearchProgress`. The sender must then repeat the request with
+ * the same id, because the shard abandons a search for which nobody waits.
+ */
+export const SEARCH: CommandSpec = read("index.search", Opcode.search);
+/** Returns the `IndexStatus` of the index that the argument names, or nil if the shard has no such index. */
+export const INDEX_STATUS: CommandSpec = read("index.status", Opcode.indexStatus);
+
+/** This is shorter than FORWARD_RETRY_MS, after which the sender would assume that the read was lost. */
+export const SEARCH_POLL_MS = 500;
+
+export interface SearchRequest {
+  /** Identifies one attempt of one search in the cluster. A reused id could get an outdated result. */
+  readonly id: string;
+  /** The positions [from, to) among the shard's hits whose fields are wanted. */
+  readonly contentFrom: number;
+  readonly contentTo: number;
+}
+
+const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
+const readText = (input: ByteReader): string => latin1(input.block());
+
+export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
+  (out, { id, contentFrom, contentTo }) => {
+    writeText(out, id);
+    out.u32(contentFrom);
+    out.u32(contentTo);
+  },
+  (input) => ({ id: readText(input), contentFrom: input.u32(), contentTo: input.u32() }),
+);
+
+export interface SearchProgress {
+  /** True if the search waits until the shard has indexed its existing keys, and false if it is running. */
+  readonly isBuilding: boolean;
+  /** The share of the shard's keys that the index covers, from 0 to 1. */
+  readonly indexedShare: number;
+}
+
+interface ResultHeader {
+  /** The slots that the shard owned. If there are none, the other fields say nothing. */
+  readonly slots: readonly SlotRange[];
+  /** A checksum of the schema's id. */
+  readonly schemaChecksum: number;
+  /** The schema's prefixes, for the check of the user's permissions. */
+  readonly prefixes: readonly string[];
+  readonly total: number;
+  /** The first hits in the order of `compareHits`, up to the end of LIMIT. */
+  readonly hits: readonly Hit[];
+}
+
+export interface ShardResult extends ResultHeader {
+  /** For each hit from `contentFrom` on, an array of its fields' names and values. It is empty with NOCONTENT. */
+  readonly contents: readonly Reply[];
+}
+
+const SortKind = { missing: 0, number: 1, text: 2 } as const;
+
+function writeHit(out: ByteWriter, { key, version, sortValue }: Hit): void {
+  out.block(key);
+  out.u64(version);
+  if (sortValue === undefined) return out.u8(SortKind.missing);
+  out.u8(typeof sortValue === "number" ? SortKind.number : SortKind.text);
+  if (typeof sortValue === "number") out.f64(sortValue);
+  else out.block(sortValue);
+}
+
+function readSortValue(input: ByteReader): SortValue {
+  const kind = input.u8();
+  if (kind === SortKind.missing) return undefined;
+  return kind === SortKind.number ? input.f64() : input.block();
+}
+
+const readHit = (input: ByteReader): Hit => ({
+  key: input.block(),
+  version: input.u64(),
+  sortValue: readSortValue(input),
+});
+
+const HEADER_CODEC: Codec<ResultHeader> = codec(
+  (out, { slots, schemaChecksum, prefixes, total, hits }) => {
+    writeList(out, slots, writeRange);
+    out.u32(schemaChecksum);
+    writeList(out, prefixes, writeText);
+    out.u64(total);
+    writeList(out, hits, writeHit);
+  },
+  (input) => ({
+    slots: readList(input, readRange),
+    schemaChecksum: input.u32(),
+    prefixes: readList(input, readText),
+    total: input.u64(),
+    hits: readList(input, readHit),
+  }),
+);
+
+const PROGRESS_CODEC: Codec<SearchProgress> = codec(
+  (out, { isBuilding, indexedShare }) => {
+    writeFlag(out, isBuilding);
+    out.f64(indexedShare);
+  },
+  (input) => ({ isBuilding: readFlag(input), indexedShare: input.f64() }),
+);
+
+export const encodeSearchProgress = (progress: SearchProgress): Reply => bulk(PROGRESS_CODEC.encode(progress));
+
+export const encodeShardResult = (result: ShardResult): Reply =>
+  array([bulk(HEADER_CODEC.encode(result)), array(result.contents)]);
+
+/** Returns undefined for any other reply, such as an error. */
+export function decodeSearchReply(reply: Reply): ShardResult | SearchProgress | undefined {
+  if (reply.type === "bulk") return PROGRESS_CODEC.decode(reply.bytes);
+  const [header, contents] = reply.type === "array" ? reply.items : [];
+  if (header?.type !== "bulk" || contents?.type !== "array") return undefined;
+  return { ...HEADER_CODEC.decode(header.bytes), contents: contents.items };
+}
+
+/** The state of an index on one replica. */
+export interface IndexStatus extends SearchProgress {
+  readonly name: string;
+  /** This lags behind the latest writes, and includes expired keys. A search gives the exact number. */
+  readonly documents: number;
+  /** The uncompressed size of the segments. */
+  readonly bytes: number;
+  readonly segments: number;
+  /** How often this replica has omitted a document since it began to build the index. */
+  readonly failures: number;
+  /** The key and the reason of the last such failure. Both are empty if there was none. */
+  readonly lastFailedKey: string;
+  readonly lastFailure: string;
+  /** Why the index has stopped on this replica, so that its searches fail. It is empty while the index works. */
+  readonly error: string;
+}
+
+export const INDEX_STATUS_CODEC: Codec<IndexStatus> = codec(
+  (out, status) => {
+    writeText(out, status.name);
+    writeFlag(out, status.isBuilding);
+    out.f64(status.indexedShare);
+    for (const count of [status.documents, status.bytes, status.segments, status.failures]) out.u64(count);
+    for (const text of [status.lastFailedKey, status.lastFailure, status.error]) writeText(out, text);
+  },
+  (input) => ({
+    name: readText(input),
+    isBuilding: readFlag(input),
+    indexedShare: input.f64(),
+    documents: input.u64(),
+    bytes: input.u64(),
+    segments: input.u64(),
+    failures: input.u64(),
+    lastFailedKey: readText(input),
+    lastFailure: readText(input),
+    error: readText(input),
+  }),
+);
