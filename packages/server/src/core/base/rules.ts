@@ -315,6 +315,9 @@ const FIRST_LEVELS = {
   // Level 8: standbys
   /** A demotion records the nodes of the other site, which the cluster's sentinels then name. */
   namesOtherSite: 8,
+  // Level 8: search
+  /** The FT commands exist, and shards store the definitions of indexes beside the function libraries. */
+  hasSearch: 8,
 } as const;
 
 export type Rule = keyof typeof FIRST_LEVELS;

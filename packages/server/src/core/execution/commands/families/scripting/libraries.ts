@@ -1,4 +1,5 @@
 import type { Slot } from "../../../../base/index.ts";
+import type { IndexDefinition } from "../../../../search/index.ts";
 
 /** Bit N of a function's flags is the flag at index N. `packages/lua/src/library.c` has the same list. */
 export const FUNCTION_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
@@ -48,17 +49,25 @@ export const sizeOfLibrary = ({ code, functions }: Library): number =>
     LIBRARY_OVERHEAD_BYTES + code.length,
   );
 
-/** An immutable set of libraries. As in Redis, case matters in the name of a library, but not in that of a function. */
+const NO_INDEXES: readonly IndexDefinition[] = [];
+
+/**
+ * The cluster's catalog, which is immutable. It has two sections: the function libraries, and the definitions of search
+ * indexes. As in Redis, case matters in the name of a library or an index, but not in that of a function.
+ */
 export class Libraries {
   static readonly NONE: Libraries = new Libraries([]);
   /** Sorted by name. */
   readonly all: readonly Library[];
   /** The size that LIBRARY_IMAGES_BYTES_MAX limits. */
   readonly imageBytes: number;
+  /** Sorted by name. A shard keeps this array, and each definition in it, for as long as it does not change. */
+  readonly indexes: readonly IndexDefinition[];
   #byName: Map<string, Library> | undefined;
   #byFunction: Map<string, FoundFunction> | undefined;
 
-  constructor(all: readonly Library[]) {
+  constructor(all: readonly Library[], indexes: readonly IndexDefinition[] = NO_INDEXES) {
+    this.indexes = indexes;
     this.all = all.toSorted((left, right) => (left.name < right.name ? -1 : 1));
     this.imageBytes = all.reduce((bytes, { imageBytes }) => bytes + imageBytes, 0);
   }
