@@ -5,8 +5,15 @@
  * Invariants
  * - Every function is deterministic, and takes time in proportion to its input.
  * - An option that is not implemented and would change a result is refused by name.
+ * - The parsers throw only `SearchError`. Other exceptions, such as a cache miss in a `JsonText`, pass through.
+ * - Replicas store what `parseDefinition` returns, so its results and errors are part of the format level.
  *
  * It does not store or match documents (`segments` does), and knows nothing about shards or replies.
  */
+export { type CompiledSearch, compileSearch } from "./compile.ts";
+export { parseDefinition } from "./definition.ts";
+export { Extractor } from "./extractor.ts";
 export { compareHits, compareSortValues, type Hit, type SortValue } from "./hits.ts";
+export * from "./limits.ts";
 export * from "./model.ts";
+export { parseSearchOptions, type SearchOptions } from "./options.ts";

@@ -2,16 +2,43 @@
 
 import type { JsonText } from "../json/index.ts";
 
+export type FieldFlag =
+  | "CASESENSITIVE"
+  | "WITHSUFFIXTRIE"
+  | "INDEXEMPTY"
+  | "INDEXMISSING"
+  | "SORTABLE"
+  | "UNF"
+  | "NOINDEX";
+
 export interface Field {
   readonly type: "tag" | "numeric";
   /** The name of a hash's field, or a JSONPath. */
   readonly identifier: string;
   /** The name in queries. */
   readonly name: string;
+  /** The character at which a tag field's values are split. Without one, each value is one tag. */
+  readonly separator?: string | undefined;
+  /** In an order that Redis accepts. UNF is listed also where SORTABLE implies it. */
+  readonly flags?: readonly FieldFlag[];
+}
+
+export const hasFlag = (field: Field, flag: FieldFlag): boolean => field.flags?.includes(flag) === true;
+
+/** The options of FT.CREATE that concern text. They are undefined unless the command has them. */
+export interface TextOptions {
+  /** In lower case. */
+  readonly language?: string | undefined;
+  readonly languageField?: string | undefined;
+  readonly score?: number | undefined;
+  /** With their case folded. */
+  readonly stopWords?: readonly string[] | undefined;
+  /** Those without a value, such as NOOFFSETS. */
+  readonly flags?: readonly string[];
 }
 
 /** What an index covers. A field is numbered by its position. */
-export interface Schema {
+export interface Schema extends TextOptions {
   /** Schemas with the same id index the same keys in the same way. */
   readonly id: string;
   readonly keyType: "hash" | "json";
@@ -36,7 +63,7 @@ export type Document =
 
 /** Receives what an index keeps of one document. It copies the bytes. */
 export interface DocumentSink {
-  /** A field may have any number of terms, also repeated ones. */
+  /** A field may have any number of terms, also repeated or empty ones. A missing field of any type may have one. */
   term(field: number, bytes: Uint8Array, from: number, to: number): void;
   /** A field may have several numbers, none of which is NaN. The document is sorted by the first. */
   number(field: number, value: number): void;
@@ -57,7 +84,10 @@ export interface NumericRange {
   readonly excludesMax: boolean;
 }
 
-/** A condition on documents. An "and" without children matches all documents, and such an "or" matches none. */
+/**
+ * A condition on documents. An "and" without children matches all documents, and such an "or" matches none. A compiled
+ * query is at most QUERY_DEPTH_MAX levels deep.
+ */
 export type Query =
   | { readonly kind: "and" | "or"; readonly children: readonly Query[] }
   | { readonly kind: "not"; readonly child: Query }

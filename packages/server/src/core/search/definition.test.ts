@@ -1,0 +1,99 @@
+import { expect, test } from "vitest";
+import { utf8 } from "../base/index.ts";
+import { DEFINITION_BYTES_MAX, FIELDS_MAX, parseDefinition } from "./index.ts";
+import { argsOf, errorOf, schemaOf } from "./testing/helpers.ts";
+
+const canonical = (line: string): string => parseDefinition(argsOf(line)).args.map(utf8).join(" ");
+
+test("a definition has the fields and options of its arguments", () => {
+  const line = "i on json prefix 2 a: b: language German nohl stopwords 1 DER score .5 schema";
+  const { name, schema } = parseDefinition(argsOf(`${line} $.t as t tag separator | indexempty $.n numeric sortable`));
+  expect(name).toBe("i");
+  expect(schema).toEqual({
+    id: expect.any(String),
+    keyType: "json",
+    prefixes: ["a:", "b:"],
+    language: "german",
+    score: 0.5,
+    stopWords: ["der"],
+    flags: ["NOHL"],
+    fields: [
+      { type: "tag", identifier: "$.t", name: "t", separator: "|", flags: ["INDEXEMPTY"] },
+      { type: "numeric", identifier: "$.n", name: "$.n", flags: ["SORTABLE", "UNF"] },
+    ],
+  });
+});
+
+test.each([
+  ["i SCHEMA t TAG", "i ON HASH PREFIX 1  SCHEMA t TAG SEPARATOR ,"],
+  ["i PREFIX 0 SCORE 1.0 INDEXALL ENABLE SCHEMA t AS t TAG UNF", "i ON HASH PREFIX 1  SCHEMA t TAG SEPARATOR ,"],
+  [
+    "i ON JSON STOPWORDS 0 SCHEMA $.t TAG SEPARATOR  SORTABLE",
+    "i ON JSON PREFIX 1  STOPWORDS 0 SCHEMA $.t TAG SORTABLE UNF",
+  ],
+  [
+    "i PREFIX 1 SCHEMA SCHEMA t TAG NOINDEX SORTABLE CASESENSITIVE t AS u TAG SORTABLE",
+    "i ON HASH PREFIX 1 SCHEMA SCHEMA t TAG SEPARATOR , CASESENSITIVE SORTABLE UNF NOINDEX t AS u TAG SEPARATOR , SORTABLE",
+  ],
+  [
+    "i SCHEMA n NUMERIC separator NUMERIC weight NUMERIC",
+    "i ON HASH PREFIX 1  SCHEMA n NUMERIC separator NUMERIC weight NUMERIC",
+  ],
+])("the canonical form of %s", (line, expected) => expect(canonical(line)).toBe(expected));
+
+test("a schema's id ignores the index's name and the spelling, but nothing else", () => {
+  expect(parseDefinition(argsOf("other score 1.0 schema t tag")).schema.id).toBe(schemaOf("SCHEMA t TAG").id);
+  const lines = [
+    "SCHEMA t TAG",
+    "SCHEMA T TAG",
+    "SCHEMA t TAG INDEXEMPTY",
+    "PREFIX 1 a SCHEMA t TAG",
+    "ON JSON SCHEMA t TAG",
+  ];
+  expect(new Set(lines.map((line) => schemaOf(line).id)).size).toBe(lines.length);
+});
+
+test("a definition holds no view of its arguments", () => {
+  const args = argsOf("i PREFIX 1 p SCHEMA t TAG");
+  const definition = parseDefinition(args);
+  for (const arg of args) arg.fill(0);
+  expect(definition).toEqual(parseDefinition(argsOf("i PREFIX 1 p SCHEMA t TAG")));
+});
+
+test.each([
+  ["ON HASH", "No schema found"],
+  ["SCHEMA", "Fields arguments are missing"],
+  ["SCHEMA t", "Field `t` does not have a type"],
+  ["SCHEMA é TAGS", "Invalid field type for field `é`"],
+  ["SCHEMA a AS t TAG t NUMERIC", "Duplicate field in schema - t"],
+  ["SCHEMA t TAG SEPARATOR ab", "Tag separator must be a single character. Got `ab`"],
+  ["SCHEMA t TAG SEPARATOR ", "Tag separator must be a single character. Got ``"],
+  ["ON LIST SCHEMA t TAG", "Invalid rule type"],
+  ["PREFIX 9 a SCHEMA t TAG", "Bad arguments for PREFIX: Expected an argument, but none provided"],
+  ["PREFIX -1 SCHEMA t TAG", "Bad arguments for PREFIX: Could not convert argument to expected type"],
+  ["LANGUAGE latin SCHEMA t TAG", "Invalid language"],
+  ["SCORE 2 SCHEMA t TAG", "Invalid score"],
+  ["fast\r\n SCHEMA t TAG", "Unknown argument `fast  `"],
+  ["ON JSON SCHEMA $.a[ TAG", expect.stringMatching(/^Invalid JSONPath '\$\.a\[': /)],
+  ...["TEXT", "VECTOR", "GEO", "GEOSHAPE"].map((type) => [
+    `SCHEMA t TAG f ${type}`,
+    `ERR the type ${type} of the field \`f\` is not supported`,
+  ]),
+  ...["FILTER", "TEMPORARY", "SKIPINITIALSCAN", "SCORE_FIELD", "PAYLOAD_FIELD"].map((option) => [
+    `${option} 1 SCHEMA t TAG`,
+    `ERR the option ${option} of FT.CREATE is not supported`,
+  ]),
+])("%s is refused", (line, message) => expect(errorOf(() => schemaOf(line))).toEqual(message));
+
+test("the limits of a definition", () => {
+  const fields = (count: number, length = 0): string =>
+    `SCHEMA ${Array.from({ length: count }, (_, at) => `${String(at).padStart(length, "f")} TAG`).join(" ")}`;
+  expect(schemaOf(fields(FIELDS_MAX)).fields).toHaveLength(FIELDS_MAX);
+  expect(errorOf(() => schemaOf(fields(FIELDS_MAX + 1)))).toBe("ERR too many fields in an index; the limit is 256");
+  expect(errorOf(() => schemaOf(fields(1, 1_025)))).toMatch("bytes in a name");
+  expect(errorOf(() => schemaOf(`${"PREFIX 1 a ".repeat(257)}SCHEMA t TAG`))).toMatch("arguments of PREFIX");
+  // Only the canonical form, which also has the separators, exceeds the limit.
+  const line = fields(FIELDS_MAX, 245);
+  expect(line.length).toBeLessThan(DEFINITION_BYTES_MAX - 100);
+  expect(errorOf(() => schemaOf(line))).toMatch("bytes in the definition");
+});

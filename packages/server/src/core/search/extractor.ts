@@ -1,0 +1,235 @@
+import { ByteWriter } from "../base/index.ts";
+import {
+  Char,
+  endOf,
+  FlatText,
+  JsonError,
+  type JsonPath,
+  type JsonText,
+  type Match,
+  stringAt,
+  typeAt,
+} from "../json/index.ts";
+import { foldCase, mayNeedFolding } from "./case-folding.ts";
+import { DOCUMENT_VALUES_MAX, TERM_BYTES_MAX } from "./limits.ts";
+import { type Document, type DocumentSink, type Field, type HashEntry, hasFlag, type Schema } from "./model.ts";
+import { type NameTable, tableOf } from "./name-table.ts";
+import { numberIn } from "./numbers.ts";
+import { parsePaths, RootMembers } from "./paths.ts";
+import { isSpace, MISSING_TERM } from "./terms.ts";
+
+const NO_SEPARATOR = -1;
+const TAG_TOO_LONG = `a tag is longer than ${TERM_BYTES_MAX} bytes`;
+const TOO_MANY_VALUES = `the document has more than ${DOCUMENT_VALUES_MAX} tags and numbers`;
+
+/** A field's options, in the form that the hot path reads. */
+interface FieldPlan {
+  readonly number: number;
+  readonly name: string;
+  readonly isNumeric: boolean;
+  readonly separator: number;
+  readonly foldsTags: boolean;
+  readonly foldsSortText: boolean;
+  readonly hasTags: boolean;
+  readonly keepsEmptyTags: boolean;
+  readonly marksMissing: boolean;
+  /** False for NOINDEX without SORTABLE. Redis does not look at such a field, so no value of it omits a document. */
+  readonly isChecked: boolean;
+}
+
+const planOf = (field: Field, number: number): FieldPlan => ({
+  number,
+  name: field.name,
+  isNumeric: field.type === "numeric",
+  separator: field.separator?.charCodeAt(0) ?? NO_SEPARATOR,
+  foldsTags: !hasFlag(field, "CASESENSITIVE"),
+  foldsSortText: hasFlag(field, "SORTABLE") && !hasFlag(field, "UNF"),
+  hasTags: !hasFlag(field, "NOINDEX"),
+  keepsEmptyTags: hasFlag(field, "INDEXEMPTY"),
+  marksMissing: hasFlag(field, "INDEXMISSING"),
+  isChecked: !hasFlag(field, "NOINDEX") || hasFlag(field, "SORTABLE"),
+});
+
+/** What is wrong with a field's value, or undefined. */
+type Problem = string | undefined;
+
+/**
+ * Finds the values that an index keeps of a document. It keeps nothing from one document to the next, so an exception
+ * may interrupt it. The caller charges for the single pass over a `FlatText`.
+ */
+export class Extractor {
+  /** The fields of a hash that `extract` looks at. */
+  readonly hashFields: readonly Uint8Array[];
+  readonly #fields: readonly FieldPlan[];
+  readonly #hashNames: NameTable;
+  readonly #paths: readonly JsonPath[];
+  readonly #members: RootMembers;
+  readonly #folded: ByteWriter = new ByteWriter();
+  /** The tags and numbers of the current document. */
+  #values = 0;
+  /** The last field of the current document that has got its sort text. */
+  #sorted: FieldPlan | undefined;
+
+  constructor(schema: Schema) {
+    const identifiers = schema.fields.map(({ identifier }) => identifier);
+    this.#fields = schema.fields.map(planOf);
+    this.#hashNames = tableOf(schema.keyType === "hash" ? identifiers : []);
+    this.hashFields = this.#hashNames.names;
+    this.#paths = parsePaths(schema.keyType === "json" ? identifiers : []);
+    this.#members = new RootMembers(this.#paths);
+  }
+
+  /**
+   * The document must have the schema's key type. If it must be omitted from the index, this returns the reason as a
+   * latin1 string, and the caller discards what the sink has got. Fields are reported in the order of their numbers.
+   */
+  extract(document: Document, sink: DocumentSink): string | undefined {
+    this.#values = 0;
+    this.#sorted = undefined;
+    return document.type === "hash" ? this.#hash(document.entries, sink) : this.#json(document.text, sink);
+  }
+
+  #hash(entries: readonly HashEntry[], sink: DocumentSink): string | undefined {
+    const values = this.#hashNames.valuesIn(entries);
+    for (const field of this.#fields) {
+      const value = values[field.number];
+      let problem: Problem;
+      if (value === undefined) markMissing(field, sink);
+      else if (field.isNumeric) problem = this.#number(field, value, 0, value.length, sink);
+      else problem = this.#text(field, value, 0, value.length, sink);
+      if (this.#omits(field, problem)) return reasonOf(field, problem);
+    }
+    return undefined;
+  }
+
+  #json(text: JsonText, sink: DocumentSink): string | undefined {
+    const flat = text instanceof FlatText ? text.bytes : undefined;
+    const members = this.#members;
+    if (flat !== undefined) members.search(flat);
+    for (const field of this.#fields) {
+      const { number } = field;
+      let problem: Problem;
+      if (flat === undefined || !members.covers(number)) problem = this.#select(field, text, sink);
+      else if (members.startOf(number) === 0) markMissing(field, sink);
+      else problem = this.#onlyMatch(field, flat, members.startOf(number), members.endOf(number), sink);
+      if (this.#omits(field, problem)) return reasonOf(field, problem);
+    }
+    return undefined;
+  }
+
+  #omits(field: FieldPlan, problem: Problem): problem is string {
+    return problem !== undefined && (field.isChecked || this.#values > DOCUMENT_VALUES_MAX);
+  }
+
+  #select(field: FieldPlan, text: JsonText, sink: DocumentSink): Problem {
+    let matches: Match[];
+    try {
+      matches = text.select(this.#paths[field.number] as JsonPath);
+    } catch (error) {
+      if (error instanceof JsonError) return error.message;
+      throw error;
+    }
+    if (matches.length === 0) markMissing(field, sink);
+    for (const match of matches) {
+      // An object may be large, so it is refused before it is read.
+      if (text.byteAt(match.start) === Char.openBrace) return wrongType(field, "object");
+      const bytes = text.view(match);
+      if (matches.length === 1) return this.#onlyMatch(field, bytes, 0, bytes.length, sink);
+      const problem = this.#scalar(field, bytes, 0, bytes.length, sink);
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
+  }
+
+  /** An array stands for its elements if the path matches nothing else. */
+  #onlyMatch(field: FieldPlan, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    if (json[from] !== Char.openBracket) return this.#scalar(field, json, from, to, sink);
+    for (let at = from + 1; at < to - 1; ) {
+      const end = endOf(json, at);
+      const problem = this.#scalar(field, json, at, end, sink);
+      if (problem !== undefined) return problem;
+      at = end + 1;
+    }
+    return undefined;
+  }
+
+  #scalar(field: FieldPlan, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    const first = json[from] as number;
+    if (first === Char.n) return undefined;
+    if (field.isNumeric) {
+      if (first === Char.minus || (first >= Char.zero && first <= Char.nine))
+        return this.#number(field, json, from, to, sink);
+    } else if (first === Char.quote) {
+      if (indexIn(json, from, to, Char.backslash) === to) return this.#text(field, json, from + 1, to - 1, sink);
+      const unescaped = stringAt(json, from);
+      return this.#text(field, unescaped, 0, unescaped.length, sink);
+    } else if (first === Char.t || first === Char.f) return this.#text(field, json, from, to, sink);
+    return wrongType(field, typeAt(json, from));
+  }
+
+  #number(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    const value = numberIn(bytes, from, to);
+    if (Number.isNaN(value)) return "Invalid numeric value";
+    this.#values += 1;
+    if (this.#values > DOCUMENT_VALUES_MAX) return TOO_MANY_VALUES;
+    sink.number(field.number, value);
+    return undefined;
+  }
+
+  /** As in Redis, tags are trimmed only if the field has a separator. */
+  #text(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    if (this.#sorted !== field) this.#sortText(field, bytes, from, to, sink);
+    if (!field.hasTags) return undefined;
+    if (field.separator === NO_SEPARATOR) return this.#tag(field, bytes, from, to, sink);
+    for (let next = from; next <= to; ) {
+      let start = next;
+      let end = indexIn(bytes, start, to, field.separator);
+      next = end + 1;
+      while (start < end && isSpace(bytes[start] as number)) start += 1;
+      while (start < end && isSpace(bytes[end - 1] as number)) end -= 1;
+      const problem = this.#tag(field, bytes, start, end, sink);
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
+  }
+
+  #tag(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    if (from === to && !field.keepsEmptyTags) return undefined;
+    if (to - from > TERM_BYTES_MAX) return TAG_TOO_LONG;
+    this.#values += 1;
+    if (this.#values > DOCUMENT_VALUES_MAX) return TOO_MANY_VALUES;
+    if (field.foldsTags && mayNeedFolding(bytes, from, to)) {
+      const folded = this.#folded;
+      foldCase(bytes, from, to, folded);
+      if (folded.length > TERM_BYTES_MAX) return TAG_TOO_LONG;
+      sink.term(field.number, folded.raw, 0, folded.length);
+    } else sink.term(field.number, bytes, from, to);
+    return undefined;
+  }
+
+  /** A long text is cut, because a long list of short tags must not omit its document. */
+  #sortText(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): void {
+    this.#sorted = field;
+    const end = Math.min(to, from + TERM_BYTES_MAX);
+    if (!field.foldsSortText) return sink.sortText(field.number, bytes, from, end);
+    const folded = this.#folded;
+    foldCase(bytes, from, end, folded);
+    sink.sortText(field.number, folded.raw, 0, Math.min(folded.length, TERM_BYTES_MAX));
+  }
+}
+
+/** Returns `to` if the range lacks the byte. */
+function indexIn(bytes: Uint8Array, from: number, to: number, byte: number): number {
+  let at = from;
+  while (at < to && bytes[at] !== byte) at += 1;
+  return at;
+}
+
+function markMissing(field: FieldPlan, sink: DocumentSink): void {
+  if (field.marksMissing) sink.term(field.number, MISSING_TERM, 0, MISSING_TERM.length);
+}
+
+const wrongType = (field: FieldPlan, type: string): string =>
+  `Invalid JSON type: a ${field.isNumeric ? "NUMERIC" : "TAG"} field cannot index a value of type ${type}`;
+
+const reasonOf = (field: FieldPlan, problem: string): string => `${problem} (field \`${field.name}\`)`;

@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import { parseSearchOptions, type SearchOptions } from "./index.ts";
+import { argsOf, errorOf } from "./testing/helpers.ts";
+
+const parse = (options: string): SearchOptions => parseSearchOptions([...argsOf("idx *"), ...argsOf(options)]);
+
+test.each<[string, Partial<SearchOptions>]>([
+  ["", { index: "idx", dialect: 1, offset: 0, count: 10, hasContent: true, isDescending: false, withSortKeys: false }],
+  ["limit 1 999999 dialect 2 withsortkeys", { offset: 1, count: 999_999, dialect: 2, withSortKeys: true }],
+  ["NOCONTENT RETURN 1 a", { hasContent: false }],
+  ["RETURN 0", { hasContent: false }],
+  [
+    "RETURN 4 $.a as b c",
+    {
+      returned: [
+        { source: "$.a", name: "b" },
+        { source: "c", name: "c" },
+      ],
+    },
+  ],
+  ["SORTBY desc", { sortBy: "desc", isDescending: false }],
+  ["SORTBY n desc WITHCOUNT", { sortBy: "n", isDescending: true }],
+  ["TIMEOUT 50", { timeoutMs: 50 }],
+  ["TIMEOUT 0", { timeoutMs: undefined }],
+])("the options %j", (options, expected) => expect(parse(options)).toMatchObject(expected));
+
+test("options that concern only text change nothing", () => {
+  expect(parse("VERBATIM INORDER SLOP 2 LANGUAGE french INFIELDS 2 a b WITHOUTCOUNT")).toEqual(parse(""));
+});
+
+test.each([
+  ["LIMIT 1 1000000", "LIMIT exceeds maximum of 1000000"],
+  ["LIMIT 0", "Bad arguments for LIMIT: Expected an argument, but none provided"],
+  ["TIMEOUT soon", "Bad arguments for TIMEOUT: Could not convert argument to expected type"],
+  ["DIALECT 3", "ERR DIALECT 3 is not supported"],
+  ["DIALECT 0", "Bad arguments for DIALECT: Expected 1 or 2"],
+  ["RETURN 2 a AS LIMIT 0 1", "Bad arguments for RETURN: Expected an argument, but none provided"],
+  ["SORTBY a SORTBY b", "Multiple SORTBY steps are not allowed"],
+  ["SORTBY a ASC b DESC", "Unknown argument `b`"],
+  ["PARAMS 1 a", "Parameters must be specified in PARAM VALUE pairs"],
+  ["PARAMS 4 a 1 a 2", "Duplicate parameter `a`"],
+  ["FILTER n 1 (x", "Bad upper range: (x"],
+  ...["WITHSCORES", "SCORER", "GEOFILTER", "HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS"].map((option) => [
+    option,
+    `ERR the option ${option} of FT.SEARCH is not supported`,
+  ]),
+])("%s is refused", (options, message) => expect(errorOf(() => parse(options))).toBe(message));
+
+test("RETURN has a limit", () => {
+  expect(errorOf(() => parse(`RETURN 1025${" a".repeat(1_025)}`))).toMatch("too many fields in RETURN");
+});

@@ -1,0 +1,166 @@
+/** The arguments of FT.SEARCH, as far as they can be understood without the schema. */
+
+import { Arguments, badArguments, nameOf, wordOf } from "./arguments.ts";
+import { checkLimit, shown, unsupported } from "./errors.ts";
+import { readLanguage } from "./languages.ts";
+import { CLAUSES_MAX, QUERY_BYTES_MAX, QUERY_VALUES_MAX, RESULTS_MAX, RETURNED_FIELDS_MAX } from "./limits.ts";
+import { type NumericRange, SearchError } from "./model.ts";
+import { numberIn } from "./numbers.ts";
+
+export interface ReturnedField {
+  /** The name of a field of the index or of a hash, or a JSONPath. */
+  readonly source: string;
+  /** The name in the reply. */
+  readonly name: string;
+}
+
+export interface NumericFilter extends NumericRange {
+  readonly field: string;
+}
+
+/** Its byte arrays are the command's own arguments. */
+export interface SearchOptions {
+  readonly index: string;
+  readonly query: Uint8Array;
+  readonly dialect: 1 | 2;
+  readonly params: ReadonlyMap<string, Uint8Array>;
+  readonly usesStopWords: boolean;
+  readonly filters: readonly NumericFilter[];
+  /** The keys of INKEYS. */
+  readonly keys: readonly Uint8Array[] | undefined;
+  readonly sortBy: string | undefined;
+  readonly isDescending: boolean;
+  readonly offset: number;
+  readonly count: number;
+  /** False for NOCONTENT and RETURN 0. */
+  readonly hasContent: boolean;
+  /** Undefined if the whole value is wanted. */
+  readonly returned: readonly ReturnedField[] | undefined;
+  readonly withSortKeys: boolean;
+  /** Undefined also for TIMEOUT 0, which means no limit. */
+  readonly timeoutMs: number | undefined;
+}
+
+type Draft = { -readonly [key in keyof SearchOptions]: SearchOptions[key] } & { filters: NumericFilter[] };
+
+const DEFAULT_COUNT = 10;
+const NO_PARAMS: ReadonlyMap<string, Uint8Array> = new Map();
+const UNSUPPORTED_OPTIONS = [
+  "WITHSCORES",
+  "EXPLAINSCORE",
+  "SCORER",
+  "WITHPAYLOADS",
+  "PAYLOAD",
+  "EXPANDER",
+  "GEOFILTER",
+  "SUMMARIZE",
+  "HIGHLIGHT",
+  "FORMAT",
+];
+
+/** `args` starts with the index's name. */
+export function parseSearchOptions(args: readonly Uint8Array[]): SearchOptions {
+  const input = new Arguments(args);
+  const options: Draft = {
+    index: input.name("FT.SEARCH"),
+    query: input.next("FT.SEARCH"),
+    dialect: 1,
+    params: NO_PARAMS,
+    usesStopWords: true,
+    filters: [],
+    keys: undefined,
+    sortBy: undefined,
+    isDescending: false,
+    offset: 0,
+    count: DEFAULT_COUNT,
+    hasContent: true,
+    returned: undefined,
+    withSortKeys: false,
+    timeoutMs: undefined,
+  };
+  checkLimit(options.query.length, QUERY_BYTES_MAX, "bytes in a query");
+  while (!input.isDone) readOption(input, options);
+  if (options.returned?.length === 0) options.hasContent = false;
+  return options;
+}
+
+function readOption(input: Arguments, options: Draft): void {
+  const option = input.keyword("FT.SEARCH");
+  if (option === "LIMIT") readLimit(input, options);
+  else if (option === "DIALECT") options.dialect = readDialect(input);
+  else if (option === "RETURN") options.returned = readReturned(input, options.returned ?? []);
+  else if (option === "SORTBY") readSortBy(input, options);
+  else if (option === "NOCONTENT") options.hasContent = false;
+  else if (option === "WITHSORTKEYS") options.withSortKeys = true;
+  else if (option === "NOSTOPWORDS") options.usesStopWords = false;
+  else if (option === "TIMEOUT") options.timeoutMs = input.count(option) || undefined;
+  else if (option === "PARAMS") readParams(input, options);
+  else if (option === "INKEYS") options.keys = input.list(option, QUERY_VALUES_MAX);
+  else if (option === "FILTER") checkLimit(options.filters.push(readFilter(input)), CLAUSES_MAX, "FILTER options");
+  else skipOption(input, option);
+}
+
+/** These options concern only text, or allow an inexact total. */
+function skipOption(input: Arguments, option: string): void {
+  if (option === "LANGUAGE") readLanguage(input);
+  else if (option === "INFIELDS") input.list(option, Infinity);
+  else if (option === "SLOP") input.count(option);
+  else if (UNSUPPORTED_OPTIONS.includes(option)) throw unsupported(`the option ${option} of FT.SEARCH`);
+  else if (!["VERBATIM", "INORDER", "WITHCOUNT", "WITHOUTCOUNT"].includes(option)) throw input.unknown();
+}
+
+function readLimit(input: Arguments, options: Draft): void {
+  options.offset = input.count("LIMIT");
+  options.count = input.count("LIMIT");
+  if (options.offset + options.count > RESULTS_MAX) throw new SearchError(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
+}
+
+function readDialect(input: Arguments): 1 | 2 {
+  const dialect = input.count("DIALECT");
+  if (dialect === 1 || dialect === 2) return dialect;
+  throw dialect === 3 || dialect === 4 ? unsupported(`DIALECT ${dialect}`) : badArguments("DIALECT", "Expected 1 or 2");
+}
+
+function readSortBy(input: Arguments, options: Draft): void {
+  if (options.sortBy !== undefined) throw new SearchError("Multiple SORTBY steps are not allowed");
+  options.sortBy = input.name("SORTBY");
+  options.isDescending = !input.take("ASC") && input.take("DESC");
+}
+
+function readReturned(input: Arguments, earlier: readonly ReturnedField[]): ReturnedField[] {
+  const fields = [...earlier];
+  for (const list = new Arguments(input.list("RETURN", Infinity)); !list.isDone; ) {
+    const source = list.name("RETURN");
+    const name = list.take("AS") ? list.name("RETURN") : source;
+    checkLimit(fields.push({ source, name }), RETURNED_FIELDS_MAX, "fields in RETURN");
+  }
+  return fields;
+}
+
+function readParams(input: Arguments, options: Draft): void {
+  if (options.params !== NO_PARAMS) throw new SearchError("Multiple PARAMS are not allowed");
+  const list = input.list("PARAMS", 2 * QUERY_VALUES_MAX);
+  if (list.length % 2 !== 0) throw new SearchError("Parameters must be specified in PARAM VALUE pairs");
+  const params = new Map<string, Uint8Array>();
+  for (let at = 0; at < list.length; at += 2) {
+    const name = nameOf(list[at] as Uint8Array);
+    if (params.has(name)) throw new SearchError(`Duplicate parameter \`${shown(name)}\``);
+    params.set(name, list[at + 1] as Uint8Array);
+  }
+  options.params = params;
+}
+
+function readFilter(input: Arguments): NumericFilter {
+  const field = input.name("FILTER");
+  const [min, excludesMin] = readBound(input, "lower");
+  const [max, excludesMax] = readBound(input, "upper");
+  return { field, min, max, excludesMin, excludesMax };
+}
+
+function readBound(input: Arguments, side: string): [value: number, isExcluded: boolean] {
+  const arg = input.next("FILTER");
+  const isExcluded = wordOf(arg).startsWith("(");
+  const value = numberIn(arg, Number(isExcluded), arg.length);
+  if (Number.isNaN(value)) throw new SearchError(`Bad ${side} range: ${shown(wordOf(arg))}`);
+  return [value, isExcluded];
+}

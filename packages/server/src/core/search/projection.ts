@@ -1,0 +1,107 @@
+/** The fields of a result. */
+
+import { latin1Bytes, smallCopy } from "../base/index.ts";
+import { Char, FlatText, JsonError, type JsonPath, type JsonText, type Range, stringAt } from "../json/index.ts";
+import { type Document, type Field, type HashEntry, type Schema, SearchError } from "./model.ts";
+import { NO_NAME, tableOf } from "./name-table.ts";
+import type { ReturnedField, SearchOptions } from "./options.ts";
+import { parsePaths, RootMembers } from "./paths.ts";
+
+export interface Projection {
+  /** The fields of a hash that `project` needs, or undefined if it needs all. */
+  readonly hashFields: readonly Uint8Array[] | undefined;
+  /**
+   * Returns names and values, alternating. They are copies or results of `JsonText.read`, so a reply may refer to them.
+   * The document must have the schema's key type. Throws a `SearchError` if a path cannot be evaluated in it.
+   */
+  project(document: Document): Uint8Array[];
+}
+
+const NO_CONTENT: Projection = { hashFields: [], project: () => [] };
+const WHOLE_DOCUMENT: ReturnedField = { source: "$", name: "$" };
+const TRUE = latin1Bytes("1");
+const FALSE = latin1Bytes("0");
+
+/** Without RETURN, Redis puts the field of SORTBY before the key's own fields. */
+export function projectionOf(options: SearchOptions, schema: Schema, sortField: Field | undefined): Projection {
+  if (!options.hasContent) return NO_CONTENT;
+  const { returned } = options;
+  const sorted = sortField === undefined ? [] : [{ source: sortField.identifier, name: sortField.name }];
+  const fields = returned === undefined ? sorted : resolve(returned, schema);
+  if (schema.keyType === "hash") return hashProjection(distinct(fields), returned === undefined);
+  return jsonProjection(distinct(returned === undefined ? [...fields, WHOLE_DOCUMENT] : fields));
+}
+
+/** Replaces the names of the index's fields by their identifiers. In JSON, any other source must start with `$`. */
+function resolve(returned: readonly ReturnedField[], schema: Schema): ReturnedField[] {
+  return returned.flatMap(({ source, name }) => {
+    const field = schema.fields.find((candidate) => candidate.name === source);
+    if (field !== undefined) return [{ source: field.identifier, name }];
+    return schema.keyType === "hash" || source.startsWith("$") ? [{ source, name }] : [];
+  });
+}
+
+function distinct(fields: readonly ReturnedField[]): ReturnedField[] {
+  const names = new Set<string>();
+  return fields.filter(({ name }) => !names.has(name) && names.add(name));
+}
+
+function hashProjection(fields: readonly ReturnedField[], hasAllFields: boolean): Projection {
+  const sources = tableOf(fields.map(({ source }) => source));
+  const names = tableOf(fields.map(({ name }) => name));
+  const project = (entries: readonly HashEntry[]): Uint8Array[] => {
+    const content: Uint8Array[] = [];
+    for (const [at, value] of sources.valuesIn(entries).entries())
+      if (value !== undefined) content.push(names.names[at] as Uint8Array, smallCopy(value));
+    if (!hasAllFields) return content;
+    const hasSortField = content.length > 0;
+    for (const [name, value] of entries)
+      if (!hasSortField || names.find(name, 0, name.length) === NO_NAME)
+        content.push(smallCopy(name), smallCopy(value));
+    return content;
+  };
+  return {
+    hashFields: hasAllFields ? undefined : sources.names,
+    project: (document) => (document.type === "hash" ? project(document.entries) : []),
+  };
+}
+
+/** Dialects 1 and 2 return only the first match of a path. */
+function jsonProjection(fields: readonly ReturnedField[]): Projection {
+  const names = fields.map(({ name }) => latin1Bytes(name));
+  const paths = parsePaths(fields.map(({ source }) => source));
+  const members = new RootMembers(paths);
+  const rangeOf = (text: JsonText, at: number): Range | undefined => {
+    if (!(text instanceof FlatText && members.covers(at))) return firstMatch(text, paths[at] as JsonPath);
+    return members.startOf(at) === 0 ? undefined : { start: members.startOf(at), end: members.endOf(at) };
+  };
+  const project = (text: JsonText): Uint8Array[] => {
+    if (text instanceof FlatText) members.search(text.bytes);
+    const content: Uint8Array[] = [];
+    for (const [at, name] of names.entries()) {
+      const range = rangeOf(text, at);
+      if (range === undefined) continue;
+      const value = range.start === 0 ? text.read(range) : formatted(text.read(range));
+      if (value !== undefined) content.push(name, value);
+    }
+    return content;
+  };
+  return { hashFields: [], project: (document) => (document.type === "json" ? project(document.text) : []) };
+}
+
+function firstMatch(text: JsonText, path: JsonPath): Range | undefined {
+  try {
+    return text.select(path, 1)[0];
+  } catch (error) {
+    throw error instanceof JsonError ? new SearchError(`ERR ${error.message}`) : error;
+  }
+}
+
+/** Formats a value within a document as Redis does. Only arrays and objects remain JSON, and null is left out. */
+function formatted(json: Uint8Array): Uint8Array | undefined {
+  const first = json[0];
+  if (first === Char.quote) return stringAt(json, 0);
+  if (first === Char.n) return undefined;
+  if (first === Char.t || first === Char.f) return first === Char.t ? TRUE : FALSE;
+  return json.at(-1) === Char.zero && json.at(-2) === Char.dot ? json.subarray(0, -2) : json;
+}

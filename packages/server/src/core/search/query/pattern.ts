@@ -1,0 +1,87 @@
+import { latin1Bytes } from "../../base/index.ts";
+import { checkLimit } from "../errors.ts";
+import { PATTERN_TAIL_BYTES_MAX } from "../limits.ts";
+import type { TermPattern } from "../model.ts";
+import { startsWith } from "../name-table.ts";
+import { isMissingTerm } from "../terms.ts";
+
+/** The tokens of a pattern are bytes and these two wildcards. */
+export const ANY_TEXT = -1;
+export const ANY_CHARACTER = -2;
+
+export const tokensOf = (text: string): number[] => Array.from(latin1Bytes(text));
+
+const isContinuation = (byte: number): boolean => (byte & 0xc0) === 0x80;
+
+/** Selects the terms that consist of the prefix, and of text that matches the tokens. */
+export function patternOf(prefix: Uint8Array, tail: readonly number[]): TermPattern {
+  checkPatternTail(tail.length);
+  const automaton = tail.length === 1 && tail[0] === ANY_TEXT ? undefined : new Automaton(tail);
+  return {
+    prefix,
+    matches: (bytes, from, to) =>
+      to - from >= prefix.length &&
+      startsWith(bytes, from, prefix) &&
+      !isMissingTerm(bytes, from, to) &&
+      (automaton === undefined || automaton.accepts(bytes, from + prefix.length, to)),
+  };
+}
+
+export const checkPatternTail = (length: number): void =>
+  checkLimit(length, PATTERN_TAIL_BYTES_MAX, "bytes from a tag's first wildcard on");
+
+/**
+ * A bit-parallel automaton (Baeza-Yates and Gonnet 1992), which never backtracks. State n means that n tokens other than
+ * stars have matched. A star is a loop on its state. ANY_CHARACTER takes a first byte of UTF-8, and loops on the others.
+ */
+class Automaton {
+  readonly #words: number;
+  readonly #lastState: number;
+  /** For each byte, the states that it enters from their predecessors. */
+  readonly #entered: Int32Array;
+  /** The states that any byte keeps, and those that a continuation byte keeps. */
+  readonly #kept: Int32Array;
+  readonly #keptInCharacter: Int32Array;
+  readonly #states: Int32Array;
+
+  constructor(tokens: readonly number[]) {
+    const words = (tokens.length >> 5) + 1;
+    this.#words = words;
+    this.#entered = new Int32Array(256 * words);
+    this.#kept = new Int32Array(words);
+    this.#keptInCharacter = new Int32Array(words);
+    this.#states = new Int32Array(words);
+    let state = 0;
+    const add = (sets: Int32Array, set: number): void => {
+      const word = set * words + (state >> 5);
+      sets[word] = (sets[word] as number) | (1 << state);
+    };
+    for (const token of tokens) {
+      if (token === ANY_TEXT) add(this.#kept, 0);
+      else state += 1;
+      if (token < 0) add(this.#keptInCharacter, 0);
+      else add(this.#entered, token);
+      if (token === ANY_CHARACTER)
+        for (let byte = 0; byte < 256; byte += 1) if (!isContinuation(byte)) add(this.#entered, byte);
+    }
+    this.#lastState = state;
+  }
+
+  accepts(bytes: Uint8Array, from: number, to: number): boolean {
+    if (to - from < this.#lastState) return false;
+    const words = this.#words;
+    const states = this.#states;
+    for (let word = 0; word < words; word += 1) states[word] = word === 0 ? 1 : 0;
+    for (let at = from; at < to; at += 1) {
+      const byte = bytes[at] as number;
+      const kept = isContinuation(byte) ? this.#keptInCharacter : this.#kept;
+      for (let word = 0, carry = 0; word < words; word += 1) {
+        const bits = states[word] as number;
+        const entered = ((bits << 1) | carry) & (this.#entered[byte * words + word] as number);
+        states[word] = entered | (bits & (kept[word] as number));
+        carry = bits >>> 31;
+      }
+    }
+    return ((states[this.#lastState >> 5] as number) & (1 << this.#lastState)) !== 0;
+  }
+}

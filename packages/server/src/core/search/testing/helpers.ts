@@ -1,0 +1,133 @@
+/** Calls the search language with strings, and shows its results as strings. */
+
+import { utf8, utf8Bytes } from "../../base/index.ts";
+import { ChunkedText, canonicalJson, FlatText, KeyBudget, splitIntoChunks } from "../../json/index.ts";
+import {
+  type CompiledSearch,
+  compileSearch,
+  type Document,
+  type DocumentSink,
+  Extractor,
+  parseDefinition,
+  parseSearchOptions,
+  type Query,
+  type Schema,
+  SearchError,
+} from "../index.ts";
+import { isMissingTerm } from "../terms.ts";
+
+const free = (): void => {};
+
+/** Splits at spaces. Two spaces in a row enclose an empty argument. */
+export const argsOf = (line: string): Uint8Array[] => (line === "" ? [] : line.split(" ").map(utf8Bytes));
+
+/** `line` has the arguments of FT.CREATE after the name. */
+export const schemaOf = (line: string): Schema => parseDefinition(argsOf(`idx ${line}`)).schema;
+
+export const compile = (schema: Schema, query: string | Uint8Array, options = ""): CompiledSearch =>
+  compileSearch(parseSearchOptions([utf8Bytes("idx"), bytesOf(query), ...argsOf(options)]), schema);
+
+const bytesOf = (text: string | Uint8Array): Uint8Array => (typeof text === "string" ? utf8Bytes(text) : text);
+
+export const hash = (fields: Record<string, string | Uint8Array>): Document => ({
+  type: "hash",
+  entries: Object.entries(fields).map(([name, value]) => [utf8Bytes(name), bytesOf(value)]),
+});
+
+export const json = (text: string): Document => ({
+  type: "json",
+  text: new FlatText(canonicalJson(utf8Bytes(text), free), free),
+});
+
+export function chunkedJson(text: string, charge: (work: number) => void = free): Document {
+  const chunkBytes = 16;
+  const chunks = splitIntoChunks(canonicalJson(utf8Bytes(text), free), chunkBytes);
+  return { type: "json", text: new ChunkedText(chunks, { chunkBytes, charge, budget: new KeyBudget(), load: free }) };
+}
+
+/** Returns the message of the `SearchError` that `run` throws, or undefined. Other errors pass through. */
+export function errorOf(run: () => unknown): string | undefined {
+  try {
+    run();
+    return undefined;
+  } catch (error) {
+    if (error instanceof SearchError) return error.message;
+    throw error;
+  }
+}
+
+export class RecordingSink implements DocumentSink {
+  readonly values: (readonly [field: number, value: Uint8Array | number])[] = [];
+  readonly sortTexts: (readonly [field: number, text: string])[] = [];
+
+  term(field: number, bytes: Uint8Array, from: number, to: number): void {
+    this.values.push([field, bytes.slice(from, to)]);
+  }
+
+  number(field: number, value: number): void {
+    this.values.push([field, value]);
+  }
+
+  sortText(field: number, bytes: Uint8Array, from: number, to: number): void {
+    this.sortTexts.push([field, utf8(bytes.subarray(from, to))]);
+  }
+}
+
+export const termText = (term: Uint8Array): string => (isMissingTerm(term, 0, term.length) ? "<missing>" : utf8(term));
+
+/** Shows a query with the names of its fields, and with the prefix of each pattern. */
+export function queryText(query: Query, schema: Schema): string {
+  const nameOf = (field: number): string => schema.fields[field]!.name;
+  switch (query.kind) {
+    case "and":
+    case "or":
+      return `${query.kind}(${query.children.map((child) => queryText(child, schema)).join(" ")})`;
+    case "not":
+      return `not(${queryText(query.child, schema)})`;
+    case "keys":
+      return `keys(${query.keys.map(utf8).join(" ")})`;
+    case "range":
+      return `${nameOf(query.field)}${query.excludesMin ? "(" : "["}${query.min} ${query.max}${query.excludesMax ? ")" : "]"}`;
+    case "terms": {
+      const patterns = query.patterns.map(({ prefix }) => `${utf8(prefix)}…`);
+      return `${nameOf(query.field)}=${[...query.terms.map(termText), ...patterns].join(";")}`;
+    }
+  }
+}
+
+/** Whether a search finds the document, whose key INKEYS never lists. */
+export function finds(schema: Schema, query: Query, document: Document): boolean {
+  const sink = new RecordingSink();
+  return new Extractor(schema).extract(document, sink) === undefined && holds(query, sink);
+}
+
+function holds(query: Query, sink: RecordingSink): boolean {
+  const has = (field: number, accepts: (value: Uint8Array | number) => boolean): boolean =>
+    sink.values.some(([number, value]) => number === field && accepts(value));
+  switch (query.kind) {
+    case "and":
+      return query.children.every((child) => holds(child, sink));
+    case "or":
+      return query.children.some((child) => holds(child, sink));
+    case "not":
+      return !holds(query.child, sink);
+    case "keys":
+      return false;
+    case "range":
+      return has(
+        query.field,
+        (value) =>
+          typeof value === "number" &&
+          (query.excludesMin ? value > query.min : value >= query.min) &&
+          (query.excludesMax ? value < query.max : value <= query.max),
+      );
+    case "terms":
+      return has(
+        query.field,
+        (value) =>
+          typeof value !== "number" &&
+          (query.terms.some((term) => term.join() === value.join()) ||
+            query.patterns.some((pattern) => pattern.matches(value, 0, value.length))),
+      );
+  }
+}
