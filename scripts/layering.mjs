@@ -93,6 +93,18 @@ const mayImport = {
   tracking: ["admission", "commands", "state-machine", "node", "pubsub"],
   keyspace: ["admission", "commands", "state-machine", "cluster", "node"],
   dispatch: ["commands", "acl", "admission", "state-machine", "cluster", "node", "keyspace"],
+  indexes: [
+    "admission",
+    "search",
+    "commands",
+    "resp",
+    "acl",
+    "state-machine",
+    "cluster",
+    "node",
+    "keyspace",
+    "dispatch",
+  ],
   "admin/settings": ["rdb", "cluster", "commands", "pubsub", "statistics"],
   admin: [
     "env",
@@ -123,6 +135,7 @@ const mayImport = {
     "tracking",
   ],
   "connection/state": [
+    "indexes",
     "cluster",
     "event-log",
     "admission",
@@ -154,6 +167,7 @@ const mayImport = {
     "connection/checks",
   ],
   "connection/transactions": [
+    "indexes",
     "event-log",
     "commands",
     "acl",
@@ -170,6 +184,7 @@ const mayImport = {
     "connection/handlers",
   ],
   connection: [
+    "indexes",
     "commands",
     "state-machine",
     "acl",

@@ -56,6 +56,11 @@ export class Glob {
     this.#matchesEmpty = pattern === "" || pattern === "*";
   }
 
+  /** Whether the pattern is known to match every text that starts with the prefix. */
+  coversPrefix(prefix: string): boolean {
+    return this.#suffix?.length === 0 && this.matches(prefix);
+  }
+
   /** An upper bound on the `steps` that `matches` takes for a text of this length. */
   stepsMax(length: number): number {
     if (length < this.#lengthMin) return 0;

@@ -8,6 +8,8 @@ export const EVENT_LEVELS = {
   functions: "info",
   "function-load": "info",
   scripts: "info",
+  "index-create": "info",
+  "index-drop": "info",
   users: "info",
   "login-failures": "warn",
   settings: "info",

@@ -59,6 +59,15 @@ export function mayRunOnKey({ commands, keys }: User, spec: CommandSpec, key: st
   return keys.some(({ read, write }) => (read || !use.read) && (write || !use.write));
 }
 
+/** Returns why the user may not read all keys with these prefixes, or with `writes` may not change them too. */
+export function prefixDenialOf({ keys }: User, prefixes: readonly string[], writes: boolean): Denial | undefined {
+  if (keys === undefined) return undefined;
+  const isAllowed = (prefix: string, use: "read" | "write"): boolean =>
+    keys.some((pattern) => pattern[use] && pattern.glob.coversPrefix(prefix));
+  const denied = prefixes.find((prefix) => !isAllowed(prefix, "read") || (writes && !isAllowed(prefix, "write")));
+  return denied === undefined ? undefined : { reason: "key", object: `${denied}*` };
+}
+
 function deniedKey(
   patterns: NonNullable<User["keys"]>,
   spec: CommandSpec,

@@ -12,7 +12,7 @@
  */
 export { Access } from "./access.ts";
 export type { AccessLogEntry } from "./access-log.ts";
-export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey } from "./denial.ts";
+export { denialOf, denialText, isAlwaysAllowed, mayRunOnKey, prefixDenialOf } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
 export { impliedDenials } from "./missing-commands.ts";

@@ -1,6 +1,6 @@
-import { allCommands, type CommandSpec, categoriesOf } from "../commands/index.ts";
+import { allCommands, type CommandSpec, categoriesOf, searchCommands } from "../commands/index.ts";
 
-/** All ACL categories of Redis, and those of its JSON and Bloom modules. */
+/** All ACL categories of Redis, and those of its JSON, Bloom and search modules. */
 export const categoryNames: readonly string[] = [
   "keyspace",
   "read",
@@ -25,6 +25,7 @@ export const categoryNames: readonly string[] = [
   "scripting",
   "json",
   "bloom",
+  "search",
 ];
 
 const byName: ReadonlyMap<string, readonly CommandSpec[]> = index();
@@ -43,6 +44,8 @@ function index(): Map<string, CommandSpec[]> {
       for (const category of categoriesOf(spec)) found.get(category)?.push(spec);
     }
   }
+  // Older releases did not accept the name FT.DROP, so a stored rule for FT.DROPINDEX must decide about both.
+  found.get(searchCommands.dropIndex.name)?.push(searchCommands.drop);
   found.set("@all", everything);
   return found;
 }

@@ -38,7 +38,7 @@ const WITHOUT_EQUIVALENT: readonly string[] = [
   ...names("v", "add card dim emb getattr info ismember links randmember range rem setattr sim"),
   "@array",
   // The rest belongs to the modules that the official packages of Redis 8 load.
-  ...names("@", "search timeseries cuckoo cms topk tdigest"),
+  ...names("@", "timeseries cuckoo cms topk tdigest"),
   ...names("cf.", "add addnx count del exists info insert insertnx loadchunk mexists reserve scandump"),
   ...names("cms.", "incrby info initbydim initbyprob merge query"),
   ...names("topk.", "add count incrby info list query reserve"),
@@ -49,8 +49,8 @@ const WITHOUT_EQUIVALENT: readonly string[] = [
   ),
   ...names(
     "ft.",
-    `_list aggregate aliasadd aliasdel aliasupdate alter config create cursor dictadd dictdel dictdump dropindex explain
-    explaincli hybrid info profile search spellcheck sugadd sugdel sugget suglen syndump synupdate tagvals`,
+    `aggregate aliasadd aliasdel aliasupdate alter config cursor dictadd dictdel dictdump explain explaincli hybrid
+    profile spellcheck sugadd sugdel sugget suglen syndump synupdate tagvals`,
   ),
 ];
 

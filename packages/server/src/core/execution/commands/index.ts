@@ -58,6 +58,16 @@ export {
   type LibraryStore,
   NO_WRITES_FLAG,
 } from "./families/scripting/libraries.ts";
+export {
+  INDEX_DENIED,
+  INDEX_EXISTS,
+  indexCatalog,
+  NO_INDEX_TO_DROP,
+  parseOrError,
+  searchError,
+} from "./families/search/catalog.ts";
+export { deletesDocuments, dropsIndex, searchCommands } from "./families/search/commands.ts";
+export { areSameIndexes, isSameIndex, StoredIndex } from "./families/search/stored-index.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
 export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";

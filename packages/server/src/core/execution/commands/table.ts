@@ -31,6 +31,8 @@ import { listCommands } from "./families/lists/list.ts";
 import { evalCommands, restrictedFunctions, restrictedScripts, scripts } from "./families/scripting/eval.ts";
 import { functions } from "./families/scripting/functions.ts";
 import { scriptingCommands } from "./families/scripting/scripting.ts";
+import { indexCatalog } from "./families/search/catalog.ts";
+import { searchCommands } from "./families/search/commands.ts";
 import { serializationCommands } from "./families/serialization/commands.ts";
 import { migrateSteps } from "./families/serialization/migrate.ts";
 import { aclCommands } from "./families/server/acl.ts";
@@ -87,6 +89,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...geoPointCommands,
   ...geoSearchCommands,
   ...jsonCommands,
+  ...Object.values(searchCommands),
   ...sortCommands,
   ...genericCommands,
   ...serializationCommands,
@@ -138,6 +141,7 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
     restrictedScripts,
     functions,
     restrictedFunctions,
+    indexCatalog,
     streamInternals,
     wholeKeyspace,
     suspensionSteps,

@@ -33,6 +33,7 @@ import {
   type StoredPage,
   UNREPORTED_VERSION,
 } from "../state-machine/index.ts";
+import type { BatchLibraries } from "./batch-libraries.ts";
 import { type BatchRows, TEMPORARY_ROW } from "./batch-rows.ts";
 import type { RunningRequest, Shards } from "./types.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -47,6 +48,7 @@ interface Dependencies {
   readonly undo: UndoLog;
   readonly rows: BatchRows;
   readonly wholeKeyspace: WholeKeyspace;
+  readonly libraries: BatchLibraries;
   /** The counter of the coordinator's own range of value ids. */
   readonly valueIds: { next: number };
 }
@@ -224,6 +226,10 @@ export class BatchContext extends RowContext implements DatabaseChanges, ExpiryS
       this.#chargeForWrittenKeys();
       this.#deps.rows.clearDatabase(physical);
     }
+  }
+
+  dropIndexes(): void {
+    this.#deps.libraries.dropIndexes();
   }
 
   #chargeForWrittenKeys(): boolean {

@@ -75,6 +75,17 @@ export class BatchLibraries implements LibraryStore {
     return true;
   }
 
+  /**
+   * Drops all indexes, as part of a flush. The flush has locked the shards, or runs again when it has. Their replies say
+   * whether there are indexes, so the libraries are fetched only if there are.
+   */
+  dropIndexes(): void {
+    const { wholeKeyspace } = this.#deps;
+    const hasIndexes = wholeKeyspace.hasIndexes || (this.#changes.at(-1)?.indexes.length ?? 0) > 0;
+    const libraries = hasIndexes ? this.readToReplace() : undefined;
+    if (libraries !== undefined) this.replace(libraries.withIndexes([]));
+  }
+
   #miss(source: GroupId): undefined {
     this.#deps.running.hasMissed = true;
     this.shardToAsk = source;

@@ -167,7 +167,7 @@ export class CrossShardBatch {
       this.libraries,
     );
     this.context = new BatchContext(
-      { ...shared, rows: this.rows, wholeKeyspace: this.wholeKeyspace },
+      { ...shared, rows: this.rows, wholeKeyspace: this.wholeKeyspace, libraries: this.libraries },
       this.#scriptRunner,
     );
   }

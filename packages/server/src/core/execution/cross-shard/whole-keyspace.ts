@@ -21,6 +21,8 @@ export class WholeKeyspace {
   scriptBytesLeft: number = Number.POSITIVE_INFINITY;
   /** The version of the function libraries in each locked shard. */
   readonly libraryVersions: Map<GroupId, number> = new Map();
+  /** Whether some locked shard stores the definition of an index. */
+  hasIndexes = false;
   /** The slots that the next locks must list, because a page of SCAN needs them. */
   slotsToList: SlotsToList | undefined;
   readonly #listedSlots: ListedSlots = new ListedSlots();
@@ -58,6 +60,7 @@ export class WholeKeyspace {
   acceptLockReplies(groups: readonly GroupId[], replies: readonly LockReply[]): void {
     for (const [at, { libraryVersion }] of replies.entries())
       this.libraryVersions.set(groups[at] as GroupId, libraryVersion);
+    this.hasIndexes = replies.some(({ hasIndexes }) => hasIndexes);
     const total = (database: number): number => replies.reduce((sum, one) => sum + (one.keyCounts[database] ?? 0), 0);
     this.#keyCounts = Array.from({ length: DATABASES }, (_, database) => total(database));
     for (const { scriptBytesLeft } of replies) this.scriptBytesLeft = Math.min(this.scriptBytesLeft, scriptBytesLeft);

@@ -1,5 +1,5 @@
 import { type Level, NEWEST_RULES, type Rule, rulesAt } from "../../base/index.ts";
-import { allCommands, type CommandSpec, findCommand, proxyCommands } from "../commands/index.ts";
+import { allCommands, type CommandSpec, findCommand, proxyCommands, searchCommands } from "../commands/index.ts";
 
 /** The commands of release 0.2.0. This list must never change. */
 const NAMES_OF_LEVEL_2: ReadonlySet<string> = new Set(
@@ -35,6 +35,7 @@ const LATER_COMMANDS: ReadonlyMap<string, Rule> = new Map([
   ...allCommands
     .filter(({ family }) => family === "json" || family === "bloom")
     .map(({ name }) => [name, "hasJsonAndBloomFilters"] as const),
+  ...Object.values(searchCommands).map(({ name }) => [name, "hasSearch"] as const),
   ...Object.values(proxyCommands).map(({ name }) => [name, "scriptsKnowProxyCommands"] as const),
 ]);
 

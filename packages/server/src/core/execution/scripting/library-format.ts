@@ -1,7 +1,16 @@
-/** How function libraries are stored and sent between nodes (docs/formats/cross-shard.md). */
+/** How function libraries and the definitions of indexes are stored and sent between nodes (docs/formats/cross-shard.md). */
 
-import { type ByteReader, type ByteWriter, latin1, latin1Bytes } from "../../base/index.ts";
-import { Libraries, type Library, type LibraryFunction } from "../commands/index.ts";
+import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput } from "../../base/index.ts";
+import {
+  areSameIndexes,
+  isSameIndex,
+  Libraries,
+  type Library,
+  type LibraryFunction,
+  StoredIndex,
+} from "../commands/index.ts";
+
+type Indexes = Libraries["indexes"];
 
 /** The libraries of a cluster at one time. Every committed change raises the version. */
 export interface VersionedLibraries {
@@ -17,7 +26,12 @@ export interface LibraryUpdate {
   /** The names of the receiver's libraries that stay. */
   readonly kept: readonly string[];
   readonly added: readonly Library[];
+  /** The same for the indexes. It is undefined if the version has none, as every version below format level 8. */
+  readonly indexes?: { readonly kept: readonly string[]; readonly added: Indexes };
 }
+
+/** This bit of the number of kept libraries says that the update has indexes. */
+const HAS_INDEXES: number = 2 ** 31;
 
 /** Returns the update that turns `base` into the given libraries. Without `base`, the update suits any receiver. */
 export function libraryUpdateTo(
@@ -26,16 +40,27 @@ export function libraryUpdateTo(
 ): LibraryUpdate {
   const isKept = ({ name, sha }: Library): boolean => base.named(name)?.sha === sha;
   const kept = libraries.all.filter(isKept).map(({ name }) => name);
-  return { version, kept, added: libraries.all.filter((library) => !isKept(library)) };
+  const update = { version, kept, added: libraries.all.filter((library) => !isKept(library)) };
+  if (libraries.indexes.length === 0) return update;
+  const added = libraries.indexes.filter((index) => !isSameIndex(index, base.indexNamed(index.name)));
+  const keptIndexes = libraries.indexes.filter((index) => !added.includes(index)).map(({ name }) => name);
+  return { ...update, indexes: { kept: keptIndexes, added } };
 }
 
-export function applyLibraryUpdate(base: Libraries, { version, kept, added }: LibraryUpdate): VersionedLibraries {
-  return { version, libraries: new Libraries([...kept.flatMap((name) => base.named(name) ?? []), ...added]) };
+/** The result shares the unchanged definitions with `base`, even if the update repeats them. */
+export function applyLibraryUpdate(base: Libraries, update: LibraryUpdate): VersionedLibraries {
+  const { version, kept, added, indexes = { kept: [], added: [] } } = update;
+  const unchanged = new Libraries([...kept.flatMap((name) => base.named(name) ?? []), ...added], base.indexes);
+  const changed = unchanged.withIndexes([
+    ...indexes.kept.flatMap((name) => base.indexNamed(name) ?? []),
+    ...indexes.added.map((index) => base.indexes.find((old) => isSameIndex(index, old)) ?? index),
+  ]);
+  return { version, libraries: areSameIndexes(changed.indexes, base.indexes) ? unchanged : changed };
 }
 
-function readEach<Item>(input: ByteReader, read: () => Item): Item[] {
+function readEach<Item>(input: ByteReader, read: () => Item, count = input.u32()): Item[] {
   const items: Item[] = [];
-  for (let left = input.u32(); left > 0; left -= 1) items.push(read());
+  for (let left = count; left > 0; left -= 1) items.push(read());
   return items;
 }
 
@@ -68,16 +93,39 @@ export const readLibrary = (input: ByteReader): Library => ({
   functions: readEach(input, () => readFunction(input)),
 });
 
-export function writeLibraryUpdate(out: ByteWriter, { version, kept, added }: LibraryUpdate): void {
+export function writeIndexes(out: ByteWriter, indexes: Indexes): void {
+  out.u32(indexes.length);
+  for (const { args } of indexes) {
+    out.u32(args.length);
+    for (const arg of args) out.block(arg);
+  }
+}
+
+/** The result holds no views of the input. */
+export const readIndexes = (input: ByteReader): Indexes =>
+  readEach(input, () => {
+    const args = readEach(input, () => input.block());
+    if (args.length === 0) throw new ShortInput("An index has no name.");
+    return new StoredIndex(args);
+  });
+
+export function writeLibraryUpdate(out: ByteWriter, { version, kept, added, indexes }: LibraryUpdate): void {
   out.u64(version);
-  out.u32(kept.length);
+  out.u32(kept.length + (indexes === undefined ? 0 : HAS_INDEXES));
   for (const name of kept) out.block(latin1Bytes(name));
   out.u32(added.length);
   for (const library of added) writeLibrary(out, library);
+  if (indexes === undefined) return;
+  out.u32(indexes.kept.length);
+  for (const name of indexes.kept) out.block(latin1Bytes(name));
+  writeIndexes(out, indexes.added);
 }
 
-export const readLibraryUpdate = (input: ByteReader): LibraryUpdate => ({
-  version: input.u64(),
-  kept: readEach(input, () => latin1(input.block())),
-  added: readEach(input, () => readLibrary(input)),
-});
+export function readLibraryUpdate(input: ByteReader): LibraryUpdate {
+  const readName = (): string => latin1(input.block());
+  const [version, keptCount] = [input.u64(), input.u32()];
+  const kept = readEach(input, readName, keptCount % HAS_INDEXES);
+  const update = { version, kept, added: readEach(input, () => readLibrary(input)) };
+  if (keptCount < HAS_INDEXES) return update;
+  return { ...update, indexes: { kept: readEach(input, readName), added: readIndexes(input) } };
+}

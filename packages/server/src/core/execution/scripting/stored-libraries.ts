@@ -4,8 +4,10 @@ import {
   applyLibraryUpdate,
   type LibraryUpdate,
   NEVER_LOADED,
+  readIndexes,
   readLibrary,
   type VersionedLibraries,
+  writeIndexes,
   writeLibrary,
 } from "./library-format.ts";
 
@@ -13,13 +15,15 @@ import {
 const VERSION_ROW = "functions";
 /** A library's row is named by this prefix and the library's name. */
 const PREFIX = "function:";
+/** The row with the definitions of all indexes. It exists only while there are some. */
+const INDEXES_ROW = "search-definitions";
 
 interface SystemRows {
   system(name: string): Uint8Array | undefined;
   systemNames(prefix: string): readonly string[];
 }
 
-/** A shard's copy of the cluster's function libraries. It is replicated state, which only the coordinator changes. */
+/** A shard's copy of the cluster's function libraries and indexes. Only the coordinator changes this replicated state. */
 export class StoredLibraries {
   current: VersionedLibraries = NEVER_LOADED;
   /** What the system rows contain. */
@@ -29,7 +33,11 @@ export class StoredLibraries {
     const version = rows.system(VERSION_ROW);
     if (version !== undefined) {
       const stored = rows.systemNames(PREFIX).flatMap((name) => rows.system(name) ?? []);
-      const libraries = new Libraries(stored.map((bytes) => readLibrary(new ByteReader(bytes))));
+      const indexes = rows.system(INDEXES_ROW);
+      const libraries = new Libraries(
+        stored.map((bytes) => readLibrary(new ByteReader(bytes))),
+        indexes && readIndexes(new ByteReader(indexes)),
+      );
       this.current = { version: new ByteReader(version).u64(), libraries };
     }
     this.#saved = this.current;
@@ -54,6 +62,13 @@ export class StoredLibraries {
       const out = new ByteWriter();
       writeLibrary(out, library);
       put(PREFIX + library.name, out.copy());
+    }
+    if (libraries.indexes.length === 0) {
+      if (saved.indexes.length > 0) remove(INDEXES_ROW);
+    } else if (libraries.indexes !== saved.indexes) {
+      const out = new ByteWriter();
+      writeIndexes(out, libraries.indexes);
+      put(INDEXES_ROW, out.copy());
     }
     const out = new ByteWriter(8);
     out.u64(version);

@@ -1,6 +1,6 @@
 /** The internal reads of FT.SEARCH and FT.INFO, and their formats (docs/formats/messages.md). */
 
-import { type ByteReader, type ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
+import { ByteReader, type ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
 import type { Hit, SortValue } from "../../search/index.ts";
 import { array, bulk, type CommandSpec, defineInternalCommand, NO_KEYS, type Reply } from "../commands/index.ts";
 import { readRange, writeRange } from "./moves/format.ts";
@@ -89,6 +89,13 @@ const readHit = (input: ByteReader): Hit => ({
   sortValue: readSortValue(input),
 });
 
+const readSummary = (input: ByteReader): Omit<ResultHeader, "hits"> => ({
+  slots: readList(input, readRange),
+  schemaChecksum: input.u32(),
+  prefixes: readList(input, readText),
+  total: input.u64(),
+});
+
 const HEADER_CODEC: Codec<ResultHeader> = codec(
   (out, { slots, schemaChecksum, prefixes, total, hits }) => {
     writeList(out, slots, writeRange);
@@ -97,13 +104,7 @@ const HEADER_CODEC: Codec<ResultHeader> = codec(
     out.u64(total);
     writeList(out, hits, writeHit);
   },
-  (input) => ({
-    slots: readList(input, readRange),
-    schemaChecksum: input.u32(),
-    prefixes: readList(input, readText),
-    total: input.u64(),
-    hits: readList(input, readHit),
-  }),
+  (input) => ({ ...readSummary(input), hits: readList(input, readHit) }),
 );
 
 const PROGRESS_CODEC: Codec<SearchProgress> = codec(
@@ -125,6 +126,22 @@ export function decodeSearchReply(reply: Reply): ShardResult | SearchProgress | 
   const [header, contents] = reply.type === "array" ? reply.items : [];
   if (header?.type !== "bulk" || contents?.type !== "array") return undefined;
   return { ...HEADER_CODEC.decode(header.bytes), contents: contents.items };
+}
+
+/** A `ShardResult` whose hits are decoded one at a time, because there may be a million. */
+export interface ResultReader extends Omit<ShardResult, "hits"> {
+  readonly hitCount: number;
+  nextHit(): Hit | undefined;
+}
+
+/** Works like `decodeSearchReply`, in a time that does not depend on the number of hits. */
+export function readSearchReply(reply: Reply): ResultReader | SearchProgress | undefined {
+  if (reply.type === "bulk") return PROGRESS_CODEC.decode(reply.bytes);
+  const [header, contents] = reply.type === "array" ? reply.items : [];
+  if (header?.type !== "bulk" || contents?.type !== "array") return undefined;
+  const input = new ByteReader(header.bytes);
+  const nextHit = (): Hit | undefined => (input.remaining > 0 ? readHit(input) : undefined);
+  return { ...readSummary(input), hitCount: input.u32(), nextHit, contents: contents.items };
 }
 
 /** The state of an index on one replica. */

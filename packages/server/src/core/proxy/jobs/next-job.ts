@@ -3,6 +3,7 @@ import type { Command, CommandKind } from "../wire/index.ts";
 import { BATCH_COMMANDS_MAX, deliver, gather, ROUND_COMMANDS_MAX } from "./batch.ts";
 import { runBlocking } from "./blocking.ts";
 import type { Caller } from "./caller.ts";
+import { runCreations } from "./create-index.ts";
 import { runReads } from "./reads.ts";
 import { runRound } from "./round.ts";
 import { runSettings, runSubscriptions } from "./settings.ts";
@@ -48,6 +49,8 @@ export function* runNextJob(caller: Caller): Task {
     case "allShards":
     case "unrepeatable":
       return yield* runRound(caller, [first]);
+    case "createIndex":
+      return yield* runCreations(caller, first);
     case "blocking":
       return yield* runBlocking(caller, first);
     case "multi":

@@ -58,8 +58,8 @@ export class Part {
    * command that has no sequence number would block outside one.
    */
   get #isTransaction(): boolean {
-    const { kind } = this.#request[0] as Command;
-    if (this.#request.length > 1 || kind === "script" || kind === "allShards") return true;
+    const { kind, isOnAllShards } = this.#request[0] as Command;
+    if (this.#request.length > 1 || kind === "script" || isOnAllShards) return true;
     return kind === "blocking" && !this.attempts.isNumbered;
   }
 

@@ -28,6 +28,12 @@ test.each([
   ["SPUBLISH c m", "publish"],
   ["PUNSUBSCRIBE", "subscription"],
   ["SCRIPT FLUSH", "allShards"],
+  ["FT.SEARCH i *", "read"],
+  ["FT.CREATE i SCHEMA f TAG", "createIndex"],
+  ["FT.DROPINDEX i", "allShards"],
+  ["FT.DROPINDEX i DD", "unrepeatable"],
+  ["FT.DROP i", "unrepeatable"],
+  ["FT.DROP i KEEPDOCS", "allShards"],
   ["MIGRATE host 1 k 0 0", "unrepeatable"],
   ["CLIENT KILL ID 1", "unrepeatable"],
   ["CLIENT UNKNOWN", "unrepeatable"],
@@ -50,7 +56,8 @@ test("the local commands that are repeated are those without an effect that a re
     client|trackinginfo cluster|countkeysinslot cluster|getkeysinslot cluster|info cluster|keyslot cluster|links
     cluster|myid cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slot-stats
     cluster|slots clusterscan command|count command|docs command|getkeys command|getkeysandflags command|info
-    command|list commandlog|get commandlog|len config|get dbsize discard echo exec function|dump function|kill
+    command|list commandlog|get commandlog|len config|get dbsize discard echo exec ft._list ft.info ft.search
+    function|dump function|kill
     function|list function|stats info keys lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list ping
     pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey role scan

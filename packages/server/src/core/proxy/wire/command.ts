@@ -8,6 +8,8 @@ import {
   type CommandSpec,
   checkArguments,
   declaredKeysOf,
+  deletesDocuments,
+  dropsIndex,
   type ErrorReply,
   err,
   findCommand,
@@ -16,6 +18,7 @@ import {
   loggedReadOf,
   mayBeLong,
   proxyCommands,
+  searchCommands,
   word,
 } from "../../execution/commands/index.ts";
 import type { RequestParser } from "../../execution/resp/index.ts";
@@ -29,6 +32,7 @@ import { errorFrame, type Frame } from "./frames.ts";
  * - `write`, `script`: they are numbered, and may share a round.
  * - `longWrite`: it is numbered and sent alone, because it can pause only outside a transaction.
  * - `allShards`: it is sent alone, in a transaction, because a node numbers it only there.
+ * - `createIndex`: it is sent like `allShards`, unless a read shows that the index exists.
  * - `unrepeatable`: it has an effect, but cannot be numbered.
  * - `blocking`: it alternates between attempts and waits.
  * - `setting`, `subscription`: they change the state of the connection.
@@ -44,6 +48,7 @@ export type CommandKind =
   | "script"
   | "longWrite"
   | "allShards"
+  | "createIndex"
   | "unrepeatable"
   | "blocking"
   | "setting"
@@ -81,7 +86,11 @@ export class Command {
   /** Whether a second run could change data again. */
   get mayWrite(): boolean {
     const { kind, spec } = this;
-    return kind === "unrepeatable" || kind === "allShards" || (spec !== undefined && isWrite(spec));
+    return kind === "unrepeatable" || this.isOnAllShards || (spec !== undefined && isWrite(spec));
+  }
+
+  get isOnAllShards(): boolean {
+    return this.kind === "allShards" || this.kind === "createIndex";
   }
 
   /** The key by which a node chooses the shard, and thus the session. An invalid command counts too, as on a node. */
@@ -135,6 +144,7 @@ function kindOf(spec: CommandSpec): CommandKind {
   if (SETTINGS.has(name)) return "setting";
   if (family === "pubsub" && name.endsWith("subscribe")) return "subscription";
   if (channels !== undefined) return "publish";
+  if (spec === searchCommands.create) return "createIndex";
   if (name === "script|flush" || (flags.includes("write") && name !== "migrate")) return "allShards";
   return flags.includes("write") || (flags.includes("admin") && !REPORTS.test(name)) ? "unrepeatable" : "read";
 }
@@ -170,6 +180,8 @@ function malformed(spec: CommandSpec, args: readonly Uint8Array[], bytes: Uint8A
 }
 
 function kindWith(spec: CommandSpec, args: readonly Uint8Array[]): CommandKind {
+  // Deleting an index's documents takes many writes, which one sequence number cannot cover.
+  if (dropsIndex(spec) && deletesDocuments(spec, args) !== false) return "unrepeatable";
   let kind = KINDS.get(spec) as CommandKind;
   if (kind === "blocking" && !(isValid(spec, args) && spec.blocks?.(args) !== undefined))
     kind = isWrite(spec) ? "write" : "read";

@@ -3,6 +3,7 @@ import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
+  dropsIndex,
   type ErrorReply,
   err,
   findCommand,
@@ -22,13 +23,14 @@ import { spellingOf } from "../statistics/index.ts";
 import {
   checkPermission,
   concernsKeys,
-  discardedBecauseOf,
   LOADING,
   NO_DATABASE_SELECTED,
   parseDatabase,
+  subcommandOrArityError,
   unknownCommandError,
 } from "./checks/index.ts";
 import type { LocalCommands } from "./handlers/index.ts";
+import { IndexRequest } from "./index-request.ts";
 import { LargeCommands } from "./large-commands.ts";
 import { PendingPublishes } from "./pending-publishes.ts";
 import type { RequestSender } from "./request-sender.ts";
@@ -42,7 +44,7 @@ import {
 } from "./requests/index.ts";
 import { isSessionCommand, parseOnce, SessionCommands } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
-import { ExecRequest, startsInTransactions, Transactions } from "./transactions/index.ts";
+import { ExecRequest, failTransaction, startsInTransactions, Transactions } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, its further commands wait. */
 export const INFLIGHT_PER_CONNECTION_MAX = 1_024;
@@ -180,9 +182,9 @@ export class CommandIntake {
       case Parsed.command:
         return this.#startParsed();
       case Parsed.overLimit:
-        return this.#reply(this.#failTransaction(undefined, err(parser.errorText)));
+        return this.#reply(failTransaction(this.#transactions, undefined, err(parser.errorText)));
       case Parsed.tooLargeWhileLoading:
-        return this.#reply(this.#failTransaction(undefined, LOADING));
+        return this.#reply(failTransaction(this.#transactions, undefined, LOADING));
       case Parsed.protocolError:
         this.#reply(err(parser.errorText));
         this.#client.closeAfterReplies();
@@ -229,7 +231,7 @@ export class CommandIntake {
     const wrapped = findCommand(parser.source, parser.argStart(onceArgs.length), parser.argEnd(onceArgs.length));
     const sessionHeader = parseOnce(onceArgs, wrapped);
     return "kind" in sessionHeader
-      ? this.#reply(this.#shared.countRejected(once, this.#failTransaction(wrapped, sessionHeader)))
+      ? this.#reply(this.#shared.countRejected(once, failTransaction(this.#transactions, wrapped, sessionHeader)))
       : this.#checkAndStart(wrapped, ONCE_HEADER_WORDS, sessionHeader);
   }
 
@@ -315,9 +317,21 @@ export class CommandIntake {
     const slot = this.#dispatcher.routeAtomicRead(spec, args, this.#client);
     if (slot === undefined) return this.#startLocal(spec, args, undefined);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
+    const arrivedUs = this.#shared.timer.arrivalUs();
+    return this.#sendSplitRead(new InFlightRequest(this.#client, spec, args, slot, SEVERAL_SHARDS, false, arrivedUs));
+  }
+
+  #startIndexRequest(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    const shared = this.#shared;
+    const error = subcommandOrArityError(spec, args) ?? shared.indexes.refusal(this.#client.database);
+    if (error !== undefined) return this.#reject(spec, args, error);
+    if (shared.pause.holdsCommand(spec, args)) return this.#hold({ spec, args, sessionHeader: undefined });
+    return this.#sendSplitRead(new IndexRequest(this.#client, shared, spec, args));
+  }
+
+  #sendSplitRead(request: InFlightRequest): boolean {
     const { timer } = this.#shared;
-    const request = new InFlightRequest(this.#client, spec, args, slot, SEVERAL_SHARDS, false, timer.arrivalUs());
-    if (timer.mayBeLarge(this.#parser.receivedBytes, args.length + 1)) timer.checkRequest(request);
+    if (timer.mayBeLarge(this.#parser.receivedBytes, request.args.length + 1)) timer.checkRequest(request);
     return this.#sendOrHold(request);
   }
 
@@ -362,6 +376,7 @@ export class CommandIntake {
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     if (startsInTransactions(spec)) return this.#startTransactionCommand(spec, args, sessionHeader);
     if (isSessionCommand(spec)) return this.#startSessionCommand(spec, args);
+    if (spec.family === "search" && !dropsIndex(spec)) return this.#startIndexRequest(spec, args);
     // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
     // waiting would defeat pipelining. The same holds for the repeated SHERD.FORWARD before each write of an import.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);
@@ -473,21 +488,7 @@ export class CommandIntake {
     const isFailedSelect =
       spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
     if (isFailedSelect) this.#client.selectFailed = true;
-    return this.#reply(this.#shared.countRejected(spec, this.#failTransaction(spec, reply)));
-  }
-
-  /**
-   * Call this for every rejected command, and send the reply that it returns. A transaction must not run without one of
-   * its commands, so its EXEC will fail. If EXEC itself is rejected, the transaction ends, as it does after any EXEC.
-   */
-  #failTransaction(rejected: CommandSpec | undefined, reply: Reply): Reply {
-    if (rejected?.name !== "exec") {
-      // A proxy may open a session in the middle of its client's transaction.
-      if (rejected?.family !== "proxy") this.#transactions?.abort();
-      return reply;
-    }
-    this.#transactions?.endAtExec();
-    return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
+    return this.#reply(this.#shared.countRejected(spec, failTransaction(this.#transactions, spec, reply)));
   }
 
   /** Adds a reply to the reply queue, and returns true. */

@@ -40,7 +40,7 @@ test("HELLO describes the node, and changes the protocol only if all arguments a
     id: 1,
     mode: "cluster",
     role: "master",
-    modules: [{ name: "ReJSON" }, { name: "bf" }],
+    modules: [{ name: "ReJSON" }, { name: "bf" }, { name: "search" }],
   });
   expect(client.ask("CLIENT", "GETNAME")).toBe("worker");
   expect((client.ask("HELLO") as { proto: number }).proto).toBe(3);

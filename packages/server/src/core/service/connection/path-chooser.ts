@@ -18,6 +18,9 @@ const AVERAGED_REQUESTS = 256;
 /** Logging all reads of a mixed pipeline costs a tenth more CPU time with 5 shards, and saves a third with 24. */
 const MANY_SHARDS = 12;
 
+/** A search never joins others, so sending the requests around it to the coordinator would save no wait. */
+const isSearch = ({ spec }: InFlightRequest): boolean => spec.family === "search";
+
 type NodeView = Pick<
   NodeApi,
   "map" | "rulesOf" | "leaderOf" | "isUp" | "largeRequests" | "isCoordinatorSaturated" | "pathCounts"
@@ -56,6 +59,7 @@ export class PathChooser {
   #sparesCoordinator = false;
   /** The next request has been counted as a stall. */
   #hasStalled = false;
+  #followsSearch = false;
 
   constructor(order: ShardOrder, node: NodeView, scripts: Dispatcher["scripts"]) {
     this.#order = order;
@@ -85,6 +89,10 @@ export class PathChooser {
 
   onStarted(request: InFlightRequest, isOrdered: boolean): void {
     const group = request.ownGroup;
+    this.#hasStalled = false;
+    this.#isWaiting = false;
+    this.#followsSearch = isSearch(request);
+    if (this.#followsSearch) return;
     if (request.hasJoined && !isOrdered && request.slots === undefined) this.#node.pathCounts.joinedByDefault += 1;
     if (request.hasJoined) coverageProbe("connection: request joins others at the coordinator");
     if (request.isLogged && !request.isWrite) coverageProbe("connection: read logged");
@@ -96,8 +104,6 @@ export class PathChooser {
     if (this.#changeShare < Number.EPSILON) this.#changeShare = 0;
     this.#mix.onStarted(request.isWrite, this.#order.isIdle);
     this.#lastGroup = group;
-    this.#hasStalled = false;
-    this.#isWaiting = false;
     if (!this.#isDeep) return;
     this.#shallowRequests = this.#order.inFlight < BATCH_ROUND_TRIPS ? this.#shallowRequests + 1 : 0;
     if (this.#shallowRequests > BATCH_ROUND_TRIPS) this.#isDeep = false;
@@ -114,6 +120,7 @@ export class PathChooser {
   onHeld(request: InFlightRequest, isOrdered: boolean): void {
     if (!this.#hasStalled) this.#countStall(request, isOrdered);
     this.onNotAdmitted(request);
+    if (this.#followsSearch || isSearch(request)) return;
     if (this.#isWaiting || !this.#changesShards(request.group, isOrdered)) return;
     this.#isWaiting = true;
     this.#waits += 1;

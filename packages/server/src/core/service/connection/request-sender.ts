@@ -8,6 +8,7 @@ import { AtomicRead, AtomicReadOrder, type Dispatcher, NOT_A_SCRIPT } from "../d
 import { isReadOnlyFor, recordCoordinatedWrite } from "../keyspace/index.ts";
 import type { Tracker } from "../tracking/index.ts";
 import { recheckPermission } from "./checks/index.ts";
+import { IndexRequest } from "./index-request.ts";
 import { PathChooser } from "./path-chooser.ts";
 import {
   EscalatedRequests,
@@ -87,11 +88,15 @@ export class RequestSender {
       // A later WAIT must know which shards the client has written to.
       if (request.isWrite) recordCoordinatedWrite(client, this.#node, this.#dispatcher.shardsUsedBy(request));
       this.#node.coordinate(request, this.#reasonToCoordinate(request, state));
-    } else if (request.group === SEVERAL_SHARDS) {
-      this.#atomicReads ??= this.#newAtomicReadOrder();
-      new AtomicRead(request, databaseOf(request.slot), this.#node, this.#atomicReads).start();
-    } else this.#node.execute(request);
+    } else if (request.group === SEVERAL_SHARDS) this.#startOnSeveralShards(request);
+    else this.#node.execute(request);
     return true;
+  }
+
+  #startOnSeveralShards(request: InFlightRequest): void {
+    if (request instanceof IndexRequest) return request.start();
+    this.#atomicReads ??= this.#newAtomicReadOrder();
+    new AtomicRead(request, databaseOf(request.slot), this.#node, this.#atomicReads).start();
   }
 
   /** `state` is the request's state before it was sent. */

@@ -292,9 +292,10 @@ export class Dispatcher {
 
   /**
    * Executes a write as soon as admission control allows it, for callers that keep no queue of their own. Admission
-   * control shares the node's time fairly among clients, and `client` says whose share the write uses.
+   * control shares the node's time fairly among clients, and `client` says whose share the write uses. A write
+   * that `hasDeadline` is refused instead of waiting for a lagging replica.
    */
-  executeWhenAdmitted(write: RoutedRequest, client: string): void {
+  executeWhenAdmitted(write: RoutedRequest, client: string, hasDeadline = true): void {
     const complete = (reply: Reply): void => {
       request.admitted?.end();
       this.release(request);
@@ -315,7 +316,8 @@ export class Dispatcher {
         return true;
       },
     };
-    if (this.#node.slowdown.refuses(waiter, write.spec, write.args, write.slot)) return write.complete(WRITES_SLOWED);
+    if (hasDeadline && this.#node.slowdown.refuses(waiter, write.spec, write.args, write.slot))
+      return write.complete(WRITES_SLOWED);
     waiter.runTimeSlice(Number.POSITIVE_INFINITY);
   }
 }

@@ -26,3 +26,4 @@ export {
   WRITES_SLOWED,
 } from "./dispatcher.ts";
 export { combinedScriptId, NOT_A_SCRIPT, scriptIdOf } from "./script-routes.ts";
+export { groupByShard } from "./split-command.ts";

@@ -4,7 +4,11 @@ import {
   type CommandSpec,
   checkFlushMode,
   databasesToSwap,
+  type ErrorReply,
   err,
+  errorReply,
+  INDETERMINATE,
+  indexCatalog,
   noEffectError,
   OK,
   type Reply,
@@ -44,9 +48,16 @@ const SLOTS_ARE_MOVING = noEffectError(
   "Slots are moving between shards, so nodes cannot be cleared one by one. Send the command to the RESP port of any node, or wait until the move ends",
 );
 
+const indexesNotDropped = ({ kind, text }: ErrorReply): Reply =>
+  errorReply(
+    INDETERMINATE.kind,
+    `the keys are deleted, but dropping the indexes failed with: ${kind} ${text}. Send the command again.`,
+  );
+
 /**
  * Handles FLUSHALL if `allDatabases` is true, and FLUSHDB otherwise. The coordinator clears all shards atomically. On
- * the cluster port, or if the cluster has no coordinator yet, each shard is cleared separately.
+ * the cluster port, or if the cluster has no coordinator yet, each shard is cleared separately. Indexes are then
+ * dropped afterwards, so that a restore to just before the flush has them.
  */
 export function clearKeys(
   args: readonly Uint8Array[],
@@ -68,8 +79,12 @@ export function clearKeys(
   // For CLEAR_KEYS, the multi-slot flag means that the shard clears only the database of the slot.
   if (!allDatabases) for (const [group, slot] of shards) shards.set(group, withMultiSlotFlag(slot));
   operations.send(client, CLEAR_KEYS, [], shards, (replies) => {
-    asyncReply.complete(
-      combinedError(CLEAR_KEYS, replies, "some shards are empty", "Send the command again to clear all shards.") ?? OK,
+    const advice = "Send the command again to clear all shards.";
+    const failure = combinedError(CLEAR_KEYS, replies, "some shards are empty", advice);
+    const hasIndexes = [...replies.values()].some(({ type }) => type === "integer");
+    if (failure !== undefined || !hasIndexes) return asyncReply.complete(failure ?? OK);
+    coordinate(indexCatalog.dropAll, [], client, node).observe((reply) =>
+      asyncReply.complete(reply.type === "error" ? indexesNotDropped(reply) : OK),
     );
   });
   return asyncReply;

@@ -29,6 +29,7 @@ export { checkScriptFlush } from "./scripts.ts";
 export {
   type KeyScope,
   type KeyspaceClient,
+  NO_MAP,
   oneSlotPerShard,
   sendToShard,
   sendToShards,

@@ -1,5 +1,5 @@
 import { databaseOf, hasMultiSlotFlag, rulesAt } from "../../../base/index.ts";
-import { NEEDS_COORDINATOR, OK } from "../../commands/index.ts";
+import { NEEDS_COORDINATOR, OK, ONE } from "../../commands/index.ts";
 import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 
@@ -48,7 +48,9 @@ export const databaseFeature = (state: CommandState): ShardFeature<"swap" | "cle
       const isAll = !hasMultiSlotFlag(slot) || !rulesAt(state.context.level).hasDatabases;
       state.context.notifier.observer?.allChanged();
       clearDatabase(state, isAll ? undefined : state.databases.physicalNumberOf(databaseOf(slot)));
-      return OK;
+      // Only the coordinator can drop indexes, so the reply 1 asks the client's node to have that done.
+      const coversIndexes = isAll || databaseOf(slot) === 0;
+      return coversIndexes && state.libraries.current.libraries.indexes.length > 0 ? ONE : OK;
     },
   },
   save: ({ put }) => state.databases.writeChanges(put),

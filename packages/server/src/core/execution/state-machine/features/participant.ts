@@ -121,6 +121,7 @@ export class ParticipantFeature implements ShardFeature<Operation>, CommandGuard
     const libraryFields = {
       libraryVersion: current.version,
       libraries: lock.wantsLibraries && libraryUpdateTo(current),
+      hasIndexes: current.libraries.indexes.length > 0 || undefined,
     };
     return bulk(
       LOCK_REPLY_CODEC.encode({

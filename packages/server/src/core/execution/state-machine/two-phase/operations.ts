@@ -96,6 +96,8 @@ export interface LockReply {
   readonly libraryVersion: number;
   /** All function libraries, if the lock wants them. */
   readonly libraries?: LibraryUpdate | undefined;
+  /** The shard stores the definition of an index, which is possible only under the rule `hasSearch`. */
+  readonly hasIndexes?: true | undefined;
   /** The answer to `Lock.slotsToList`. The slots of other shards are empty. */
   readonly listing?: SlotListing | undefined;
 }
@@ -111,8 +113,19 @@ const readFoundKey = (input: ByteReader): ScannedKey => ({
   expiresAtMs: input.u64(),
 });
 
+const HAS_LIBRARIES = 1;
+const HAS_INDEXES = 2;
+
+function readCatalogFields(input: ByteReader): Pick<LockReply, "libraries" | "hasIndexes"> {
+  const flags = input.u8();
+  return {
+    libraries: (flags & HAS_LIBRARIES) === 0 ? undefined : readLibraryUpdate(input),
+    hasIndexes: (flags & HAS_INDEXES) !== 0 || undefined,
+  };
+}
+
 export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
-  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists, libraryVersion, libraries, listing }) => {
+  (out, { logTimeMs, keyCounts, scriptBytesLeft, lists, libraryVersion, libraries, hasIndexes, listing }) => {
     out.u64(logTimeMs);
     for (const count of keyCounts) out.u64(count);
     out.u64(scriptBytesLeft);
@@ -121,7 +134,8 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
       if (keys !== null) writeList(out, keys, writeFoundKey);
     });
     out.u64(libraryVersion);
-    writeOptional(out, libraries, writeLibraryUpdate);
+    out.u8((libraries === undefined ? 0 : HAS_LIBRARIES) | (hasIndexes === true ? HAS_INDEXES : 0));
+    if (libraries !== undefined) writeLibraryUpdate(out, libraries);
     if (listing !== undefined) writeSlotListing(out, listing);
   },
   (input) => ({
@@ -130,7 +144,7 @@ export const LOCK_REPLY_CODEC: Codec<LockReply> = codec<LockReply>(
     scriptBytesLeft: input.u64(),
     lists: readList(input, () => (readFlag(input) ? readList(input, readFoundKey) : null)),
     libraryVersion: input.u64(),
-    libraries: readOptional(input, readLibraryUpdate),
+    ...readCatalogFields(input),
     listing: input.remaining > 0 ? readSlotListing(input) : undefined,
   }),
 );

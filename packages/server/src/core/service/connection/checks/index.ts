@@ -14,6 +14,7 @@ export {
   allowsSubscriptions,
   authenticate,
   checkPermission,
+  checkPrefixes,
   discardedBecauseOf,
   LOADING,
   MULTI_WHILE_LOADING,

@@ -1,10 +1,11 @@
 import { AUTH_FAILURES_MAX, keyOfMapKey } from "../../../base/index.ts";
-import { denialOf, denialText, isAlwaysAllowed, type User } from "../../../execution/acl/index.ts";
+import { denialOf, denialText, isAlwaysAllowed, prefixDenialOf, type User } from "../../../execution/acl/index.ts";
 import {
   type CommandSpec,
   type ErrorReply,
   errorReply,
   findSubcommand,
+  INDEX_DENIED,
   isExec,
   parseAwait,
   proxyCommands,
@@ -81,6 +82,22 @@ export function checkPermission(
   const entry = { ...denial, context, userName: user.name, client: describeClient(client) } as const;
   shared.access.log.add(entry, shared.serverInfo.wallMs());
   return denial.reply ?? errorReply("NOPERM", denialText(user, denial, false));
+}
+
+/** Returns an error unless the client may read all keys with an index's prefixes, and with `writes` change them. */
+export function checkPrefixes(
+  client: Client,
+  shared: SharedState,
+  prefixes: readonly string[],
+  writes: boolean,
+): ErrorReply | undefined {
+  const { user } = client;
+  if (user === undefined) return NOT_AUTHENTICATED;
+  const denial = prefixDenialOf(user, prefixes, writes);
+  if (denial === undefined) return undefined;
+  const entry = { ...denial, context: "toplevel", userName: user.name, client: describeClient(client) } as const;
+  shared.access.log.add(entry, shared.serverInfo.wallMs());
+  return INDEX_DENIED;
 }
 
 /** Repeats the ACL check of a request, after the rules of its user have changed. */

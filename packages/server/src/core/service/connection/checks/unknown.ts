@@ -4,6 +4,7 @@ import {
   type ErrorReply,
   err,
   findSubcommand,
+  quotedName,
   unknownCommand,
   unknownSubcommand,
   word,
@@ -14,6 +15,7 @@ const SAVED = "Nothing has to be saved: every acknowledged write is already on t
 const BACKUP = "For a backup, run `sherd backup DIRECTORY`; for an RDB file, `sherd export dump.rdb --format rdb`.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
+const SEARCH_COMMANDS = "Search has FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and FT.DROPINDEX.";
 
 /**
  * Redis commands that operators and their scripts send, with advice on what to do instead. They are not in the command
@@ -35,6 +37,8 @@ const UNSUPPORTED: ReadonlyMap<string, ErrorReply> = new Map([
 
 /** Returns the error for a command that is not in the command table. */
 export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
+  if (/^_?ft\./.test(word(name)))
+    return err(`unknown command '${quotedName(name)}': sherd does not support it. ${SEARCH_COMMANDS}`);
   return UNSUPPORTED.get(word(name)) ?? unknownCommand(name, args);
 }
 

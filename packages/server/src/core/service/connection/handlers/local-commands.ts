@@ -2,6 +2,7 @@ import { assert } from "../../../base/index.ts";
 import {
   allCommands,
   type CommandSpec,
+  dropsIndex,
   findSubcommand,
   isDivisible,
   type NodeHandler,
@@ -9,6 +10,7 @@ import {
   noEffectError,
   proxyCommands,
   type Reply,
+  searchCommands,
 } from "../../../execution/commands/index.ts";
 import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
 import { pubsubHandlers } from "../../pubsub/index.ts";
@@ -22,6 +24,7 @@ import { authHandlers } from "./auth.ts";
 import { awaitCommand } from "./await.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
+import { dropIndexHandlers } from "./drop-index.ts";
 import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
 import { via } from "./proxied-client.ts";
@@ -70,6 +73,7 @@ export class LocalCommands {
       ...trackingHandlers(shared),
       ...authHandlers(shared),
       ...syncHandlers(shared),
+      ...dropIndexHandlers(shared),
       "sherd.await": (args, client) => awaitCommand(args, client, shared),
       "sherd.via": (args, client) => via(args, client, shared),
       "sherd.view": (args, client) => view.handle(args, client),
@@ -152,6 +156,7 @@ const STARTED_BY_INTAKE: ReadonlySet<CommandSpec> = new Set([
   proxyCommands.round,
   proxyCommands.openSlot,
   proxyCommands.closeSlot,
+  ...Object.values(searchCommands).filter((spec) => !dropsIndex(spec)),
 ]);
 
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */

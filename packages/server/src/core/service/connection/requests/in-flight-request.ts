@@ -36,7 +36,7 @@ import { AT_NODE, assertTransition, changeIn, type RequestCounts, RequestState, 
  */
 export const TO_COORDINATOR: GroupId = META_GROUP;
 
-/** A placeholder for the `group` of an MGET, EXISTS or TOUCH that this node runs as an `AtomicRead`. */
+/** A placeholder for the `group` of an MGET, EXISTS or TOUCH that this node runs as an `AtomicRead`, or of a search. */
 export const SEVERAL_SHARDS = -1 as GroupId;
 
 export const spansShards = (group: GroupId): boolean => group === TO_COORDINATOR || group === SEVERAL_SHARDS;

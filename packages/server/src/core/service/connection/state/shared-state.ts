@@ -7,6 +7,7 @@ import type { NodeApi } from "../../../node/index.ts";
 import { SentinelPrimary, type ServerInfo, Settings } from "../../admin/index.ts";
 import { Dispatcher } from "../../dispatch/index.ts";
 import { CommandEvents } from "../../event-log/index.ts";
+import { Indexes } from "../../indexes/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
 import { Tracking } from "../../tracking/index.ts";
@@ -61,6 +62,7 @@ export class SharedState {
   readonly node: NodeApi;
   readonly commandEvents: CommandEvents;
   readonly dispatcher: Dispatcher;
+  readonly indexes: Indexes;
   readonly serverInfo: ServerInfo;
   /**
    * With `respPortMode: single`, a client's id must not name another client on another node. Each process therefore
@@ -120,11 +122,9 @@ export class SharedState {
     this.timer = new CommandTimer(this.statistics, this.slow, () => serverInfo.uptimeMs());
     this.waits = new ReplicaWaits(node);
     this.timeSlice = new IntakeTimeSlice(() => serverInfo.uptimeMs());
-    this.dispatcher = new Dispatcher(
-      node,
-      () => serverInfo.uptimeMs(),
-      (count) => serverInfo.secrets.randomBytes(count),
-    );
+    const randomBytes = (count: number): Uint8Array => serverInfo.secrets.randomBytes(count);
+    this.dispatcher = new Dispatcher(node, () => serverInfo.uptimeMs(), randomBytes);
+    this.indexes = new Indexes(node, this.dispatcher, randomBytes);
   }
 
   get publicIdOffset(): number {

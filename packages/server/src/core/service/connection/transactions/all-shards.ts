@@ -1,13 +1,42 @@
 import {
   type CommandSpec,
+  deletesDocuments,
+  dropsIndex,
+  type ErrorReply,
+  err,
   findSubcommand,
   functions,
   type Reply,
   scripts,
+  searchCommands,
   wholeKeyspaceCommandOf,
 } from "../../../execution/commands/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
+import { dropCommand } from "../../indexes/index.ts";
 import { checkScriptFlush, functionArguments } from "../../keyspace/index.ts";
+import { checkPrefixes } from "../checks/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+
+/**
+ * Translates an FT command that is sent inside a transaction. Only a proxy's round may contain one, and only if the
+ * coordinator can run it in one step. The round's sequence number then makes it safe to repeat.
+ */
+export function queuedSearchCommand(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  client: Client,
+  shared: SharedState,
+): ShardCommand | ErrorReply {
+  const isDrop = dropsIndex(spec) && deletesDocuments(spec, args) === false;
+  if (client.transaction?.isInRound !== true || client.redirect || !(isDrop || spec === searchCommands.create)) {
+    const name = spec.name.toUpperCase();
+    return err(`${name} is not allowed inside a transaction. Send it outside MULTI, or in a pipeline without one`);
+  }
+  if (isDrop) return dropCommand(args[0] as Uint8Array, client.user);
+  return shared.indexes.createCommand(args, {
+    checkPrefixes: (prefixes, writes) => checkPrefixes(client, shared, prefixes, writes),
+  });
+}
 
 /**
  * Translates a command on all shards, such as KEYS, FLUSHDB or FUNCTION LOAD, into the internal command that the

@@ -15,4 +15,5 @@
  */
 
 export { ExecRequest } from "./exec-request.ts";
+export { failTransaction } from "./rejection.ts";
 export { startsInTransactions, TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";

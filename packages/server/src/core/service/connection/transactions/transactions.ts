@@ -37,7 +37,7 @@ import {
 import type { LocalCommands } from "../handlers/index.ts";
 import { type InFlightRequest, PendingLocalCommand, TO_COORDINATOR } from "../requests/index.ts";
 import { type Client, isExpensive, PUBLISHES, type SharedState, type TransactionState } from "../state/index.ts";
-import { commandOnAllShards } from "./all-shards.ts";
+import { commandOnAllShards, queuedSearchCommand } from "./all-shards.ts";
 import { ExecRequest, runLocalAndMerge } from "./exec-request.ts";
 import { Multi, transactionTooLarge } from "./multi.ts";
 import { isLocal } from "./queued.ts";
@@ -253,9 +253,12 @@ export class Transactions implements TransactionState {
     const selected = spec.name === "select" ? parseDatabase(copiedArgs[0] as Uint8Array) : undefined;
     const error = subcommandOrArityError(spec, copiedArgs) ?? (typeof selected === "number" ? undefined : selected);
     if (error !== undefined) return error;
-    const onAllShards = this.#shared.dispatcher.mayCoordinate(this.#client)
-      ? commandOnAllShards(spec, args)
-      : undefined;
+    let onAllShards: ShardCommand | Reply | undefined;
+    if (spec.family === "search") {
+      const shared = this.#shared;
+      onAllShards = shared.indexes.refusal(multi.database) ?? queuedSearchCommand(spec, args, this.#client, shared);
+      if ("type" in onAllShards) return onAllShards;
+    } else if (this.#shared.dispatcher.mayCoordinate(this.#client)) onAllShards = commandOnAllShards(spec, args);
     if (onAllShards !== undefined) {
       multi.events ??= new TransactionEvents();
       multi.events.add(spec, args, multi.database, multi.queue.length);

@@ -113,7 +113,7 @@ export const wholeKeyspace: Readonly<
     arity: -1,
     flags: ["write"],
     check: checkFlushMode,
-    run: (context) => change(context, (databases) => databases.clear(undefined)),
+    run: (context) => flush(context, undefined),
   }),
   flushdb: define({
     name: "flushdb",
@@ -121,7 +121,7 @@ export const wholeKeyspace: Readonly<
     arity: -1,
     flags: ["write"],
     check: checkFlushMode,
-    run: (context, slot) => change(context, (databases) => databases.clear(selectedDatabase(context, slot))),
+    run: (context, slot) => flush(context, selectedDatabase(context, slot)),
   }),
   swapdb: define({
     name: "swapdb",
@@ -164,6 +164,13 @@ function change({ databases }: CommandContext, apply: (databases: DatabaseChange
   apply(databases);
   return OK;
 }
+
+/** As in Redis, the indexes go with the keys of database 0. Below format level 8 there are none. */
+const flush = (context: CommandContext, database: number | undefined): Reply =>
+  change(context, (databases) => {
+    databases.clear(database);
+    if ((database ?? 0) === 0) databases.dropIndexes();
+  });
 
 function withKeys(
   context: CommandContext,

@@ -55,7 +55,7 @@ const changing =
     const result = change(context, libraries, args, repetition?.[0] === 1);
     if ("type" in result) return result;
     const [next, reply] = result;
-    return store.replace(next) ? reply : abortCommand();
+    return store.replace(new Libraries(next.all, libraries.indexes)) ? reply : abortCommand();
   };
 
 const chargeFor = (context: CommandContext, libraries: Libraries): boolean => context.charge(libraries.bytes);

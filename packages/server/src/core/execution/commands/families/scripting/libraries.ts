@@ -1,5 +1,6 @@
 import type { Slot } from "../../../../base/index.ts";
 import type { IndexDefinition } from "../../../../search/index.ts";
+import { areSameIndexes } from "../search/stored-index.ts";
 
 /** Bit N of a function's flags is the flag at index N. `packages/lua/src/library.c` has the same list. */
 export const FUNCTION_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
@@ -51,6 +52,8 @@ export const sizeOfLibrary = ({ code, functions }: Library): number =>
 
 const NO_INDEXES: readonly IndexDefinition[] = [];
 
+const byName = (left: { name: string }, right: { name: string }): number => (left.name < right.name ? -1 : 1);
+
 /**
  * The cluster's catalog, which is immutable. It has two sections: the function libraries, and the definitions of search
  * indexes. As in Redis, case matters in the name of a library or an index, but not in that of a function.
@@ -68,12 +71,21 @@ export class Libraries {
 
   constructor(all: readonly Library[], indexes: readonly IndexDefinition[] = NO_INDEXES) {
     this.indexes = indexes;
-    this.all = all.toSorted((left, right) => (left.name < right.name ? -1 : 1));
+    this.all = all.toSorted(byName);
     this.imageBytes = all.reduce((bytes, { imageBytes }) => bytes + imageBytes, 0);
   }
 
-  equals({ all }: Libraries): boolean {
-    return all.length === this.all.length && all.every(({ sha }, at) => sha === this.all[at]?.sha);
+  equals({ all, indexes }: Libraries): boolean {
+    const hasSameLibraries = all.length === this.all.length && all.every(({ sha }, at) => sha === this.all[at]?.sha);
+    return hasSameLibraries && areSameIndexes(indexes, this.indexes);
+  }
+
+  withIndexes(indexes: readonly IndexDefinition[]): Libraries {
+    return new Libraries(this.all, indexes.toSorted(byName));
+  }
+
+  indexNamed(name: string): IndexDefinition | undefined {
+    return this.indexes.find((index) => index.name === name);
   }
 
   get functionCount(): number {

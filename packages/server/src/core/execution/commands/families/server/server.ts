@@ -144,7 +144,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
       {
         name: "module|list",
         syntax: "MODULE LIST",
-        summary: "Lists ReJSON and bf, by which clients detect JSON documents and Bloom filters.",
+        summary: "Lists ReJSON, bf and search, by which clients detect JSON documents, Bloom filters and indexes.",
         since: "4.0.0",
         arity: 2,
         flags: ["admin", "noscript"],

@@ -17,6 +17,7 @@ export class OverlayDatabases implements DatabaseChanges {
   /** Maps the physical number of each cleared database to its number in the base context. */
   readonly #cleared: Map<number, number> = new Map();
   readonly #swaps: (readonly [number, number])[] = [];
+  #dropsIndexes = false;
 
   /** `onClear` must discard the buffered writes to the database with that physical number. */
   constructor(base: Pick<CommandContext, "slotIn">, onClear: (physical: number) => void) {
@@ -30,6 +31,10 @@ export class OverlayDatabases implements DatabaseChanges {
       this.#cleared.set(physical, this.#numbers[cleared] as number);
       this.#onClear(physical);
     }
+  }
+
+  dropIndexes(): void {
+    this.#dropsIndexes = true;
   }
 
   swap(one: number, other: number): void {
@@ -49,6 +54,7 @@ export class OverlayDatabases implements DatabaseChanges {
   /** Call this before committing the buffered rows. Their slots hold physical numbers, which a swap does not change. */
   commit(target: DatabaseChanges): void {
     for (const database of this.#cleared.values()) target.clear(database);
+    if (this.#dropsIndexes) target.dropIndexes();
     for (const [one, other] of this.#swaps) target.swap(one, other);
   }
 }

@@ -200,6 +200,8 @@ export interface Fencing {
 export interface DatabaseChanges {
   /** Deletes all keys of one database, or of all if `database` is undefined. */
   clear(database: number | undefined): void;
+  /** Drops the definitions of all indexes. Call this only after `clear`. */
+  dropIndexes(): void;
   swap(one: number, other: number): void;
 }
 

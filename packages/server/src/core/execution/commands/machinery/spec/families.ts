@@ -23,6 +23,7 @@ const families = {
   geo: { heading: "Geospatial indexes", aclCategory: "@geo", isCollection: true },
   json: { heading: "JSON documents", aclCategory: "@json" },
   bloom: { heading: "Bloom filters", aclCategory: "@bloom" },
+  search: { heading: "Search", aclCategory: "@search" },
   sort: { heading: "Sorting", aclCategory: null, isCollection: true },
   generic: { heading: "Keys", aclCategory: "@keyspace" },
   transactions: { heading: "Transactions", aclCategory: "@transaction" },

@@ -1,0 +1,84 @@
+import { word } from "../../machinery/arguments/keywords.ts";
+import { type ErrorReply, errorReply } from "../../machinery/replies/errors.ts";
+import { defineCommand, type NodeCommand } from "../../machinery/spec/define.ts";
+import type { CommandSpec } from "../../types.ts";
+
+const define = (fields: Omit<NodeCommand, "repliesAsync">): CommandSpec =>
+  defineCommand("search", { ...fields, flags: [...fields.flags, "noscript"], repliesAsync: true });
+
+/** The commands of search, which cover all shards on both ports. `service/indexes` runs them. */
+export const searchCommands: Readonly<
+  Record<"create" | "search" | "info" | "list" | "dropIndex" | "drop", CommandSpec>
+> = {
+  create: define({
+    name: "ft.create",
+    syntax:
+      "FT.CREATE index [ON <HASH | JSON>] [PREFIX count prefix [prefix ...]] SCHEMA field [AS name] <TAG | NUMERIC> [option ...] [field ...]",
+    summary: "Creates an index. The shards index their existing keys in the background.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards",
+    arity: -5,
+    flags: ["write", "denyoom"],
+  }),
+  search: define({
+    name: "ft.search",
+    syntax:
+      "FT.SEARCH index query [NOCONTENT] [RETURN count field [field ...]] [SORTBY field [ASC | DESC]] [LIMIT offset count] [TIMEOUT milliseconds] [PARAMS count name value [name value ...]] [DIALECT dialect]",
+    summary: "Returns the documents that match a query. It sees every acknowledged write, and is complete or fails.",
+    since: "8.0.0",
+    complexity: "O(N) for N matching documents",
+    arity: -3,
+    flags: ["readonly"],
+  }),
+  info: define({
+    name: "ft.info",
+    syntax: "FT.INFO index",
+    summary: "Returns the definition of an index, its number of documents and the progress of its build.",
+    since: "8.0.0",
+    complexity: "O(N) for N documents",
+    arity: 2,
+    flags: ["readonly"],
+  }),
+  list: define({
+    name: "ft._list",
+    syntax: "FT._LIST",
+    summary: "Returns the names of all indexes.",
+    since: "8.0.0",
+    complexity: "O(N) for N indexes",
+    arity: 1,
+    flags: ["readonly"],
+  }),
+  dropIndex: define({
+    name: "ft.dropindex",
+    syntax: "FT.DROPINDEX index [DD]",
+    summary: "Removes an index. With DD, it first deletes the index's documents.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards, and with DD O(N) for N documents",
+    arity: -2,
+    flags: ["write"],
+    aclCategories: ["@dangerous"],
+  }),
+  drop: define({
+    name: "ft.drop",
+    syntax: "FT.DROP index [KEEPDOCS]",
+    summary: "The old form of FT.DROPINDEX. It deletes the documents unless KEEPDOCS is given.",
+    since: "8.0.0",
+    complexity: "O(N) for N documents",
+    arity: -2,
+    flags: ["write"],
+    aclCategories: ["@dangerous"],
+  }),
+};
+
+const UNKNOWN_ARGUMENT = errorReply("Unknown", "argument");
+
+/** Parses the option of FT.DROPINDEX or FT.DROP. Old versions of redis-py send an empty argument in its place. */
+export function deletesDocuments(spec: CommandSpec, [, option, ...rest]: readonly Uint8Array[]): boolean | ErrorReply {
+  const byDefault = spec === searchCommands.drop;
+  if (rest.length > 0) return UNKNOWN_ARGUMENT;
+  if (option === undefined || option.length === 0) return byDefault;
+  return word(option) === (byDefault ? "keepdocs" : "dd") ? !byDefault : UNKNOWN_ARGUMENT;
+}
+
+export const dropsIndex = (spec: CommandSpec): boolean =>
+  spec === searchCommands.dropIndex || spec === searchCommands.drop;

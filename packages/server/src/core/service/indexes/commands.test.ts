@@ -1,0 +1,253 @@
+import { expect, test } from "vitest";
+import { latin1Bytes, requestLimitsAt } from "../../base/index.ts";
+import { indexCatalog, noEffectError, ONE } from "../../execution/commands/index.ts";
+import { CLEAR_KEYS, encodeSearchProgress } from "../../execution/state-machine/index.ts";
+import { newRow, RowKind } from "../../storage/store/index.ts";
+import type { FakeClient, Shown } from "../connection/testing/fake-client.ts";
+import type { World } from "../connection/testing/world.ts";
+import { CREATE, indexedWorld } from "./testing/fake-shards.ts";
+
+const words = (line: string): string[] => line.split(" ");
+const ask = (client: FakeClient, line: string): Shown => client.ask(...words(line));
+const EXISTS = "-Index already exists";
+const DENIED = expect.stringMatching(/^-NOPERM User does not have the required permissions to query the index/);
+const ROW = newRow(RowKind.string, 0, 2 ** 40, latin1Bytes("1"));
+
+/** Answers the requests, the newest first, until the client has all its replies. */
+function settle({ node, client }: World): Shown[] {
+  for (let steps = 0; client.connection.hasPendingCommands && steps < 100_000; steps += 1) {
+    if (node.waiting.length > 0) node.answer(node.waiting.length - 1);
+    node.iterate();
+  }
+  return client.take();
+}
+
+function loginWith({ client, another }: World, rules: string): FakeClient {
+  ask(client, `ACL SETUSER u reset on nopass ${rules}`);
+  const user = another();
+  ask(user, "AUTH u any");
+  return user;
+}
+
+test("FT.CREATE of an existing index is a read that others may join, and leaves no event", () => {
+  const run = indexedWorld(0, { manual: true });
+  run.client.pipeline([...CREATE], [...CREATE], words("FT.CREATE i SCHEMA t NONSENSE"));
+  expect(run.node.waiting.map(({ spec }) => spec)).toEqual(Array.from({ length: 3 }, () => indexCatalog.describe));
+  expect(settle(run)).toEqual([EXISTS, EXISTS, EXISTS]);
+  expect(run.node.recordedEvents).toEqual([]);
+});
+
+test("a pipeline of creations, reads and drops has the replies of its order", () => {
+  const run = indexedWorld(0, { manual: true });
+  const [a, b] = ["FT.CREATE a SCHEMA t TAG", "FT.CREATE b SCHEMA t TAG"];
+  run.client.pipeline(...["FT._LIST", a, "FT._LIST", a, b, "FT._LIST", "FT.DROPINDEX a", a, "FT._LIST"].map(words));
+  const all = ["a", "b", "i"];
+  expect(settle(run)).toEqual([["i"], "OK", ["a", "i"], EXISTS, "OK", all, "OK", "OK", all]);
+  const done = run.node.recordedEvents.filter(({ outcome }) => outcome === "done");
+  expect(done.map(({ kind }) => kind)).toEqual(["index-create", "index-create", "index-drop", "index-create"]);
+});
+
+test.each(["no", "slot", "yes"])("with ordered-pipelines %s, searches overlap and are ordered with writes", (mode) => {
+  const run = indexedWorld(0, { manual: true });
+  const { client, node } = run;
+  expect(ask(client, `CONFIG SET ordered-pipelines ${mode}`)).toBe("OK");
+  node.logsReads = true;
+  node.coordinated.clear();
+  const count = words("FT.SEARCH i * LIMIT 0 0");
+  client.pipeline(count, count);
+  expect(node.waiting).toHaveLength(6);
+  const rounds = Array.from({ length: 20 }, (_, at) => at);
+  client.pipeline(...rounds.flatMap((at) => [["SET", `d:{a}${at}`, "1"], count]));
+  expect(settle(run)).toEqual([[0], [0], ...rounds.flatMap((at) => ["OK", [at + 1]])]);
+  expect(node.coordinated.size).toBe(0);
+});
+
+test("the commands are refused where they cannot run, each with its reason", () => {
+  const { client, node } = indexedWorld(0);
+  const lines = [CREATE.join(" "), "FT.SEARCH i *", "FT.INFO i", "FT._LIST", "FT.DROPINDEX i", "FT.DROP i KEEPDOCS"];
+  for (const line of lines) {
+    ask(client, "MULTI");
+    expect(ask(client, line)).toMatch(/^-ERR FT.\w+ is not allowed inside a transaction/);
+    expect(ask(client, "EXEC")).toMatch(/^-EXECABORT/);
+    expect(client.ask("EVAL", "return redis.call(unpack(ARGV))", "0", ...words(line))).toMatch(
+      /not allowed from script/,
+    );
+    ask(client, "SELECT 1");
+    expect(ask(client, line)).toMatch(/only in database 0/);
+    ask(client, "SELECT 0");
+  }
+  expect(ask(client, "FT.AGGREGATE i *")).toMatch(/^-ERR unknown command 'FT.AGGREGATE': sherd does not support it/);
+  expect(ask(client, "FT.SEARCH i")).toMatch(/wrong number of arguments/);
+  expect(ask(client, "FT.DROPINDEX i KEEPDOCS")).toBe("-Unknown argument");
+  expect([ask(client, "FT.DROPINDEX j"), ask(client, "FT.INFO j")]).toEqual([
+    "-Unknown Index name",
+    "-Unknown index name",
+  ]);
+  node.requestLimits = requestLimitsAt(7);
+  node.executed.length = 0;
+  for (const line of lines) expect(ask(client, line)).toMatch(/SHERD_LEVEL_NOT_YET/);
+  expect(node.executed).toEqual([]);
+});
+
+test("a read-only cluster is searched by all, and changed only by a standby's writer", () => {
+  const { client, node } = indexedWorld(1);
+  node.map = { ...node.map, settings: { readOnly: true } };
+  const changes = ["FT.CREATE a SCHEMA t TAG", "FT.DROPINDEX i DD"];
+  for (const line of changes) expect(ask(client, line)).toMatch(/^-READONLY/);
+  expect(ask(client, "FT.SEARCH i * NOCONTENT")).toEqual([1, "d:0"]);
+  client.connection.isStandbyWriter = true;
+  for (const line of changes) expect(ask(client, line)).toBe("OK");
+});
+
+test("CLIENT PAUSE WRITE holds FT.CREATE, but no search", () => {
+  const { client, another, node } = indexedWorld(0);
+  ask(client, "CLIENT PAUSE 100000 WRITE");
+  expect(ask(client, "FT.SEARCH i *")).toEqual([0]);
+  client.send(...words("FT.CREATE a SCHEMA t TAG"));
+  expect(client.take()).toEqual([]);
+  ask(another(), "CLIENT UNPAUSE");
+  node.iterate();
+  expect(client.take()).toEqual(["OK"]);
+});
+
+test.each([
+  ["~d:* +@all", true, true],
+  ["~* +@search", true, true],
+  ["%R~d* +@all", true, false],
+  ["%W~d:* +@all", false, false],
+  ["~d:1* ~d: ~*:0 +@all", false, false],
+])("the rules %s allow reading the index: %s, and deleting its documents: %s", (rules, mayRead, mayDelete) => {
+  const run = indexedWorld(1);
+  const user = loginWith(run, rules);
+  expect(ask(user, "FT.SEARCH i * NOCONTENT")).toEqual(mayRead ? [1, "d:0"] : DENIED);
+  expect(ask(user, "FT.INFO i")).toEqual(mayRead ? expect.arrayContaining(["index_name"]) : DENIED);
+  expect(ask(user, "FT.CREATE a PREFIX 1 d:x SCHEMA t TAG")).toEqual(mayRead ? "OK" : DENIED);
+  expect(ask(user, "FT.DROPINDEX i DD")).toEqual(mayDelete ? "OK" : DENIED);
+  expect(run.node.rows.size).toBe(mayDelete ? 0 : 1);
+  expect(JSON.stringify(ask(run.client, "ACL LOG")).includes('"object","d:*"')).toBe(!mayDelete);
+  if (!mayDelete) expect(ask(user, "FT.DROPINDEX i")).toEqual(mayRead ? "OK" : DENIED);
+});
+
+test.each([
+  ["+@read", "ft._list ft.info ft.search"],
+  ["+@write", "ft.create ft.drop ft.dropindex"],
+  ["+@all -@dangerous", "ft._list ft.create ft.info ft.search"],
+  ["+@all -ft.dropindex -ft.aggregate", "ft._list ft.create ft.info ft.search"],
+  ["+@all -@search", ""],
+])("the rules %s allow '%s'", (rules, expected) => {
+  const { commands } = loginWith(indexedWorld(0), rules).connection.user!;
+  const names = [...commands].filter(({ family }) => family === "search").map(({ name }) => name);
+  expect(names.sort().join(" ")).toBe(expected);
+});
+
+test("DD deletes more documents than a search lists, and ends although a writer is faster", () => {
+  const run = indexedWorld(0, { shards: 64, manual: true });
+  const { client, node, shards } = run;
+  const add = (name: string, count: number, version: number): void => {
+    for (let at = 0; at < count; at += 1) node.rows.set(`d:${name}${at}`, { ...ROW, version });
+  };
+  add("{a}old", 1_200, 5_000);
+  node.rows.set("other", ROW);
+  shards.before = (shard) => void (shard === 1 && add(`{b}new${shards.rounds}:`, 520, shards.rounds));
+  client.send(...words("FT.DROPINDEX i DD"));
+  expect(settle(run)).toEqual(["OK"]);
+  expect([...node.rows.keys()].filter((key) => !key.includes("new"))).toEqual(["other"]);
+});
+
+test("DD that fails after a deletion does not deny it, and keeps the index", () => {
+  const { client, node } = indexedWorld(20);
+  const { reply } = node;
+  let unlinks = 0;
+  const down = noEffectError("CLUSTERDOWN", "no leader");
+  node.reply = (request) => (request.spec.name === "unlink" && (unlinks += 1) > 1 ? down : reply?.(request));
+  expect(ask(client, "FT.DROP i")).toMatch(/^-INDETERMINATE documents have been deleted.*CLUSTERDOWN/);
+  expect(ask(client, "FT.DROP i")).toMatch(/^-CLUSTERDOWN/);
+  node.reply = reply;
+  expect([client.ask("FT.DROPINDEX", "i", ""), node.rows.size > 0]).toEqual(["OK", true]);
+});
+
+test.each(["has gone", "has lost its permission"])("DD deletes nothing more for a client that %s", (why) => {
+  const run = indexedWorld(20);
+  const user = loginWith(run, "~d:* +@all");
+  run.node.manual = true;
+  user.send(...words("FT.DROPINDEX i DD"));
+  run.node.answer();
+  if (why === "has gone") user.close();
+  else ask(run.client, "ACL SETUSER u -ft.dropindex");
+  run.node.answerAll();
+  expect([run.node.rows.size, run.node.executed.at(-1)]).toEqual([20, "index.search"]);
+});
+
+test("a flush on the cluster port goes to the coordinator only if a shard has indexes", () => {
+  const { another, node } = indexedWorld(0);
+  const client = another(true);
+  expect([ask(client, "FLUSHALL"), new Set(node.executed)]).toEqual(["OK", new Set(["flush"])]);
+  const down = noEffectError("CLUSTERDOWN", "no leader");
+  node.reply = ({ spec }) => (spec === CLEAR_KEYS ? ONE : down);
+  expect(ask(client, "FLUSHALL")).toMatch(/^-INDETERMINATE the keys are deleted/);
+  node.reply = ({ spec }) => (spec === CLEAR_KEYS ? ONE : undefined);
+  expect([ask(client, "FLUSHALL"), ask(client, "FT._LIST")]).toEqual(["OK", []]);
+});
+
+test("FT.INFO counts exactly, or else shows the build and the failures", () => {
+  const { client, shards } = indexedWorld(20, { shards: 2 });
+  ask(client, "HELLO 3");
+  shards.statuses.set(1, { documents: 7, bytes: 2 ** 19, failures: 2, lastFailure: "bad", lastFailedKey: "d:x" });
+  expect(ask(client, "FT.INFO i")).toMatchObject({
+    num_docs: 20,
+    inverted_sz_mb: 0.5,
+    indexing: 0,
+    percent_indexed: 1,
+    hash_indexing_failures: 2,
+    "Index Errors": { "indexing failures": 2, "last indexing error": "bad", "last indexing error key": "d:x" },
+  });
+  shards.before = () => encodeSearchProgress({ isBuilding: true, indexedShare: 0.25 });
+  expect(ask(client, "FT.INFO i")).toMatchObject({ num_docs: 7, indexing: 1, percent_indexed: 0.25 });
+  shards.statuses.set(2, { isBuilding: true, indexedShare: 0.5 });
+  expect(ask(client, "FT.INFO i")).toMatchObject({ num_docs: 7, indexing: 1, percent_indexed: 0.75 });
+  shards.statuses.set(2, { error: "stopped" });
+  expect(ask(client, "FT.INFO i")).toMatchObject({ "Index Errors": { "background indexing status": "stopped" } });
+});
+
+test("FT.INFO has the definition in the positions that clients read", () => {
+  const { client } = indexedWorld(0);
+  ask(
+    client,
+    "FT.CREATE a ON JSON PREFIX 2 x: y: SCHEMA $.t AS t TAG SEPARATOR | CASESENSITIVE $.n AS n NUMERIC SORTABLE",
+  );
+  const tag = ["identifier", "$.t", "attribute", "t", "type", "TAG", "SEPARATOR", "|"];
+  expect((ask(client, "FT.INFO a") as Shown[]).slice(0, 8)).toEqual([
+    "index_name",
+    "a",
+    "index_options",
+    [],
+    "index_definition",
+    ["key_type", "JSON", "prefixes", ["x:", "y:"], "default_score", "1"],
+    "attributes",
+    [
+      [...tag, "CASESENSITIVE"],
+      ["identifier", "$.n", "attribute", "n", "type", "NUMERIC", "SORTABLE", "UNF"],
+    ],
+  ]);
+  ask(client, "HELLO 3");
+  expect(ask(client, "FT.INFO a")).toMatchObject({
+    index_definition: { key_type: "JSON", prefixes: ["x:", "y:"], default_score: 1 },
+    attributes: [{ identifier: "$.t", SEPARATOR: "|", flags: ["CASESENSITIVE"] }, { flags: ["SORTABLE", "UNF"] }],
+  });
+});
+
+test("a search shows in MONITOR, the slow log and the statistics, and is not tracked", () => {
+  const { client, another, node, after } = indexedWorld(1);
+  const [monitor, writer] = [another(), another()];
+  ask(client, "HELLO 3");
+  ask(client, "CLIENT TRACKING ON");
+  ask(client, "CONFIG SET slowlog-log-slower-than 0");
+  ask(monitor, "MONITOR");
+  ask(client, "FT.SEARCH i *");
+  after(50);
+  expect(monitor.take()).toEqual([expect.stringMatching(/"ft.search" "i" "\*"/i)]);
+  expect(JSON.stringify(ask(writer, "SLOWLOG GET"))).toContain('["FT.SEARCH","i","*"]');
+  expect(ask(writer, "INFO commandstats")).toContain("cmdstat_ft.search:calls=1,");
+  node.iterate();
+  expect(ask(writer, "INFO stats")).toContain("tracking_total_keys:0");
+});

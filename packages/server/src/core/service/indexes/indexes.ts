@@ -1,0 +1,191 @@
+import { SherdError } from "../../base/index.ts";
+import type { User } from "../../execution/acl/index.ts";
+import { SlicedTasks } from "../../execution/admission/index.ts";
+import {
+  type ErrorReply,
+  err,
+  errorReply,
+  INDETERMINATE,
+  INDEX_EXISTS,
+  indexCatalog,
+  NO_INDEX_TO_DROP,
+  Outcome,
+  parseOrError,
+  type Reply,
+  searchError,
+} from "../../execution/commands/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import { parseDefinition, parseSearchOptions } from "../../search/index.ts";
+import type { Dispatcher, ShardCommand } from "../dispatch/index.ts";
+import type { KeyspaceClient } from "../keyspace/index.ts";
+import type { IndexCaller } from "./caller.ts";
+import {
+  BUILD_WAIT_MS,
+  ClusterSearch,
+  isNoSuchIndex,
+  SEARCH_MS_MAX,
+  type SearchCompletion,
+  type SearchDependencies,
+  type SearchPlan,
+} from "./cluster-search.ts";
+import { changeIndexes, dropCommand, findIndex, listIndexes } from "./definitions.ts";
+import { DocumentDeletion } from "./delete-documents.ts";
+import { collectInfo, UNKNOWN_INDEX } from "./info.ts";
+import { resp2Builder, resp3Builder } from "./search-reply.ts";
+
+type Args = readonly Uint8Array[];
+type Done = (reply: Reply) => void;
+
+const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "Search needs format level 8.").message);
+/** The first sentence is that of Redis. */
+const OTHER_DATABASE = searchError("Cannot create index on db != 0. The FT commands work only in database 0");
+
+/** The client of FT.DROPINDEX. Its user may change while documents are being deleted. */
+export interface DroppingCaller extends IndexCaller {
+  readonly client: KeyspaceClient & { readonly user: User | undefined };
+  /** Returns an error if the client may no longer send the command. */
+  recheck(): ErrorReply | undefined;
+}
+
+/** The FT commands of one node. Each method calls `done` once, possibly before it returns. */
+export class Indexes {
+  readonly #node: NodeApi;
+  readonly #dispatcher: Dispatcher;
+  readonly #searches: SearchDependencies;
+
+  constructor(node: NodeApi, dispatcher: Dispatcher, randomBytes: (count: number) => Uint8Array) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    const running = new Set<ClusterSearch>();
+    let prefix: string | undefined;
+    let rounds = 0;
+    const newId = (): string => {
+      prefix ??= String.fromCharCode(...randomBytes(12));
+      rounds += 1;
+      return prefix + rounds.toString(36);
+    };
+    this.#searches = { node, running, newId, merges: new SlicedTasks(node.admission, () => node.nowMs) };
+    node.onTick((nowMs) => {
+      if (running.size === 0) return undefined;
+      for (const search of Array.from(running)) if (running.has(search)) search.tick(nowMs);
+      return nowMs;
+    });
+  }
+
+  /** Returns an error if no FT command can run now, or in this database. The caller must check this first. */
+  refusal(database: number): ErrorReply | undefined {
+    if (!this.#node.requestLimits.rules.hasSearch) return NOT_UPGRADED;
+    return database === 0 ? undefined : OTHER_DATABASE;
+  }
+
+  list(done: Done): void {
+    listIndexes(this.#node, done);
+  }
+
+  search(args: Args, caller: IndexCaller, done: Done): void {
+    const options = this.#parse(parseSearchOptions, args, "ft.search");
+    if ("type" in options) return done(options);
+    const { offset, count, hasContent, isDescending, withSortKeys } = options;
+    const builder = caller.resp === 2 ? resp2Builder : resp3Builder;
+    const plan: SearchPlan = {
+      args,
+      offset,
+      count,
+      hasContent,
+      isDescending,
+      timeoutMs: options.timeoutMs ?? SEARCH_MS_MAX,
+      buildWaitMs: BUILD_WAIT_MS,
+      newReply: (total) => builder(total, withSortKeys),
+    };
+    this.#run(plan, caller, done);
+  }
+
+  info(name: Uint8Array, caller: IndexCaller, done: Done): void {
+    findIndex(this.#node, name, (index) => {
+      if (index === undefined || "type" in index) return done(index ?? UNKNOWN_INDEX);
+      const denied = caller.checkPrefixes(index.schema.prefixes, false);
+      if (denied !== undefined) return done(denied);
+      collectInfo(this.#node, index, caller, (plan, counted) => this.#run(plan, caller, counted), done);
+    });
+  }
+
+  /** The first step of FT.CREATE, which is only a read. `done` gets undefined if the name is free. */
+  checkName(name: Uint8Array, done: (error: ErrorReply | undefined) => void): void {
+    findIndex(this.#node, name, (found) => done(found === undefined || "type" in found ? found : INDEX_EXISTS));
+  }
+
+  /** Returns the coordinator's command for the arguments of FT.CREATE, or an error. */
+  createCommand(args: Args, caller: Pick<IndexCaller, "checkPrefixes">): ShardCommand | ErrorReply {
+    const index = this.#parse(parseDefinition, args, "ft.create");
+    if ("type" in index) return index;
+    return caller.checkPrefixes(index.schema.prefixes, false) ?? { spec: indexCatalog.create, args: index.args };
+  }
+
+  change(command: ShardCommand, client: KeyspaceClient, done: Done): void {
+    changeIndexes(this.#node, client, command, done);
+  }
+
+  drop(name: Uint8Array, deletesDocuments: boolean, caller: DroppingCaller, done: Done): void {
+    const dropNow = (then: Done): void => this.change(dropCommand(name, caller.client.user), caller.client, then);
+    findIndex(this.#node, name, (index) => {
+      if (index === undefined || "type" in index) return done(index ?? NO_INDEX_TO_DROP);
+      const isRestricted = caller.client.user?.keys !== undefined;
+      const denied = isRestricted ? caller.checkPrefixes(index.schema.prefixes, deletesDocuments) : undefined;
+      if (denied !== undefined) return done(denied);
+      if (!deletesDocuments) return dropNow(done);
+      const outcome = new Outcome("write");
+      const finish = (reply: Reply): void =>
+        done(reply.type === "error" ? outcome.finalReply(reply, partlyDeleted(reply)) : reply);
+      this.#deleteDocuments(name, caller, outcome, (error) => {
+        if (error === undefined) dropNow(finish);
+        else finish(isNoSuchIndex(error) ? NO_INDEX_TO_DROP : error);
+      });
+    });
+  }
+
+  #deleteDocuments(
+    name: Uint8Array,
+    caller: DroppingCaller,
+    outcome: Outcome,
+    done: (error: ErrorReply | undefined) => void,
+  ): void {
+    let prefixes: readonly string[] = [];
+    const searcher: IndexCaller = {
+      ...caller,
+      checkPrefixes(found) {
+        prefixes = found;
+        return caller.checkPrefixes(found, true);
+      },
+    };
+    const deps = {
+      node: this.#node,
+      dispatcher: this.#dispatcher,
+      client: caller.client,
+      outcome,
+      search: (plan: SearchPlan, then: Done): void => this.#run(plan, searcher, then),
+      check: (): ErrorReply | undefined =>
+        caller.isUnwanted() ? CLIENT_GONE : (caller.recheck() ?? caller.checkPrefixes(prefixes, true)),
+    };
+    new DocumentDeletion(deps, name, done).start();
+  }
+
+  #run(plan: SearchPlan, caller: IndexCaller, done: SearchCompletion): void {
+    new ClusterSearch(this.#searches, plan, caller, done).start();
+  }
+
+  #parse<Parsed>(parse: (args: Args) => Parsed, args: Args, command: string): Parsed | ErrorReply {
+    try {
+      return parseOrError(parse, args);
+    } catch (error) {
+      return this.#node.exceptions.contain(error, "arguments", command);
+    }
+  }
+}
+
+const CLIENT_GONE = err("the client has disconnected");
+
+const partlyDeleted = ({ kind, text }: ErrorReply): ErrorReply =>
+  errorReply(
+    INDETERMINATE.kind,
+    `documents have been deleted, but the command then failed with: ${kind} ${text}. Send it again if the index still exists.`,
+  );

@@ -1,0 +1,118 @@
+/** Collects and formats the reply of FT.INFO. */
+
+import { latin1Bytes } from "../../base/index.ts";
+import {
+  type ErrorReply,
+  integer,
+  mapOf,
+  needsCoordinator,
+  type Reply,
+  searchError,
+} from "../../execution/commands/index.ts";
+import { INDEX_STATUS, INDEX_STATUS_CODEC, type IndexStatus } from "../../execution/state-machine/index.ts";
+import type { NodeApi } from "../../node/index.ts";
+import type { IndexDefinition } from "../../search/index.ts";
+import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
+import type { IndexCaller } from "./caller.ts";
+import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
+import { definitionFields, double, stopWordFields, text } from "./info-definition.ts";
+
+export const UNKNOWN_INDEX: ErrorReply = searchError("Unknown index name");
+
+const ALL_LEADERS = { redirect: false, allowStale: false };
+const MIB = 1024 * 1024;
+
+/** Redis' statistics of structures that sherd does not have. Clients expect the fields, which are always 0. */
+const UNUSED_COUNTS = ["max_doc_id", "num_terms", "num_records", "total_inverted_index_blocks"];
+const UNUSED_SIZES =
+  `vector_index_sz_mb offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb
+  records_per_doc_avg bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg`.split(/\s+/);
+
+/** What the shards report about an index. */
+interface Report {
+  readonly statuses: readonly IndexStatus[];
+  readonly documents: number;
+  /** Undefined unless a shard is building the index. */
+  readonly indexedShare: number | undefined;
+}
+
+const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) => number): number =>
+  statuses.reduce((sum, status) => sum + valueOf(status), 0);
+
+function infoReply(index: IndexDefinition, { statuses, documents, indexedShare }: Report, resp: 2 | 3): Reply {
+  const failures = integer(sumOf(statuses, (status) => status.failures));
+  const failed = statuses.find(({ lastFailure }) => lastFailure !== "");
+  return mapOf([
+    ...definitionFields(index, resp),
+    ["num_docs", integer(documents)],
+    ...UNUSED_COUNTS.map((name) => [name, integer(0)] as const),
+    ["inverted_sz_mb", double(sumOf(statuses, ({ bytes }) => bytes) / MIB)],
+    ...UNUSED_SIZES.map((name) => [name, double(0)] as const),
+    ["hash_indexing_failures", failures],
+    ["indexing", integer(indexedShare === undefined ? 0 : 1)],
+    // Clients wait for the value 1, so a build never reports it.
+    ["percent_indexed", double(indexedShare === undefined ? 1 : Math.min(indexedShare, 0.99))],
+    ...stopWordFields(index),
+    [
+      "Index Errors",
+      mapOf([
+        ["indexing failures", failures],
+        ["last indexing error", text(failed?.lastFailure ?? "N/A")],
+        ["last indexing error key", text(failed?.lastFailedKey ?? "N/A")],
+        ["background indexing status", text(statuses.find(({ error }) => error !== "")?.error ?? "OK")],
+      ]),
+    ],
+  ]);
+}
+
+/** Asks the leaders. A shard whose slots have moved away meanwhile need not answer. */
+function collectStatuses(node: NodeApi, name: Uint8Array, done: (result: IndexStatus[] | ErrorReply) => void): void {
+  const shards = oneSlotPerShard(slotsInScope(ALL_LEADERS, node));
+  sendToShards(ALL_LEADERS, node, INDEX_STATUS, [name], shards, (replies) => {
+    const statuses: IndexStatus[] = [];
+    for (const { group } of node.map.shards) {
+      const reply = replies.get(group);
+      if (reply?.type === "bulk") statuses.push(INDEX_STATUS_CODEC.decode(reply.bytes));
+      else if (reply?.type === "error" && !needsCoordinator(reply)) return done(reply);
+    }
+    done(statuses);
+  });
+}
+
+export function collectInfo(
+  node: NodeApi,
+  index: IndexDefinition,
+  { resp, checkPrefixes }: IndexCaller,
+  search: (plan: SearchPlan, done: SearchCompletion) => void,
+  done: (reply: Reply) => void,
+): void {
+  const name = latin1Bytes(index.name);
+  collectStatuses(node, name, (statuses) => {
+    if ("type" in statuses) return done(statuses);
+    const estimate = sumOf(statuses, ({ documents }) => documents);
+    const finish = (documents: number, indexedShare?: number): void => {
+      // The index may have been replaced since its definition was read, so the failed keys need their own check.
+      const keys = statuses.filter(({ lastFailure }) => lastFailure !== "").map(({ lastFailedKey }) => lastFailedKey);
+      done(checkPrefixes(keys, false) ?? infoReply(index, { statuses, documents, indexedShare }, resp));
+    };
+    if (statuses.some(({ isBuilding }) => isBuilding))
+      return finish(estimate, sumOf(statuses, (one) => (one.isBuilding ? one.indexedShare : 1)) / statuses.length);
+    if (statuses.some(({ error }) => error !== "")) return finish(estimate);
+    search(countPlan(name), (reply, indexedShare) => {
+      if (reply.type === "integer") finish(Number(reply.value));
+      else if (indexedShare !== undefined) finish(estimate, indexedShare);
+      else done(isNoSuchIndex(reply) ? UNKNOWN_INDEX : reply);
+    });
+  });
+}
+
+const countPlan = (name: Uint8Array): SearchPlan => ({
+  args: [name, ...["*", "LIMIT", "0", "0"].map((word) => latin1Bytes(word))],
+  offset: 0,
+  count: 0,
+  isDescending: false,
+  hasContent: false,
+  timeoutMs: SEARCH_MS_MAX,
+  buildWaitMs: 0,
+  newReply: (total) => ({ add: () => undefined, finish: () => integer(total) }),
+});

@@ -1,0 +1,121 @@
+/** The replies of FT.SEARCH, in the forms of Redis Stack. */
+
+import { concatBytes, LEVEL_NEWEST, latin1Bytes } from "../../base/index.ts";
+import {
+  array,
+  bulk,
+  bulkText,
+  doubleText,
+  integer,
+  NIL,
+  PackedItems,
+  type Reply,
+} from "../../execution/commands/index.ts";
+import { ReplyWriter } from "../../execution/resp/index.ts";
+import type { Hit, SortValue } from "../../search/index.ts";
+
+/** Builds one reply. */
+export interface ReplyBuilder {
+  /** `content` is the array of the document's fields and values. It is undefined with NOCONTENT. */
+  add(hit: Hit, content: Reply | undefined): void;
+  finish(): Reply;
+}
+
+/** An array with more items than this is encoded while it grows. */
+const UNENCODED_ITEMS_MAX = 1_024;
+
+/**
+ * The items of an array. As objects, a million results would block the event loop each time that the connection
+ * measures them. The encoded form suits only the client's protocol, so the reply must go nowhere else.
+ */
+class Items {
+  readonly #resp: 2 | 3;
+  readonly #unencoded: Reply[] = [];
+  readonly #chunks: Uint8Array[] = [];
+  #encodedCount = 0;
+
+  constructor(resp: 2 | 3) {
+    this.#resp = resp;
+  }
+
+  push(item: Reply): void {
+    if (this.#unencoded.length === UNENCODED_ITEMS_MAX) this.#encode();
+    this.#unencoded.push(item);
+  }
+
+  #encode(): void {
+    const out = new ReplyWriter();
+    out.resp = this.#resp;
+    this.#encodedCount += this.#unencoded.length;
+    for (const item of this.#unencoded.splice(0)) out.reply(item);
+    out.sendTo((chunk) => {
+      this.#chunks.push(chunk);
+      return false;
+    });
+  }
+
+  finish(): Reply {
+    if (this.#encodedCount === 0) return array(this.#unencoded);
+    this.#encode();
+    const chunks = this.#chunks;
+    const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
+    return new PackedItems("array", this.#encodedCount, chunks.slice(0, -1), chunks.at(-1) as Uint8Array, false, bytes);
+  }
+}
+
+type Entry = readonly [Reply, Reply];
+
+const simple = (text: string): Reply => ({ type: "simple", text });
+const [ID, SORT_KEY, FIELDS] = [simple("id"), simple("sortkey"), simple("extra_attributes")] as [Reply, Reply, Reply];
+const NO_VALUES: Entry = [simple("values"), array([])];
+const TEXT_MARK = latin1Bytes("$");
+
+function sortKeyOf(value: SortValue): Reply {
+  if (value === undefined) return NIL;
+  return typeof value === "number"
+    ? bulkText(`#${doubleText(value, LEVEL_NEWEST)}`)
+    : bulk(concatBytes([TEXT_MARK, value]));
+}
+
+export function resp2Builder(total: number, withSortKeys: boolean): ReplyBuilder {
+  const items = new Items(2);
+  items.push(integer(total));
+  return {
+    add({ key, sortValue }, content) {
+      items.push(bulk(key));
+      if (withSortKeys) items.push(sortKeyOf(sortValue));
+      if (content !== undefined) items.push(content);
+    },
+    finish: () => items.finish(),
+  };
+}
+
+function asMap(content: Reply): Reply {
+  const items = content.type === "array" ? content.items : [];
+  const entries: Entry[] = [];
+  for (let at = 0; at < items.length; at += 2) entries.push([items[at] as Reply, items[at + 1] as Reply]);
+  return { type: "map", entries };
+}
+
+export function resp3Builder(total: number, withSortKeys: boolean): ReplyBuilder {
+  const results = new Items(3);
+  return {
+    add({ key, sortValue }, content) {
+      const entries: Entry[] = [[ID, bulk(key)]];
+      if (withSortKeys) entries.push([SORT_KEY, sortKeyOf(sortValue)]);
+      if (content !== undefined) entries.push([FIELDS, asMap(content)]);
+      entries.push(NO_VALUES);
+      results.push({ type: "map", entries });
+    },
+    finish: () => ({
+      type: "map",
+      entries: [
+        [simple("attributes"), array([])],
+        [simple("format"), simple("STRING")],
+        [simple("results"), results.finish()],
+        [simple("total_results"), integer(total)],
+        [simple("warning"), array([])],
+      ],
+    }),
+  };
+}
