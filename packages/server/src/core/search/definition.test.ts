@@ -60,7 +60,7 @@ test("a definition holds no view of its arguments", () => {
   expect(definition).toEqual(parseDefinition(argsOf("i PREFIX 1 p SCHEMA t TAG")));
 });
 
-test.each([
+test.each<[string, unknown]>([
   ["ON HASH", "No schema found"],
   ["SCHEMA", "Fields arguments are missing"],
   ["SCHEMA t", "Field `t` does not have a type"],
@@ -75,11 +75,11 @@ test.each([
   ["SCORE 2 SCHEMA t TAG", "Invalid score"],
   ["fast\r\n SCHEMA t TAG", "Unknown argument `fast  `"],
   ["ON JSON SCHEMA $.a[ TAG", expect.stringMatching(/^Invalid JSONPath '\$\.a\[': /)],
-  ...["TEXT", "VECTOR", "GEO", "GEOSHAPE"].map((type) => [
+  ...["TEXT", "VECTOR", "GEO", "GEOSHAPE"].map((type): [string, string] => [
     `SCHEMA t TAG f ${type}`,
     `ERR the type ${type} of the field \`f\` is not supported`,
   ]),
-  ...["FILTER", "TEMPORARY", "SKIPINITIALSCAN", "SCORE_FIELD", "PAYLOAD_FIELD"].map((option) => [
+  ...["FILTER", "TEMPORARY", "SKIPINITIALSCAN", "SCORE_FIELD", "PAYLOAD_FIELD"].map((option): [string, string] => [
     `${option} 1 SCHEMA t TAG`,
     `ERR the option ${option} of FT.CREATE is not supported`,
   ]),

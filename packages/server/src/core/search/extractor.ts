@@ -16,7 +16,7 @@ import { type Document, type DocumentSink, type Field, type HashEntry, hasFlag, 
 import { type NameTable, tableOf } from "./name-table.ts";
 import { numberIn } from "./numbers.ts";
 import { parsePaths, RootMembers } from "./paths.ts";
-import { isSpace, MISSING_TERM } from "./terms.ts";
+import { MISSING_TERM } from "./terms.ts";
 
 const NO_SEPARATOR = -1;
 const TAG_TOO_LONG = `a tag is longer than ${TERM_BYTES_MAX} bytes`;
@@ -217,6 +217,8 @@ export class Extractor {
     sink.sortText(field.number, folded.raw, 0, Math.min(folded.length, TERM_BYTES_MAX));
   }
 }
+
+const isSpace = (byte: number): boolean => byte === Char.space || (byte >= Char.tab && byte <= Char.carriageReturn);
 
 /** Returns `to` if the range lacks the byte. */
 function indexIn(bytes: Uint8Array, from: number, to: number, byte: number): number {

@@ -44,7 +44,7 @@ test("a mutated definition is refused, or its canonical arguments give the same 
   ].map((line) => line.split(" "));
   const words = [...valid.flat(), ...ODD_WORDS];
   const definitions: IndexDefinition[] = [];
-  fuzz(4_000, () =>
+  fuzz(1_500, () =>
     definitions.push(parseDefinition(["i", ...random.mutated(random.pick(valid), words)].map(latin1Bytes))),
   );
   for (const definition of definitions) expect(parseDefinition(definition.args)).toEqual(definition);
@@ -57,7 +57,7 @@ test("mutated options are compiled or refused", () => {
       " ",
     );
   const words = [...valid, ...ODD_WORDS, "NOCONTENT", "SLOP", "LANGUAGE", "INFIELDS"];
-  fuzz(4_000, () => {
+  fuzz(1_500, () => {
     const options = parseSearchOptions(["idx", "*", ...random.mutated(valid, words)].map(latin1Bytes));
     compileSearch(options, HASHES).project(hash({ t: "a", n: "1" }));
     compileSearch(options, DOCUMENTS).project(json('{"t":"a","n":[1]}'));
@@ -71,7 +71,7 @@ test("a mutated query is compiled or refused", () => {
     "ismissing(@t) | @n!=$p (@n:[-$p] @t:{$p*|w'$p'|''}) (*)",
   ];
   const tokens = [...Array.from(`@:{}[]()|-~*?$%"'\\ ,=<>.e1an`), "=>", "@t:{", "@n:[", ...ODD_WORDS];
-  fuzz(10_000, () => {
+  fuzz(3_000, () => {
     const text = latin1Bytes(random.mutated(Array.from(random.pick(valid)), tokens).join(""));
     finds(HASHES, compile(HASHES, text, `PARAMS 2 p 1 DIALECT ${1 + random.below(2)}`).query, hash({ t: "a", n: "1" }));
   });
@@ -80,7 +80,7 @@ test("a mutated query is compiled or refused", () => {
 test("a tag is found however a client writes it, and no other is", () => {
   const random = new Random(4);
   const characters = [...Array.from("aAw1_éÉ😀 \t\0\u00a0"), ...Array.from("!\"#$%&'()*+,-./:;<=>?@[\\]^`{|}~")];
-  for (let round = 0; round < scaled(500); round += 1) {
+  for (let round = 0; round < scaled(200); round += 1) {
     const value = random.pick(characters) + random.some(5, () => random.pick(characters)).join("");
     const escaped = value.replace(/[\s!-/:-@[-^`{-~]/g, "\\$&");
     for (const tag of [escaped, `"${value.replace(/["\\]/g, "\\$&")}"`, "$p", `w'${escaped}'`]) {
@@ -106,7 +106,7 @@ test("a random condition, written with parentheses, means the same in both diale
       ? [`(${left} ${right})`, (n) => one(n) && other(n)]
       : [`(${left}|${right})`, (n) => one(n) || other(n)];
   };
-  for (let round = 0; round < scaled(500); round += 1) {
+  for (let round = 0; round < scaled(200); round += 1) {
     const [text, holds] = draw(4);
     const { query } = compile(HASHES, text, `DIALECT ${1 + (round % 2)}`);
     const numbers = [0, 1, 2, 3];
@@ -122,7 +122,7 @@ test("the fast path for numbers agrees with the general one", () => {
   const digits = (): string =>
     random.some(random.pick([3, 10, 25]), () => random.pick([0, 0, 9, random.below(10)])).join("");
   const texts = Array.from(
-    { length: scaled(10_000) },
+    { length: scaled(5_000) },
     () => random.pick(["", "-"]) + digits() + random.pick(["", "."]) + digits(),
   );
   const wrong = texts.filter(

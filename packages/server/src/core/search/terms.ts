@@ -8,5 +8,3 @@ export const MISSING_TERM: Uint8Array = Uint8Array.of(0x20, 0xff);
 
 export const isMissingTerm = (bytes: Uint8Array, from: number, to: number): boolean =>
   to - from === MISSING_TERM.length && startsWith(bytes, from, MISSING_TERM);
-
-export const isSpace = (byte: number): boolean => byte === 0x20 || (byte >= 0x09 && byte <= 0x0d);

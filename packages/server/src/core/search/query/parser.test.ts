@@ -48,6 +48,7 @@ describe.each(["DIALECT 1", V2])("with %s", (options) => {
     "@t:{a\\",
     "@t:{*}",
     "@t:{a*b}",
+    "@t:{a *}",
     "@t:{a{b}",
     '@t:{"a}',
     "@t:{a $p}",
@@ -179,6 +180,7 @@ test.each([
   ["bytes from a tag's first wildcard", `@t:{*${"a".repeat(255)}}`, ""],
   ["bytes from a tag's first wildcard", `@t:{w'${"?".repeat(256)}'}`, ""],
   ["bytes in the tags", `@c:{$p${"|$p".repeat(256)}}`, `DIALECT 2 PARAMS 2 p ${"a".repeat(32_768)}`],
+  ["bytes in a word", "a".repeat(2_049), ""],
   ["bytes in a query", " ".repeat(QUERY_BYTES_MAX + 1), ""],
 ])("a query with too many %s is refused", (what, query, options) => {
   expect(errorOf(() => compile(SCHEMA, query, options))).toMatch(`ERR too many ${what}`);

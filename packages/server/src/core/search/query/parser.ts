@@ -16,14 +16,14 @@ import type { SearchOptions } from "../options.ts";
 import { MISSING_TERM } from "../terms.ts";
 import { ALL, depthOf, inRange, joined, NONE, negated } from "./nodes.ts";
 import { COMPARISONS, readComparison, readRange } from "./ranges.ts";
-import { isBlank, isInWord, Scanner } from "./scanner.ts";
+import { BLANK, byteSetOf, IN_WORD, Scanner } from "./scanner.ts";
 import { TagReader } from "./tags.ts";
 
 /** A part of a query. It is undefined if it has only stop words. */
 type Part = Query | undefined;
 
 /** Redis ignores this punctuation between clauses. */
-const isGap = (character: string): boolean => isBlank(character) || ",;&+".includes(character);
+const GAP = byteSetOf(/[\t-\r ,;&+]/);
 
 const fullText = (what: string): SearchError => unsupported(`full-text search (${what})`);
 
@@ -68,9 +68,9 @@ class Parser {
   /** Skips a gap, and returns the character after it. */
   #next(): string {
     const scanner = this.#scanner;
-    scanner.skip(isGap);
+    scanner.skip(GAP);
     if (!scanner.take("=>")) return scanner.peek();
-    scanner.skip(isBlank);
+    scanner.skip(BLANK);
     throw unsupported(scanner.isAt("{") ? "a list of query attributes (=>{...})" : "vector search (KNN)");
   }
 
@@ -146,7 +146,7 @@ class Parser {
     if (first === "%") throw fullText("a fuzzy word");
     if (first === '"' || first === "'") throw fullText("a phrase");
     if (first === "$") throw fullText("a parameter as a word");
-    if (first === "*" && isInWord(scanner.peek(1))) throw fullText("a suffix");
+    if (first === "*" && IN_WORD[scanner.bytes[scanner.at + 1] ?? 0] === 1) throw fullText("a suffix");
     const word = scanner.word();
     if (word.toLowerCase() === "ismissing" && this.#next() === "(") return this.#isMissing();
     if (scanner.isAt("*") || !this.#isStopWord(word)) throw fullText(`the word \`${shown(word)}\``);
@@ -180,7 +180,7 @@ class Parser {
     const errorOf = (problem: string): SearchError => scanner.errorAt(start, problem);
     scanner.expect("@");
     const name = scanner.word();
-    scanner.skip(isBlank);
+    scanner.skip(BLANK);
     if (!scanner.take(":")) {
       const comparison = COMPARISONS.find((token) => scanner.isAt(token));
       if (comparison === undefined) throw scanner.isAt("|") ? fullText("several fields") : scanner.syntaxError();
@@ -189,7 +189,7 @@ class Parser {
       const query = this.#range(name, readComparison(scanner, comparison), errorOf);
       return comparison === "!=" ? negated(query) : query;
     }
-    scanner.skip(isBlank);
+    scanner.skip(BLANK);
     if (scanner.take("[")) return this.#range(name, readRange(scanner), errorOf);
     if (!scanner.take("{"))
       throw this.#isAtEndOfGroup() ? scanner.syntaxError() : fullText(`\`@${shown(name)}:\` without { or [`);

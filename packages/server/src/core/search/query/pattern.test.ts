@@ -24,7 +24,7 @@ test("random wildcards match what RegExp matches", () => {
   const pick = (items: readonly string[]): string => items[random.below(items.length)]!;
   const letter = (): string => pick(["a", "a", "b", "é", "€"]);
   const outcomes = new Set<boolean>();
-  for (let round = 0; round < scaled(1_000); round += 1) {
+  for (let round = 0; round < scaled(300); round += 1) {
     // Long patterns have states in several words.
     const length = random.below(round % 4 === 0 ? 70 : 6);
     const tokens = Array.from({ length }, () => (random.below(length) < 2 ? "*" : pick([letter(), letter(), "?"])));

@@ -1,6 +1,3 @@
-import { latin1Bytes } from "../../base/index.ts";
-import { checkLimit } from "../errors.ts";
-import { PATTERN_TAIL_BYTES_MAX } from "../limits.ts";
 import type { TermPattern } from "../model.ts";
 import { startsWith } from "../name-table.ts";
 import { isMissingTerm } from "../terms.ts";
@@ -9,13 +6,10 @@ import { isMissingTerm } from "../terms.ts";
 export const ANY_TEXT = -1;
 export const ANY_CHARACTER = -2;
 
-export const tokensOf = (text: string): number[] => Array.from(latin1Bytes(text));
-
 const isContinuation = (byte: number): boolean => (byte & 0xc0) === 0x80;
 
 /** Selects the terms that consist of the prefix, and of text that matches the tokens. */
 export function patternOf(prefix: Uint8Array, tail: readonly number[]): TermPattern {
-  checkPatternTail(tail.length);
   const automaton = tail.length === 1 && tail[0] === ANY_TEXT ? undefined : new Automaton(tail);
   return {
     prefix,
@@ -26,9 +20,6 @@ export function patternOf(prefix: Uint8Array, tail: readonly number[]): TermPatt
       (automaton === undefined || automaton.accepts(bytes, from + prefix.length, to)),
   };
 }
-
-export const checkPatternTail = (length: number): void =>
-  checkLimit(length, PATTERN_TAIL_BYTES_MAX, "bytes from a tag's first wildcard on");
 
 /**
  * A bit-parallel automaton (Baeza-Yates and Gonnet 1992), which never backtracks. State n means that n tokens other than
@@ -51,6 +42,7 @@ class Automaton {
     this.#kept = new Int32Array(words);
     this.#keptInCharacter = new Int32Array(words);
     this.#states = new Int32Array(words);
+    const enteredByAny = new Int32Array(words);
     let state = 0;
     const add = (sets: Int32Array, set: number): void => {
       const word = set * words + (state >> 5);
@@ -61,9 +53,11 @@ class Automaton {
       else state += 1;
       if (token < 0) add(this.#keptInCharacter, 0);
       else add(this.#entered, token);
-      if (token === ANY_CHARACTER)
-        for (let byte = 0; byte < 256; byte += 1) if (!isContinuation(byte)) add(this.#entered, byte);
+      if (token === ANY_CHARACTER) add(enteredByAny, 0);
     }
+    for (let at = 0; at < this.#entered.length; at += 1)
+      if (!isContinuation(Math.floor(at / words)))
+        this.#entered[at] = (this.#entered[at] as number) | (enteredByAny[at % words] as number);
     this.#lastState = state;
   }
 

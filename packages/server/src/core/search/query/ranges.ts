@@ -3,19 +3,20 @@
 import { wordOf } from "../arguments.ts";
 import { shown, unsupported } from "../errors.ts";
 import { type NumericRange, SearchError } from "../model.ts";
-import { numberIn, parseNumber } from "../numbers.ts";
-import { isBlank, isInWord, type Scanner } from "./scanner.ts";
+import { numberIn } from "../numbers.ts";
+import { BLANK, byteSetOf, IN_WORD, type Scanner } from "./scanner.ts";
 
 export const COMPARISONS = ["==", "!=", "<=", ">=", "<", ">"] as const;
 
-const isInNumber = (character: string): boolean => isInWord(character) || ".+-".includes(character);
-const isGap = (character: string): boolean => isBlank(character) || character === ",";
+const IN_NUMBER = byteSetOf(/[\w.+-]/);
+const IN_BRACKETS = byteSetOf(/[^\]]/);
+const GAP = byteSetOf(/[\t-\r ,]/);
 
 /** Reads what follows `[`, up to and including `]`. */
 export function readRange(scanner: Scanner): NumericRange {
-  scanner.skip(isBlank);
+  scanner.skip(BLANK);
   const start = scanner.at;
-  const keyword = scanner.takeWhile(isInWord).toUpperCase();
+  const keyword = scanner.takeAll(IN_WORD).toUpperCase();
   if (keyword === "VECTOR_RANGE") throw unsupported("vector search (VECTOR_RANGE)");
   if (["WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT"].includes(keyword))
     throw unsupported(`a search of shapes (${keyword})`);
@@ -36,7 +37,7 @@ export function readRange(scanner: Scanner): NumericRange {
 /** A radius and its unit may follow. */
 function errorAfterRange(scanner: Scanner): SearchError {
   const error = scanner.syntaxError();
-  const rest = scanner.takeWhile((character) => character !== "]");
+  const rest = scanner.takeAll(IN_BRACKETS);
   return /[ ,](?:m|km|mi|ft|\$\w+) ?$/i.test(rest.slice(-64)) ? unsupported("a search by radius (GEO)") : error;
 }
 
@@ -53,15 +54,16 @@ export function readComparison(scanner: Scanner, comparison: (typeof COMPARISONS
 
 /** Also consumes the gap after the number. */
 function readNumber(scanner: Scanner): number {
-  scanner.skip(isBlank);
+  scanner.skip(BLANK);
   const value = ["$", "-$", "+$"].some((token) => scanner.isAt(token)) ? readParameter(scanner) : readLiteral(scanner);
-  scanner.skip(isGap);
+  scanner.skip(GAP);
   return value;
 }
 
 function readLiteral(scanner: Scanner): number {
   const start = scanner.at;
-  const value = parseNumber(scanner.takeWhile(isInNumber));
+  scanner.skip(IN_NUMBER);
+  const value = numberIn(scanner.bytes, start, scanner.at);
   if (Number.isNaN(value)) throw scanner.errorAt(start, "Syntax error");
   return value;
 }

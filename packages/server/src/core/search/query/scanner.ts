@@ -1,40 +1,40 @@
 import { latin1 } from "../../base/index.ts";
-import { shown } from "../errors.ts";
+import { Char } from "../../json/index.ts";
+import { checkLimit, shown } from "../errors.ts";
+import { NAME_BYTES_MAX } from "../limits.ts";
 import { SearchError } from "../model.ts";
 import type { SearchOptions } from "../options.ts";
-import { isSpace } from "../terms.ts";
 
-const isLetterOrDigit = (character: string): boolean =>
-  (character >= "a" && character <= "z") ||
-  (character >= "A" && character <= "Z") ||
-  (character >= "0" && character <= "9");
+/** For each byte, 1 if it is in the set. */
+export type ByteSet = Uint8Array;
 
-export const isInWord = (character: string): boolean =>
-  isLetterOrDigit(character) || character === "_" || character >= "\x80";
+export const byteSetOf = (characterClass: RegExp): ByteSet =>
+  Uint8Array.from({ length: 256 }, (_, byte) => Number(characterClass.test(String.fromCharCode(byte))));
 
-export const isBlank = (character: string): boolean => isSpace(character.charCodeAt(0));
+export const IN_WORD: ByteSet = byteSetOf(/[\w\x80-\xff]/);
+export const BLANK: ByteSet = byteSetOf(/[\t-\r ]/);
 
-/** Removes each backslash that escapes a character. */
-export const unescaped = (text: string): string => (text.includes("\\") ? text.replace(/\\(.)/gs, "$1") : text);
+const NEAR_BYTES_MAX = 32;
 
-/** A position in the text of a query, which has one character for each byte. */
+/** A position in the text of a query. Its strings have one character for each byte. */
 export class Scanner {
   at = 0;
-  readonly #source: string;
+  readonly bytes: Uint8Array;
   readonly #options: SearchOptions;
 
   constructor(options: SearchOptions) {
-    this.#source = latin1(options.query);
+    this.bytes = options.query;
     this.#options = options;
   }
 
-  /** Returns a character without consuming it, or "" at the end. */
-  peek(ahead = 0): string {
-    return this.#source.charAt(this.at + ahead);
+  /** Returns the next character without consuming it, or "" at the end. */
+  peek(): string {
+    return this.at < this.bytes.length ? String.fromCharCode(this.bytes[this.at] as number) : "";
   }
 
   isAt(token: string): boolean {
-    return this.#source.startsWith(token, this.at);
+    for (let at = 0; at < token.length; at += 1) if (this.bytes[this.at + at] !== token.charCodeAt(at)) return false;
+    return true;
   }
 
   /** Consumes the token if it comes next. */
@@ -46,32 +46,45 @@ export class Scanner {
 
   /** Consumes blanks, and then the token, which must follow. */
   expect(token: string): void {
-    this.skip(isBlank);
+    this.skip(BLANK);
     if (!this.take(token)) throw this.syntaxError();
   }
 
-  skip(accepts: (character: string) => boolean): void {
-    while (this.at < this.#source.length && accepts(this.peek())) this.at += 1;
+  skip(set: ByteSet): void {
+    const { bytes } = this;
+    let { at } = this;
+    while (at < bytes.length && set[bytes[at] as number] === 1) at += 1;
+    this.at = at;
   }
 
-  /** Consumes the characters that are accepted or escaped, and returns them with their backslashes. */
-  takeWhile(accepts: (character: string) => boolean): string {
-    const start = this.at;
-    for (let character = this.peek(); character !== ""; character = this.peek()) {
-      if (character === "\\") {
-        if (this.peek(1) === "") throw this.syntaxError();
-        this.at += 2;
-      } else if (accepts(character)) this.at += 1;
+  /** Also skips any byte that a backslash escapes. Returns the number of bytes consumed. */
+  skipEscaped(set: ByteSet): number {
+    const { bytes, at: start } = this;
+    let at = start;
+    while (at < bytes.length) {
+      const byte = bytes[at] as number;
+      if (byte === Char.backslash) at += 2;
+      else if (set[byte] === 1) at += 1;
       else break;
     }
-    return this.#source.slice(start, this.at);
+    if (at > bytes.length) throw this.errorAt(bytes.length - 1, "Syntax error");
+    this.at = at;
+    return at - start;
   }
 
-  /** Consumes a word, which must follow. */
+  /** Consumes and returns the bytes of the set that come next. */
+  takeAll(set: ByteSet): string {
+    const start = this.at;
+    this.skip(set);
+    return latin1(this.bytes.subarray(start, this.at));
+  }
+
+  /** Consumes a word, which must follow, and returns it without its escapes. */
   word(): string {
-    const word = this.takeWhile(isInWord);
-    if (word === "") throw this.syntaxError();
-    return unescaped(word);
+    const length = this.skipEscaped(IN_WORD);
+    if (length === 0) throw this.syntaxError();
+    checkLimit(length, 2 * NAME_BYTES_MAX, "bytes in a word of a query");
+    return latin1(this.bytes.subarray(this.at - length, this.at)).replace(/\\(.)/gs, "$1");
   }
 
   /** Consumes `$name`, and returns the value of that parameter. */
@@ -93,7 +106,7 @@ export class Scanner {
   }
 
   errorAt(at: number, problem: string): SearchError {
-    const near = /^[^ ]{0,32}/.exec(this.#source.slice(at))?.[0] ?? "";
+    const near = latin1(this.bytes.subarray(at, at + NEAR_BYTES_MAX)).replace(/ .*/s, "");
     return new SearchError(`${problem} at offset ${at} near ${shown(near)}`);
   }
 }
