@@ -56,9 +56,9 @@ export interface IndexDefinition {
 
 export type HashEntry = readonly [name: Uint8Array, value: Uint8Array];
 
-/** The value of a key. Its bytes are valid only during the call that gets it. */
+/** The value of a key. Its bytes are valid only during the call that gets it. A hash is empty if all its fields have expired. */
 export type Document =
-  | { readonly type: "hash"; readonly entries: readonly HashEntry[] }
+  | { readonly type: "hash"; readonly entries: readonly HashEntry[]; readonly isEmpty?: boolean }
   | { readonly type: "json"; readonly text: JsonText };
 
 /** Receives what an index keeps of one document. It copies the bytes. */

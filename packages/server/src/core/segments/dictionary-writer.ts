@@ -1,0 +1,89 @@
+/**
+ * A dictionary maps terms to their *postings*, the ascending numbers of the documents that have them.
+ *
+ * It consists of record blocks. A record has the u16 length of a term, the term, and the u32 number of its postings.
+ * A few postings follow as u32. Otherwise that number has the flag IN_BLOCKS, the postings are in blocks of their own,
+ * and the record has the first document and the number of each such block.
+ *
+ * The directory is a record block too. It has a record for each of the dictionary's blocks, with the u32 number and the
+ * first term. A last record has the u32 number of the filter's first block, and the u32 count of its blocks.
+ */
+
+import { hashOf } from "./bytes-table.ts";
+import { writeFilter } from "./filter.ts";
+import { IntegerList, RecordList } from "./lists.ts";
+import { bytesOf, type SegmentWriter } from "./segment.ts";
+import type { Work } from "./work.ts";
+
+export const IN_BLOCKS: number = 2 ** 31;
+/** A term's postings take at most this share of a block of the dictionary. */
+const INLINE_SHARE_MAX: number = 1 / 8;
+/** With fewer long terms in a block, the directory would be nearly as large as the dictionary. */
+const BLOCK_TERMS_MIN = 8;
+
+export class DictionaryWriter {
+  readonly #writer: SegmentWriter;
+  readonly #directory: RecordList = new RecordList();
+  readonly #records: RecordList = new RecordList();
+  readonly #hashes: IntegerList = new IntegerList();
+  /** The current term's postings that are in no block yet, and the entries of its blocks. */
+  readonly #postings: IntegerList = new IntegerList();
+  readonly #postingBlocks: IntegerList = new IntegerList();
+  #count = 0;
+
+  constructor(writer: SegmentWriter) {
+    this.#writer = writer;
+  }
+
+  /** Adds a posting to the term that the next `endTerm` names. */
+  add(document: number): void {
+    this.#postings.push(document);
+    this.#count += 1;
+    if (4 * this.#postings.length >= this.#writer.options.blockBytes) this.#endPostingBlock();
+  }
+
+  #endPostingBlock(): void {
+    this.#postingBlocks.push(this.#postings.at(0));
+    this.#postingBlocks.push(this.#writer.append(bytesOf(this.#postings.copy())));
+    this.#postings.length = 0;
+  }
+
+  /** Terms must be ascending. A term without postings is left out. */
+  endTerm(bytes: Uint8Array, from: number, to: number): void {
+    if (this.#count === 0) return;
+    const { seed, blockBytes } = this.#writer.options;
+    const records = this.#records;
+    const isInline = 4 * this.#count <= blockBytes * INLINE_SHARE_MAX;
+    if (!isInline && this.#postings.length > 0) this.#endPostingBlock();
+    const words = isInline ? this.#postings : this.#postingBlocks;
+    records.out.u16(to - from);
+    records.append(bytes, from, to);
+    records.out.u32(isInline ? this.#count : this.#count + IN_BLOCKS);
+    for (let at = 0; at < words.length; at += 1) records.out.u32(words.at(at));
+    records.endRecord();
+    words.length = 0;
+    this.#count = 0;
+    this.#hashes.push(hashOf(seed, bytes, from, to));
+    if (records.blockBytes >= blockBytes && records.length >= BLOCK_TERMS_MIN) this.#endBlock();
+  }
+
+  #endBlock(): void {
+    const { raw } = this.#records.out;
+    this.#directory.out.u32(this.#writer.append(this.#records.toBlock()));
+    this.#directory.append(raw, 2, 2 + (raw[0] as number) + 256 * (raw[1] as number));
+    this.#directory.endRecord();
+    this.#records.clear();
+  }
+
+  *finish(section: number): Work {
+    if (this.#records.length > 0) this.#endBlock();
+    const directory = this.#directory;
+    if (directory.length === 0) return;
+    // A filter would save nothing if it were as many blocks as the dictionary.
+    const filter = directory.length === 1 ? [] : yield* writeFilter(this.#writer, this.#hashes);
+    directory.out.u32(filter[0] ?? 0);
+    directory.out.u32(filter.length);
+    directory.endRecord();
+    this.#writer.endSection(section, directory.toBlock());
+  }
+}

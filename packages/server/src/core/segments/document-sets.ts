@@ -1,0 +1,111 @@
+/** Sets of a segment's documents, as ascending lists. */
+
+import { IntegerList, lowerBound } from "./lists.ts";
+
+export const NO_DOCUMENTS: Uint32Array = new Uint32Array(0);
+
+/** The documents in [from, to), or only those of `list`. */
+export interface Candidates {
+  readonly from: number;
+  readonly to: number;
+  readonly list?: Uint32Array;
+}
+
+export function listOf({ from, to, list }: Candidates): Uint32Array {
+  if (list !== undefined) return list;
+  const all = new Uint32Array(to - from);
+  for (let at = 0; at < all.length; at += 1) all[at] = from + at;
+  return all;
+}
+
+export const windowsOf = (documents: number, size: number): Candidates[] =>
+  Array.from({ length: Math.ceil(documents / size) }, (_, at) => ({
+    from: at * size,
+    to: Math.min(documents, (at + 1) * size),
+  }));
+
+/** `removed` must be a subset of `documents`. */
+export function without(documents: Uint32Array, removed: Uint32Array): Uint32Array {
+  if (removed.length === 0) return documents;
+  const rest = new Uint32Array(documents.length);
+  let count = 0;
+  for (let at = 0, next = 0; at < documents.length; at += 1) {
+    if (next < removed.length && documents[at] === removed[next]) next += 1;
+    else rest[count++] = documents[at] as number;
+  }
+  return rest.subarray(0, count);
+}
+
+/** Returns the candidates that are in `documents`. */
+export function among(documents: Uint32Array, { from, to, list }: Candidates): Uint32Array {
+  const inRange = documents.subarray(lowerBound(documents, from), lowerBound(documents, to));
+  if (list === undefined) return inRange;
+  const [few, many] = list.length < inRange.length ? [list, inRange] : [inRange, list];
+  const common = new Uint32Array(few.length);
+  let count = 0;
+  const isDense = 8 * few.length > many.length;
+  for (let at = 0, next = 0; at < few.length && next < many.length; at += 1) {
+    const document = few[at] as number;
+    if (!isDense) next = lowerBound(many, document, next);
+    else while (next < many.length && (many[next] as number) < document) next += 1;
+    if (many[next] === document) common[count++] = document;
+  }
+  return common.subarray(0, count);
+}
+
+/** Beyond this many documents, a `DocumentSet` becomes a bitmap. */
+const LISTED_MAX = 1_024;
+
+/** Collects documents of a range in any order, with repetitions. */
+export class DocumentSet {
+  /** The number of calls of `add`. */
+  additions = 0;
+  readonly #from: number;
+  readonly #to: number;
+  readonly #listed: IntegerList = new IntegerList();
+  #sorted: Uint32Array | undefined;
+  #bits: Uint32Array | undefined;
+
+  constructor(from: number, to: number) {
+    this.#from = from;
+    this.#to = to;
+  }
+
+  get memoryBytes(): number {
+    return this.#listed.items.byteLength + (this.#bits?.byteLength ?? 0);
+  }
+
+  add(document: number): void {
+    this.additions += 1;
+    if (this.#bits !== undefined) return this.#setBit(this.#bits, document);
+    this.#listed.push(document);
+    if (this.#listed.length < LISTED_MAX) return;
+    this.#bits = new Uint32Array(Math.ceil((this.#to - this.#from) / 32));
+    for (let at = 0; at < this.#listed.length; at += 1) this.#setBit(this.#bits, this.#listed.at(at));
+  }
+
+  #setBit(bits: Uint32Array, document: number): void {
+    const offset = document - this.#from;
+    bits[offset >>> 5] = (bits[offset >>> 5] as number) | (1 << (offset & 31));
+  }
+
+  /** Returns the candidates that are in the set. Nothing may be added afterwards. */
+  among(candidates: Candidates): Uint32Array {
+    const bits = this.#bits;
+    if (bits === undefined) {
+      this.#sorted ??= this.#listed
+        .copy()
+        .sort()
+        .filter((document, at, all) => at === 0 || document !== all[at - 1]);
+      return among(this.#sorted, candidates);
+    }
+    const documents = listOf(candidates);
+    const selected = new Uint32Array(documents.length);
+    let count = 0;
+    for (let at = 0; at < documents.length; at += 1) {
+      const offset = (documents[at] as number) - this.#from;
+      if (((bits[offset >>> 5] as number) & (1 << (offset & 31))) !== 0) selected[count++] = documents[at] as number;
+    }
+    return selected.subarray(0, count);
+  }
+}

@@ -1,0 +1,80 @@
+import type { Hit, Query } from "../search/index.ts";
+import { Column, selectByNumber } from "./column.ts";
+import { windowsOf, without } from "./document-sets.ts";
+import { hitsOf, inSlots } from "./documents.ts";
+import { Matchers, type SearchMemory } from "./matcher.ts";
+import { Section, type SegmentOptions, type SegmentState } from "./segment.ts";
+import { type Order, TopHits } from "./top-hits.ts";
+import { overlapped, type Work } from "./work.ts";
+
+/** This many segments may wait for their blocks at once. */
+const OVERLAPPED_SEGMENTS = 8;
+
+/** Says which documents have expired, and learns of those that would otherwise have matched. */
+export interface Expiry {
+  /** Expiry times up to this one have passed. */
+  readonly cutoffMs: number;
+  onExpired(expiresAtMs: number): void;
+  /** It is left out if the keys are not needed, because finding them takes reads. */
+  readonly onExpiredKey?: ((key: Uint8Array) => void) | undefined;
+}
+
+export interface SegmentSearch {
+  readonly query: Query;
+  readonly order: Order;
+  readonly hitsMax: number;
+  readonly expiry: Expiry;
+  /** If it is set, only documents whose slots have a 1 here match. */
+  readonly slots: Uint8Array | undefined;
+  readonly memory: SearchMemory;
+}
+
+export interface Found {
+  readonly total: number;
+  readonly hits: readonly Hit[];
+}
+
+/** Counts the live documents that match, and returns the first of them. The result is independent of the segments' bounds. */
+export function* search(states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions): Work<Found> {
+  const { query, order, hitsMax, expiry, slots, memory } = wanted;
+  const matchers = new Matchers(options.seed);
+  const top = new TopHits(hitsMax, order, memory);
+  let total = 0;
+
+  function* searchSegment(state: SegmentState): Work {
+    const { segment, dead } = state;
+    let reserved = 0;
+    const reserve = (bytes: number): void => {
+      memory.reserve(bytes);
+      reserved += bytes;
+    };
+    const matcher = yield* matchers.of(query, state, { reserve });
+    const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, options.windowDocuments);
+    for (const window of order.isDescending ? windows.reverse() : windows) {
+      let documents = dead.liveAmong(yield* matcher.select(window));
+      if (documents.length === 0) continue;
+      if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
+      documents = yield* withoutExpired(state, documents, expiry);
+      total += documents.length;
+      yield* top.offer(segment, documents);
+      yield 4 * documents.length;
+    }
+    memory.release(reserved);
+  }
+
+  yield* overlapped((order.isDescending ? states.toReversed() : states).map(searchSegment), OVERLAPPED_SEGMENTS);
+  return { total, hits: yield* top.take() };
+}
+
+function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {
+  const column = yield* Column.open(segment, Section.expiries);
+  if (column === undefined) return documents;
+  const { cutoffMs, onExpiredKey } = expiry;
+  const hasPassed = (timeMs: number): boolean => {
+    if (timeMs <= cutoffMs) expiry.onExpired(timeMs);
+    return timeMs <= cutoffMs;
+  };
+  const expired = yield* selectByNumber(column, documents, (min) => min <= cutoffMs, hasPassed);
+  if (onExpiredKey !== undefined) for (const { key } of yield* hitsOf(segment, expired)) onExpiredKey(key);
+  return without(documents, expired);
+}
