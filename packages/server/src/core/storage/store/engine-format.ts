@@ -7,7 +7,7 @@
  */
 import { ByteWriter, latin1, type PrefixId, SLOT_COUNT, type Slot, u32At, u64At } from "../../base/index.ts";
 import type { Env } from "../../env/index.ts";
-import { newRow, type RowMetadata } from "./row.ts";
+import { newRow, type Row, type RowKind, type RowMetadata } from "./row.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import {
@@ -21,7 +21,6 @@ import {
   versionAt,
   Word,
 } from "./rows/row-layout.ts";
-import type { Row, RowKind } from "./types.ts";
 
 /**
  * The class of an engine row: the byte after the slot in its key. These numbers are stored on disk: never change or
@@ -40,6 +39,8 @@ export const RowClass = {
   expiry: 0x42,
   /** A row of the field expiry index, which lists each hash under the earliest expiry time of its fields. */
   fieldExpiry: 0x43,
+  /** A block of an index segment, which has a key prefix of its own. */
+  indexBlock: 0x44,
   // --- the store's own rows, under key prefix 0
   format: 0x50,
   /** The next unused key prefix. */

@@ -1,7 +1,10 @@
 import { coverageProbe, type Slot } from "../../base/index.ts";
 import { RowClass, type RowCodec } from "./engine-format.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
+import type { IndexFiles } from "./indexes/index-files.ts";
+import type { FrozenRoot } from "./indexes/index-root.ts";
 import type { Keyspaces } from "./keyspaces.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { Block } from "./rows/block-pool.ts";
 import type { FrozenRows, MemoryRows, StaleExpiry } from "./rows/memory-rows.ts";
@@ -18,6 +21,7 @@ export interface FlushDependencies {
   readonly keyspaces: Keyspaces;
   readonly prefixes: Prefixes;
   readonly replacedRows: ReplacedRows;
+  readonly indexFiles: IndexFiles;
 }
 
 /**
@@ -41,6 +45,7 @@ export class FlushJob implements WriteJob {
   readonly #keyspaces: Keyspaces;
   readonly #prefixes: Prefixes;
   readonly #replacedRows: ReplacedRows;
+  readonly #indexFiles: IndexFiles;
   /** True after the freeze. Later changes belong to the next flush. */
   started = false;
   /** These callbacks run when everything that was applied before `begin` is durable. */
@@ -48,6 +53,7 @@ export class FlushJob implements WriteJob {
   readonly freezeListeners: (() => void)[] = [];
   #frozenRows: FrozenRows = { blocks: [], staleExpiries: [] };
   #databases: FrozenDatabase[] = [];
+  readonly #roots: (readonly [FrozenRoot, MemoryKeyspace])[] = [];
   rowsWritten = 0;
   // The following fields are the position at which `fill` resumes in the next event-loop iteration.
   #nextStaleExpiry = 0;
@@ -55,10 +61,13 @@ export class FlushJob implements WriteJob {
   #nextWord = FIRST_WORD;
   #nextDatabase = 0;
   #nextSystemRow = 0;
+  #nextRoot = 0;
+  #nextRootRow = 0;
   /** Iterates over the current database's changes to the field expiry index, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
-  constructor({ codec, rows, keyspaces, prefixes, replacedRows }: FlushDependencies) {
+  constructor({ codec, rows, keyspaces, prefixes, replacedRows, indexFiles }: FlushDependencies) {
+    this.#indexFiles = indexFiles;
     this.#codec = codec;
     this.#rows = rows;
     this.#keyspaces = keyspaces;
@@ -77,6 +86,7 @@ export class FlushJob implements WriteJob {
       keyspace.lifecycle.owner?.onFreeze();
       if (keyspace.corruption === undefined) keyspace.size.save(sizes);
       this.#databases.push(...freeze(keyspace, "changed"));
+      for (const root of keyspace.indexRoots) this.#roots.push([root.freeze(), keyspace]);
     }
     if (this.#databases.length === 0) {
       this.#notifyWaiters();
@@ -93,7 +103,7 @@ export class FlushJob implements WriteJob {
 
   /** Adds rows until `batch.full` says that this iteration has done its share. Returns true once all are added. */
   fill(batch: BatchWriter): boolean {
-    return this.#fillRows(batch) && this.#fillDatabases(batch);
+    return this.#fillRows(batch) && this.#fillDatabases(batch) && this.#fillRoots(batch);
   }
 
   /** Writes the frozen keys and pages. Like the other `#fill` methods, it returns false if it has to pause. */
@@ -160,6 +170,19 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
+  /** Writes the changes of search indexes, which thus always match the keys in the engine. */
+  #fillRoots(batch: BatchWriter): boolean {
+    for (; this.#nextRoot < this.#roots.length; this.#nextRoot += 1) {
+      const [frozen, keyspace] = this.#roots[this.#nextRoot] as readonly [FrozenRoot, MemoryKeyspace];
+      for (; this.#nextRootRow < frozen.rows.length; this.#nextRootRow += 1) {
+        if (batch.full) return false;
+        this.#indexFiles.putFrozen(batch, frozen, keyspace, this.#nextRootRow);
+      }
+      this.#nextRootRow = 0;
+    }
+    return true;
+  }
+
   #fillFieldExpiries(batch: BatchWriter, frozen: FrozenDatabase): boolean {
     const { database, prefix, fieldExpiries, staleFieldExpiries } = frozen;
     if (fieldExpiries.size === 0 && database.changedFieldExpiries.size > 0)
@@ -197,6 +220,7 @@ export class FlushJob implements WriteJob {
   /** Called when LevelDB has synced the write batch to its own log file `engineLogNumber`. */
   written(engineLogNumber: number): void {
     this.#rows.flushed();
+    for (const [{ unpublished }] of this.#roots) for (const segment of unpublished) segment.release();
     for (const frozen of this.#databases) {
       this.#prefixes.onFrozenDurable(frozen);
       const { keyspace, applied } = frozen;

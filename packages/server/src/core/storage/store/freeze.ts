@@ -15,8 +15,12 @@ export interface FrozenDatabase extends FrozenPrefix {
 }
 
 /** Returns true if the keyspace has changes that no flush has frozen yet. */
-export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace): boolean =>
-  flushState.changed || flushState.insideCommand || systemRows.changed || databases.all.some(({ changed }) => changed);
+export const needsFlush = ({ flushState, systemRows, databases, indexRoots }: MemoryKeyspace): boolean =>
+  flushState.changed ||
+  flushState.insideCommand ||
+  systemRows.changed ||
+  databases.all.some(({ changed }) => changed) ||
+  indexRoots.some(({ wantsFlush }) => wantsFlush);
 
 /**
  * Freezes the metadata of a keyspace between two commands, so that one write batch can store it while later commands

@@ -1,4 +1,4 @@
-import { coverageProbe, latin1, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
+import { compareBytes, coverageProbe, latin1, SCAN_STEP_BYTES, type Slot } from "../../base/index.ts";
 import type { Engine, Env, RangeResult } from "../../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { KEY_HEADER_BYTES, PAGE_SLOT_OFFSET, PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./engine-format.ts";
@@ -97,9 +97,18 @@ export class KeyScanner {
     const { prefix } = database;
     const { corruptionCount } = lifecycle;
     const [offset, rowClass] = placementOf(range);
-    const start = rowKey(prefix, (after.slot + offset) as Slot, rowClass, after.key ?? "");
-    const from = after.key === undefined ? start : successor(start);
-    const end = rowKey(prefix, (toSlot + offset) as Slot, (rowClass + 1) as RowClass, "");
+    const { keyPrefix = "" } = range;
+    const isAtStart = after.key === undefined || after.key < keyPrefix;
+    const start = rowKey(
+      prefix,
+      (after.slot + offset) as Slot,
+      rowClass,
+      isAtStart ? keyPrefix : (after.key as string),
+    );
+    const from = isAtStart ? start : successor(start);
+    const end = endOfPrefix(rowKey(prefix, (toSlot + offset) as Slot, rowClass, keyPrefix));
+    // A cursor that another range has left can lie beyond the prefix.
+    if (compareBytes(from, end) > 0) return this.#start({ ...request, range: { ...range, keyPrefix: "" } });
     const unflushed = this.#findUnflushed(database, range, nameOf(from));
     // If the unflushed rows were truncated, the result must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.rows.at(-1)?.name : undefined;
@@ -150,6 +159,7 @@ export class KeyScanner {
       // Keys are compared in place, because most of them lie outside the result and they may be long.
       if (slot === fromSlot && compareKeyAt(block, at, from, NAME_HEADER_LENGTH) < 0) return;
       if (slot === endSlot && last !== undefined && compareKeyAt(block, at, last, NAME_HEADER_LENGTH) > 0) return;
+      if (range.keyPrefix !== undefined && !keyAt(block, at).startsWith(range.keyPrefix)) return;
       const expiresAtMs = kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at);
       const row = range.withRows === true && expiresAtMs !== undefined ? copyRowAt(block, at) : undefined;
       if (rows.push({ name: slotName(slot + offset, rowClass) + keyAt(block, at), expiresAtMs, row }) > keysMax * 2)
@@ -204,6 +214,13 @@ const NAME_HEADER_LENGTH = KEY_HEADER_BYTES - PREFIX_BYTES;
 /** Returns the offset that engine keys add to the slot, and their class. */
 const placementOf = ({ ofPages }: KeyRange): readonly [number, RowClass] =>
   ofPages === true ? [PAGE_SLOT_OFFSET, RowClass.page] : [0, RowClass.primary];
+
+/** Returns the least engine key that is greater than all that start with these bytes. */
+function endOfPrefix(start: Uint8Array): Uint8Array {
+  const end = start.slice(0, start.findLastIndex((byte) => byte < 0xff) + 1);
+  end[end.length - 1] = (end.at(-1) as number) + 1;
+  return end;
+}
 
 const slotName = (slot: number, rowClass: RowClass): string => String.fromCharCode(slot >>> 8, slot & 0xff, rowClass);
 

@@ -2,6 +2,7 @@ import { assert, coverageProbe, type GroupId, type PrefixId, type ReplicaId } fr
 import type { RowCodec } from "./engine-format.ts";
 import type { Fetches } from "./fetches.ts";
 import { freeze } from "./freeze.ts";
+import type { IndexFiles } from "./indexes/index-files.ts";
 import type { KeyIndexLoader } from "./key-index-loader.ts";
 import type { DatabaseDependencies } from "./memory-database.ts";
 import { MemoryKeyspace } from "./memory-keyspace.ts";
@@ -21,6 +22,7 @@ export interface KeyspacesDependencies {
   readonly writes: WriteQueue;
   readonly prefixes: Prefixes;
   readonly replacedRows: ReplacedRows;
+  readonly indexFiles: IndexFiles;
 }
 
 /** The list of the node's keyspaces, one per replica. This class creates, drops and replaces them. */
@@ -117,5 +119,6 @@ export class Keyspaces {
   #remove(keyspace: MemoryKeyspace): void {
     this.#all = this.#all.filter((other) => other !== keyspace);
     keyspace.lifecycle.drop();
+    for (const root of [...keyspace.indexRoots]) this.#dependencies.indexFiles.dropRoot(keyspace, root);
   }
 }

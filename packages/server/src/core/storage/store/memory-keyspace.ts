@@ -15,6 +15,7 @@ import {
 import { Databases } from "./databases.ts";
 import type { Fetches } from "./fetches.ts";
 import { FlushState } from "./flush-state.ts";
+import type { IndexRoot } from "./indexes/index-root.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { DatabaseDependencies, MemoryDatabase } from "./memory-database.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
@@ -26,6 +27,7 @@ import {
   type Expiry,
   type FetchBudget,
   type FetchPriority,
+  type KeyObserver,
   type Keyspace,
   type KeyspaceOwner,
   NO_ROW,
@@ -49,6 +51,8 @@ import {
 export class MemoryKeyspace implements Keyspace {
   /** Set while slots move to another shard, so that rows that change during the move are copied again. */
   observer: RowObserver | undefined;
+  keyObserver: KeyObserver | undefined;
+  readonly indexRoots: IndexRoot[] = [];
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly databases: Databases;
@@ -204,12 +208,14 @@ export class MemoryKeyspace implements Keyspace {
     // Active expiry finds only flushed keys, so a flush is due when the earliest unflushed key expires.
     this.flushState.noteExpiry(row.expiresAtMs);
     this.observer?.changed(slot, key, false);
+    this.keyObserver?.changed(slot, key);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, row);
   }
 
   delete(slot: Slot, key: Uint8Array): void {
     this.#beginWrite();
     this.observer?.changed(slot, key, false);
+    this.keyObserver?.changed(slot, key);
     this.databases.forWrite(slot).put(hashSlotOf(slot), key, null);
   }
 
@@ -230,6 +236,7 @@ export class MemoryKeyspace implements Keyspace {
     if (database === undefined) return undefined;
     this.#beginWrite();
     this.observer?.changed(slot, key, false);
+    this.keyObserver?.changed(slot, key);
     return database.editRowInPlace(hashSlotOf(slot), key, length, version, address);
   }
 
@@ -251,6 +258,7 @@ export class MemoryKeyspace implements Keyspace {
 
   clear(number?: number): void {
     this.observer?.cleared(number);
+    this.keyObserver?.cleared(number);
     this.#beginWrite();
     for (const database of this.databases.all) {
       if (number !== undefined && database.number !== number) continue;

@@ -22,7 +22,9 @@ export function loadKeyspaces(parts: StoreParts, metadata: StoreMetadata, done: 
   addKeyspaces(parts, ofDatabaseZero, () => {
     for (const record of inUse) if (record.database > 0) addOtherDatabase(parts, record);
     for (const { size } of parts.keyspaces.all) size.load();
-    parts.incomingSnapshots.load(incoming, (abandoned) => updateMetadata(parts, metadata.isNew, abandoned, done));
+    parts.incomingSnapshots.load(incoming, (abandoned) =>
+      updateMetadata(parts, metadata.isNew, abandoned, () => parts.indexFiles.load(records, parts.keyspaces.all, done)),
+    );
   });
 }
 

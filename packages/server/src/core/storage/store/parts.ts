@@ -6,6 +6,7 @@ import { ExpiryIndexReader } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { Flusher } from "./flusher.ts";
 import { IncomingSnapshots } from "./incoming-snapshots.ts";
+import { IndexFiles } from "./indexes/index-files.ts";
 import { KeyIndexLoader } from "./key-index-loader.ts";
 import { KeyScanner } from "./key-scanner.ts";
 import { Keyspaces } from "./keyspaces.ts";
@@ -63,6 +64,8 @@ export interface StoreParts {
   readonly allocator: PrefixAllocator;
   /** Writes the snapshots that this node's replicas receive from their leaders. */
   readonly incomingSnapshots: IncomingSnapshots;
+  /** Writes, reads and caches the segments of search indexes. */
+  readonly indexFiles: IndexFiles;
   /** Handles the engine's compactions that have met corrupt data. */
   readonly pausedCompactions: PausedCompactions;
 }
@@ -106,20 +109,14 @@ export function createParts(
   const gc = new PrefixGc(env, engine, codec, writes, (prefix) => allocator.release(prefix));
   const prefixes = new Prefixes(codec, gc, allocator);
   const replacedRows = new ReplacedRows(env, engine, codec);
-  const keyspaces = new Keyspaces({ codec, rows, fetches, keyIndexLoader, writes, prefixes, replacedRows });
-  const flusher = new Flusher({ env, engine, codec, rows, writes, prefixes, keyspaces, replacedRows }, options);
-  const deferred = new DeferredTasks(env);
   const tableBytes = snapshotTableBytes(options);
-  const incomingSnapshots = new IncomingSnapshots({
-    env,
-    engine,
-    codec,
-    writes,
-    prefixes,
-    keyspaces,
-    deferred,
-    tableBytes,
-  });
+  const writing = { env, engine, codec, writes, prefixes };
+  // Several segments may be written at once.
+  const indexFiles = new IndexFiles({ ...writing, gc, allocator, tableBytes: tableBytes / 4 });
+  const keyspaces = new Keyspaces({ ...writing, rows, fetches, keyIndexLoader, replacedRows, indexFiles });
+  const flusher = new Flusher({ ...writing, rows, keyspaces, replacedRows, indexFiles }, options);
+  const deferred = new DeferredTasks(env);
+  const incomingSnapshots = new IncomingSnapshots({ ...writing, keyspaces, deferred, tableBytes });
   const pausedCompactions = new PausedCompactions({ env, flusher, writes, incomingSnapshots });
   engine.watch({
     onFlushedToTables: (engineLogNumber) => flusher.onFlushedToTables(engineLogNumber),
@@ -145,6 +142,7 @@ export function createParts(
     deferred,
     allocator,
     incomingSnapshots,
+    indexFiles,
     pausedCompactions,
   };
 }

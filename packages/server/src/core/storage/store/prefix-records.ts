@@ -13,6 +13,10 @@ export const PrefixStatus = {
   garbage: 3,
   /** The replica's rows were corrupt and were discarded. The system rows remain, so that the replica can vote. */
   corrupt: 4,
+  /** The rows describe a search index of the replica. */
+  indexRoot: 5,
+  /** The rows are blocks of an index segment. They are garbage unless a root lists the prefix. */
+  segment: 6,
 } as const;
 export type PrefixStatus = (typeof PrefixStatus)[keyof typeof PrefixStatus];
 

@@ -25,6 +25,7 @@ import type {
   Expiry,
   ExpiryKind,
   IncomingSnapshot,
+  IndexStore,
   KeyRange,
   Keyspace,
   ScannedKeys,
@@ -59,6 +60,7 @@ export function openStore(env: Env, engine: Engine, options: StoreOptions, ready
 /** A facade: it passes each call to the part that is responsible (`parts.ts`). `Store` documents the methods. */
 class NodeStore implements Store {
   readonly sizes: SlotSizeEstimator;
+  readonly indexes: IndexStore;
   readonly #parts: StoreParts;
   readonly #arena: RowArena;
   readonly #memtableBytesMax: number;
@@ -69,6 +71,13 @@ class NodeStore implements Store {
 
   constructor(parts: StoreParts, options: StoreOptions) {
     this.sizes = parts.sizes;
+    const { indexFiles, keyspaces } = parts;
+    this.indexes = {
+      rootsOf: (keyspace) => keyspaces.require(keyspace).indexRoots,
+      createRoot: (keyspace) => indexFiles.createRoot(keyspaces.require(keyspace)),
+      dropRoot: (keyspace, root) => indexFiles.dropRoot(keyspace as MemoryKeyspace, root),
+      createSegment: (done) => indexFiles.createSegment(done),
+    };
     this.#parts = parts;
     this.#arena = parts.rows.arena;
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
@@ -83,14 +92,24 @@ class NodeStore implements Store {
     if (this.#closed) return;
     this.#parts.deferred.runIteration();
     const { env, rows, fetches, keyIndexLoader, flusher, writes } = this.#parts;
-    const hasMoreToEvict = rows.evict(EVICT_ROWS_PER_ITERATION, this.#cacheBytesMax);
+    const hasMoreToEvict = rows.evict(EVICT_ROWS_PER_ITERATION, this.#cacheBytesMax - this.#evictBlocks());
     if (hasMoreToEvict) env.requestIteration();
     if (this.#parts.keyIndexShrinker.run()) env.requestIteration();
     fetches.runIteration(hasMoreToEvict);
     keyIndexLoader.runIteration();
     this.#parts.replacedRows.runIteration();
+    this.#parts.indexFiles.reader.runIteration();
     flusher.flushIfLarge();
     writes.runIteration();
+  }
+
+  /** Rows and the blocks of indexes may each take half of the cache, and whatever the other leaves. Returns the blocks' share. */
+  #evictBlocks(): number {
+    const { cache } = this.#parts.indexFiles;
+    if (cache.bytes === 0) return 0;
+    const half = this.#cacheBytesMax / 2;
+    cache.evict(Math.max(half, this.#cacheBytesMax - this.#arena.cacheBytes));
+    return Math.floor(Math.min(half, cache.bytes));
   }
 
   tick(isDiskNearlyFull = false): void {
@@ -244,7 +263,7 @@ class NodeStore implements Store {
   }
 
   get cacheBytes(): number {
-    return this.#arena.cacheBytes;
+    return this.#arena.cacheBytes + this.#parts.indexFiles.cache.bytes;
   }
 
   limitCache(bytes: number): void {

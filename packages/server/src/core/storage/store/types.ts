@@ -7,6 +7,8 @@
  * - An *event* is one call into core from outside, such as a completed disk write. Nothing else runs until it returns.
  */
 import type { GroupId, Index, Level, PrefixId, ReplicaId, SherdError, Slot, SlotRange } from "../../base/index.ts";
+import type { IndexRoot } from "./indexes/index-root.ts";
+import type { SegmentFile } from "./indexes/segment-file.ts";
 import type { PinnedRows } from "./pinned-rows.ts";
 import type { Row, RowKind, RowMetadata } from "./row.ts";
 import type { KeyspaceSize } from "./size/keyspace-size.ts";
@@ -65,6 +67,8 @@ export interface KeyRange {
   readonly withRows?: boolean;
   /** Reads past any number of tombstones. By default, many of them end the step early. */
   readonly passesTombstones?: boolean;
+  /** Scans only the keys that start with this. The range must be one slot. */
+  readonly keyPrefix?: string;
   /** Scans the names of pages instead of keys. */
   readonly ofPages?: boolean;
   /**
@@ -147,6 +151,13 @@ export interface RowObserver {
   cleared(database: number | undefined): void;
   /** The keyspace's owner calls this after a SWAPDB, with the clients' numbers. */
   swapped?(one: number, other: number): void;
+}
+
+/** Learns which keys of a keyspace are about to change. A change of a value's pages always changes its head row too. */
+export interface KeyObserver {
+  /** `key` is valid only during the call. The observer may call `Keyspace.expiryOf` for it. */
+  changed(slot: Slot, key: Uint8Array): void;
+  cleared(database: number | undefined): void;
 }
 
 /** One of the numbered Redis databases of a keyspace. */
@@ -304,6 +315,8 @@ export interface Keyspace {
   setOwner(owner: KeyspaceOwner): void;
   /** Set while slots move to another shard, and in the mirror of a standby, so that changed keys are copied again. */
   observer?: RowObserver | undefined;
+  /** Set while the keyspace has search indexes. */
+  keyObserver?: KeyObserver | undefined;
 }
 
 /** A point-in-time view of a keyspace, as chunks to send to another replica. */
@@ -353,6 +366,7 @@ export interface IncomingSnapshot {
 /** The keyspaces of all replicas on a node. */
 export interface Store {
   readonly sizes: SlotSizeEstimator;
+  readonly indexes: IndexStore;
   /** The keyspace of each replica. Those of incoming snapshots are not included. */
   readonly keyspaces: readonly Keyspace[];
   /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
@@ -452,6 +466,15 @@ export interface Store {
   readonly stats: StoreStats;
   /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
+}
+
+/** Stores search indexes. A keyspace's roots are dropped with it. */
+export interface IndexStore {
+  rootsOf(keyspace: Keyspace): readonly IndexRoot[];
+  createRoot(keyspace: Keyspace): IndexRoot;
+  dropRoot(keyspace: Keyspace, root: IndexRoot): void;
+  /** `done` may be called at once. */
+  createSegment(done: (file: SegmentFile) => void): void;
 }
 
 /** A change to the earliest field expiry of a hash. The value 0 means that no field has a TTL. */

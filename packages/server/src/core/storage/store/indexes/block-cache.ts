@@ -1,0 +1,52 @@
+/** The memory of a cached block besides its bytes. */
+const BLOCK_OVERHEAD_BYTES = 256;
+
+export interface CachedBlock {
+  readonly bytes: Uint8Array;
+  readonly number: number;
+  /** The cached blocks of the same segment, by their numbers. */
+  readonly siblings: Map<number, CachedBlock>;
+  isUsed: boolean;
+}
+
+/** Evicts the blocks of index segments with the clock algorithm. A block that a search still holds stays valid. */
+export class BlockCache {
+  bytes = 0;
+  /** The blocks before `#hand` have been passed. */
+  #queue: (CachedBlock | undefined)[] = [];
+  #hand = 0;
+
+  add(siblings: Map<number, CachedBlock>, number: number, bytes: Uint8Array): void {
+    if (siblings.has(number)) return;
+    const block = { bytes, number, siblings, isUsed: false };
+    siblings.set(number, block);
+    this.#queue.push(block);
+    this.bytes += bytes.length + BLOCK_OVERHEAD_BYTES;
+  }
+
+  /** Removes the blocks of a deleted segment. */
+  removeAll(siblings: Map<number, CachedBlock>): void {
+    if (siblings.size === 0) return;
+    for (const block of siblings.values()) this.#remove(block);
+    this.#queue = this.#queue.filter((block) => block !== undefined && block.siblings !== siblings);
+    this.#hand = 0;
+  }
+
+  evict(bytesMax: number): void {
+    while (this.bytes > Math.max(0, bytesMax)) {
+      const block = this.#queue[this.#hand] as CachedBlock;
+      this.#queue[this.#hand++] = undefined;
+      if (block.isUsed) this.#queue.push(block);
+      else this.#remove(block);
+      block.isUsed = false;
+    }
+    if (this.#hand === 0 || 2 * this.#hand < this.#queue.length) return;
+    this.#queue = this.#queue.slice(this.#hand);
+    this.#hand = 0;
+  }
+
+  #remove({ bytes, number, siblings }: CachedBlock): void {
+    siblings.delete(number);
+    this.bytes -= bytes.length + BLOCK_OVERHEAD_BYTES;
+  }
+}
