@@ -67,6 +67,7 @@ const mayImport = {
   ],
   node: [
     "archive",
+    "indexing",
     "comparison",
     "recovery",
     "coordinator",

@@ -13,6 +13,7 @@ import type { Disk, Engine, Env } from "../core/env/index.ts";
 import { hasPasswords } from "../core/execution/acl/index.ts";
 import { replyLimitsFor } from "../core/execution/admission/index.ts";
 import { commandByOpcode } from "../core/execution/commands/index.ts";
+import { indexLimitsFor } from "../core/execution/indexing/index.ts";
 import { LuaRuntimes } from "../core/execution/scripting/index.ts";
 import { type Node, openNode, TickClock } from "../core/node/index.ts";
 import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/index.ts";
@@ -266,6 +267,7 @@ async function openNodeOn(
         map: parts.map,
         commandOf: commandByOpcode,
         shardLimits: { replies: replyLimitsFor(config.budget) },
+        indexLimits: indexLimitsFor(config.budget),
         batchBytesMax: config.budget.inputBytes + config.budget.outputBytes,
         scripts: new LuaRuntimes(
           (file) => readFileSync(new URL(file, WASM_FOLDER)),

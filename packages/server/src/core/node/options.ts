@@ -2,6 +2,7 @@ import type { LargeRequestLimits } from "../base/index.ts";
 import { type ApplyMarker, type Disk, type DiskOperation, type Env, type PeerLinks } from "../env/index.ts";
 import type { AdmissionLimits } from "../execution/admission/index.ts";
 import type { CommandSpec } from "../execution/commands/index.ts";
+import type { IndexLimits } from "../execution/indexing/index.ts";
 import type { LuaRuntimes } from "../execution/scripting/index.ts";
 import type { ShardLimits } from "../execution/state-machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -46,6 +47,7 @@ export interface NodeOptions {
   readonly largeRequests?: LargeRequestLimits | undefined;
   /** A shard without slots and rows is removed after this time. Defaults to the lifetime of an idle session. */
   readonly emptyShardMs?: number | undefined;
+  readonly indexLimits?: IndexLimits | undefined;
   readonly moveLimits?: MoveLimits | undefined;
   /** For tests: cross-shard batches skip their fetch even where rows are often stale. */
   readonly skipsFetchesEagerly?: boolean | undefined;

@@ -13,6 +13,7 @@ import {
 import { type Clock, type Env, type PeerLinks, recordEvent } from "../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler } from "../execution/commands/index.ts";
+import { IndexResources } from "../execution/indexing/index.ts";
 import { type ScriptDependencies, type ScriptEffect } from "../execution/scripting/index.ts";
 import {
   type ComparedRange,
@@ -109,6 +110,7 @@ export class ReplicaHost implements HostingNode {
   readonly largeRequests: LargeRequestLimits;
   readonly moveLimits: NodeOptions["moveLimits"];
   readonly transferLocks: TransferLocks;
+  readonly indexing: IndexResources;
   /** The copies that have begun again, by their cause. */
   readonly copyRestarts: Map<CopyFailure, number> = new Map();
   /** Statistics that all shards on this node share: the commands per slot, and the keyspace hits and misses. */
@@ -129,6 +131,7 @@ export class ReplicaHost implements HostingNode {
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
     this.moveLimits = options.moveLimits;
+    this.indexing = new IndexResources(options.indexLimits);
     this.transferLocks = new TransferLocks(this.env, {
       all: () => Array.from(deps.replicas.values(), ({ transfers }) => transfers),
       isExempt: (holder) =>

@@ -31,6 +31,8 @@ export { Packer, packer } from "./families/collections/packer.ts";
 export { type ConnectionState, type NodeView, proxyCommands, type Topology } from "./families/connection/proxy.ts";
 export { closeSession, once, openSession } from "./families/connection/sessions.ts";
 export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/expired-fields.ts";
+export { Hash } from "./families/hashes/hash-slow-path.ts";
+export { StoredDocument } from "./families/json/stored-document.ts";
 export { databaseNamed } from "./families/keys/databases.ts";
 export { suspensionSteps } from "./families/keys/expiry-suspension.ts";
 export { areUnchanged, decodeObservation, type Observation } from "./families/keys/observe.ts";
@@ -186,7 +188,7 @@ export {
   verbatim,
 } from "./machinery/replies/replies.ts";
 export { REPLY_MEMORY_FULL, replyLimitText, replyTooLarge, valuesTooLong } from "./machinery/replies/reply-errors.ts";
-export { runHandler } from "./machinery/runtime/abort.ts";
+export { ReplyError, runHandler } from "./machinery/runtime/abort.ts";
 export * from "./machinery/runtime/exceptions.ts";
 export {
   EMPTY_LAST_PAGE,

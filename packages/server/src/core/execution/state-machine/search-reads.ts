@@ -120,21 +120,13 @@ export const encodeSearchProgress = (progress: SearchProgress): Reply => bulk(PR
 export const encodeShardResult = (result: ShardResult): Reply =>
   array([bulk(HEADER_CODEC.encode(result)), array(result.contents)]);
 
-/** Returns undefined for any other reply, such as an error. */
-export function decodeSearchReply(reply: Reply): ShardResult | SearchProgress | undefined {
-  if (reply.type === "bulk") return PROGRESS_CODEC.decode(reply.bytes);
-  const [header, contents] = reply.type === "array" ? reply.items : [];
-  if (header?.type !== "bulk" || contents?.type !== "array") return undefined;
-  return { ...HEADER_CODEC.decode(header.bytes), contents: contents.items };
-}
-
 /** A `ShardResult` whose hits are decoded one at a time, because there may be a million. */
 export interface ResultReader extends Omit<ShardResult, "hits"> {
   readonly hitCount: number;
   nextHit(): Hit | undefined;
 }
 
-/** Works like `decodeSearchReply`, in a time that does not depend on the number of hits. */
+/** Returns undefined for any other reply, such as an error. Its time does not depend on the number of hits. */
 export function readSearchReply(reply: Reply): ResultReader | SearchProgress | undefined {
   if (reply.type === "bulk") return PROGRESS_CODEC.decode(reply.bytes);
   const [header, contents] = reply.type === "array" ? reply.items : [];

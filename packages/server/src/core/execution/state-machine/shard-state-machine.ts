@@ -11,6 +11,7 @@ import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import { COMMAND_SKIPPED, type CommandGate, type LoggedCommand } from "./command-gate.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import type { CommandState } from "./command-state.ts";
+import { DocumentSource } from "./document-source.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, ShardFeature } from "./feature.ts";
 import { type Features, featuresOf } from "./features/all.ts";
@@ -57,6 +58,7 @@ export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
+  readonly documents: DocumentSource;
   commandCount = 0;
   readonly #state: CommandState;
   readonly #commandOf: CommandOf;
@@ -106,6 +108,7 @@ export class ShardStateMachine implements StateMachine {
     this.#runner = new CommandRunner(this.#state, this.#features.messages, this.#clockCheckBytes);
     this.keyspace = new ShardKeyspaceView(keyspace, this.#state.counts, this.#state.databases);
     this.reads = new ShardReader(this.#state, this.#features.fence);
+    this.documents = new DocumentSource(this.#state, this.#features.fence);
   }
 
   get level(): Level {

@@ -10,6 +10,7 @@ import type { ClientSessionLimits } from "./client-sessions.ts";
 import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
 import { type CommandGate, type LoggedCommand } from "./command-gate.ts";
 import type { CommandLimits } from "./command-limits.ts";
+import type { DocumentSource } from "./document-source.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import type { ComparisonFeature } from "./features/comparison.ts";
 import { type Decisions } from "./features/decisions.ts";
@@ -165,6 +166,8 @@ export interface StateMachine {
   readonly decisions?: Decisions;
   /** What the leader needs to move slots to another shard. */
   readonly slotSource?: SlotSource;
+  /** What search indexes are made from. Only shards have this. */
+  readonly documents?: DocumentSource;
   /** The state of the comparison of replicas. The meta group has none. */
   readonly comparison?: Pick<ComparisonFeature, "progress" | "takeRange">;
   /** The group's leaders may hold read leases. Only shards have this. */

@@ -158,7 +158,8 @@ export class Applier {
       // the next flush has captured them. That flush wakes this replica when it begins.
       if (this.#replica.clusterSnapshots.awaitsFlush) return false;
       const entry = this.#queue.next();
-      if (entry === undefined) return false;
+      // The indexes wake this replica when they have caught up, or when a search ends its pause.
+      if (entry === undefined || this.#replica.indexes?.holdsApplying === true) return false;
       this.stop = this.#replica.failures.stopIn(entry, this.#stateMachine);
       if (this.stop !== undefined) return false;
       // After an election, the previous leader may still serve reads under its lease. Those reads would miss a write
@@ -233,6 +234,7 @@ export class Applier {
       return failures.fail(entry, this.#stateMachine, error);
     } finally {
       failures.endApply(entry);
+      this.#replica.indexes?.sync();
       // This call tells the store that no command is half done, so that a flush may begin. It is in `finally` because
       // `apply` can throw at an undecodable command after it has applied earlier ones.
       if (applied.commandsApplied > commandsApplied) this.#keyspace.setAppliedIndex(applied.index);

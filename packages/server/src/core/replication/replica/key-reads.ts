@@ -16,18 +16,29 @@ import {
   SMALL_SLOT_KEYS,
   withDatabaseNumber,
 } from "../../base/index.ts";
-import { array, bulk, integer, NEEDS_COORDINATOR, NIL, OK, type Reply } from "../../execution/commands/index.ts";
+import {
+  array,
+  bulk,
+  integer,
+  NEEDS_COORDINATOR,
+  NIL,
+  OK,
+  type Reply,
+  SLOT_NOT_SERVED,
+} from "../../execution/commands/index.ts";
 import {
   decodeKeyScanRequest,
   decodeLastSlot,
   EXPORT_ROWS,
   encodeDatabaseCounts,
   encodeKeyScanReply,
+  INDEX_STATUS,
   KEY_SCAN,
   KEY_WAIT,
   type KeyScanRequest,
   type LockingBatch,
   RANDOM_KEY,
+  SEARCH,
   SHARD_KEYS,
   SLOT_STATS,
   SNAPSHOT_FLUSH,
@@ -42,7 +53,7 @@ import type { ClusterSnapshotPins } from "./cluster-snapshot-pins.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { SlotExports } from "./slot-export.ts";
 import { readSlotStats } from "./slot-stats.ts";
-import type { NodeServices, Request } from "./types.ts";
+import type { NodeServices, ReplicaView, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the scan step early. */
 export const MATCH_STEPS_MAX = 500_000;
@@ -57,6 +68,7 @@ interface ReadReplica {
   readonly stateMachine: StateMachine;
   readonly keyspace: Keyspace;
   readonly clusterSnapshots: ClusterSnapshotPins;
+  readonly indexes?: ReplicaView["indexes"];
 }
 
 /** What a read needs to judge whether a key has expired. */
@@ -124,12 +136,22 @@ export class KeyReads {
       return this.#replica.clusterSnapshots.read(read, (reply) => done(reply, false));
     }
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
+    if (spec === SEARCH || spec === INDEX_STATUS) return this.#readIndex(spec === SEARCH, args, clockMs, done);
     const database = databaseOf(at);
     const now = this.#nowIn(database, clockMs);
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#randomKey(database, now, done);
     else if (spec === SHARD_KEYS) done(this.#countShardKeys(database, args.length > 0), false);
     else done(this.#countSlotKeys(at, args[0]), false);
+  }
+
+  #readIndex(isSearch: boolean, args: readonly Uint8Array[], clockMs: number, done: Done): void {
+    const { indexes } = this.#replica;
+    if (indexes === undefined) return done(SLOT_NOT_SERVED, false);
+    if (!isSearch) return done(indexes.statusReply(latin1(args[0] as Uint8Array)), false);
+    indexes.searches.poll(args, clockMs, ({ reply, awaitsLogTime = false, isBlockedByLock }) =>
+      done(reply, awaitsLogTime, isBlockedByLock),
+    );
   }
 
   /** Follows the rules of `RowLookups.isUnexpired`. */

@@ -20,7 +20,7 @@ import { KeyReads } from "./key-reads.ts";
 import { LogTimeWaits, type Writer } from "./log-time-waits.ts";
 import type { OverdueCheck } from "./overdue-check.ts";
 import { PendingRead, unpin } from "./pending-read.ts";
-import type { NodeServices, PendingRequest } from "./types.ts";
+import type { NodeServices, PendingRequest, ReplicaView } from "./types.ts";
 
 /** What serving reads needs of the replica. */
 export interface ServingReplica {
@@ -29,6 +29,7 @@ export interface ServingReplica {
   readonly keyspace: Keyspace;
   readonly leads: boolean;
   readonly clusterSnapshots: ClusterSnapshotPins;
+  readonly indexes?: ReplicaView["indexes"];
 }
 
 /** The clock is read after this many cheap reads. */
@@ -457,8 +458,9 @@ export class ReadServer {
     const { request, args } = pending.read;
     // A scan or a count may include any key, so it waits for the cross-shard batch that holds locks when it arrives,
     // but for a later one only if `KeyReads` asks for that. Scans, counts and RANDOMKEY have the opcodes below
-    // `keyWait`, except for the statistics of slots.
-    const seesAllKeys = request.spec.opcode < Opcode.keyWait || request.spec.opcode === Opcode.slotStats;
+    // `keyWait`, except for the statistics of slots and the reads of indexes.
+    const { opcode } = request.spec;
+    const seesAllKeys = opcode < Opcode.keyWait || opcode === Opcode.slotStats || opcode >= Opcode.search;
     const mayMeetLocks = !pending.allowStale && pending.awaitedBatch === undefined && seesAllKeys;
     if (mayMeetLocks && this.#replica.stateMachine.lockingBatch !== undefined) return this.#waitForUnlock(pending);
     // The time is fixed for the same reason as in `#runWithin`.

@@ -185,7 +185,8 @@ export class ReplicaRequests {
 
   #mayPropose(): boolean {
     const { store } = this.#node;
-    const isReady = !this.#isPausedUntilTick && !store.full && this.proposals.canPropose(this.#replica.term);
+    const hasRoom = !store.full && this.#replica.indexes?.slowsWrites !== true;
+    const isReady = !this.#isPausedUntilTick && hasRoom && this.proposals.canPropose(this.#replica.term);
     const isOverdue = this.#waitedTicks >= THROTTLED_TICKS_MAX && this.proposals.inLogCount === 0;
     this.isThrottled = isReady && !isOverdue && this.proposals.inLogBytes >= store.writeAllowanceBytes;
     return isReady && !this.isThrottled;

@@ -1,4 +1,5 @@
 import { type Index, rulesAt, type SherdError } from "../../base/index.ts";
+import { ShardIndexes } from "../../execution/indexing/index.ts";
 import {
   type AppliedState,
   type LeaderJob,
@@ -32,6 +33,7 @@ export class ReplicaState implements KeyspaceOwner {
   readonly clusterSnapshots: ClusterSnapshotPins;
   stateMachine: StateMachine;
   applier: Applier;
+  indexes: ShardIndexes | undefined;
   /** The applied index that the store has durably flushed. */
   durable: Index;
   /** Up to this index the rows are in SSTables, so the store needs neither the node's WAL nor the engine's. */
@@ -67,6 +69,9 @@ export class ReplicaState implements KeyspaceOwner {
     // a snapshot of it.
     this.#replica.onFrozen(this.stateMachine.applied);
     this.keyspace.setOwner(this);
+    const { keyspace, stateMachine } = this;
+    if (stateMachine.documents !== undefined)
+      this.indexes = new ShardIndexes(this.#node, keyspace, stateMachine.documents, () => this.#replica.wake());
   }
 
   /**
@@ -84,10 +89,18 @@ export class ReplicaState implements KeyspaceOwner {
   close(): void {
     this.applier.close();
     this.clusterSnapshots.close();
+    this.#closeIndexes();
+  }
+
+  #closeIndexes(): void {
+    const { indexes } = this;
+    this.indexes = undefined;
+    indexes?.close();
   }
 
   tickJobs(nowMs: number): void {
     this.clusterSnapshots.tick(nowMs);
+    this.indexes?.tick(nowMs);
     for (const job of this.#jobs) job.tick(nowMs);
   }
 
@@ -101,6 +114,7 @@ export class ReplicaState implements KeyspaceOwner {
   becomeVoteOnly(): void {
     const { applied } = this.stateMachine;
     this.clusterSnapshots.close();
+    this.#closeIndexes();
     putVoteOnlyRows(this.keyspace, applied, applied.confState, applied.logTimeMs, applied.index);
     this.stateMachine = this.#node.createStateMachine(this.keyspace);
     this.applier = this.applier.continueWith(this.stateMachine);
@@ -121,6 +135,7 @@ export class ReplicaState implements KeyspaceOwner {
 
   onFreeze(): void {
     this.stateMachine.saveSystemRows();
+    this.indexes?.onFreeze();
     if (this.keyspace.corruption === undefined && rulesAt(this.stateMachine.level).comparesHistories)
       this.#replica.history.save(this.keyspace);
     this.#frozenLogTimeMs = this.stateMachine.applied.logTimeMs;

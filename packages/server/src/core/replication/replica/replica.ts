@@ -13,6 +13,7 @@ import {
   term as toTerm,
 } from "../../base/index.ts";
 import { recordEvent } from "../../env/index.ts";
+import type { ShardIndexes } from "../../execution/indexing/index.ts";
 import type { AppliedState, StateMachine } from "../../execution/state-machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type GroupStart, type Ready, Role } from "../../raft/index.ts";
 import type { Keyspace } from "../../storage/store/index.ts";
@@ -112,6 +113,10 @@ export class Replica implements ReplicaView, StateEvents {
 
   get clusterSnapshots(): ClusterSnapshotPins {
     return this.#state.clusterSnapshots;
+  }
+
+  get indexes(): ShardIndexes | undefined {
+    return this.#state.indexes;
   }
 
   get applied(): Index {

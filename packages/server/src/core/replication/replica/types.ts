@@ -11,6 +11,7 @@ import {
 import type { Clock, Env } from "../../env/index.ts";
 import type { AdmissionControl, WorkMeter } from "../../execution/admission/index.ts";
 import { type CommandSpec, type ExceptionHandler, type Reply } from "../../execution/commands/index.ts";
+import type { IndexResources, ShardIndexes } from "../../execution/indexing/index.ts";
 import type {
   ComparedRange,
   EvictionServices,
@@ -135,6 +136,7 @@ export interface NodeServices {
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   readonly eviction?: EvictionServices;
+  readonly indexing: IndexResources;
   isDiskNearlyFull(): boolean;
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
@@ -202,6 +204,8 @@ export interface ReplicaView {
   /** The applied index up to which the store has flushed the rows. */
   readonly durable: Index;
   readonly clusterSnapshots: ClusterSnapshotPins;
+  /** It is undefined in the meta group and in a vote-only replica. */
+  readonly indexes?: ShardIndexes | undefined;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
   wake(): void;
 }

@@ -1,0 +1,60 @@
+import type { MemoryBudget } from "../../base/index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** The sizes and times of search indexes. They affect no result. The simulator lowers them so that short runs reach them. */
+export interface IndexLimits {
+  /** See `SegmentOptions`. */
+  readonly blockBytes: number;
+  readonly windowDocuments: number;
+  /**
+   * The *tail* of an index is what is only in memory. It is written to disk after this many changes of keys, which
+   * bounds what a restart reads again, at this size, or at this age.
+   */
+  readonly tailKeys: number;
+  readonly tailBytes: number;
+  readonly tailMs: number;
+  /** The tails of all indexes on a node share this size. Each may be in memory about three times. */
+  readonly allTailsBytes: number;
+  /** Segments are merged when this many have a similar size. */
+  readonly mergeFactor: number;
+  /** Segments with this many live documents, or with half a KiB for each, are not merged with others. */
+  readonly finalDocuments: number;
+  /** With this many marks, the index reads their keys at once. With four times as many, leaders propose no writes. */
+  readonly dueMarks: number;
+  /** Further marks make their slots dirty instead. */
+  readonly marksBytesMax: number;
+  /** The number of keys in one step of a scan. */
+  readonly scanKeys: number;
+  /** An index that no definition needs is kept current for this long, in case it is created again. */
+  readonly unusedMs: number;
+  /** A search whose results keep changing pauses applying for at most this long. */
+  readonly pauseMs: number;
+  /** The memory of all running searches on a node. */
+  readonly searchBytesMax: number;
+}
+
+export const INDEX_LIMITS: IndexLimits = {
+  blockBytes: 8 * KIB,
+  windowDocuments: 16_384,
+  tailKeys: 16_384,
+  tailBytes: 12 * MIB,
+  tailMs: 10_000,
+  allTailsBytes: 64 * MIB,
+  mergeFactor: 8,
+  finalDocuments: 2 ** 18,
+  dueMarks: 1_024,
+  marksBytesMax: 64 * MIB,
+  scanKeys: 4_096,
+  unusedMs: 60_000,
+  pauseMs: 500,
+  searchBytesMax: 1_024 * MIB,
+};
+
+export const indexLimitsFor = ({ totalBytes }: MemoryBudget): IndexLimits => ({
+  ...INDEX_LIMITS,
+  allTailsBytes: Math.min(INDEX_LIMITS.allTailsBytes, totalBytes / 32),
+  marksBytesMax: Math.min(INDEX_LIMITS.marksBytesMax, totalBytes / 16),
+  searchBytesMax: Math.min(INDEX_LIMITS.searchBytesMax, totalBytes / 4),
+});

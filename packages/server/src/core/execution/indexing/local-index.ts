@@ -1,0 +1,441 @@
+import {
+  ALL_SLOTS,
+  coverageProbe,
+  latin1,
+  latin1Bytes,
+  SLOT_COUNT,
+  type Slot,
+  type SlotRange,
+} from "../../base/index.ts";
+import type { Schema } from "../../search/index.ts";
+import {
+  documentsOfKeys,
+  liveCountOf,
+  MemoryBlocks,
+  overlapped,
+  Segment,
+  type SegmentOptions,
+  type SegmentState,
+  type Work,
+  wantedKeysOf,
+  withoutSlots,
+} from "../../segments/index.ts";
+import type { IndexRoot } from "../../storage/store/index.ts";
+import type { IndexStatus } from "../state-machine/index.ts";
+import { Batch, type Failures } from "./batch.ts";
+import { DirtySlots } from "./dirty-slots.ts";
+import { type LoadedIndex, Manifest } from "./manifest.ts";
+import { type JournalPosition, Marks } from "./marks.ts";
+import { readDocuments } from "./read-documents.ts";
+import { type ListedSegment, releaseAll, SegmentList } from "./segment-list.ts";
+import type { IndexedShard } from "./services.ts";
+import { scanStep } from "./slot-scan.ts";
+import { Task } from "./task.ts";
+
+/** Leaders propose no writes at this many times `dueMarks`, and no replica applies any at the second factor. */
+const SLOWING_MARKS_FACTOR = 4;
+const HOLDING_MARKS_FACTOR = 32;
+/** If new marks have arrived during this many rounds in a row while a search waits, applying pauses for the next. */
+const UNFINISHED_ROUNDS_MAX = 2;
+/** This many segments look up the keys of a batch at once. */
+const OVERLAPPED_SEGMENTS = 4;
+
+/** A search that waits for the index to be current. */
+export interface ViewRequest {
+  /** Called at the moment whose state the view will show. */
+  onCut(): void;
+  /** Called with the segments of that moment, or without any if the index has been closed. */
+  onView(segments: readonly ListedSegment[] | undefined): void;
+}
+
+/** How much of the marks and scans a set of documents reflects. */
+interface Coverage extends JournalPosition {
+  readonly steps: number;
+}
+
+const covers = (one: Coverage, other: Coverage): boolean => one.marks >= other.marks && one.steps >= other.steps;
+
+/**
+ * One replica's index for one schema. A change of a key only *marks* it. One task does the rest, in this order:
+ * 1. A *round* reads the marked keys into the batch, and a scan does the same for dirty slots.
+ * 2. A *commit* makes a segment in memory of the batch, and kills the keys' older documents in the same event.
+ * 3. The segments in memory are written to disk, after which the next flush publishes them and shortens the journal.
+ *
+ * Invariant: in the engine, every key whose row differs from the published segments is in the journal or in a dirty slot.
+ */
+export class LocalIndex {
+  readonly schema: Schema;
+  readonly options: SegmentOptions;
+  readonly prefixes: readonly Uint8Array[];
+  readonly root: IndexRoot;
+  isStopped = false;
+  readonly #shard: IndexedShard;
+  readonly #onError: (error: unknown) => void;
+  readonly #marks: Marks;
+  readonly #slots: DirtySlots = new DirtySlots();
+  readonly #batch: Batch;
+  readonly #segments: SegmentList;
+  readonly #manifest: Manifest;
+  #failures: Failures;
+  #task: Task | undefined;
+  /** Resumes the task, while it waits for the tail to be written. */
+  #onProgress: (() => void) | undefined;
+  readonly #requests: Set<ViewRequest> = new Set();
+  /** The requests whose cut has been made, and whose commit is running. */
+  #cut: ViewRequest[] = [];
+  #unfinishedRounds = 0;
+  /** What the batch and the segments reflect; what the segments alone do; and what is on disk, or on its way there. */
+  #read: Coverage;
+  #committed: Coverage;
+  #storing: Coverage;
+  #stored: Coverage;
+  #memoryBytes = 0;
+  #tailSinceMs: number | undefined;
+  #isTailOld = false;
+  #hasOldMarks = false;
+
+  constructor(
+    shard: IndexedShard,
+    schema: Schema,
+    root: IndexRoot,
+    loaded: LoadedIndex | undefined,
+    onError: (error: unknown) => void,
+  ) {
+    const { node, source } = shard;
+    const { blockBytes, windowDocuments } = node.indexing.limits;
+    this.#shard = shard;
+    this.schema = schema;
+    this.root = root;
+    this.#onError = onError;
+    this.prefixes = schema.prefixes.map(latin1Bytes);
+    this.options = { seed: loaded?.seed ?? node.env.random32() >>> 0, blockBytes, windowDocuments };
+    this.#failures = loaded?.failures ?? { count: 0, lastKey: "", lastReason: "" };
+    this.#manifest = new Manifest(shard, root, schema.id, loaded);
+    this.#segments = new SegmentList(
+      node,
+      this.options,
+      { onMerged: () => this.wake(), onError },
+      loaded?.segments ?? [],
+    );
+    this.#batch = new Batch(source, schema, this.options, {
+      onFailure: (key, lastReason) => {
+        this.#failures = { count: this.#failures.count + 1, lastKey: latin1(key), lastReason };
+      },
+      onDeferred: (slot) => this.#slots.add({ from: slot, to: slot }),
+    });
+    this.#marks = new Marks(this.options.seed);
+    this.#stored = { bytes: loaded?.journalFrom ?? 0, marks: 0, steps: 0 };
+    [this.#read, this.#committed, this.#storing] = [this.#stored, this.#stored, this.#stored];
+    if (loaded !== undefined) this.#marks.load(loaded.rows, loaded.journalFrom);
+    for (const range of loaded?.dirtySlots ?? [ALL_SLOTS]) this.#slots.add(range);
+    this.#hasOldMarks = true;
+    this.wake();
+  }
+
+  // --- The replica's side
+
+  mark(slot: Slot, key: Uint8Array, existed: boolean): void {
+    const { marksBytesMax, dueMarks } = this.#shard.node.indexing.limits;
+    if (this.#marks.open.keys.memoryBytes >= marksBytesMax) {
+      coverageProbe("index: marks overflow");
+      return this.#slots.add({ from: slot, to: slot });
+    }
+    this.#marks.add(slot, key, existed);
+    if (this.#marks.size === dueMarks) this.wake();
+  }
+
+  get slowsWrites(): boolean {
+    const { dueMarks } = this.#shard.node.indexing.limits;
+    return this.#marks.size >= SLOWING_MARKS_FACTOR * dueMarks || this.#isBacklogged;
+  }
+
+  get holdsApplying(): boolean {
+    if (this.#holdsForSearch) return true;
+    return this.#marks.size >= HOLDING_MARKS_FACTOR * this.#shard.node.indexing.limits.dueMarks;
+  }
+
+  tick(nowMs: number): void {
+    const { limits, tails } = this.#shard.node.indexing;
+    const hasTail = !covers(this.#stored, this.#read);
+    if (hasTail) tails.add(this);
+    else tails.delete(this);
+    this.#tailSinceMs = covers(this.#storing, this.#read) ? undefined : (this.#tailSinceMs ?? nowMs);
+    this.#isTailOld = nowMs - (this.#tailSinceMs ?? nowMs) >= limits.tailMs;
+    this.#hasOldMarks = this.#marks.size > 0;
+    this.#segments.maintain();
+    if (this.#hasOldMarks || this.#isStoreDue || this.#dirtyRun !== undefined || this.#onProgress !== undefined)
+      this.wake();
+  }
+
+  /** Puts the index into the flush that is about to begin. */
+  onFreeze(): void {
+    const [journalFrom, dirtySlots] = [this.#stored.bytes, this.#slots.unstored];
+    this.#marks.store(this.root, journalFrom);
+    this.#manifest.store(
+      { seed: this.options.seed, journalFrom, dirtySlots, failures: this.#failures },
+      this.#segments.all,
+    );
+  }
+
+  drop(): void {
+    const { node, keyspace } = this.#shard;
+    this.isStopped = true;
+    this.#task?.cancel();
+    this.#segments.stop();
+    node.indexing.tails.delete(this);
+    for (const request of [...this.#cut.splice(0), ...this.#requests]) request.onView(undefined);
+    this.#requests.clear();
+    releaseAll(this.#segments.all);
+    node.store.indexes.dropRoot(keyspace, this.root);
+  }
+
+  // --- The side of searches
+
+  get isBuilding(): boolean {
+    return this.#dirtyRun !== undefined;
+  }
+
+  get indexedShare(): number {
+    if (!this.isBuilding) return 1;
+    const { source } = this.#shard;
+    let [indexed, all] = [0, 0];
+    for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
+      const keys = source.ownership.excludes(slot as Slot) ? 0 : source.keysInSlot(slot as Slot);
+      all += keys;
+      if (this.#slots.isClean(slot)) indexed += keys;
+    }
+    return indexed / (all + 1);
+  }
+
+  statusAs(name: string): IndexStatus {
+    const { all } = this.#segments;
+    const { count, lastKey, lastReason } = this.#failures;
+    return {
+      name,
+      isBuilding: this.isBuilding,
+      indexedShare: this.indexedShare,
+      documents: all.reduce((sum, state) => sum + liveCountOf(state), 0),
+      bytes: all.reduce((sum, { segment }) => sum + segment.header.bytes, 0),
+      segments: all.length,
+      failures: count,
+      lastFailedKey: lastKey,
+      lastFailure: lastReason,
+      error: "",
+    };
+  }
+
+  /** The request may be answered at once. Its view is of a moment at which no key was marked, and no owned slot dirty. */
+  requestView(request: ViewRequest): void {
+    const isIdle = this.#task === undefined && this.#marks.size === 0 && this.#batch.builder.size === 0;
+    if (!isIdle || this.isBuilding) {
+      this.#requests.add(request);
+      return this.wake();
+    }
+    request.onCut();
+    request.onView(this.#segments.all);
+  }
+
+  withdraw(request: ViewRequest): void {
+    this.#requests.delete(request);
+    this.#cut = this.#cut.filter((other) => other !== request);
+  }
+
+  reportError(error: unknown): void {
+    if (!this.isStopped) this.#onError(error);
+  }
+
+  // --- The task
+
+  wake(): void {
+    if (this.isStopped) return;
+    this.#task ??= new Task(this.#shard.node, this.#run(), this.#onError);
+    const resume = this.#onProgress;
+    this.#onProgress = undefined;
+    resume?.();
+  }
+
+  get #dirtyRun(): SlotRange | undefined {
+    return this.#slots.firstRun(this.#shard.source.ownership.report.foreign);
+  }
+
+  get #isBacklogged(): boolean {
+    const { limits, tailBytes } = this.#shard.node.indexing;
+    return this.#memoryBytes > 2 * tailBytes || this.#committed.marks - this.#stored.marks > 3 * limits.tailKeys;
+  }
+
+  get #isBatchFull(): boolean {
+    const { limits, tailBytes } = this.#shard.node.indexing;
+    return this.#batch.builder.size >= limits.tailKeys || this.#batch.builder.bytes >= tailBytes;
+  }
+
+  get #isStoreDue(): boolean {
+    const { limits, tailBytes } = this.#shard.node.indexing;
+    const { inMemory } = this.#segments;
+    if (this.#memoryBytes >= tailBytes / 2 || this.#read.marks - this.#storing.marks >= limits.tailKeys) return true;
+    if (inMemory.reduce((sum, { segment }) => sum + segment.header.documents, 0) >= limits.tailKeys / 2) return true;
+    return this.#isTailOld;
+  }
+
+  *#run(): Work {
+    for (let hasWorked = true; hasWorked; ) {
+      this.#maintain();
+      hasWorked = yield* this.#advance();
+      const run = this.#dirtyRun;
+      if (run !== undefined && (yield* this.#clean(run))) hasWorked = true;
+      hasWorked ||= this.#segments.hasResults;
+    }
+    this.#task = undefined;
+  }
+
+  /** Does the next step for the marks or the batch. Returns false if none is due. */
+  *#advance(): Work<boolean> {
+    const { dueMarks } = this.#shard.node.indexing.limits;
+    const isAwaited = this.#requests.size > 0 && !this.isBuilding;
+    if (!isAwaited) this.#unfinishedRounds = 0;
+    if (isAwaited && this.#marks.size === 0) yield* this.#commitForSearches();
+    else if (this.#isStoreDue && this.#segments.mayStore && !covers(this.#committed, this.#read)) yield* this.#commit();
+    else if (this.#marks.size >= (isAwaited || this.#hasOldMarks ? 1 : dueMarks)) {
+      yield* this.#readMarks();
+      if (isAwaited && this.#marks.size > 0) this.#unfinishedRounds += 1;
+    } else return false;
+    return true;
+  }
+
+  /** Installs finished merges, and starts those that are due. It must not run during a commit or a purge. */
+  #maintain(): void {
+    const segments = this.#segments;
+    if (segments.hasResults) {
+      segments.install();
+      this.#onSegmentsChanged();
+    }
+    if (this.#isStoreDue && segments.mayStore && (!covers(this.#storing, this.#committed) || this.#memoryBytes > 0))
+      this.#store();
+    segments.maintain();
+  }
+
+  #store(): void {
+    const coverage = this.#committed;
+    const endsBuild = coverage.steps > this.#stored.steps && !this.isBuilding && this.#memoryBytes > 0;
+    this.#storing = coverage;
+    this.#tailSinceMs = undefined;
+    this.#isTailOld = false;
+    this.#segments.store(() => {
+      coverageProbe("index: tail written");
+      this.#stored = coverage;
+      this.#marks.forgetBefore(coverage);
+      this.#slots.forgetSteps(coverage.steps);
+      this.root.wantsFlush = true;
+      // Without writes, the next flush may be a minute away, and a crash would repeat the build.
+      if (endsBuild) this.#shard.node.store.flush(() => undefined);
+    });
+  }
+
+  #onSegmentsChanged(): void {
+    this.#memoryBytes = this.#segments.inMemory.reduce((sum, { segment }) => sum + segment.header.bytes, 0);
+    this.root.wantsFlush ||= this.#segments.all.length > this.#segments.inMemory.length;
+    this.#shard.wake();
+  }
+
+  *#readMarks(): Work {
+    const end = this.#marks.end;
+    const marked = this.#marks.beginRound();
+    const { records, hashes } = marked.keys;
+    this.#hasOldMarks = false;
+    this.#shard.wake();
+    const attempt = (at: number): number => {
+      const [slot, key] = [marked.slotAt(at), records.view(at)];
+      if (!this.#slots.isClean(slot) && this.#slots.awaitsScan(slot, latin1(key))) return key.length;
+      return this.#batch.add(slot, key, hashes.at(at), marked.mayBeIndexed(at));
+    };
+    yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#commitIfFull);
+    this.#marks.endRound();
+    this.#read = { ...this.#read, ...end };
+  }
+
+  /** Purges dirty slots, or scans some. A scan needs disk space, so it waits while that is scarce. */
+  *#clean(run: SlotRange): Work<boolean> {
+    if (this.#slots.needsPurge(run)) {
+      yield* this.#purge();
+      return true;
+    }
+    const { node, source } = this.#shard;
+    if (node.isDiskNearlyFull() && source.keysInSlot(run.from as Slot) > 0) return false;
+    this.#marks.open.overlapsScan = true;
+    const { schema, options } = this;
+    const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#commitIfFull };
+    yield* scanStep({ ...parts, schema, seed: options.seed }, run);
+    this.#read = { ...this.#read, steps: this.#slots.steps };
+    return true;
+  }
+
+  *#purge(): Work {
+    const slots = this.#slots.beginPurge();
+    yield* this.#commit();
+    const states: SegmentState[] = [];
+    for (const state of this.#segments.all)
+      states.push(yield* withoutSlots(state, slots, this.options.windowDocuments));
+    if (states.length > 0) coverageProbe("index: slots purged");
+    this.#segments.replace(states, undefined);
+    this.#onSegmentsChanged();
+  }
+
+  readonly #commitIfFull = (): Work | undefined => (this.#isBatchFull ? this.#commitFull() : undefined);
+
+  *#commitFull(): Work {
+    // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
+    for (this.#maintain(); this.#isBacklogged && !this.#holdsForSearch; this.#maintain()) {
+      coverageProbe("index: indexing waits for the tail to be written");
+      yield (resume) => {
+        this.#onProgress = resume;
+      };
+    }
+    yield* this.#commit();
+    this.#maintain();
+  }
+
+  get #holdsForSearch(): boolean {
+    return this.#unfinishedRounds >= UNFINISHED_ROUNDS_MAX && this.#requests.size > 0;
+  }
+
+  *#commitForSearches(): Work {
+    this.#cut = [...this.#requests];
+    this.#requests.clear();
+    for (const request of this.#cut) request.onCut();
+    if (this.#unfinishedRounds >= UNFINISHED_ROUNDS_MAX) {
+      coverageProbe("index: applying paused for a view");
+      this.#shard.wake();
+    }
+    this.#unfinishedRounds = 0;
+    yield* this.#commit();
+    for (const request of this.#cut.splice(0)) request.onView(this.#segments.all);
+  }
+
+  *#commit(): Work {
+    const coverage = this.#read;
+    if (this.#batch.builder.size > 0) {
+      const builder = this.#batch.take();
+      const blocks = new MemoryBlocks();
+      const header = yield* builder.build(blocks);
+      const states = yield* withoutKeys(this.#segments.all, builder.replacedKeys, this.options);
+      this.#segments.replace(states, header.documents === 0 ? undefined : new Segment(header, blocks));
+    }
+    this.#committed = coverage;
+    this.#onSegmentsChanged();
+  }
+}
+
+/** Returns the states in which the documents of these keys are dead. */
+function* withoutKeys(
+  all: readonly SegmentState[],
+  keys: readonly Uint8Array[],
+  { seed }: SegmentOptions,
+): Work<SegmentState[]> {
+  const states = [...all];
+  if (keys.length === 0) return states;
+  const wanted = wantedKeysOf(seed, keys);
+  function* kill(state: SegmentState, at: number): Work {
+    states[at] = { segment: state.segment, dead: state.dead.with(yield* documentsOfKeys(state, wanted)) };
+  }
+  yield* overlapped(all.map(kill), OVERLAPPED_SEGMENTS);
+  return states;
+}

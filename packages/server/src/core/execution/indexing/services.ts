@@ -1,0 +1,51 @@
+import type { Env } from "../../env/index.ts";
+import type { Keyspace, Store } from "../../storage/store/index.ts";
+import type { ExceptionHandler } from "../commands/index.ts";
+import type { DocumentSource } from "../state-machine/index.ts";
+import { INDEX_LIMITS, type IndexLimits } from "./limits.ts";
+import { Permits } from "./permits.ts";
+import type { TaskServices } from "./task.ts";
+
+/** Further searches wait for their turns. */
+const RUNNING_SEARCHES_MAX = 128;
+/** However many indexes share the memory, a tail may have this size. Smaller ones would need too many merges. */
+const TAIL_BYTES_MIN: number = 128 * 1024;
+
+/** What all indexes of a node share. */
+export class IndexResources {
+  readonly limits: IndexLimits;
+  /** A merge on disk needs memory and free space for its output. With two, a small one need not wait for a large one. */
+  readonly merges: Permits = new Permits(2);
+  readonly searches: Permits = new Permits(RUNNING_SEARCHES_MAX);
+  /** The indexes whose tails are not empty. */
+  readonly tails: Set<object> = new Set();
+  searchBytes = 0;
+
+  constructor(limits: IndexLimits = INDEX_LIMITS) {
+    this.limits = limits;
+  }
+
+  /** The size at which a tail is written to disk. */
+  get tailBytes(): number {
+    const { tailBytes, allTailsBytes } = this.limits;
+    return Math.min(tailBytes, Math.max(TAIL_BYTES_MIN, allTailsBytes / Math.max(1, this.tails.size)));
+  }
+}
+
+/** What indexes need of their node. */
+export interface IndexingNode extends TaskServices {
+  readonly env: Env;
+  readonly store: Pick<Store, "indexes" | "scanKeys" | "flush">;
+  readonly exceptions: ExceptionHandler;
+  readonly indexing: IndexResources;
+  isDiskNearlyFull(): boolean;
+}
+
+/** The replica whose keys are indexed. */
+export interface IndexedShard {
+  readonly node: IndexingNode;
+  readonly keyspace: Keyspace;
+  readonly source: DocumentSource;
+  /** Lets the replica propose and apply entries, for which it may have waited. */
+  wake(): void;
+}

@@ -1,0 +1,230 @@
+import { coverageProbe, databaseOf, hashSlotOf, type Slot } from "../../base/index.ts";
+import type { IndexDefinition, Schema } from "../../search/index.ts";
+import { CorruptSegment } from "../../segments/index.ts";
+import { type IndexRoot, type KeyObserver, type Keyspace, NO_ROW } from "../../storage/store/index.ts";
+import { bulk, err, NIL, type Reply, searchError } from "../commands/index.ts";
+import { type DocumentSource, INDEX_STATUS_CODEC, type IndexStatus } from "../state-machine/index.ts";
+import { ApplyPause } from "./apply-pause.ts";
+import { LocalIndex } from "./local-index.ts";
+import { type LoadedIndex, loadIndex } from "./manifest.ts";
+import type { IndexingNode } from "./services.ts";
+import type { SearchedShard } from "./shard-search.ts";
+import { ShardSearches } from "./shard-searches.ts";
+
+/** An index is rebuilt after an error. After this many, each within FAILED_MS of the last, it waits for that long. */
+const ERRORS_MAX = 3;
+const FAILED_MS = 600_000;
+/** Further unused indexes are dropped at once, because each slows the writes of its keys. */
+const UNUSED_MAX = 8;
+
+interface Errors {
+  readonly count: number;
+  readonly lastMs: number;
+  readonly text: string;
+}
+
+function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  if (prefix.length > key.length) return false;
+  for (let at = 0; at < prefix.length; at += 1) if (key[at] !== prefix[at]) return false;
+  return true;
+}
+
+/**
+ * The indexes of one replica. It follows the replicated definitions, and has one `LocalIndex` for each of their schemas.
+ * The state machine never reads an index, so no error here stops the shard.
+ */
+export class ShardIndexes implements SearchedShard, KeyObserver {
+  readonly node: IndexingNode;
+  readonly keyspace: Keyspace;
+  readonly source: DocumentSource;
+  readonly wake: () => void;
+  readonly pause: ApplyPause = new ApplyPause(this);
+  readonly searches: ShardSearches = new ShardSearches(this);
+  #indexes: readonly LocalIndex[] = [];
+  #definitions: readonly IndexDefinition[] | undefined;
+  /** The physical database that the indexes cover, or undefined if it has been cleared. */
+  #database: number | undefined;
+  readonly #unusedSinceMs: Map<LocalIndex, number> = new Map();
+  /** The recent errors, by the id of the schema. */
+  readonly #errors: Map<string, Errors> = new Map();
+  #tickWaiters: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(node: IndexingNode, keyspace: Keyspace, source: DocumentSource, wake: () => void) {
+    this.node = node;
+    this.keyspace = keyspace;
+    this.source = source;
+    this.wake = wake;
+    this.#database = source.database;
+    for (const root of [...node.store.indexes.rootsOf(keyspace)]) {
+      const stored = root.takeStored();
+      const loaded = stored && loadIndex(this, stored);
+      const schema = source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
+      if (schema === undefined || this.#indexOf(schema) !== undefined) node.store.indexes.dropRoot(keyspace, root);
+      else this.#open(schema, root, loaded);
+    }
+    this.sync();
+  }
+
+  #indexOf({ id }: Schema): LocalIndex | undefined {
+    return this.#indexes.find(({ schema }) => schema.id === id);
+  }
+
+  #open(schema: Schema, root: IndexRoot, loaded: LoadedIndex | undefined): void {
+    if (loaded !== undefined) coverageProbe("index: loaded from disk");
+    const index: LocalIndex = new LocalIndex(this, schema, root, loaded, (error) => this.#onError(index, error));
+    this.#indexes = [...this.#indexes, index];
+    this.keyspace.keyObserver = this;
+  }
+
+  #drop(index: LocalIndex): void {
+    this.#indexes = this.#indexes.filter((other) => other !== index);
+    this.#unusedSinceMs.delete(index);
+    if (this.#indexes.length === 0) this.keyspace.keyObserver = undefined;
+    index.drop();
+    this.wake();
+  }
+
+  /** Follows the definitions and the database. Call this after applying entries, before anything else runs. */
+  sync(): void {
+    const { definitions, database } = this.source;
+    if (this.#isClosed || (definitions === this.#definitions && database === this.#database)) return;
+    if (database !== this.#database) for (const index of this.#indexes) this.#drop(index);
+    this.#definitions = definitions;
+    this.#database = database;
+    const { env, store } = this.node;
+    for (const { schema } of definitions) {
+      if (this.#indexOf(schema) === undefined && !this.#hasFailed(schema))
+        this.#open(schema, store.indexes.createRoot(this.keyspace), undefined);
+    }
+    const used = new Set(definitions.map(({ schema }) => schema.id));
+    for (const index of this.#indexes) {
+      if (used.has(index.schema.id)) this.#unusedSinceMs.delete(index);
+      else if (!this.#unusedSinceMs.has(index)) this.#unusedSinceMs.set(index, env.monotonicMs());
+    }
+    for (const id of this.#errors.keys()) if (!used.has(id)) this.#errors.delete(id);
+    for (const index of [...this.#unusedSinceMs.keys()].slice(0, -UNUSED_MAX)) this.#drop(index);
+  }
+
+  // --- KeyObserver
+
+  changed(slot: Slot, key: Uint8Array): void {
+    if (databaseOf(slot) !== this.#database) return;
+    let existed: boolean | undefined;
+    for (const index of this.#indexes) {
+      for (const prefix of index.prefixes) {
+        if (!startsWith(key, prefix)) continue;
+        existed ??= this.keyspace.expiryOf(slot, key) !== NO_ROW;
+        index.mark(hashSlotOf(slot), key, existed);
+        break;
+      }
+    }
+  }
+
+  cleared(database: number | undefined): void {
+    if (database === undefined || database === this.#database) this.#database = undefined;
+  }
+
+  // --- The replica's side
+
+  /** Leaders propose nothing while an index is behind. Reads go on. */
+  get slowsWrites(): boolean {
+    for (const index of this.#indexes) if (index.slowsWrites) return true;
+    return false;
+  }
+
+  get holdsApplying(): boolean {
+    for (const index of this.#indexes) if (index.holdsApplying) return true;
+    return this.pause.isActive;
+  }
+
+  tick(nowMs: number): void {
+    for (const [index, sinceMs] of this.#unusedSinceMs)
+      if (nowMs - sinceMs >= this.node.indexing.limits.unusedMs) this.#drop(index);
+    for (const [id, { lastMs }] of this.#errors) {
+      if (nowMs - lastMs < FAILED_MS) continue;
+      this.#errors.delete(id);
+      this.#reopen();
+    }
+    for (const index of this.#indexes) index.tick(nowMs);
+    this.searches.tick(nowMs);
+    if (this.#tickWaiters.length > 0) for (const resume of this.#tickWaiters.splice(0)) resume();
+  }
+
+  nextTick(resume: () => void): void {
+    this.#tickWaiters.push(resume);
+  }
+
+  onFreeze(): void {
+    for (const index of this.#indexes) index.onFreeze();
+  }
+
+  /** Deletes the indexes, because the replica's state is replaced or discarded, or the replica has failed. */
+  close(): void {
+    this.#isClosed = true;
+    for (const index of this.#indexes) this.#drop(index);
+    this.searches.close();
+  }
+
+  // --- Errors and the status
+
+  #onError(index: LocalIndex, error: unknown): void {
+    const { env, exceptions } = this.node;
+    const { group } = this.keyspace;
+    const isCorrupt = error instanceof CorruptSegment;
+    const text = isCorrupt
+      ? `its data is corrupt: ${error.message}`
+      : exceptions.contain(error, "read", "indexing", group).text;
+    const count = (this.#errors.get(index.schema.id)?.count ?? 0) + 1;
+    this.#errors.set(index.schema.id, { count, lastMs: env.monotonicMs(), text });
+    coverageProbe("index: discarded after an error");
+    const names = this.source.definitions.filter(({ schema }) => schema.id === index.schema.id).map(({ name }) => name);
+    const next = count < ERRORS_MAX ? "now" : `in ${FAILED_MS / 60_000} minutes`;
+    env.log("warn", `an index was discarded, and is rebuilt ${next}; no key is lost`, { group, names, detail: text });
+    this.#drop(index);
+    this.#reopen();
+  }
+
+  #reopen(): void {
+    this.#definitions = undefined;
+    this.sync();
+  }
+
+  #hasFailed({ id }: Schema): boolean {
+    return (this.#errors.get(id)?.count ?? 0) >= ERRORS_MAX;
+  }
+
+  indexNamed(name: string): LocalIndex | Reply {
+    const schema = this.source.definitions.find((definition) => definition.name === name)?.schema;
+    if (schema === undefined) return searchError(`${name}: no such index`);
+    const advice = `It is rebuilt within ${FAILED_MS / 60_000} minutes, or when the node restarts`;
+    return (
+      this.#indexOf(schema) ??
+      err(
+        `the index has failed on the leader of shard ${this.keyspace.group}. ${advice}. The cause: ${this.#errors.get(schema.id)?.text}`,
+      )
+    );
+  }
+
+  #statusOf({ name, schema }: IndexDefinition): IndexStatus {
+    const sizes = { documents: 0, bytes: 0, segments: 0, failures: 0, lastFailedKey: "", lastFailure: "" };
+    const error = this.#errors.get(schema.id)?.text ?? "the replica has stopped";
+    return this.#indexOf(schema)?.statusAs(name) ?? { name, isBuilding: false, indexedShare: 0, ...sizes, error };
+  }
+
+  /** The reply to INDEX_STATUS. */
+  statusReply(name: string): Reply {
+    const definition = this.source.definitions.find((one) => one.name === name);
+    return definition === undefined ? NIL : bulk(INDEX_STATUS_CODEC.encode(this.#statusOf(definition)));
+  }
+
+  /** The state of each defined index on this replica. */
+  get statuses(): IndexStatus[] {
+    return this.source.definitions.map((definition) => this.#statusOf(definition));
+  }
+
+  /** True if every search could be answered now, or after the marked keys have been read. */
+  get isReady(): boolean {
+    return this.source.definitions.every(({ schema }) => this.#indexOf(schema)?.isBuilding === false);
+  }
+}

@@ -1,0 +1,277 @@
+import { coverageProbe, latin1Bytes, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, SLOT_COUNT } from "../../base/index.ts";
+import {
+  type CompiledSearch,
+  compileSearch,
+  type Document,
+  Extractor,
+  type Hit,
+  SearchError,
+  type SearchOptions,
+} from "../../search/index.ts";
+import {
+  CorruptSegment,
+  DeadSet,
+  type Found,
+  hashOf,
+  hitsOf,
+  MemoryBlocks,
+  type SearchMemory,
+  Segment,
+  SegmentBuilder,
+  type SegmentState,
+  search,
+  type Work,
+  withExpiredFields,
+} from "../../segments/index.ts";
+import type { Row } from "../../storage/store/index.ts";
+import { array, bulk, noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
+import { encodeShardResult, type Moment, type SearchRequest, ttlOf } from "../state-machine/index.ts";
+import type { ApplyPause } from "./apply-pause.ts";
+import type { LocalIndex, ViewRequest } from "./local-index.ts";
+import { MISSED, readDocuments } from "./read-documents.ts";
+import { type ListedSegment, releaseAll, retainAll } from "./segment-list.ts";
+import type { IndexedShard } from "./services.ts";
+
+/** After this many attempts whose results have changed, a search pauses applying. After the second number it fails. */
+const UNPAUSED_ATTEMPTS = 2;
+const ATTEMPTS_MAX = 5;
+
+const KEPT_CHANGING = noEffectError(
+  "TRYAGAIN",
+  "The matching keys changed faster than the search could read them. Ask for fewer results, or use NOCONTENT",
+);
+const NO_SLOTS = encodeShardResult({ slots: [], schemaChecksum: 0, prefixes: [], total: 0, hits: [], contents: [] });
+
+export interface SearchOutcome {
+  readonly reply: Reply;
+  /** As in `StateReader`: the search must run again after log time has advanced, or after a batch has finished. */
+  readonly awaitsLogTime?: boolean;
+  readonly isBlockedByLock?: boolean;
+}
+
+export interface SearchedShard extends IndexedShard {
+  readonly pause: ApplyPause;
+  /** Returns the index, or the error if it does not exist or has failed. */
+  indexNamed(name: string): LocalIndex | Reply;
+  /** Calls `resume` at the next tick. */
+  nextTick(resume: () => void): void;
+}
+
+interface View {
+  readonly moment: Moment;
+  readonly segments: readonly ListedSegment[];
+}
+
+/** One FT.SEARCH on one shard. Its result is the state at one moment, while writes go on. */
+export class ShardSearch implements SearchMemory {
+  readonly options: SearchOptions;
+  readonly #shard: SearchedShard;
+  readonly #request: SearchRequest;
+  readonly #clockMs: number;
+  #bytes = 0;
+
+  constructor(shard: SearchedShard, request: SearchRequest, options: SearchOptions, clockMs: number) {
+    this.#shard = shard;
+    this.#request = request;
+    this.options = options;
+    this.#clockMs = clockMs;
+  }
+
+  reserve(bytes: number): void {
+    const resources = this.#shard.node.indexing;
+    const { searchBytesMax } = resources.limits;
+    this.#bytes += bytes;
+    resources.searchBytes += bytes;
+    const bytesMax = Math.min(searchBytesMax, REPLY_BYTES_MAX);
+    if (this.#bytes > bytesMax)
+      throw new SearchError(
+        `ERR the search needs more than ${bytesMax} bytes of memory; lower LIMIT, or RETURN fewer fields`,
+      );
+    // Small searches go on, so that one large search cannot make them fail.
+    if (resources.searchBytes > searchBytesMax && this.#bytes > searchBytesMax / 128)
+      throw new SearchError("ERR the node's memory for searches is full; try again, or raise the setting memoryMib");
+  }
+
+  release(bytes: number): void {
+    this.#bytes -= bytes;
+    this.#shard.node.indexing.searchBytes -= bytes;
+  }
+
+  *run(): Work<SearchOutcome> {
+    const shard = this.#shard;
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; ) {
+      // A shard without slots gets no changes of the definitions.
+      if (shard.source.ownership.report.owned.length === 0) return { reply: NO_SLOTS };
+      const index = shard.indexNamed(this.options.index);
+      if ("type" in index) return { reply: index };
+      const compiled = compileSearch(this.options, index.schema);
+      // A build can take long, so it is awaited without a permit.
+      if (index.isBuilding) yield* this.#awaitView(index, releaseAll);
+      const outcome = yield* shard.node.indexing.searches.run(
+        this.#attempt(index, compiled, attempts >= UNPAUSED_ATTEMPTS),
+      );
+      if (outcome !== undefined) return outcome;
+      coverageProbe("index: search restarts");
+      if (!index.isStopped) attempts += 1;
+    }
+    return { reply: KEPT_CHANGING };
+  }
+
+  /** Returns undefined if the search must begin again. */
+  *#attempt(index: LocalIndex, compiled: CompiledSearch, pauses: boolean): Work<SearchOutcome | undefined> {
+    const shard = this.#shard;
+    const held: { segments: readonly ListedSegment[] } = { segments: [] };
+    try {
+      while (pauses && !shard.pause.join(this)) yield (resume) => shard.nextTick(resume);
+      const view = yield* this.#awaitView(index, (segments) => {
+        held.segments = segments;
+      });
+      return view && (yield* this.#searchIn(index, compiled, view));
+    } catch (error) {
+      if (!(error instanceof CorruptSegment)) throw error;
+      index.reportError(error);
+      return undefined;
+    } finally {
+      shard.pause.leave(this);
+      releaseAll(held.segments);
+      this.release(this.#bytes);
+    }
+  }
+
+  /** `hold` gets a reference to the segments. The result is undefined if the name no longer means this index. */
+  *#awaitView(index: LocalIndex, hold: (segments: readonly ListedSegment[]) => void): Work<View | undefined> {
+    if (index.isStopped) return undefined;
+    const shard = this.#shard;
+    const state: { moment?: Moment; view?: View; isAnswered?: true; resume?: () => void } = {};
+    const request: ViewRequest = {
+      onCut: () => {
+        if (shard.indexNamed(this.options.index) === index) state.moment = shard.source.momentAt(this.#clockMs);
+      },
+      onView: (segments) => {
+        state.isAnswered = true;
+        if (segments !== undefined && state.moment !== undefined) {
+          retainAll(segments);
+          hold(segments);
+          state.view = { moment: state.moment, segments };
+        }
+        state.resume?.();
+      },
+    };
+    try {
+      index.requestView(request);
+      if (state.isAnswered === undefined) {
+        yield (resume) => {
+          state.resume = resume;
+        };
+      }
+      return state.view;
+    } finally {
+      if (state.isAnswered === undefined) index.withdraw(request);
+    }
+  }
+
+  *#searchIn(index: LocalIndex, compiled: CompiledSearch, { moment, segments }: View): Work<SearchOutcome | undefined> {
+    if (moment.slots.owned.length === 0) return { reply: NO_SLOTS };
+    if (moment.isBlockedByLock) return { reply: NO_SLOTS, isBlockedByLock: true };
+    const { schema, options } = index;
+    const slots = moment.slots.foreign.length === 0 ? undefined : ownedSlotsOf(moment);
+    const states =
+      schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, moment, segments, slots) : segments;
+    if (states === undefined) return undefined;
+    const { sortField, query } = compiled;
+    const { offset, count, isDescending, hasContent } = this.options;
+    const field =
+      sortField === undefined
+        ? undefined
+        : { number: sortField, isNumeric: schema.fields[sortField]?.type === "numeric" };
+    const wanted = { query, order: { field, isDescending }, hitsMax: count === 0 ? 0 : offset + count, slots };
+    const found: Found = yield* search(states, { ...wanted, expiry: moment.expiry, memory: this }, options);
+    const page = hasContent ? found.hits.slice(this.#request.contentFrom, this.#request.contentTo) : [];
+    const contents: Reply[] = [];
+    const isCurrent = yield* this.#readHits(index, moment, page, compiled.hashFields, (document, at) => {
+      const items = compiled.project(document);
+      this.reserve(items.reduce((sum, { length }) => sum + length + REPLY_OBJECT_BYTES, 0));
+      contents[at] = array(items.map(bulk));
+    });
+    if (!isCurrent) return undefined;
+    const schemaChecksum = this.#shard.node.env.checksum(latin1Bytes(schema.id));
+    const reply = encodeShardResult({
+      ...found,
+      slots: moment.slots.owned,
+      schemaChecksum,
+      prefixes: schema.prefixes,
+      contents,
+    });
+    return { reply, awaitsLogTime: moment.awaitsLogTime, isBlockedByLock: moment.isBlockedByLock };
+  }
+
+  /**
+   * A hash stays indexed with an expired field until that is deleted. For this search, a segment with the live fields
+   * replaces the documents of such hashes.
+   */
+  *#withCurrentHashes(
+    index: LocalIndex,
+    moment: Moment,
+    segments: readonly SegmentState[],
+    slots: Uint8Array | undefined,
+  ): Work<readonly SegmentState[] | undefined> {
+    const states: SegmentState[] = [];
+    const hits: Hit[] = [];
+    for (const state of segments) {
+      const { segment, dead } = state;
+      const expired = yield* withExpiredFields(state, moment.expiry.cutoffMs);
+      states.push(expired.length === 0 ? state : { segment, dead: dead.with(expired) });
+      if (expired.length === 0) continue;
+      this.reserve(512 * expired.length);
+      for (const hit of yield* hitsOf(segment, expired)) if (slots?.[slotOfKey(hit.key)] !== 0) hits.push(hit);
+    }
+    if (hits.length === 0) return states;
+    coverageProbe("index: search meets expired fields");
+    const [builder, extractor] = [new SegmentBuilder(index.options), new Extractor(index.schema)];
+    const isCurrent = yield* this.#readHits(index, moment, hits, extractor.hashFields, (document, at, row) => {
+      const { key, version } = hits[at] as Hit;
+      const { bytes } = builder;
+      if (document.type === "hash" && document.isEmpty === true) return;
+      builder.beginKey(key, hashOf(index.options.seed, key, 0, key.length), false);
+      if (extractor.extract(document, builder) === undefined)
+        builder.endDocument({ slot: slotOfKey(key), version, expiresAtMs: ttlOf(row), fieldExpiryMs: 0 });
+      this.reserve(2 * (builder.bytes - bytes));
+    });
+    if (!isCurrent) return undefined;
+    const blocks = new MemoryBlocks();
+    const header = yield* builder.build(blocks);
+    return header.documents === 0 ? states : [...states, { segment: new Segment(header, blocks), dead: DeadSet.EMPTY }];
+  }
+
+  /** Passes the hits' values to `use`. Returns false if one has changed since the view. */
+  *#readHits(
+    index: LocalIndex,
+    moment: Moment,
+    hits: readonly Hit[],
+    hashFields: readonly Uint8Array[] | undefined,
+    use: (document: Document, at: number, row: Row) => void,
+  ): Work<boolean> {
+    const { source } = this.#shard;
+    const state = { isCurrent: true };
+    yield* readDocuments(this.#shard, hits.length, (at) => {
+      const { key, version } = hits[at] as Hit;
+      const slot = slotOfKey(key);
+      // A cleared or swapped database stops the index. The cleanup after a move deletes pages before their head row.
+      state.isCurrent &&= !index.isStopped && !source.ownership.excludes(slot);
+      const row = state.isCurrent ? source.rowOfType(slot, key, index.schema.keyType, true) : null;
+      if (row === undefined) return MISSED;
+      state.isCurrent &&= row?.version === version;
+      if (row === null || !state.isCurrent) return 0;
+      const outcome = source.read(slot, key, row, hashFields, moment.expiry, (document) => use(document, at, row));
+      if (outcome.kind === "failed") throw new SearchError(`${outcome.error.kind} ${outcome.error.text}`);
+      return outcome.kind === "missed" ? MISSED : 2_048 + row.payload.length + source.workBytes;
+    });
+    return state.isCurrent;
+  }
+}
+
+function ownedSlotsOf({ slots }: Moment): Uint8Array {
+  const owned = new Uint8Array(SLOT_COUNT);
+  for (const { from, to } of slots.owned) owned.fill(1, from, to + 1);
+  return owned;
+}

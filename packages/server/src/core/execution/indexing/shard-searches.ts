@@ -1,0 +1,102 @@
+import { parseSearchOptions, SearchError } from "../../search/index.ts";
+import type { Work } from "../../segments/index.ts";
+import { noEffectError, type Reply, searchError } from "../commands/index.ts";
+import { encodeSearchProgress, SEARCH_POLL_MS, SEARCH_REQUEST_CODEC } from "../state-machine/index.ts";
+import { type SearchedShard, type SearchOutcome, ShardSearch } from "./shard-search.ts";
+import { Task } from "./task.ts";
+
+/** A search is abandoned when no poll has waited for it for this long. */
+const ABANDONED_MS = 3_000;
+const SEARCHES_MAX = 10_000;
+
+const TOO_MANY_SEARCHES = noEffectError("TRYAGAIN", `The shard is running ${SEARCHES_MAX} searches`);
+
+interface Polled {
+  indexName: string;
+  task?: Task;
+  /** The poll that waits, if any, and when it arrived or the last one ended. */
+  done: ((outcome: SearchOutcome) => void) | undefined;
+  sinceMs: number;
+  /** An outcome that has no poll waits for the next. */
+  outcome?: SearchOutcome;
+}
+
+/** The searches that run on one replica, and the long polls that wait for them (see SEARCH). */
+export class ShardSearches {
+  readonly #shard: SearchedShard;
+  readonly #searches: Map<string, Polled> = new Map();
+
+  constructor(shard: SearchedShard) {
+    this.#shard = shard;
+  }
+
+  /** The caller must have confirmed its leadership since the client sent the search. */
+  poll([header, ...args]: readonly Uint8Array[], clockMs: number, done: (outcome: SearchOutcome) => void): void {
+    const { node, keyspace } = this.#shard;
+    const request = SEARCH_REQUEST_CODEC.decode(header as Uint8Array);
+    const { id } = request;
+    const sinceMs = node.env.monotonicMs();
+    const known = this.#searches.get(id);
+    if (known !== undefined) {
+      this.#reportProgress(known);
+      Object.assign(known, { done, sinceMs });
+      return this.#deliver(id, known, known.outcome);
+    }
+    if (this.#searches.size >= SEARCHES_MAX) return done({ reply: TOO_MANY_SEARCHES });
+    const polled: Polled = { indexName: "", done, sinceMs };
+    const deliver = (outcome: SearchOutcome): void => this.#deliver(id, polled, outcome);
+    const shard = this.#shard;
+    // The arguments may be views of a buffer that is reused once the first poll has its reply.
+    const copies = args.map((arg) => new Uint8Array(arg));
+    function* work(): Work {
+      const options = parseSearchOptions(copies);
+      polled.indexName = options.index;
+      deliver(yield* new ShardSearch(shard, request, options, clockMs).run());
+    }
+    const replyTo = (error: unknown): Reply =>
+      error instanceof SearchError
+        ? searchError(error.message)
+        : node.exceptions.contain(error, "read", "ft.search", keyspace.group);
+    polled.task = new Task(node, work(), (error) => deliver({ reply: replyTo(error) }));
+    this.#searches.set(id, polled);
+  }
+
+  #deliver(id: string, polled: Polled, outcome: SearchOutcome | undefined): void {
+    if (outcome === undefined) return;
+    polled.outcome = outcome;
+    if (polled.done === undefined) return;
+    this.#searches.delete(id);
+    polled.done(outcome);
+  }
+
+  #reportProgress(polled: Polled): void {
+    const { done } = polled;
+    if (done === undefined) return;
+    const index = this.#shard.indexNamed(polled.indexName);
+    const isBuilding = !("type" in index) && index.isBuilding;
+    polled.done = undefined;
+    polled.sinceMs = this.#shard.node.env.monotonicMs();
+    done({ reply: encodeSearchProgress({ isBuilding, indexedShare: isBuilding ? index.indexedShare : 1 }) });
+  }
+
+  tick(nowMs: number): void {
+    if (this.#searches.size === 0) return;
+    // A reply can lead to the next poll at once.
+    for (const [id, polled] of [...this.#searches]) {
+      if (polled.done !== undefined) {
+        if (nowMs - polled.sinceMs >= SEARCH_POLL_MS) this.#reportProgress(polled);
+      } else if (nowMs - polled.sinceMs >= ABANDONED_MS) {
+        this.#searches.delete(id);
+        polled.task?.cancel();
+      }
+    }
+  }
+
+  /** Ends all searches. Their senders poll again, and so reach the state or the leader that follows. */
+  close(): void {
+    const searches = [...this.#searches.values()];
+    this.#searches.clear();
+    for (const { task } of searches) task?.cancel();
+    for (const polled of searches) this.#reportProgress(polled);
+  }
+}
