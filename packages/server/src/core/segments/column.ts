@@ -8,7 +8,7 @@
 
 import { DoubleList, lowerBound, RecordList } from "./lists.ts";
 import { bytesOf, doublesIn, READ_BLOCKS_MAX, type Segment, type SegmentWriter } from "./segment.ts";
-import type { Work } from "./work.ts";
+import { STEP_COST, type Work } from "./work.ts";
 
 const Entry = { firstDocument: 0, block: 1, min: 2, max: 3, length: 4 } as const;
 /** The cost of handling one document's item. */
@@ -86,9 +86,13 @@ export class Column {
       const blocks = yield* this.#segment.blocks(
         parts.map(({ index }) => directory[index * Entry.length + Entry.block] as number),
       );
-      for (const [at, part] of parts.entries()) {
+      for (let at = 0, cost = 0; at < parts.length; at += 1) {
+        const part = parts[at] as ColumnPart;
         use(blocks[at] as Uint8Array, part);
-        yield ITEM_COST * (part.to - part.from);
+        cost += ITEM_COST * (part.to - part.from);
+        if (cost < STEP_COST / 16 && at + 1 < parts.length) continue;
+        yield cost;
+        cost = 0;
       }
     }
   }

@@ -81,11 +81,17 @@ export class Dictionary {
   readonly segment: Segment;
   readonly blockCount: number;
   readonly #directory: Uint8Array;
+  readonly #firstFilterBlock: number;
+  /** It is 0 if the dictionary has one block. */
+  readonly #filterBlocks: number;
 
   private constructor(segment: Segment, directory: Uint8Array) {
     this.segment = segment;
     this.#directory = directory;
     this.blockCount = recordCount(directory) - 1;
+    const filterAt = recordStart(directory, this.blockCount);
+    this.#firstFilterBlock = u32At(directory, filterAt);
+    this.#filterBlocks = u32At(directory, filterAt + 4);
   }
 
   /** Returns undefined if there are no terms. */
@@ -93,6 +99,28 @@ export class Dictionary {
     const number = segment.header.directories.get(section);
     if (number === undefined) return undefined;
     return new Dictionary(segment, segment.cached(number) ?? (yield* segment.block(number)));
+  }
+
+  /** Whether the cached blocks show that the segment has none of the terms. */
+  static lacks(segment: Segment, section: number, { terms, hashes }: HashedTerms): boolean {
+    const number = segment.header.directories.get(section);
+    if (number === undefined) return true;
+    const directory = segment.cached(number);
+    if (directory === undefined) return false;
+    const dictionary = new Dictionary(segment, directory);
+    return hashes.every((hash, at) => {
+      const block = segment.cached(
+        dictionary.#filterBlocks === 0 ? dictionary.numberOf(0) : dictionary.#filterBlockOf(hash),
+      );
+      if (block === undefined) return false;
+      return dictionary.#filterBlocks === 0
+        ? !seek(new TermRecord(), block, terms[at] as Uint8Array)
+        : !mayContain(block, hash);
+    });
+  }
+
+  #filterBlockOf(hash: number): number {
+    return this.#firstFilterBlock + filterBlockOf(hash, this.#filterBlocks);
   }
 
   numberOf(index: number): number {
@@ -114,13 +142,12 @@ export class Dictionary {
 
   /** Calls `found` for each term that exists, in any order. The record is valid only during the call. */
   *find({ terms, hashes }: HashedTerms, found: (index: number, record: TermRecord) => void): Work {
-    const filterAt = recordStart(this.#directory, this.blockCount);
-    const [firstFilterBlock, filterBlocks] = [u32At(this.#directory, filterAt), u32At(this.#directory, filterAt + 4)];
+    const filterBlocks = this.#filterBlocks;
     const likely: number[] = filterBlocks === 0 ? terms.map((_, index) => index) : [];
     if (filterBlocks > 0) {
       yield* this.#withBlocks(
         terms.length,
-        (index) => firstFilterBlock + filterBlockOf(hashes[index] as number, filterBlocks),
+        (index) => this.#filterBlockOf(hashes[index] as number),
         (index, block) => mayContain(block, hashes[index] as number) && likely.push(index),
       );
     }
@@ -151,7 +178,7 @@ export class Dictionary {
       }
       if (item % STEP_ITEMS === STEP_ITEMS - 1) yield STEP_ITEMS * LOOKUP_COST;
     }
-    yield (count % STEP_ITEMS) * LOOKUP_COST;
+    yield (1 + (count % STEP_ITEMS)) * LOOKUP_COST;
     if (missing === undefined) return;
     const groups = [...missing];
     for (let from = 0; from < groups.length; from += READ_BLOCKS_MAX) {

@@ -3,6 +3,13 @@
 import { IntegerList, lowerBound } from "./lists.ts";
 
 export const NO_DOCUMENTS: Uint32Array = new Uint32Array(0);
+const SHORT_LENGTH_MAX = 16;
+
+/** A view of a short array would move its bytes out of the heap, which takes longer than a copy. */
+export function part(documents: Uint32Array, from: number, to: number): Uint32Array {
+  if (to - from === documents.length) return documents;
+  return documents.length <= SHORT_LENGTH_MAX ? documents.slice(from, to) : documents.subarray(from, to);
+}
 
 /** The documents in [from, to), or only those of `list`. */
 export interface Candidates {
@@ -18,11 +25,11 @@ export function listOf({ from, to, list }: Candidates): Uint32Array {
   return all;
 }
 
-export const windowsOf = (documents: number, size: number): Candidates[] =>
-  Array.from({ length: Math.ceil(documents / size) }, (_, at) => ({
-    from: at * size,
-    to: Math.min(documents, (at + 1) * size),
-  }));
+export function windowsOf(documents: number, size: number): Candidates[] {
+  const windows: Candidates[] = [];
+  for (let from = 0; from < documents; from += size) windows.push({ from, to: Math.min(documents, from + size) });
+  return windows;
+}
 
 /** `removed` must be a subset of `documents`. */
 export function without(documents: Uint32Array, removed: Uint32Array): Uint32Array {
@@ -33,12 +40,14 @@ export function without(documents: Uint32Array, removed: Uint32Array): Uint32Arr
     if (next < removed.length && documents[at] === removed[next]) next += 1;
     else rest[count++] = documents[at] as number;
   }
-  return rest.subarray(0, count);
+  return part(rest, 0, count);
 }
 
 /** Returns the candidates that are in `documents`. */
 export function among(documents: Uint32Array, { from, to, list }: Candidates): Uint32Array {
-  const inRange = documents.subarray(lowerBound(documents, from), lowerBound(documents, to));
+  const [start, end] = [lowerBound(documents, from), lowerBound(documents, to)];
+  if (start >= end) return NO_DOCUMENTS;
+  const inRange = part(documents, start, end);
   if (list === undefined) return inRange;
   const [few, many] = list.length < inRange.length ? [list, inRange] : [inRange, list];
   const common = new Uint32Array(few.length);
@@ -50,7 +59,16 @@ export function among(documents: Uint32Array, { from, to, list }: Candidates): U
     else while (next < many.length && (many[next] as number) < document) next += 1;
     if (many[next] === document) common[count++] = document;
   }
-  return common.subarray(0, count);
+  return part(common, 0, count);
+}
+
+/** Sorts the documents, and removes repetitions. */
+function distinct(documents: Uint32Array): Uint32Array {
+  documents.sort();
+  let count = 0;
+  for (let at = 0; at < documents.length; at += 1)
+    if (at === 0 || documents[at] !== documents[at - 1]) documents[count++] = documents[at] as number;
+  return part(documents, 0, count);
 }
 
 /** Beyond this many documents, a `DocumentSet` becomes a bitmap. */
@@ -89,16 +107,16 @@ export class DocumentSet {
     bits[offset >>> 5] = (bits[offset >>> 5] as number) | (1 << (offset & 31));
   }
 
-  /** Returns the candidates that are in the set. Nothing may be added afterwards. */
+  /** The documents, unless they are many. Nothing may be added after this or after `among`. */
+  get list(): Uint32Array | undefined {
+    if (this.#bits === undefined) this.#sorted ??= distinct(this.#listed.copy());
+    return this.#sorted;
+  }
+
+  /** Returns the candidates that are in the set. */
   among(candidates: Candidates): Uint32Array {
     const bits = this.#bits;
-    if (bits === undefined) {
-      this.#sorted ??= this.#listed
-        .copy()
-        .sort()
-        .filter((document, at, all) => at === 0 || document !== all[at - 1]);
-      return among(this.#sorted, candidates);
-    }
+    if (bits === undefined) return among(this.list as Uint32Array, candidates);
     const documents = listOf(candidates);
     const selected = new Uint32Array(documents.length);
     let count = 0;
@@ -106,6 +124,6 @@ export class DocumentSet {
       const offset = (documents[at] as number) - this.#from;
       if (((bits[offset >>> 5] as number) & (1 << (offset & 31))) !== 0) selected[count++] = documents[at] as number;
     }
-    return selected.subarray(0, count);
+    return part(selected, 0, count);
   }
 }

@@ -8,9 +8,11 @@ import { Dictionary, type HashedTerms, type PostingBlocks, withHashes } from "./
 import { listOf, windowsOf } from "./document-sets.ts";
 import { recordStart } from "./lists.ts";
 import { CorruptSegment, doublesIn, integersIn, Section, type Segment, type SegmentState } from "./segment.ts";
-import type { Work } from "./work.ts";
+import { overlapped, type Work } from "./work.ts";
 
 const VERSION_BYTES = 8;
+/** This many segments look up keys at once. */
+const OVERLAPPED_SEGMENTS = 4;
 
 // These read a block of the section `documents`.
 export const versionIn = (block: Uint8Array, offset: number): number => u64At(block, recordStart(block, offset));
@@ -66,6 +68,27 @@ export function* documentsOfKeys({ segment, dead }: SegmentState, wanted: Wanted
     }
   });
   return found;
+}
+
+/** Returns the states in which the documents of these keys are dead. */
+export function* withoutKeys(
+  all: readonly SegmentState[],
+  keys: readonly Uint8Array[],
+  seed: number,
+): Work<SegmentState[]> {
+  const states = [...all];
+  if (keys.length === 0) return states;
+  const wanted = wantedKeysOf(seed, keys);
+  yield* overlapped(
+    all.map((_, at) => kill(states, at, wanted)),
+    OVERLAPPED_SEGMENTS,
+  );
+  return states;
+}
+
+function* kill(states: SegmentState[], at: number, wanted: WantedKeys): Work {
+  const state = states[at] as SegmentState;
+  states[at] = { segment: state.segment, dead: state.dead.with(yield* documentsOfKeys(state, wanted)) };
 }
 
 /** Returns the documents whose slots have a 1 in `slots`. */

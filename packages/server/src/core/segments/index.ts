@@ -15,11 +15,11 @@
 export { SegmentBuilder } from "./builder.ts";
 export { BytesTable, hashOf } from "./bytes-table.ts";
 export { DeadSet } from "./dead-set.ts";
-export { documentsOfKeys, hitsOf, wantedKeysOf, withExpiredFields, withoutSlots } from "./documents.ts";
+export { hitsOf, withExpiredFields, withoutKeys, withoutSlots } from "./documents.ts";
 export { IntegerList } from "./lists.ts";
 export type { SearchMemory } from "./matcher.ts";
 export { type Merged, merge } from "./merge.ts";
-export { type Expiry, type Found, search } from "./search.ts";
+export { search } from "./search.ts";
 export {
   CorruptSegment,
   liveCountOf,
@@ -31,4 +31,4 @@ export {
   type SegmentState,
   writeHeader,
 } from "./segment.ts";
-export { overlapped, type Wait, type Work } from "./work.ts";
+export type { Work } from "./work.ts";

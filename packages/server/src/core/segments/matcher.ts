@@ -14,11 +14,13 @@ import { among, type Candidates, DocumentSet, listOf, NO_DOCUMENTS, without } fr
 import { documentsOfKeys, type WantedKeys, wantedKeysOf } from "./documents.ts";
 import { compareParts, lowerBound } from "./lists.ts";
 import { FieldPart, integersIn, type Segment, type SegmentState, sectionOf } from "./segment.ts";
-import type { Work } from "./work.ts";
+import { STEP_ITEMS, type Work } from "./work.ts";
 
 export interface Matcher {
   /** At most this many documents match. */
   readonly countMax: number;
+  /** A quick test that is false only if no document in [from, to) matches. */
+  mayMatch?(window: Candidates): boolean;
   /** Returns the matching candidates, among which may be dead documents. */
   select(candidates: Candidates): Work<Uint32Array>;
 }
@@ -32,66 +34,120 @@ export interface SearchMemory {
 /** The memory of a frequent term's matcher besides its blocks. */
 const POSTINGS_BYTES = 512;
 
+/** The cost of one condition besides its documents. */
+const STEP_BYTES = 1_024;
+
+/** These bound the work of `Matchers.excludes`, which cannot pause. */
+const QUICK_DEPTH_MAX = 2;
+const QUICK_ITEMS_MAX = 8;
+
 const sizeOf = ({ from, to, list }: Candidates): number => list?.length ?? to - from;
 
-/** A matcher that reads nothing. */
-const immediate = (countMax: number, select: (candidates: Candidates) => Uint32Array): Matcher => ({
-  countMax,
-  *select(candidates) {
-    const selected = select(candidates);
-    yield 256 + 4 * (candidates.list ?? selected).length;
+/** Documents that are in memory. */
+class Known implements Matcher {
+  readonly countMax: number;
+  readonly #documents: Uint32Array | DocumentSet;
+
+  constructor(documents: Uint32Array | DocumentSet) {
+    this.#documents = documents;
+    this.countMax = documents instanceof DocumentSet ? documents.additions : documents.length;
+  }
+
+  mayMatch(window: Candidates): boolean {
+    const documents = this.#documents instanceof DocumentSet ? this.#documents.list : this.#documents;
+    return documents === undefined || (documents[lowerBound(documents, window.from)] ?? window.to) < window.to;
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    const documents = this.#documents;
+    const selected = documents instanceof DocumentSet ? documents.among(candidates) : among(documents, candidates);
+    if (this.countMax > STEP_ITEMS) yield 4 * sizeOf(candidates);
     return selected;
-  },
-});
+  }
+}
 
-const NOTHING: Matcher = immediate(0, () => NO_DOCUMENTS);
+const NOTHING: Matcher = new Known(NO_DOCUMENTS);
 
-const allOf = (matchers: readonly Matcher[], documents: number): Matcher => {
-  const ordered = matchers.toSorted((one, other) => one.countMax - other.countMax);
-  return {
-    countMax: ordered[0]?.countMax ?? documents,
-    *select(candidates) {
-      let left = candidates;
-      for (const matcher of ordered) {
-        left = { from: left.from, to: left.to, list: yield* matcher.select(left) };
-        if (sizeOf(left) === 0) break;
-      }
-      return listOf(left);
-    },
-  };
-};
+class AllOf implements Matcher {
+  readonly countMax: number;
+  readonly #matchers: readonly Matcher[];
+
+  constructor(matchers: readonly Matcher[], documents: number) {
+    this.#matchers = matchers.toSorted((one, other) => one.countMax - other.countMax);
+    this.countMax = this.#matchers[0]?.countMax ?? documents;
+  }
+
+  mayMatch(window: Candidates): boolean {
+    return this.#matchers[0]?.mayMatch?.(window) !== false;
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    let left = candidates;
+    for (const matcher of this.#matchers) {
+      left = { from: left.from, to: left.to, list: yield* matcher.select(left) };
+      if (sizeOf(left) === 0) break;
+      yield STEP_BYTES + sizeOf(left);
+    }
+    return listOf(left);
+  }
+}
+
+class AnyOf implements Matcher {
+  readonly countMax: number;
+  readonly #matchers: readonly Matcher[];
+
+  constructor(matchers: readonly Matcher[]) {
+    this.#matchers = matchers;
+    this.countMax = matchers.reduce((sum, { countMax }) => sum + countMax, 0);
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    const union = new DocumentSet(candidates.from, candidates.to);
+    for (const matcher of this.#matchers) {
+      const selected = yield* matcher.select(candidates);
+      if (selected.length === sizeOf(candidates)) return selected;
+      for (let at = 0; at < selected.length; at += 1) union.add(selected[at] as number);
+      yield STEP_BYTES + 8 * selected.length;
+    }
+    return union.among(candidates);
+  }
+}
 
 function anyOf(all: readonly Matcher[]): Matcher {
   const matchers = all.filter(({ countMax }) => countMax > 0);
-  if (matchers.length <= 1) return matchers[0] ?? NOTHING;
-  return {
-    countMax: matchers.reduce((sum, { countMax }) => sum + countMax, 0),
-    *select(candidates) {
-      const union = new DocumentSet(candidates.from, candidates.to);
-      for (const matcher of matchers) {
-        const selected = yield* matcher.select(candidates);
-        if (selected.length === sizeOf(candidates)) return selected;
-        for (let at = 0; at < selected.length; at += 1) union.add(selected[at] as number);
-        yield 8 * selected.length;
-      }
-      return union.among(candidates);
-    },
-  };
+  return matchers.length <= 1 ? (matchers[0] ?? NOTHING) : new AnyOf(matchers);
 }
 
-const noneOf = (matcher: Matcher, documents: number): Matcher => ({
-  countMax: documents,
-  *select(candidates) {
-    const selected = yield* matcher.select(candidates);
+class NoneOf implements Matcher {
+  readonly countMax: number;
+  readonly #matcher: Matcher;
+
+  constructor(matcher: Matcher, documents: number) {
+    this.#matcher = matcher;
+    this.countMax = documents;
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    const selected = yield* this.#matcher.select(candidates);
     yield 4 * sizeOf(candidates);
     return without(listOf(candidates), selected);
-  },
-});
+  }
+}
 
-/** Reads only the blocks of postings in which a candidate may be. */
-const inPostings = (segment: Segment, { count, firstDocuments, numbers }: PostingBlocks): Matcher => ({
-  countMax: count,
-  *select(candidates) {
+/** A frequent term. It reads only the blocks of postings in which a candidate may be. */
+class Frequent implements Matcher {
+  readonly countMax: number;
+  readonly #segment: Segment;
+  readonly #blocks: PostingBlocks;
+
+  constructor(segment: Segment, blocks: PostingBlocks) {
+    this.#segment = segment;
+    this.#blocks = blocks;
+    this.countMax = blocks.count;
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    const { firstDocuments, numbers } = this.#blocks;
     const { from, to, list } = candidates;
     const wanted: number[] = [];
     const end = lowerBound(firstDocuments, to);
@@ -99,8 +155,7 @@ const inPostings = (segment: Segment, { count, firstDocuments, numbers }: Postin
       const first = list === undefined ? from : (list[lowerBound(list, firstDocuments[at] as number)] ?? to);
       if (first < Math.min(to, firstDocuments[at + 1] ?? to)) wanted.push(numbers[at] as number);
     }
-    const parts = (yield* segment.blocks(wanted)).map((block) => among(integersIn(block), candidates));
-    yield 256 + 2_048 * parts.length;
+    const parts = (yield* this.#segment.blocks(wanted)).map((block) => among(integersIn(block), candidates));
     if (parts.length <= 1) return parts[0] ?? NO_DOCUMENTS;
     const selected = new Uint32Array(parts.reduce((sum, { length }) => sum + length, 0));
     let length = 0;
@@ -109,8 +164,8 @@ const inPostings = (segment: Segment, { count, firstDocuments, numbers }: Postin
       length += part.length;
     }
     return selected;
-  },
-});
+  }
+}
 
 function inRange(column: Column, documents: number, { min, max, excludesMin, excludesMax }: NumericRange): Matcher {
   const accepts = (value: number): boolean =>
@@ -143,6 +198,23 @@ export class Matchers {
     this.#seed = seed;
   }
 
+  #hashed(query: Query & { kind: "terms" }): HashedTerms {
+    let terms = this.#terms.get(query);
+    if (terms === undefined) {
+      terms = withHashes(this.#seed, query.terms);
+      this.#terms.set(query, terms);
+    }
+    return terms;
+  }
+
+  /** A quick test with cached blocks alone, which spares most segments of a lookup. It is true only if nothing matches. */
+  excludes(query: Query, segment: Segment, depth = 0): boolean {
+    if (query.kind === "and" && depth < QUICK_DEPTH_MAX && query.children.length <= QUICK_ITEMS_MAX)
+      return query.children.some((child) => this.excludes(child, segment, depth + 1));
+    if (query.kind !== "terms" || query.patterns.length > 0 || query.terms.length > QUICK_ITEMS_MAX) return false;
+    return Dictionary.lacks(segment, sectionOf(query.field, FieldPart.terms), this.#hashed(query));
+  }
+
   *of(query: Query, state: SegmentState, memory: Pick<SearchMemory, "reserve">): Work<Matcher> {
     const { segment } = state;
     const { documents } = segment.header;
@@ -155,10 +227,10 @@ export class Matchers {
           if (query.kind === "and" && matcher.countMax === 0) return NOTHING;
           children.push(matcher);
         }
-        return query.kind === "and" ? allOf(children, documents) : anyOf(children);
+        return query.kind === "and" ? new AllOf(children, documents) : anyOf(children);
       }
       case "not":
-        return noneOf(yield* this.of(query.child, state, memory), documents);
+        return new NoneOf(yield* this.of(query.child, state, memory), documents);
       case "range": {
         const column = yield* Column.open(segment, sectionOf(query.field, FieldPart.numbers));
         return column === undefined ? NOTHING : inRange(column, documents, query);
@@ -166,8 +238,7 @@ export class Matchers {
       case "keys": {
         const keys = this.#keys.get(query) ?? wantedKeysOf(this.#seed, query.keys);
         this.#keys.set(query, keys);
-        const found = Uint32Array.from(yield* documentsOfKeys(state, keys));
-        return immediate(found.length, (candidates) => among(found, candidates));
+        return new Known(Uint32Array.from(yield* documentsOfKeys(state, keys)));
       }
       default:
         return yield* this.#ofTerms(query, segment, memory);
@@ -177,24 +248,22 @@ export class Matchers {
   *#ofTerms(query: Query & { kind: "terms" }, segment: Segment, memory: Pick<SearchMemory, "reserve">): Work<Matcher> {
     const dictionary = yield* Dictionary.open(segment, sectionOf(query.field, FieldPart.terms));
     if (dictionary === undefined) return NOTHING;
-    const terms = this.#terms.get(query) ?? withHashes(this.#seed, query.terms);
-    this.#terms.set(query, terms);
     const found: { rare?: DocumentSet } = {};
     const matchers: Matcher[] = [];
     const add = (record: TermRecord): void => {
       if (!record.isInline) {
         memory.reserve(POSTINGS_BYTES + 4 * record.wordCount);
-        matchers.push(inPostings(segment, record.postingBlocks));
+        matchers.push(new Frequent(segment, record.postingBlocks));
         return;
       }
       found.rare ??= new DocumentSet(0, segment.header.documents);
       for (let at = 0, count = record.wordCount; at < count; at += 1) found.rare.add(record.word(at));
     };
-    yield* dictionary.find(terms, (_, record) => add(record));
+    yield* dictionary.find(this.#hashed(query), (_, record) => add(record));
     for (const pattern of query.patterns) yield* scanPattern(dictionary, pattern, add);
     const { rare } = found;
     if (rare === undefined) return anyOf(matchers);
     memory.reserve(rare.memoryBytes);
-    return anyOf([...matchers, immediate(rare.additions, (candidates) => rare.among(candidates))]);
+    return anyOf([...matchers, new Known(rare)]);
   }
 }

@@ -36,34 +36,43 @@ export interface Found {
 
 /** Counts the live documents that match, and returns the first of them. The result is independent of the segments' bounds. */
 export function* search(states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions): Work<Found> {
-  const { query, order, hitsMax, expiry, slots, memory } = wanted;
-  const matchers = new Matchers(options.seed);
-  const top = new TopHits(hitsMax, order, memory);
-  let total = 0;
+  const { query, order, hitsMax, memory } = wanted;
+  const run = { wanted, matchers: new Matchers(options.seed), top: new TopHits(hitsMax, order, memory), total: 0 };
+  const works = states
+    .filter(({ segment }) => !run.matchers.excludes(query, segment))
+    .map((state) => searchSegment(state, run, options.windowDocuments));
+  yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
+  return { total: run.total, hits: yield* run.top.take() };
+}
 
-  function* searchSegment(state: SegmentState): Work {
-    const { segment, dead } = state;
-    let reserved = 0;
-    const reserve = (bytes: number): void => {
-      memory.reserve(bytes);
-      reserved += bytes;
-    };
-    const matcher = yield* matchers.of(query, state, { reserve });
-    const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, options.windowDocuments);
-    for (const window of order.isDescending ? windows.reverse() : windows) {
-      let documents = dead.liveAmong(yield* matcher.select(window));
-      if (documents.length === 0) continue;
-      if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
-      documents = yield* withoutExpired(state, documents, expiry);
-      total += documents.length;
-      yield* top.offer(segment, documents);
-      yield 4 * documents.length;
-    }
-    memory.release(reserved);
+interface Run {
+  readonly wanted: SegmentSearch;
+  readonly matchers: Matchers;
+  readonly top: TopHits;
+  total: number;
+}
+
+function* searchSegment(state: SegmentState, run: Run, windowDocuments: number): Work {
+  const { segment, dead } = state;
+  const { query, order, expiry, slots, memory } = run.wanted;
+  let reserved = 0;
+  const reserve = (bytes: number): void => {
+    memory.reserve(bytes);
+    reserved += bytes;
+  };
+  const matcher = yield* run.matchers.of(query, state, { reserve });
+  const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, windowDocuments);
+  for (const window of order.isDescending ? windows.reverse() : windows) {
+    if (matcher.mayMatch?.(window) === false) continue;
+    let documents = dead.liveAmong(yield* matcher.select(window));
+    yield 256 + 4 * documents.length;
+    if (documents.length === 0) continue;
+    if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
+    documents = yield* withoutExpired(state, documents, expiry);
+    run.total += documents.length;
+    yield* run.top.offer(segment, documents);
   }
-
-  yield* overlapped((order.isDescending ? states.toReversed() : states).map(searchSegment), OVERLAPPED_SEGMENTS);
-  return { total, hits: yield* top.take() };
+  memory.release(reserved);
 }
 
 function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes, SeededRandom } from "../base/index.ts";
 import { compareHits, type Hit, type Query } from "../search/index.ts";
+import { documentsOfKeys, wantedKeysOf } from "./documents.ts";
 import {
   CorruptSegment,
   DeadSet,
-  documentsOfKeys,
   hashOf,
   liveCountOf,
   MemoryBlocks,
@@ -15,8 +15,8 @@ import {
   type SegmentState,
   search,
   type Work,
-  wantedKeysOf,
   withExpiredFields,
+  withoutKeys,
   withoutSlots,
 } from "./index.ts";
 
@@ -111,11 +111,8 @@ class World {
       else this.models.set(key, model);
       addTo(builder, this.options, key, this.models.get(key));
     }
-    const [wanted, blocks] = [wantedKeysOf(this.options.seed, builder.replacedKeys), new MemoryBlocks()];
-    this.states = this.states.map((state) => ({
-      ...state,
-      dead: state.dead.with(run(documentsOfKeys(state, wanted))),
-    }));
+    const blocks = new MemoryBlocks();
+    this.states = run(withoutKeys(this.states, builder.replacedKeys, this.options.seed));
     const header = run(builder.build(blocks));
     if (header.documents > 0) this.states.push(this.#segmentOf(header, blocks));
   }

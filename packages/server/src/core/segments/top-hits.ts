@@ -1,6 +1,7 @@
 import { smallCopy } from "../base/index.ts";
 import { compareHits, compareSortValues, type Hit, type SortValue } from "../search/index.ts";
 import { type BlockTest, Column, type ColumnPart } from "./column.ts";
+import { NO_DOCUMENTS, part } from "./document-sets.ts";
 import { keyIn, requiredColumn, versionIn } from "./documents.ts";
 import { recordStart } from "./lists.ts";
 import type { SearchMemory } from "./matcher.ts";
@@ -57,7 +58,7 @@ export class TopHits {
       const from = this.#order.isDescending ? documents.length - done - size : done;
       done += size;
       this.#chunkDocuments = Math.min(this.#chunkDocuments + size, 4 * STEP_ITEMS);
-      const contenders = yield* this.#contendersAmong(segment, documents.subarray(from, from + size));
+      const contenders = yield* this.#contendersAmong(segment, part(documents, from, from + size));
       if (contenders.documents.length > 0) yield* this.#add(segment, contenders);
     }
   }
@@ -65,10 +66,10 @@ export class TopHits {
   *#contendersAmong(segment: Segment, documents: Uint32Array): Work<Contenders> {
     const { field, isDescending } = this.#order;
     const last = this.#last;
-    const part = field?.isNumeric === true ? FieldPart.numbers : FieldPart.texts;
-    const column = field && (yield* Column.open(segment, sectionOf(field.number, part)));
+    const layout = field?.isNumeric === true ? FieldPart.numbers : FieldPart.texts;
+    const column = field && (yield* Column.open(segment, sectionOf(field.number, layout)));
     if (column === undefined) {
-      const kept = last?.sortValue === undefined ? documents : documents.subarray(0, 0);
+      const kept = last?.sortValue === undefined ? documents : NO_DOCUMENTS;
       return { documents: kept, values: [], hasBetterValue: last === undefined };
     }
     const [kept, values]: [number[], SortValue[]] = [[], []];
@@ -76,7 +77,7 @@ export class TopHits {
     const bound = last?.sortValue;
     const test: BlockTest = (min, max) => typeof bound !== "number" || (isDescending ? max >= bound : min <= bound);
     yield* column.visit(documents, test, (block, { firstDocument, from, to }) => {
-      const numbers = part === FieldPart.numbers ? doublesIn(block) : undefined;
+      const numbers = layout === FieldPart.numbers ? doublesIn(block) : undefined;
       for (let at = from; at < to; at += 1) {
         const offset = (documents[at] as number) - firstDocument;
         const value = numbers === undefined ? textIn(block, offset) : numberIn(numbers, offset);

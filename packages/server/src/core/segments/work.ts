@@ -4,6 +4,9 @@ export type Wait = (resume: () => void) => void;
 /**
  * Long work as a coroutine. It yields a `Wait`, or the cost of its last step in bytes, of which each takes about a
  * nanosecond. The caller may pause at every yield, or abandon the work by calling `return`.
+ *
+ * Declare a generator as a method of a class, or at the top of a file. V8 makes a hidden class for each instance of a
+ * nested one, which is slow and fills the old generation.
  */
 export type Work<Result = void> = Generator<number | Wait, Result, void>;
 

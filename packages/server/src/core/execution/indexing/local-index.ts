@@ -9,15 +9,13 @@ import {
 } from "../../base/index.ts";
 import type { Schema } from "../../search/index.ts";
 import {
-  documentsOfKeys,
   liveCountOf,
   MemoryBlocks,
-  overlapped,
   Segment,
   type SegmentOptions,
   type SegmentState,
   type Work,
-  wantedKeysOf,
+  withoutKeys,
   withoutSlots,
 } from "../../segments/index.ts";
 import type { IndexRoot } from "../../storage/store/index.ts";
@@ -37,8 +35,6 @@ const SLOWING_MARKS_FACTOR = 4;
 const HOLDING_MARKS_FACTOR = 32;
 /** If new marks have arrived during this many rounds in a row while a search waits, applying pauses for the next. */
 const UNFINISHED_ROUNDS_MAX = 2;
-/** This many segments look up the keys of a batch at once. */
-const OVERLAPPED_SEGMENTS = 4;
 
 /** A search that waits for the index to be current. */
 export interface ViewRequest {
@@ -66,6 +62,7 @@ const covers = (one: Coverage, other: Coverage): boolean => one.marks >= other.m
 export class LocalIndex {
   readonly schema: Schema;
   readonly options: SegmentOptions;
+  readonly schemaChecksum: number;
   readonly prefixes: readonly Uint8Array[];
   readonly root: IndexRoot;
   isStopped = false;
@@ -107,6 +104,7 @@ export class LocalIndex {
     this.schema = schema;
     this.root = root;
     this.#onError = onError;
+    this.schemaChecksum = node.env.checksum(latin1Bytes(schema.id));
     this.prefixes = schema.prefixes.map(latin1Bytes);
     this.options = { seed: loaded?.seed ?? node.env.random32() >>> 0, blockBytes, windowDocuments };
     this.#failures = loaded?.failures ?? { count: 0, lastKey: "", lastReason: "" };
@@ -416,26 +414,10 @@ export class LocalIndex {
       const builder = this.#batch.take();
       const blocks = new MemoryBlocks();
       const header = yield* builder.build(blocks);
-      const states = yield* withoutKeys(this.#segments.all, builder.replacedKeys, this.options);
+      const states = yield* withoutKeys(this.#segments.all, builder.replacedKeys, this.options.seed);
       this.#segments.replace(states, header.documents === 0 ? undefined : new Segment(header, blocks));
     }
     this.#committed = coverage;
     this.#onSegmentsChanged();
   }
-}
-
-/** Returns the states in which the documents of these keys are dead. */
-function* withoutKeys(
-  all: readonly SegmentState[],
-  keys: readonly Uint8Array[],
-  { seed }: SegmentOptions,
-): Work<SegmentState[]> {
-  const states = [...all];
-  if (keys.length === 0) return states;
-  const wanted = wantedKeysOf(seed, keys);
-  function* kill(state: SegmentState, at: number): Work {
-    states[at] = { segment: state.segment, dead: state.dead.with(yield* documentsOfKeys(state, wanted)) };
-  }
-  yield* overlapped(all.map(kill), OVERLAPPED_SEGMENTS);
-  return states;
 }

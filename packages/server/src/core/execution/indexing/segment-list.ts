@@ -130,14 +130,19 @@ export class SegmentList {
   }
 
   #start(inputs: readonly ListedSegment[], run: (job: Job) => Work, onInstalled?: () => void): Job {
-    const owner = this.#owner;
-    function* work(): Work {
-      yield* run(job);
-      owner.onMerged();
-    }
-    const job: Job = { inputs, onInstalled, task: new Task(this.#node, work(), (error) => owner.onError(error)) };
+    const task = new Task(
+      this.#node,
+      this.#run(() => run(job)),
+      (error) => this.#owner.onError(error),
+    );
+    const job: Job = { inputs, onInstalled, task };
     this.#jobs.push(job);
     return job;
+  }
+
+  *#run(begin: () => Work): Work {
+    yield* begin();
+    this.#owner.onMerged();
   }
 
   *#mergeInMemory(job: Job): Work {

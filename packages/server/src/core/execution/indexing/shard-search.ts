@@ -1,4 +1,4 @@
-import { coverageProbe, latin1Bytes, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, SLOT_COUNT } from "../../base/index.ts";
+import { coverageProbe, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, SLOT_COUNT } from "../../base/index.ts";
 import {
   type CompiledSearch,
   compileSearch,
@@ -11,7 +11,6 @@ import {
 import {
   CorruptSegment,
   DeadSet,
-  type Found,
   hashOf,
   hitsOf,
   MemoryBlocks,
@@ -173,7 +172,7 @@ export class ShardSearch implements SearchMemory {
   *#searchIn(index: LocalIndex, compiled: CompiledSearch, { moment, segments }: View): Work<SearchOutcome | undefined> {
     if (moment.slots.owned.length === 0) return { reply: NO_SLOTS };
     if (moment.isBlockedByLock) return { reply: NO_SLOTS, isBlockedByLock: true };
-    const { schema, options } = index;
+    const { schema, options, schemaChecksum } = index;
     const slots = moment.slots.foreign.length === 0 ? undefined : ownedSlotsOf(moment);
     const states =
       schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, moment, segments, slots) : segments;
@@ -184,9 +183,10 @@ export class ShardSearch implements SearchMemory {
       sortField === undefined
         ? undefined
         : { number: sortField, isNumeric: schema.fields[sortField]?.type === "numeric" };
-    const wanted = { query, order: { field, isDescending }, hitsMax: count === 0 ? 0 : offset + count, slots };
-    const found: Found = yield* search(states, { ...wanted, expiry: moment.expiry, memory: this }, options);
-    const page = hasContent ? found.hits.slice(this.#request.contentFrom, this.#request.contentTo) : [];
+    const [order, hitsMax] = [{ field, isDescending }, count === 0 ? 0 : offset + count];
+    const wanted = { query, order, hitsMax, slots, expiry: moment.expiry, memory: this };
+    const { total, hits } = yield* search(states, wanted, options);
+    const page = hasContent ? hits.slice(this.#request.contentFrom, this.#request.contentTo) : [];
     const contents: Reply[] = [];
     const isCurrent = yield* this.#readHits(index, moment, page, compiled.hashFields, (document, at) => {
       const items = compiled.project(document);
@@ -194,9 +194,9 @@ export class ShardSearch implements SearchMemory {
       contents[at] = array(items.map(bulk));
     });
     if (!isCurrent) return undefined;
-    const schemaChecksum = this.#shard.node.env.checksum(latin1Bytes(schema.id));
     const reply = encodeShardResult({
-      ...found,
+      total,
+      hits,
       slots: moment.slots.owned,
       schemaChecksum,
       prefixes: schema.prefixes,

@@ -1,7 +1,13 @@
+import { smallCopy } from "../../base/index.ts";
 import { parseSearchOptions, SearchError } from "../../search/index.ts";
 import type { Work } from "../../segments/index.ts";
 import { noEffectError, type Reply, searchError } from "../commands/index.ts";
-import { encodeSearchProgress, SEARCH_POLL_MS, SEARCH_REQUEST_CODEC } from "../state-machine/index.ts";
+import {
+  encodeSearchProgress,
+  SEARCH_POLL_MS,
+  SEARCH_REQUEST_CODEC,
+  type SearchRequest,
+} from "../state-machine/index.ts";
 import { type SearchedShard, type SearchOutcome, ShardSearch } from "./shard-search.ts";
 import { Task } from "./task.ts";
 
@@ -44,21 +50,20 @@ export class ShardSearches {
     }
     if (this.#searches.size >= SEARCHES_MAX) return done({ reply: TOO_MANY_SEARCHES });
     const polled: Polled = { indexName: "", done, sinceMs };
-    const deliver = (outcome: SearchOutcome): void => this.#deliver(id, polled, outcome);
-    const shard = this.#shard;
     // The arguments may be views of a buffer that is reused once the first poll has its reply.
-    const copies = args.map((arg) => new Uint8Array(arg));
-    function* work(): Work {
-      const options = parseSearchOptions(copies);
-      polled.indexName = options.index;
-      deliver(yield* new ShardSearch(shard, request, options, clockMs).run());
-    }
+    const work = this.#run(polled, request, args.map(smallCopy), clockMs);
     const replyTo = (error: unknown): Reply =>
       error instanceof SearchError
         ? searchError(error.message)
         : node.exceptions.contain(error, "read", "ft.search", keyspace.group);
-    polled.task = new Task(node, work(), (error) => deliver({ reply: replyTo(error) }));
+    polled.task = new Task(node, work, (error) => this.#deliver(id, polled, { reply: replyTo(error) }));
     this.#searches.set(id, polled);
+  }
+
+  *#run(polled: Polled, request: SearchRequest, args: readonly Uint8Array[], clockMs: number): Work {
+    const options = parseSearchOptions(args);
+    polled.indexName = options.index;
+    this.#deliver(request.id, polled, yield* new ShardSearch(this.#shard, request, options, clockMs).run());
   }
 
   #deliver(id: string, polled: Polled, outcome: SearchOutcome | undefined): void {
