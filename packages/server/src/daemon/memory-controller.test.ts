@@ -185,3 +185,14 @@ test("the limits that can be reached at once fit into every budget", () => {
     expect(inputBytes).toBeGreaterThan(17 * MIB);
   }
 });
+
+test("near the budget, garbage is collected although the heap is below its limit", () => {
+  const collections = (residentMib: number): number => {
+    const node = new Model(512, 16);
+    node.residentBytes = residentMib * MIB;
+    node.run(6, 5);
+    return node.controller.forcedCollections;
+  };
+  expect(collections(300)).toBe(0);
+  expect(collections(490)).toBeGreaterThan(0);
+});

@@ -11,6 +11,8 @@ const RUNTIME_BYTES = (Number.parseInt(process.versions.node, 10) > 20 ? 148 : 1
 const FRAGMENTATION_FRACTION = 1 / 8;
 /** The part of the budget that stays free for what RSS gains after the row cache has filled. */
 const MARGIN_FRACTION = 1 / 32;
+/** When RSS is within this part of the budget, less garbage is tolerated. */
+const NEAR_BUDGET_FRACTION = 1 / 12;
 /** RSS that no measured user explains takes at most this part of the budget from the heap. */
 const UNEXPLAINED_FRACTION_MAX = 1 / 4;
 /** The references within the key index can address 8 GiB, which must also hold the entries of cached rows. */
@@ -99,7 +101,10 @@ export class MemoryController implements BudgetUse {
     const hasReleased = this.#cachePeakBytes - cachedBytes >= Math.max(RELEASED_BYTES_MIN, cachedBytes);
     // The rows that a lowered limit has evicted are garbage too, although the heap has not grown.
     const hasEvicted = heapBytes > heapBytesMax && this.#cachePeakBytes - cachedBytes >= this.#garbageBytes / 2;
-    this.#hasJustCollected = isOver || hasReleased || hasEvicted;
+    // V8's heap cannot reuse the memory of evicted rows, so its garbage adds to RSS even while the heap is small.
+    const isNearBudget = users.residentBytes() > this.#budget.totalBytes * (1 - NEAR_BUDGET_FRACTION);
+    const isCrowded = isNearBudget && heapBytes - this.#lowBytes >= this.#garbageBytes / 3;
+    this.#hasJustCollected = isOver || hasReleased || hasEvicted || isCrowded;
     if (!this.#hasJustCollected) return;
     this.#cachePeakBytes = cachedBytes;
     this.forcedCollections += 1;
