@@ -1,0 +1,145 @@
+import { expect, test } from "vitest";
+import { groupId, index, latin1, latin1Bytes, replicaId, slot } from "../../../base/index.ts";
+import { prefixStart, RowClass, RowCodec, slotlessStart } from "../engine-format.ts";
+import type { IndexRoot, Keyspace, ScannedKeys, SegmentFile, Store } from "../index.ts";
+import { row, World } from "../testing/world.ts";
+
+const OPTIONS = { snapshotChunkBytes: 1_024 };
+
+/** A store with one keyspace. */
+class Node {
+  readonly world: World;
+  readonly store: Store;
+  readonly keyspace: Keyspace;
+
+  constructor(world = new World(), cacheBytesMax?: number) {
+    this.world = world;
+    this.store = world.open(cacheBytesMax, undefined, OPTIONS);
+    this.keyspace =
+      this.store.keyspaces[0] ??
+      world.get((done) => this.store.createKeyspace(groupId(1), replicaId(1), new Map(), done));
+  }
+
+  segment(blocks: number): SegmentFile {
+    const file = this.world.get<SegmentFile>((done) => this.store.indexes.createSegment(done));
+    for (let number = 0; number < blocks; number += 1) file.append(latin1Bytes(`block ${number}`.padEnd(500)));
+    this.world.done((done) => file.whenWritten(true, done));
+    return file;
+  }
+
+  /** The root takes over the caller's references. */
+  publish(root: IndexRoot, files: readonly SegmentFile[], state: string): void {
+    root.put("state", latin1Bytes(state));
+    root.publish(files);
+    for (const file of files) file.release();
+    root.wantsFlush = true;
+    this.world.done((done) => this.store.flush(done));
+  }
+
+  read(file: SegmentFile, numbers: readonly number[]): string[] | undefined {
+    const blocks = this.world.get<readonly Uint8Array[] | undefined>((done) => file.read(numbers, true, done));
+    return blocks?.map((block) => latin1(block).trim());
+  }
+
+  /** Counts the rows under a prefix, once the garbage has been deleted. */
+  rowsUnder({ prefix }: SegmentFile | IndexRoot): number {
+    this.world.elapse(3_000);
+    const range = {
+      from: prefixStart(prefix),
+      to: prefixStart(prefix + 1),
+      rowsMax: 999,
+      bytesMax: 1e9,
+      values: false,
+    };
+    return this.world.get<number>((done) => this.world.engine.range(range, ({ rows }) => done(rows.length)));
+  }
+
+  get roots(): readonly IndexRoot[] {
+    return this.store.indexes.rootsOf(this.keyspace);
+  }
+}
+
+test("a start finds the published segments, and deletes the others", () => {
+  const node = new Node();
+  const [kept, unpublished] = [node.segment(20), node.segment(20)];
+  node.publish(node.store.indexes.createRoot(node.keyspace), [kept], "first");
+  const next = new Node(node.world.crash());
+  const { rows, segments } = next.roots[0]!.takeStored()!;
+  expect([latin1(rows.get("state")!), next.rowsUnder(kept), next.rowsUnder(unpublished)]).toEqual(["first", 20, 0]);
+  expect(next.read(segments[0]!, [19, 0])).toEqual(["block 19", "block 0"]);
+  expect(next.read(segments[0]!, [0, 20])).toBeUndefined();
+});
+
+test("a replaced segment stays for as long as the engine lists it, and for as long as a search holds it", () => {
+  const node = new Node();
+  const [root, listed, held] = [node.store.indexes.createRoot(node.keyspace), node.segment(3), node.segment(3)];
+  held.retain();
+  node.publish(root, [listed, held], "first");
+  root.publish([]);
+  expect(node.rowsUnder(listed)).toBe(3);
+  node.publish(root, [], "second");
+  expect([node.rowsUnder(listed), node.rowsUnder(held)]).toEqual([0, 3]);
+  held.release();
+  expect(node.rowsUnder(held)).toBe(0);
+});
+
+test("a root in which an older version of a row has returned is discarded, and its keyspace is not", () => {
+  const node = new Node();
+  const [root, file] = [node.store.indexes.createRoot(node.keyspace), node.segment(3)];
+  node.publish(root, [file], "second");
+  const [codec, batch] = [new RowCodec(node.world.env), node.world.engine.batch()];
+  codec.buildSlotless(root.prefix, RowClass.system, "state", latin1Bytes("first"));
+  expect(latin1(codec.key)).toBe(`${latin1(slotlessStart(root.prefix, RowClass.system))}state`);
+  batch.put(codec.key, codec.value);
+  node.world.done((done) => batch.write(done));
+  const next = new Node(node.world.crash());
+  expect([next.roots, next.rowsUnder(root), next.rowsUnder(file), next.keyspace.corruption]).toEqual([
+    [],
+    0,
+    0,
+    undefined,
+  ]);
+});
+
+test("a dropped keyspace takes its indexes with it", () => {
+  const node = new Node();
+  const [root, file] = [node.store.indexes.createRoot(node.keyspace), node.segment(3)];
+  node.publish(root, [file], "first");
+  node.world.done((done) => node.store.dropKeyspace(node.keyspace, done));
+  expect([node.rowsUnder(root), node.rowsUnder(file)]).toEqual([0, 0]);
+});
+
+test("blocks stay within the cache's limit, and one that is in use stays longest", () => {
+  const node = new Node(new World(), 20_000);
+  const file = node.segment(200);
+  for (let number = 0; number < 200; number += 1) {
+    node.read(file, [number]);
+    expect(file.cached(0)).toBeDefined();
+  }
+  expect([node.store.cacheBytes > 10_000, node.store.cacheBytes <= 20_000, file.cached(1)]).toEqual([
+    true,
+    true,
+    undefined,
+  ]);
+  file.release();
+  expect(node.store.cacheBytes).toBe(0);
+});
+
+test("a scan with a key prefix returns only such keys, flushed or not", () => {
+  const { world, store, keyspace } = new Node();
+  const write = (keys: readonly string[], at: number): void => {
+    for (const key of keys) keyspace.put(slot(1), latin1Bytes(key), row("value"));
+    keyspace.setAppliedIndex(index(at));
+  };
+  const scan = (keyPrefix: string, key?: string): string[] => {
+    const range = { after: { slot: slot(1), key }, toSlot: slot(1), keysMax: 10, withExpiries: false, keyPrefix };
+    return world
+      .get<ScannedKeys | undefined>((done) => store.scanKeys(keyspace.database(0)!, range, done))!
+      .keys.map(({ key }) => key);
+  };
+  write(["a", "b", "b2", "c", "\xff\xff1"], 1);
+  world.done((done) => store.flush(done));
+  write(["a1", "b1", "c1", "\xff\xff"], 2);
+  expect([scan("b"), scan("b", "a"), scan("b", "b1")]).toEqual([["b", "b1", "b2"], ["b", "b1", "b2"], ["b2"]]);
+  expect(scan("\xff\xff")).toEqual(["\xff\xff", "\xff\xff1"]);
+});
