@@ -30,7 +30,7 @@ const COMPRESSION_ROWS = [
 /** The names that each program's `--publish` takes. */
 export const REPORT_NAMES: Readonly<
   Record<
-    "large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy" | "queue",
+    "large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy" | "queue" | "search",
     readonly string[]
   >
 > = {
@@ -43,6 +43,7 @@ export const REPORT_NAMES: Readonly<
   operate: ["operate"],
   proxy: ["proxy"],
   queue: ["queue"],
+  search: ["search"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];

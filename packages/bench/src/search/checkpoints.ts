@@ -40,9 +40,14 @@ export function writeOf(number: number, hasWrites = false): string[] {
   return ["JSON.SET", `checkpoint:${thread}:__empty__:${id}`, "$", `{${ids},${state},${rest}}`];
 }
 
-/** Returns the search for all checkpoints of a thread, the latest first. */
+const threadTagOf = (thread: number): string => `@thread_id:{${threadIdOf(thread).replaceAll("-", "\\-")}}`;
+
+/** Returns the search for all checkpoints of a thread. */
+export const lookupOf = (index: string, thread: number): string[] => ["FT.SEARCH", index, threadTagOf(thread)];
+
+/** Like `lookupOf`, with a second tag that all checkpoints have, and the latest first. */
 export const historyOf = (index: string, thread: number): string[] => [
-  ...["FT.SEARCH", index, `@thread_id:{${threadIdOf(thread).replaceAll("-", "\\-")}} @checkpoint_ns:{__empty__}`],
+  ...["FT.SEARCH", index, `${threadTagOf(thread)} @checkpoint_ns:{__empty__}`],
   ...["SORTBY", "checkpoint_ts", "DESC", "LIMIT", "0", "10", "DIALECT", "2"],
 ];
 

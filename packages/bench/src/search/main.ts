@@ -6,8 +6,8 @@ import { RespConnection } from "@sherd/client";
 import { afterSeconds, closedLoop, type LoadResult, memoryMib, type ProcessCluster } from "@sherd/testkit";
 import { dropFromPageCache } from "../large/files.ts";
 import { firstReplyMs } from "../large/first-reply.ts";
-import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
+import { Output } from "../pages/output.ts";
 import { withCluster } from "../with-cluster.ts";
 import {
   CHECKPOINTS_PER_THREAD,
@@ -15,6 +15,7 @@ import {
   createIndex,
   expectTotal,
   historyOf,
+  lookupOf,
   must,
   writeOf,
 } from "./checkpoints.ts";
@@ -25,8 +26,12 @@ const { values } = parseArgs({
     "memory-mib": { type: "string", default: "512" },
     seconds: { type: "string", default: "10" },
     only: { type: "string" },
+    publish: { type: "string" },
   },
 });
+const output = new Output("search", values.publish);
+if (values.only !== undefined && !["indexed", "plain"].includes(values.only))
+  throw new RangeError("--only takes indexed or plain");
 const count =
   Math.ceil(wholeNumber("checkpoints", values.checkpoints, 1) / CHECKPOINTS_PER_WAVE) * CHECKPOINTS_PER_WAVE;
 const seconds = wholeNumber("seconds", values.seconds, 1);
@@ -39,7 +44,7 @@ const SEARCHES_IN_FLIGHT = 32;
 const INDEX = "checkpoints";
 const COUNT_ALL = ["FT.SEARCH", INDEX, "*", "LIMIT", "0", "0"];
 
-const report = (what: string, text: string): void => void process.stdout.write(`${what.padEnd(60)}${text}\n`);
+const report = (what: string, text: string): void => output.print(`| ${what} | ${text} |`);
 const rateOf = ({ perSecond, p99Ms }: LoadResult): string => `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms`;
 const secondsOf = (ms: number): string => `${(ms / 1_000).toFixed(2)} s`;
 
@@ -67,9 +72,9 @@ async function write(of: Connections, label: string): Promise<void> {
   );
 }
 
-async function lookUp(of: Connections, label: string, among: number): Promise<void> {
+async function lookUp(of: Connections, label: string, searchOf: typeof lookupOf, among: number): Promise<void> {
   const search = (client: number): Promise<void> =>
-    expectTotal(of(client), historyOf(INDEX, randomInt(among)), CHECKPOINTS_PER_THREAD);
+    expectTotal(of(client), searchOf(INDEX, randomInt(among)), CHECKPOINTS_PER_THREAD);
   await closedLoop(SEARCHES_IN_FLIGHT, afterSeconds(seconds / 2), search);
   report(label, rateOf(await closedLoop(SEARCHES_IN_FLIGHT, afterSeconds(seconds), search)));
 }
@@ -95,14 +100,15 @@ async function timed(label: string, work: () => Promise<unknown>): Promise<void>
 }
 
 const reportMemory = (cluster: ProcessCluster): void =>
-  report("peak memory", `${Math.ceil(memoryMib(cluster.pids[0] as number, "VmHWM"))} MiB`);
+  report("peak memory up to here", `${Math.ceil(memoryMib(cluster.pids[0] as number, "VmHWM"))} MiB`);
 
 async function measureIndexed(cluster: ProcessCluster): Promise<void> {
   const of = await connect(cluster);
   await must(of(0), createIndex(INDEX));
   await write(of, "indexed");
-  await lookUp(of, "a thread's ten checkpoints, among all threads", threads);
-  await lookUp(of, "the same among 1,000 threads", 1_000);
+  await lookUp(of, "a tag with ten checkpoints, among 1,000 threads", lookupOf, 1_000);
+  await lookUp(of, "the same among all threads", lookupOf, threads);
+  await lookUp(of, "the same with a second tag and SORTBY", historyOf, threads);
   await timed("counting all checkpoints", () => expectTotal(of(0), COUNT_ALL, count));
   await timed("a range that matches a tenth", () => expectTotal(of(0), ["FT.SEARCH", INDEX, "@step:[3 3]"], threads));
   await searchHotKeys(of);
@@ -129,6 +135,8 @@ async function measurePlain(cluster: ProcessCluster): Promise<void> {
   reportMemory(cluster);
 }
 
+report(`${count.toLocaleString("en")} checkpoints, with a budget of ${args[1]} MiB`, "result");
+output.print("|---|---|");
 for (const [name, measure] of Object.entries({ indexed: measureIndexed, plain: measurePlain }))
   if ((values.only ?? name) === name) await withCluster({ nodes: 1, shards: 1, args }, measure);
-process.stdout.write(`\n${machineLine()}`);
+output.finish();
