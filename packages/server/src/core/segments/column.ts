@@ -1,6 +1,7 @@
 /**
  * A column has one item for each document. Its directory is an array of doubles with four for each block: its first
- * document, its number, and the least and the greatest of its values.
+ * document, its number, and the least and the greatest of its values. A long directory is divided into pages. The
+ * section's directory then lists those in the same way, and ends with one further double.
  *
  * A block of numbers is an array of doubles. It has each document's first number, or NaN. Further numbers follow as
  * pairs of the document's offset in the block and the number. Any other column has record blocks.
@@ -11,13 +12,14 @@ import { bytesOf, doublesIn, READ_BLOCKS_MAX, type Segment, type SegmentWriter }
 import { STEP_COST, type Work } from "./work.ts";
 
 const Entry = { firstDocument: 0, block: 1, min: 2, max: 3, length: 4 } as const;
-/** The cost of handling one document's item. */
+/** The costs of handling a block, and one document's item. */
+const PART_COST = 256;
 const ITEM_COST = 32;
+const PAGE_ENTRIES_MIN = 4;
 
 /** The share of a list of documents that lies in one block. */
 export interface ColumnPart {
-  /** The block's position in the column. */
-  readonly index: number;
+  readonly block: number;
   readonly firstDocument: number;
   /** The number of the block's documents. */
   readonly count: number;
@@ -26,19 +28,51 @@ export interface ColumnPart {
   readonly to: number;
 }
 
-/** Decides by a block's bounds whether it must be read. */
-export type BlockTest = (min: number, max: number, index: number) => boolean;
+/** Decides by the bounds of a block, or of a page's blocks, whether it must be read. */
+export type BlockTest = (min: number, max: number, block: number) => boolean;
 export const EVERY_BLOCK: BlockTest = () => true;
 
+/** Returns the position of the last entry that starts at or before the document. */
+function entryOf(entries: Float64Array, count: number, document: number): number {
+  let [low, high] = [0, count - 1];
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    if ((entries[middle * Entry.length] as number) <= document) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}
+
+/** Divides `whole` among the entries that pass the test. Without `documents`, the list is that of all documents. */
+function divide(
+  entries: Float64Array,
+  whole: ColumnPart,
+  documents: Uint32Array | undefined,
+  test: BlockTest,
+  parts: ColumnPart[],
+): void {
+  const count = Math.floor(entries.length / Entry.length);
+  const wholeEnd = whole.firstDocument + whole.count;
+  for (let from = whole.from; from < whole.to; ) {
+    const index = entryOf(entries, count, documents === undefined ? from : (documents[from] as number));
+    const at = index * Entry.length;
+    const [firstDocument, block] = [entries[at] as number, entries[at + Entry.block] as number];
+    const end = index + 1 < count ? Math.min(entries[at + Entry.length] as number, wholeEnd) : wholeEnd;
+    const next = documents === undefined ? end : lowerBound(documents, end, from);
+    const to = next > from ? Math.min(next, whole.to) : from + 1;
+    if (test(entries[at + Entry.min] as number, entries[at + Entry.max] as number, block))
+      parts.push({ block, firstDocument, count: end - firstDocument, from, to });
+    from = to;
+  }
+}
+
 export class Column {
-  readonly blockCount: number;
   readonly #segment: Segment;
   readonly #directory: Float64Array;
 
   private constructor(segment: Segment, directory: Uint8Array) {
     this.#segment = segment;
     this.#directory = doublesIn(directory);
-    this.blockCount = Math.floor(this.#directory.length / Entry.length);
   }
 
   /** Returns undefined if no document has a value. */
@@ -48,49 +82,38 @@ export class Column {
     return new Column(segment, segment.cached(number) ?? (yield* segment.block(number)));
   }
 
-  minOf(index: number): number {
-    return this.#directory[index * Entry.length + Entry.min] as number;
-  }
-
-  /** For `blockCount`, this is the end of the last block. */
-  firstDocumentOf(index: number): number {
-    const { documents } = this.#segment.header;
-    return index < this.blockCount ? Math.min(this.#directory[index * Entry.length] as number, documents) : documents;
-  }
-
-  #indexOf(document: number): number {
-    let [low, high] = [0, this.blockCount - 1];
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if ((this.#directory[middle * Entry.length] as number) <= document) low = middle;
-      else high = middle - 1;
+  /** Calls `use` in order for the blocks that pass the test, and that have some of the ascending documents if those are given. */
+  *visit(
+    documents: Uint32Array | undefined,
+    test: BlockTest,
+    use: (block: Uint8Array, part: ColumnPart) => void,
+  ): Work {
+    const count = this.#segment.header.documents;
+    let parts: ColumnPart[] = [];
+    divide(
+      this.#directory,
+      { block: 0, firstDocument: 0, count, from: 0, to: documents?.length ?? count },
+      documents,
+      test,
+      parts,
+    );
+    if (this.#directory.length % Entry.length !== 0) {
+      const pages = parts;
+      parts = [];
+      yield* this.#read(pages, 0, (page, part) => divide(doublesIn(page), part, documents, test, parts));
     }
-    return low;
+    yield* this.#read(parts, ITEM_COST, use);
   }
 
-  /** Calls `use` in order for the blocks that have some of the ascending documents, and that pass the test. */
-  *visit(documents: Uint32Array, test: BlockTest, use: (block: Uint8Array, part: ColumnPart) => void): Work {
-    const directory = this.#directory;
-    for (let from = 0; from < documents.length; ) {
-      const parts: ColumnPart[] = [];
-      const start = from;
-      while (from < documents.length && parts.length < READ_BLOCKS_MAX) {
-        const index = this.#indexOf(documents[from] as number);
-        const [firstDocument, end] = [this.firstDocumentOf(index), this.firstDocumentOf(index + 1)];
-        const to = lowerBound(documents, end, from + 1);
-        if (test(this.minOf(index), directory[index * Entry.length + Entry.max] as number, index))
-          parts.push({ index, firstDocument, count: end - firstDocument, from, to });
-        from = to;
-      }
-      if (parts.length === 0) return yield from - start;
-      const blocks = yield* this.#segment.blocks(
-        parts.map(({ index }) => directory[index * Entry.length + Entry.block] as number),
-      );
-      for (let at = 0, cost = 0; at < parts.length; at += 1) {
-        const part = parts[at] as ColumnPart;
+  *#read(parts: readonly ColumnPart[], itemCost: number, use: (block: Uint8Array, part: ColumnPart) => void): Work {
+    for (let first = 0, cost = 0; first < parts.length; first += READ_BLOCKS_MAX) {
+      const some = parts.length <= READ_BLOCKS_MAX ? parts : parts.slice(first, first + READ_BLOCKS_MAX);
+      const blocks = yield* this.#segment.blocks(some.map(({ block }) => block));
+      for (let at = 0; at < some.length; at += 1) {
+        const part = some[at] as ColumnPart;
         use(blocks[at] as Uint8Array, part);
-        cost += ITEM_COST * (part.to - part.from);
-        if (cost < STEP_COST / 16 && at + 1 < parts.length) continue;
+        cost += PART_COST + itemCost * (part.to - part.from);
+        if (cost < STEP_COST / 16 && at + 1 < some.length) continue;
         yield cost;
         cost = 0;
       }
@@ -148,7 +171,23 @@ class ColumnWriter {
 
   /** A section whose values have all been merged away is left out, so that it does not outlive them. */
   protected endSection(section: number): void {
-    if (this.hasValues) this.writer.endSection(section, bytesOf(this.#directory.copy()));
+    if (!this.hasValues) return;
+    const entries = this.#directory.copy();
+    const pageLength =
+      Entry.length * Math.max(PAGE_ENTRIES_MIN, Math.floor(this.writer.options.blockBytes / 8 / Entry.length));
+    if (entries.length <= pageLength) return this.writer.endSection(section, bytesOf(entries));
+    const pages: number[] = [];
+    for (let from = 0; from < entries.length; from += pageLength) {
+      const page = entries.slice(from, from + pageLength);
+      const boundsAt = (place: number): Float64Array => page.filter((_, at) => at % Entry.length === place);
+      pages.push(
+        page[0] as number,
+        this.writer.append(bytesOf(page)),
+        Math.min(...boundsAt(Entry.min)),
+        Math.max(...boundsAt(Entry.max)),
+      );
+    }
+    this.writer.endSection(section, bytesOf(Float64Array.from([...pages, 0])));
   }
 }
 

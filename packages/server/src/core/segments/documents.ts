@@ -3,7 +3,7 @@
 import { bytesEqual, putU32BigEndian, smallCopy, u64At } from "../base/index.ts";
 import type { Hit } from "../search/index.ts";
 import { hashOf } from "./bytes-table.ts";
-import { Column, EVERY_BLOCK, selectByNumber } from "./column.ts";
+import { type BlockTest, Column, EVERY_BLOCK, selectByNumber } from "./column.ts";
 import { Dictionary, type HashedTerms, type PostingBlocks, withHashes } from "./dictionary.ts";
 import { listOf, windowsOf } from "./document-sets.ts";
 import { recordStart } from "./lists.ts";
@@ -132,21 +132,18 @@ export function* withExpiredFields({ segment, dead }: SegmentState, cutoffMs: nu
   if (column === undefined) return new Uint32Array(0);
   const memo = earliestLive.get(segment) ?? { deadCount: 0, times: new Map<number, number>() };
   earliestLive.set(segment, memo);
-  const firstDocuments: number[] = [];
-  for (let index = 0; index < column.blockCount; index += 1) {
-    const earliestMs = (dead.size >= memo.deadCount ? memo.times.get(index) : undefined) ?? column.minOf(index);
-    if (earliestMs <= cutoffMs) firstDocuments.push(column.firstDocumentOf(index));
-  }
+  const mayHaveExpired: BlockTest = (min, _, block) =>
+    ((dead.size >= memo.deadCount ? memo.times.get(block) : undefined) ?? min) <= cutoffMs;
   const found: number[] = [];
-  yield* column.visit(Uint32Array.from(firstDocuments), EVERY_BLOCK, (block, { index, firstDocument, count }) => {
+  yield* column.visit(undefined, mayHaveExpired, (values, { block, firstDocument, count }) => {
     let earliestMs = Number.POSITIVE_INFINITY;
-    for (const [offset, timeMs] of doublesIn(block).subarray(0, count).entries()) {
+    for (const [offset, timeMs] of doublesIn(values).subarray(0, count).entries()) {
       if (Number.isNaN(timeMs) || dead.has(firstDocument + offset)) continue;
       earliestMs = Math.min(earliestMs, timeMs);
       if (timeMs <= cutoffMs) found.push(firstDocument + offset);
     }
     memo.deadCount = Math.max(memo.deadCount, dead.size);
-    memo.times.set(index, earliestMs);
+    memo.times.set(block, earliestMs);
   });
   return Uint32Array.from(found);
 }

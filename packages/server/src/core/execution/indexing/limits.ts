@@ -54,7 +54,8 @@ export const INDEX_LIMITS: IndexLimits = {
 
 export const indexLimitsFor = ({ totalBytes }: MemoryBudget): IndexLimits => ({
   ...INDEX_LIMITS,
-  allTailsBytes: Math.min(INDEX_LIMITS.allTailsBytes, totalBytes / 32),
+  tailBytes: Math.min(INDEX_LIMITS.tailBytes, totalBytes / 128),
+  allTailsBytes: Math.min(INDEX_LIMITS.allTailsBytes, totalBytes / 64),
   marksBytesMax: Math.min(INDEX_LIMITS.marksBytesMax, totalBytes / 16),
   searchBytesMax: Math.min(INDEX_LIMITS.searchBytesMax, totalBytes / 4),
 });

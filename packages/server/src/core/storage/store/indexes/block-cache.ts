@@ -1,5 +1,8 @@
 /** The memory of a cached block besides its bytes. */
 const BLOCK_OVERHEAD_BYTES = 256;
+/** Up to this share of its limit, the cache takes every block. */
+const UNFILTERED_SHARE: number = 3 / 4;
+const REFUSED_BITS = 12;
 
 export interface CachedBlock {
   readonly bytes: Uint8Array;
@@ -15,9 +18,26 @@ export class BlockCache {
   /** The blocks before `#hand` have been passed. */
   #queue: (CachedBlock | undefined)[] = [];
   #hand = 0;
+  #bytesMax: number = Number.POSITIVE_INFINITY;
+  /** Identifies blocks that have recently been refused. */
+  #refused: Int32Array | undefined;
 
-  add(siblings: Map<number, CachedBlock>, number: number, bytes: Uint8Array): void {
-    if (siblings.has(number)) return;
+  /**
+   * A full cache takes a block only at its second read. Blocks that are read once would displace directories and
+   * filters, and would reach V8's old generation, where only a full garbage collection frees them.
+   */
+  #admits(prefix: number, number: number, bytes: number): boolean {
+    if (this.bytes + bytes <= this.#bytesMax * UNFILTERED_SHARE) return true;
+    this.#refused ??= new Int32Array(2 ** REFUSED_BITS);
+    const id = Math.imul(Math.imul(prefix, 0x9e37_79b1) + number, 0x85eb_ca6b) | 1;
+    const slot = id >>> (32 - REFUSED_BITS);
+    const isKnown = this.#refused[slot] === id;
+    this.#refused[slot] = isKnown ? 0 : id;
+    return isKnown;
+  }
+
+  add(siblings: Map<number, CachedBlock>, prefix: number, number: number, bytes: Uint8Array): void {
+    if (siblings.has(number) || !this.#admits(prefix, number, bytes.length)) return;
     const block = { bytes, number, siblings, isUsed: false };
     siblings.set(number, block);
     this.#queue.push(block);
@@ -33,6 +53,7 @@ export class BlockCache {
   }
 
   evict(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
     while (this.bytes > Math.max(0, bytesMax)) {
       const block = this.#queue[this.#hand] as CachedBlock;
       this.#queue[this.#hand++] = undefined;

@@ -109,10 +109,11 @@ test("a dropped keyspace takes its indexes with it", () => {
   expect([node.rowsUnder(root), node.rowsUnder(file)]).toEqual([0, 0]);
 });
 
-test("blocks stay within the cache's limit, and one that is in use stays longest", () => {
+test("blocks stay within the cache's limit, one that is in use stays longest, and one that is read once displaces none", () => {
   const node = new Node(new World(), 20_000);
   const file = node.segment(200);
   for (let number = 0; number < 200; number += 1) {
+    node.read(file, [number]);
     node.read(file, [number]);
     expect(file.cached(0)).toBeDefined();
   }
@@ -121,6 +122,8 @@ test("blocks stay within the cache's limit, and one that is in use stays longest
     true,
     undefined,
   ]);
+  node.read(file, [1]);
+  expect([file.cached(1), file.cached(199)?.length]).toEqual([undefined, 500]);
   file.release();
   expect(node.store.cacheBytes).toBe(0);
 });

@@ -76,7 +76,8 @@ export class SegmentFile {
     let left = numbers.length;
     for (const [at, number] of numbers.entries()) {
       this.#readBlock(number, (block) => {
-        if (block !== undefined && mayCache && this.#references > 0) this.#deps.cache.add(this.#cached, number, block);
+        if (block !== undefined && mayCache && this.#references > 0)
+          this.#deps.cache.add(this.#cached, this.prefix, number, block);
         blocks[at] = block;
         left -= 1;
         if (left === 0) done(blocks.includes(undefined) ? undefined : (blocks as Uint8Array[]));
