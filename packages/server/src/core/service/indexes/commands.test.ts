@@ -209,6 +209,20 @@ test("FT.INFO counts exactly, or else shows the build and the failures", () => {
   expect(ask(client, "FT.INFO i")).toMatchObject({ "Index Errors": { "background indexing status": "stopped" } });
 });
 
+test("FT.INFO has the statistics in the positions that node-redis 4 reads", () => {
+  const info = ask(indexedWorld(3).client, "FT.INFO i") as Shown[];
+  expect([8, 16, 20, 38, 40, 42, 44, 46].map((at) => info.slice(at, at + 2))).toEqual([
+    ["num_docs", 3],
+    ["inverted_sz_mb", "0"],
+    ["total_inverted_index_blocks", 0],
+    ["hash_indexing_failures", 0],
+    ["indexing", 0],
+    ["percent_indexed", "1"],
+    ["gc_stats", expect.arrayContaining(["bytes_collected", "0"])],
+    ["cursor_stats", expect.arrayContaining(["global_idle", 0])],
+  ]);
+});
+
 test("FT.INFO has the definition in the positions that clients read", () => {
   const { client } = indexedWorld(0);
   ask(

@@ -15,7 +15,7 @@ import type { IndexDefinition } from "../../search/index.ts";
 import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
 import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
-import { definitionFields, double, stopWordFields, text } from "./info-definition.ts";
+import { definitionFields, double, type InfoField, stopWordFields, text } from "./info-definition.ts";
 
 export const UNKNOWN_INDEX: ErrorReply = searchError("Unknown index name");
 
@@ -23,10 +23,23 @@ const ALL_LEADERS = { redirect: false, allowStale: false };
 const MIB = 1024 * 1024;
 
 /** Redis' statistics of structures that sherd does not have. Clients expect the fields, which are always 0. */
-const UNUSED_COUNTS = ["max_doc_id", "num_terms", "num_records", "total_inverted_index_blocks"];
-const UNUSED_SIZES =
-  `vector_index_sz_mb offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb
-  records_per_doc_avg bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg`.split(/\s+/);
+const zeros = (zero: Reply, names: string): InfoField[] => names.split(/\s+/).map((name) => [name, zero]);
+const UNUSED_COUNTS = zeros(integer(0), "max_doc_id num_terms num_records");
+const UNUSED_SIZES = [
+  ...zeros(double(0), "vector_index_sz_mb"),
+  ...zeros(integer(0), "total_inverted_index_blocks"),
+  ...zeros(
+    double(0),
+    `offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb records_per_doc_avg
+    bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg`,
+  ),
+];
+const GC_STATS = zeros(
+  double(0),
+  `bytes_collected total_ms_run total_cycles average_cycle_time_ms last_run_time_ms gc_numeric_trees_missed
+  gc_blocks_denied`,
+);
+const CURSOR_STATS = zeros(integer(0), "global_idle global_total index_capacity index_total");
 
 /** What the shards report about an index. */
 interface Report {
@@ -39,19 +52,22 @@ interface Report {
 const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) => number): number =>
   statuses.reduce((sum, status) => sum + valueOf(status), 0);
 
+/** node-redis 4 reads the fields up to the stop words by position, so new ones must come after those. */
 function infoReply(index: IndexDefinition, { statuses, documents, indexedShare }: Report, resp: 2 | 3): Reply {
   const failures = integer(sumOf(statuses, (status) => status.failures));
   const failed = statuses.find(({ lastFailure }) => lastFailure !== "");
   return mapOf([
     ...definitionFields(index, resp),
     ["num_docs", integer(documents)],
-    ...UNUSED_COUNTS.map((name) => [name, integer(0)] as const),
+    ...UNUSED_COUNTS,
     ["inverted_sz_mb", double(sumOf(statuses, ({ bytes }) => bytes) / MIB)],
-    ...UNUSED_SIZES.map((name) => [name, double(0)] as const),
+    ...UNUSED_SIZES,
     ["hash_indexing_failures", failures],
     ["indexing", integer(indexedShare === undefined ? 0 : 1)],
     // Clients wait for the value 1, so a build never reports it.
     ["percent_indexed", double(indexedShare === undefined ? 1 : Math.min(indexedShare, 0.99))],
+    ["gc_stats", mapOf(GC_STATS)],
+    ["cursor_stats", mapOf(CURSOR_STATS)],
     ...stopWordFields(index),
     [
       "Index Errors",
