@@ -89,6 +89,8 @@ const FAULTS: Readonly<Record<string, readonly [a: Series, b?: Series]>> = {
   SherdNodesNotConnected: [{ [LINK]: 0 }],
   SherdLinkDegraded: [{ sherd_peer_relayed: 1 }],
   SherdBatchStuck: [{ 'sherd_raft_role{shard="2",role="leader"}': 1 }],
+  SherdIndexFailed: [{ 'sherd_index_failed_replicas{index="i"}': 1 }],
+  SherdSearchesFail: [{ 'sherd_indexes_ready{shard="1"}': 0 }],
   SherdExpirySuspended: [{ sherd_expiry_suspended_databases: 1, sherd_standby_lag_seconds: null }],
   SherdBackupOld: [{ sherd_last_backup_age_seconds: 1e6 }],
   SherdBackupMissing: [{ sherd_last_backup_age_seconds: null }],

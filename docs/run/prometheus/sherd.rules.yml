@@ -241,6 +241,20 @@ groups:
         annotations:
           summary: A cross-shard transaction has locked keys in shard {{ $labels.shard }} for {{ $value | humanizeDuration }}
           description: Commands on those keys wait or fail until the coordinator has a leader that can reach the shard. Run `sherd status`.
+      - alert: SherdIndexFailed
+        # The range bridges the attempts to rebuild the index.
+        expr: max_over_time(sherd_index_failed_replicas[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The index {{ $labels.index }} has failed on {{ $labels.instance }}
+          description: Other nodes lead where they can. Run `sherd events --kind index-failed` (docs/guide/runbook.md#searches-fail).
+      - alert: SherdSearchesFail
+        expr: sherd_indexes_ready == 0 and ignoring (role) sherd_raft_role{role="leader"} == 1
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: The leader of shard {{ $labels.shard }} on {{ $labels.instance }} cannot answer the searches of an index
+          description: That is expected while a new index on much data is built. `sherd status` shows the progress (docs/guide/runbook.md#searches-fail).
       - alert: SherdExpirySuspended
         expr: >-
           max by (job, namespace, cluster, sherd_cluster) (

@@ -81,3 +81,17 @@ test("a RESP port is reported as the wrong kind of port", async () => {
   const status = resolveCluster({ httpPort: (server.address() as AddressInfo).port }, "reads").status();
   await expect(status).rejects.toThrow(/^SHERD_UNREACHABLE: .* speaks RESP, not HTTP\. Pass the node's HTTP port/);
 });
+
+test("status sums the indexes over the nodes, and shows the ten that most need attention", () => {
+  const map = bootstrapPlan(fileWith([1, 2, 3]));
+  const built = { replicas: 2, building: 0, failed: 0, indexedShare: 1, scanSteps: 1, failures: 0, segments: 1 };
+  const answers = [...map.nodes.keys()].map((node, at) => {
+    const indexes = Array.from({ length: 256 }, (_, n) => ({ ...built, name: `i${n}`, documents: 5, bytes: 1_024 }));
+    if (at === 0) Object.assign(indexes[200]!, { building: 2, indexedShare: 0.25 });
+    if (at === 1) Object.assign(indexes[201]!, { failed: 1, name: "i201" });
+    return [node, { ...statusOf(map, node), indexes }] as const;
+  });
+  expect(formatStatus(summarize(map, new Map(answers)))).toMatch(
+    /^INDEX .*\ni201 +15 .* FAILED on 1 of 6 replicas\ni200 .* building on 2 of 6 replicas, 75%\n(i.* ready\n){8}These are 10 of 256 /m,
+  );
+});

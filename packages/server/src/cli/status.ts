@@ -19,6 +19,7 @@ import { resolveCluster } from "./admin/address.ts";
 import { certificateLines } from "./admin/certificate-lines.ts";
 import { connectedNodesAdvice } from "./admin/connected-nodes.ts";
 import { copyLines } from "./admin/copy-progress.ts";
+import { indexTable } from "./admin/index-lines.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { settledStatus } from "./admin/settled-status.ts";
 import { describeProgress } from "./cluster/reshard-text.ts";
@@ -115,6 +116,7 @@ export function formatStatus(status: ClusterStatus): string {
     ]),
     "",
     ...(status.copies.length === 0 ? [] : [...copyLines(status.copies), ""]),
+    ...(status.indexes === undefined ? [] : [...indexTable(status.indexes), ""]),
     ...linkTable(status.network),
     verdict,
     ...describeStalls(status),

@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import { META_GROUP, SherdError } from "../core/base/index.ts";
 import { CertificateFailure } from "../remote/diagnosis.ts";
+import { soleSearchersOf } from "../status/index-summary.ts";
 import { allGroupsOf, type ClusterStatus, type GroupSummary } from "../status/status-summary.ts";
 import { EXIT, type ExitCode } from "../terminal/exit-codes.ts";
 import { type AdminClient, adminClient } from "./admin/client.ts";
 import { CopyWatch, copyLines, describeCopy } from "./admin/copy-progress.ts";
+import { buildLines } from "./admin/index-lines.ts";
 import { Poll } from "./admin/poll.ts";
 import { addJsonOption, printReport, type ReportOptions } from "./admin/report.ts";
 import { runSubcommand } from "./exit.ts";
@@ -13,7 +15,8 @@ import { integerIn } from "./options/options.ts";
 
 interface WaitOptions extends ConnectionOptions, ReportOptions {
   readonly ready?: boolean;
-  /** The caller restarts no node afterwards, so a quorum may depend on a relay. */
+  readonly indexes?: boolean;
+  /** The caller restarts no node afterwards, so a quorum may depend on a relay, and searches on one replica. */
   readonly allowsRelays?: boolean;
   /** Without it, the wait ends after TIMEOUT_S without progress. */
   readonly timeout?: number;
@@ -30,9 +33,10 @@ const TIMEOUT_S_MAX = 86_400;
 export function register(program: Command): void {
   addJsonOption(addConnectionOptions(program.command("wait"), "http"))
     .description("wait until every shard has a leader; exits with 1 on timeout")
+    .option("--indexes", "also wait until the leaders can answer the searches of every index")
     .option(
       "--ready",
-      "also wait until every node is ready and no replica is moving, so that the next node can be restarted",
+      "also wait until every node is ready and no replica is moving or building an index, so that the next node can be restarted",
     )
     .option(
       "--timeout <seconds>",
@@ -47,11 +51,11 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
   const poll = new Poll({ timeoutMs: 1_000 * timeout, intervalMs: POLL_MS, noticeIntervalMs: NOTICE_MS });
   const watch = options.timeout === undefined ? new CopyWatch() : undefined;
   let waitedFor = "";
+  let lastSteps = 0;
   for (;;) {
     const { status, missing } = await observe(cluster, options);
     if (missing.length === 0) {
-      const done = options.ready === true ? "Every node is ready." : "Every shard has a leader.";
-      printReport(options, { ok: true, waitingFor: [] }, [done]);
+      printReport(options, { ok: true, waitingFor: [] }, resultLines(status, options));
       return EXIT.ok;
     }
     // Only the names are printed, because the reasons contain numbers that change with every poll.
@@ -61,7 +65,11 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
     if (names !== waitedFor) process.stderr.write(`Waiting for ${names}\n`);
     waitedFor = names;
     if (status !== undefined && watch?.hasAdvanced(status) === true) poll.progressed();
-    const progress = status === undefined ? [] : progressLines(status);
+    const indexes = (options.ready === true || options.indexes === true ? status?.indexes : undefined) ?? [];
+    const steps = indexes.reduce((sum, { scanSteps }) => sum + scanSteps, 0);
+    if (watch !== undefined && steps > lastSteps) poll.progressed();
+    lastSteps = steps;
+    const progress = status === undefined ? [] : [...progressLines(status), ...buildLines(indexes)];
     if (progress.length > 0) poll.notice(progress.join("\n"));
     if (!(await poll.next())) {
       process.stderr.write(
@@ -71,6 +79,13 @@ export async function waitForCluster(cluster: AdminClient, options: WaitOptions)
       return EXIT.no;
     }
   }
+}
+
+function resultLines(status: ClusterStatus | undefined, { ready, indexes }: WaitOptions): string[] {
+  const done = ready === true ? "Every node is ready." : "Every shard has a leader.";
+  if (indexes === true) return [done, "Every index can be searched."];
+  if (status === undefined || unindexedLeaders(status).length === 0) return [done];
+  return [done, "Some indexes cannot be searched yet. `sherd wait --indexes` waits for them."];
 }
 
 export function progressLines({ copies, nodes }: ClusterStatus): string[] {
@@ -107,7 +122,41 @@ async function observe(
   }
   const copies = options.ready === true ? status.copies : [];
   const copying = copies.map((copy) => ({ who: copy.to, why: `copy of ${copy.name}: ${describeCopy(copy)}` }));
-  return { status, missing: [...whatIsMissing(status, options), ...copying] };
+  const indexing = [
+    ...(options.indexes === true ? unindexedLeaders(status) : []),
+    ...(options.ready === true && options.allowsRelays !== true ? unindexedReplicas(status) : []),
+  ];
+  return { status, missing: [...whatIsMissing(status, options), ...copying, ...indexing] };
+}
+
+const INDEX_REASONS: Readonly<Record<string, string>> = {
+  building: "are being built",
+  blocked: "wait for disk space",
+};
+
+function unindexedLeaders({ groups }: ClusterStatus): Missing[] {
+  return groups.flatMap(({ group, leader, replicas }) => {
+    const state = replicas.find(({ node }) => node === leader)?.indexes ?? "ready";
+    if (state === "ready") return [];
+    const why = `the indexes on ${leader} ${INDEX_REASONS[state] ?? "have failed"}`;
+    return { who: `shard ${group}`, why, needsAction: state !== "building" };
+  });
+}
+
+/** Indexes that cannot be built hold up a restart only if it could end the searches, because it may install their fix. */
+function unindexedReplicas({ groups }: ClusterStatus): Missing[] {
+  const isBuilding = ({ replicas }: GroupSummary): boolean => replicas.some(({ indexes }) => indexes === "building");
+  const building = groups.flatMap(({ group, replicas }) =>
+    replicas
+      .filter(({ indexes }) => indexes === "building")
+      .map(({ node }) => ({ who: node, why: `is building the indexes of shard ${group}` })),
+  );
+  const fragile = soleSearchersOf(groups.filter((group) => !isBuilding(group))).map(({ group, node, lacking }) => ({
+    who: `shard ${group}`,
+    why: `only ${node} can answer searches, so repair or restart ${lacking.join(", ")} first`,
+    needsAction: true,
+  }));
+  return [...building, ...fragile];
 }
 
 function whatIsMissing(status: ClusterStatus, options: WaitOptions): Missing[] {

@@ -368,7 +368,7 @@ class ComposedNode implements RunningNode {
       markReady = resolve;
     });
     const checkReady = (): void => {
-      if (this.#isReady || !node.status().ready) return;
+      if (this.#isReady || !node.inspect().ready) return;
       this.#isReady = true;
       markReady();
     };

@@ -8,11 +8,13 @@ export interface StartProgress {
   readonly entriesBehind: number;
   /** The entries that replicas have applied while they were behind. */
   readonly entriesApplied?: number;
+  /** The steps that the builds of indexes have taken, while one is running. */
+  readonly scanSteps?: number;
 }
 
 /** Waits until the node is ready, and reports each change of its progress meanwhile. */
 export async function followStart(
-  node: { readonly ready: Promise<unknown>; status(): Pick<NodeStatus, "groups"> },
+  node: { readonly ready: Promise<unknown>; status(): Pick<NodeStatus, "groups" | "indexes"> },
   report: (progress: StartProgress) => Promise<void>,
 ): Promise<void> {
   let last: StartProgress = { receivedBytes: 0, entriesBehind: 0 };
@@ -20,7 +22,8 @@ export async function followStart(
   let reporting: Promise<void> | undefined;
   const timer = setInterval(() => {
     if (reporting !== undefined) return;
-    const { groups } = node.status();
+    const { groups, indexes = [] } = node.status();
+    const scanSteps = indexes.reduce((sum, index) => sum + (index.building > 0 ? index.scanSteps : 0), 0);
     const receivedBytes = groups.reduce((sum, group) => sum + (group.receivedBytes ?? 0), 0);
     const entriesBehind = groups.reduce((sum, { behind }) => sum + behind, 0);
     const lagging = groups.filter(({ behind }) => behind > 0);
@@ -29,8 +32,10 @@ export async function followStart(
       0,
     );
     appliedBefore = new Map<number, number>(lagging.map(({ group, applied }) => [group, applied]));
-    if (advance === 0 && receivedBytes === last.receivedBytes && entriesBehind === last.entriesBehind) return;
-    last = { receivedBytes, entriesBehind, entriesApplied: (last.entriesApplied ?? 0) + advance };
+    const isSame = receivedBytes === last.receivedBytes && entriesBehind === last.entriesBehind;
+    if (advance === 0 && isSame && scanSteps === (last.scanSteps ?? 0)) return;
+    const entriesApplied = (last.entriesApplied ?? 0) + advance;
+    last = { receivedBytes, entriesBehind, entriesApplied, ...(scanSteps > 0 && { scanSteps }) };
     reporting = report(last).finally(() => {
       reporting = undefined;
     });

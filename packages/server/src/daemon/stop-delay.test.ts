@@ -204,3 +204,16 @@ test.for([
   }
   expect(nextStopStep(relay, ANNOUNCED, map, peers) === "stop").toBe(mayStop);
 });
+
+test.for([
+  ["ready building failed", "wait"],
+  ["ready building ready", "stop"],
+  ["building building building", "stop"],
+  ["failed ready building", "stop"],
+] as const)("if the indexes of the node and its peers are %s, it must %s", ([states, expected]) => {
+  const { ids, map } = clusterOf(3);
+  const words = states.split(" ") as NodeStatus["groups"][number]["indexes"][];
+  const [own, ...peers] = ids.map((id, at) => statusOf(map, id, (group) => ({ ...group, indexes: words[at] })));
+  const next = nextStopStep(own!.id, ANNOUNCED, map, new Map(peers.map((one) => [one.id, one])), true, own!.groups);
+  expect(next === "stop" ? next : next.text).toMatch(expected === "stop" ? /^stop$/ : /the indexes of node-2, node-3/);
+});

@@ -1,5 +1,6 @@
 /**
- * Delays a node's stop while that would cost a Raft group its quorum.
+ * Delays a node's stop while that would cost a Raft group its quorum, or a shard the last replica that can answer
+ * searches.
  *
  * Several nodes may be told to stop at once. As in Dekker's algorithm, a node first announces its stop in its status, and
  * only then reads the status of the others. Of two such nodes at least one sees the other's announcement, and the one with
@@ -19,6 +20,7 @@ import {
   placementsOf,
   stayingNodesOf,
 } from "../core/replication/cluster/index.ts";
+import { soleSearchersOf } from "../status/index-summary.ts";
 import { splitGroupsAmong } from "../status/survival.ts";
 import { askPeer, type NoReplyReason } from "./ask-peer.ts";
 import { STOP_POLL_MS } from "./limits.ts";
@@ -77,6 +79,19 @@ function relayedGroups(map: ClusterMap, peers: PeerStatuses, goesFirst: (node: N
   return splitGroupsAmong(map, new Map(staying));
 }
 
+/** Returns the nodes whose indexes are not ready in the shards whose searches only this node can answer. */
+function unindexedNodes(self: NodeId, own: NodeStatus["groups"], peers: PeerStatuses): NodeId[] {
+  const groups = own
+    .filter(({ indexes }) => indexes === "ready")
+    .map(({ group, indexes }) => {
+      const others = [...peers].flatMap(([node, status]) =>
+        typeof status === "string" ? [] : { node, indexes: status.groups.find((one) => one.group === group)?.indexes },
+      );
+      return { group, replicas: [{ node: self, indexes }, ...others] };
+    });
+  return [...new Set(soleSearchersOf(groups).flatMap(({ lacking }) => lacking))];
+}
+
 /** Returns the nodes of other machines that must stop before those of this machine do. */
 function nodesWithTurn(
   self: NodeId,
@@ -115,11 +130,19 @@ export function nextStopStep(
   map: ClusterMap,
   peers: PeerStatuses,
   isReady = true,
+  groups: NodeStatus["groups"] = [],
 ): Problem | "stop" {
   const isClusterStopping = [...peers.values()].every(
     (status) => status === "down" || reports(status, "stop-announced", "stop-delayed", "stopping"),
   );
   if (isClusterStopping) return "stop";
+  const namesOf = (nodes: readonly NodeId[]): string =>
+    nodes.map((node) => map.nodes.get(node)?.name ?? node).join(", ");
+  const unindexed = unindexedNodes(self, groups, peers);
+  if (unindexed.length > 0) {
+    const text = `the node was told to stop, but waits for the indexes of ${namesOf(unindexed)}, because searches would fail`;
+    return { kind: "stop-delayed", unready: false, text };
+  }
   const awaitedIf = (goesFirst: (node: NodeId) => boolean): NodeId[] => [
     ...new Set([...awaitedNodes(self, map, peers, goesFirst), ...nodesWithTurn(self, map, peers, goesFirst, isReady)]),
   ];
@@ -131,7 +154,7 @@ export function nextStopStep(
   if (awaited.length === 0 && relayed.length === 0) return ANNOUNCED;
   const what =
     awaited.length > 0
-      ? `${awaited.map((node) => map.nodes.get(node)?.name ?? node).join(", ")} to be ready`
+      ? `${namesOf(awaited)} to be ready`
       : `the replicas of ${describeGroups(map, relayed)} to reach each other without it`;
   const text = `the node was told to stop, but waits for ${what}, because a quorum would be lost`;
   return { kind: "stop-delayed", unready: false, text };
@@ -148,7 +171,8 @@ export async function delayStop(node: Node, msMax: number, warn: (text: string) 
   while (performance.now() < untilMs) {
     const { id, map } = node;
     const replies = await Promise.all([...map.nodes.keys()].filter((other) => other !== id).map(ask));
-    const next = nextStopStep(id, shown, map, new Map(replies), node.status().ready);
+    const { ready, replicas } = node.inspect();
+    const next = nextStopStep(id, shown, map, new Map(replies), ready, replicas);
     if (next === "stop") return;
     if (next !== ANNOUNCED && next.text !== shown.text) warn(next.text);
     shown = next;

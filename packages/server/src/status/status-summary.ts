@@ -25,6 +25,7 @@ import {
 } from "../core/replication/cluster/index.ts";
 import type { MinuteCounts } from "../core/service/console/index.ts";
 import { type CopySummary, summarizeCopies } from "./copy-summary.ts";
+import { summarizeIndexes } from "./index-summary.ts";
 import { type NetworkSummary, runningNodesOf, summarizeNetwork } from "./network-summary.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { type ReplicationSummary, summarizeReplication } from "./replication-summary.ts";
@@ -51,6 +52,8 @@ export interface ClusterStatus {
   readonly crossShard?: CrossShardSummary | undefined;
   /** Undefined unless slots are being moved between shards. */
   readonly reshard?: ReshardSummary | undefined;
+  /** Undefined unless a node that has replied has search indexes. */
+  readonly indexes?: NodeStatus["indexes"] | undefined;
   /** Undefined below format level 4. */
   readonly comparison?: ComparisonSummary | undefined;
   /** The newest restorable time of the continuous backup. It is 0 if there is none yet, and undefined without an archive. */
@@ -153,6 +156,8 @@ export interface ReplicaSummary {
   readonly lastIndex?: number | undefined;
   /** The command before which the replica has stopped, if any. */
   readonly failedCommand?: GroupStatus["failedCommand"];
+  /** Undefined unless the replica has search indexes. */
+  readonly indexes?: GroupStatus["indexes"];
 }
 
 /** A node of another release may report kinds of problems that this release does not know. */
@@ -213,6 +218,7 @@ function summarizeGroups(
           applied: status?.applied,
           lastIndex: status?.lastIndex,
           failedCommand: status?.failedCommand,
+          indexes: status?.indexes,
         };
       }),
     };
@@ -247,6 +253,7 @@ export function summarize(
     groups: groups.filter(({ group }) => group !== coordinatorOf(map)),
     coordinator: groups.find(({ group }) => group === coordinatorOf(map)),
     comparison: summarizeComparison(groups, [...replies.values()]),
+    indexes: summarizeIndexes(replies.values()),
     crossShard: crossShardOf([...replies.values()]),
     reshard: summarizeReshard(map, groups, [...replies.values()].find(({ move }) => move?.transfer)?.move?.transfer),
     restorableToMs: newestRestorableTime([...replies.values()]),

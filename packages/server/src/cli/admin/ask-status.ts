@@ -68,6 +68,9 @@ const replySchema = z.looseObject({
   ),
   peers: z.array(z.looseObject({ node: z.string(), up: z.boolean(), link: linkSchema.optional() })).default([]),
   problems: z.array(z.looseObject({ kind: z.string(), unready: z.boolean(), text: z.string() })).optional(),
+  indexes: z
+    .array(z.looseObject({ name: z.string(), replicas: integer, documents: integer, failures: integer }))
+    .optional(),
   certificates: z
     .array(
       z.looseObject({

@@ -105,15 +105,17 @@ function followProgress(nodes: readonly FoundNode[], best: Map<string, Progress>
   for (const found of nodes) {
     const { progress } = found.report;
     if (progress === undefined) continue;
-    const { receivedBytes, entriesBehind, entriesApplied = 0 } = progress;
+    const { receivedBytes, entriesBehind, entriesApplied = 0, scanSteps } = progress;
     const before = best.get(labelOf(found));
-    const advances = entriesApplied > (before?.entriesApplied ?? 0);
+    const advances = entriesApplied > (before?.entriesApplied ?? 0) || scanSteps !== before?.scanSteps;
     if (before?.receivedBytes !== receivedBytes || entriesBehind < before.entriesBehind || advances) {
       best.set(labelOf(found), progress);
       poll.progressed();
     }
     lines.push(
-      `${labelOf(found)} has received ${describeSize(receivedBytes)}, and is ${formatNumber(entriesBehind)} entries behind.`,
+      scanSteps !== undefined && entriesBehind === 0
+        ? `${labelOf(found)} is building its indexes.`
+        : `${labelOf(found)} has received ${describeSize(receivedBytes)}, and is ${formatNumber(entriesBehind)} entries behind.`,
     );
   }
   if (lines.length > 0) poll.notice(`${lines.join("\n")} \`sherd status\` shows the remaining time.`);

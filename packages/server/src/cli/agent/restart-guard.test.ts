@@ -28,10 +28,12 @@ interface Scene {
   readonly first?: NodeState;
   /** The index of the node that relays the link between the two others. */
   readonly relay?: number;
+  /** The index of the only node whose search indexes are ready. */
+  readonly searcher?: number;
 }
 
 /** Starts a fake cluster, and an agent that has the first node and the removed ones. */
-async function start({ nodes, hasPassword = false, first = "ready", relay }: Scene) {
+async function start({ nodes, hasPassword = false, first = "ready", relay, searcher }: Scene) {
   const events: string[] = [];
   const ports: number[] = await Promise.all(
     nodes.map((state, at) =>
@@ -39,7 +41,8 @@ async function start({ nodes, hasPassword = false, first = "ready", relay }: Sce
         if (state === "down" || state === "removed") return void socket.destroy();
         if (url === "/status" && hasPassword && headers.authorization === undefined) response.statusCode = 401;
         const ready = state === "up" || events.push("polled") >= 3;
-        const status = statusOf(map, [...map.nodes.keys()][at] as NodeId);
+        const indexes = searcher === undefined ? undefined : searcher === at ? "ready" : "building";
+        const status = statusOf(map, [...map.nodes.keys()][at] as NodeId, (group) => ({ ...group, indexes }));
         const ids = [...map.nodes.keys()];
         const peers = relay === undefined ? [] : peersWithRelay(map, status.id, ids.toSpliced(relay, 1), ids[relay]!);
         response.end(JSON.stringify({ ...status, ready, peers, map: clusterMapToJson(map) }));
@@ -86,6 +89,14 @@ test("the only relay of a quorum is not restarted, but an end of the relayed lin
   const nodes = ["up", "up", "up"] as const;
   expect(await restartFirst({ nodes, relay: 0 })).toMatchObject(refused("connected only through this node"));
   expect(await restartFirst({ nodes, relay: 1 })).toMatchObject(RESTARTED);
+});
+
+test("the only node that can answer searches is not restarted", async () => {
+  const timeIsUp = vi.spyOn(Poll.prototype, "next").mockResolvedValue(false);
+  onTestFinished(() => timeIsUp.mockRestore());
+  const nodes = ["up", "up", "up"] as const;
+  expect(await restartFirst({ nodes, searcher: 0 })).toMatchObject(refused("searches would fail"));
+  expect(await restartFirst({ nodes, searcher: 1 })).toMatchObject(RESTARTED);
 });
 
 test("--machine is refused as a typo of --machines", async () => {

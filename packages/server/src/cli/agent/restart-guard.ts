@@ -4,6 +4,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { sendHttpRequest } from "../../daemon/http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "../../daemon/limits.ts";
 import type { ClusterFileNode } from "../../planning/cluster-file.ts";
+import { soleSearchersOf } from "../../status/index-summary.ts";
 import { allGroupsOf, type ClusterStatus, type NodeSummary } from "../../status/status-summary.ts";
 import { namesCluster } from "../admin/address.ts";
 import { Poll } from "../admin/poll.ts";
@@ -18,11 +19,12 @@ const SETTLE_MS_MAX = 30_000;
 
 const OVERRIDE = "To restart the node regardless, use `sherd machine stop` and `sherd machine start`.";
 const REPAIR_LINKS = "Repair the links that `sherd status` shows as broken or relayed.";
+const AWAIT_INDEXES = "`sherd status` shows their state. Restart the nodes with failed indexes first.";
 const ACCESS = "Give this command the same password and certificates as `sherd status`.";
 
 /**
- * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum. `hosted` has the nodes of its
- * cluster that are on the hosts of the command line, even those that have been removed.
+ * Throws SHERD_MACHINE_REFUSED if restarting `node` could cost a Raft group its quorum, or a shard its searches.
+ * `hosted` has the nodes of its cluster that are on the hosts of the command line, even those that have been removed.
  */
 export async function checkRestart(
   node: FoundNode,
@@ -49,8 +51,11 @@ export async function checkRestart(
   const poll = new Poll({ timeoutMs: SETTLE_MS_MAX });
   for (let { status } = cluster; ; status = await cluster.client.status()) {
     const needed = neededNodes(status, name);
-    if (needed.length === 0 && !connectsQuorum(status, name)) return;
+    const lacking = soleSearchersOf(status.groups).find((sole) => sole.node === name)?.lacking;
+    if (needed.length === 0 && !connectsQuorum(status, name) && lacking === undefined) return;
     if (needed.some((one) => one.state === "unreachable") || !(await poll.next())) {
+      if (needed.length === 0 && lacking !== undefined)
+        throw refusal(node, `searches would fail: the indexes of ${lacking.join(", ")} are not ready.`, AWAIT_INDEXES);
       if (needed.length === 0) throw refusal(node, "a quorum is connected only through this node.", REPAIR_LINKS);
       throw refusal(node, `the cluster could lose a quorum: ${needed.map(describeNeeded).join("; ")}.`);
     }

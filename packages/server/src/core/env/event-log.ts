@@ -10,6 +10,8 @@ export const EVENT_LEVELS = {
   scripts: "info",
   "index-create": "info",
   "index-drop": "info",
+  "index-discarded": "warn",
+  "index-failed": "error",
   users: "info",
   "login-failures": "warn",
   settings: "info",

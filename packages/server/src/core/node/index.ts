@@ -81,6 +81,7 @@ export { LinkGraph } from "./status/link-graph.ts";
 export type {
   CheckStatus,
   GroupStatus,
+  IndexReport,
   KeyCounts,
   KeyCountsByShard,
   MoveState,

@@ -21,14 +21,18 @@ const SERVING: HealthResponse = { status: 1 };
 const NOT_SERVING: HealthResponse = { status: 2 };
 const SERVICE_UNKNOWN: HealthResponse = { status: 3 };
 
-/** Like `/readyz`, but `catching-up` counts only if it fails `/servingz`, because all nodes may have a learner at once. */
+/**
+ * Like `/readyz`, but `catching-up` counts only if it fails `/servingz`, because all nodes may have a learner at once.
+ * A rebuild of indexes does not count, because the leaders answer the searches.
+ */
 export function isHealthy({
   ready,
   problems,
   notServing,
 }: Pick<StatusModel, "ready" | "problems" | "notServing">): boolean {
-  const reasons = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
-  return ready || (reasons.size === 1 && reasons.has("catching-up") && notServing.length === 0);
+  const reasons = problems.filter(({ unready }) => unready);
+  const areRoutine = reasons.every(({ kind }) => kind === "catching-up" || kind === "index-rebuilding");
+  return ready || (reasons.length > 0 && areRoutine && notServing.length === 0);
 }
 
 /**

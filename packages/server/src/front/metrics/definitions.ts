@@ -2,6 +2,7 @@ import { AVAILABILITY } from "./availability.ts";
 import { COMMANDS, CONNECTIONS } from "./clients.ts";
 import { COPIES } from "./copies.ts";
 import { CROSS_SHARD } from "./cross-shard.ts";
+import { INDEXES } from "./indexes.ts";
 import { LINKS } from "./links.ts";
 import { MEMORY } from "./memory.ts";
 import type { MetricDefinition } from "./metric.ts";
@@ -24,5 +25,6 @@ export const metricDefinitions: readonly MetricDefinition[] = [
   ...CROSS_SHARD,
   ...COPIES,
   ...MOVES,
+  ...INDEXES,
   ...TLS,
 ];

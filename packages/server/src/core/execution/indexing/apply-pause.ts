@@ -41,6 +41,7 @@ export class ApplyPause {
   #end(): void {
     const nowMs = this.#shard.node.env.monotonicMs();
     this.#members = new Set();
+    this.#shard.node.indexing.pausedMs += nowMs - this.#sinceMs;
     this.#nextMs = nowMs + (nowMs - this.#sinceMs);
     this.#shard.wake();
   }

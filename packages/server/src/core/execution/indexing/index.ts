@@ -15,5 +15,7 @@
  * merge the results of shards.
  */
 export { INDEX_LIMITS, type IndexLimits, indexLimitsFor } from "./limits.ts";
-export { type IndexingNode, IndexResources } from "./services.ts";
+export type { LocalIndex } from "./local-index.ts";
+export { printableName } from "./printable-name.ts";
+export { type IndexingCounts, type IndexingNode, IndexResources } from "./services.ts";
 export { ShardIndexes } from "./shard-indexes.ts";

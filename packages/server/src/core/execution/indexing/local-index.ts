@@ -205,13 +205,17 @@ export class LocalIndex {
     return indexed / (all + 1);
   }
 
-  statusAs(name: string): IndexStatus {
+  get scanSteps(): number {
+    return this.#slots.steps;
+  }
+
+  statusAs(name: string, indexedShare: number = this.indexedShare): IndexStatus {
     const { all } = this.#segments;
     const { count, lastKey, lastReason } = this.#failures;
     return {
       name,
       isBuilding: this.isBuilding,
-      indexedShare: this.indexedShare,
+      indexedShare,
       documents: all.reduce((sum, state) => sum + liveCountOf(state), 0),
       bytes: all.reduce((sum, { segment }) => sum + segment.header.bytes, 0),
       segments: all.length,

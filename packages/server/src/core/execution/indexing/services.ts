@@ -11,8 +11,19 @@ const RUNNING_SEARCHES_MAX = 128;
 /** However many indexes share the memory, a tail may have this size. Smaller ones would need too many merges. */
 const TAIL_BYTES_MIN: number = 128 * 1024;
 
+export interface IndexingCounts {
+  /** The memory of the running searches. */
+  readonly searchBytes: number;
+  /** How often a search has begun again. */
+  readonly restarts: number;
+  /** For how long searches have paused applying (see `ApplyPause`). */
+  readonly pausedMs: number;
+  /** How often an index was discarded after an error. */
+  readonly discards: number;
+}
+
 /** What all indexes of a node share. */
-export class IndexResources {
+export class IndexResources implements IndexingCounts {
   readonly limits: IndexLimits;
   /** A merge on disk needs memory and free space for its output. With two, a small one need not wait for a large one. */
   readonly merges: Permits = new Permits(2);
@@ -20,6 +31,9 @@ export class IndexResources {
   /** The indexes whose tails are not empty. */
   readonly tails: Set<object> = new Set();
   searchBytes = 0;
+  restarts = 0;
+  pausedMs = 0;
+  discards = 0;
 
   constructor(limits: IndexLimits = INDEX_LIMITS) {
     this.limits = limits;

@@ -1,12 +1,14 @@
 import { coverageProbe, databaseOf, hashSlotOf, type Slot } from "../../base/index.ts";
+import { recordEvent } from "../../env/index.ts";
 import type { IndexDefinition, Schema } from "../../search/index.ts";
 import { CorruptSegment } from "../../segments/index.ts";
 import { type IndexRoot, type KeyObserver, type Keyspace, NO_ROW } from "../../storage/store/index.ts";
 import { bulk, err, NIL, type Reply, searchError } from "../commands/index.ts";
-import { type DocumentSource, INDEX_STATUS_CODEC, type IndexStatus } from "../state-machine/index.ts";
+import { type DocumentSource, INDEX_STATUS_CODEC, type IndexState, type IndexStatus } from "../state-machine/index.ts";
 import { ApplyPause } from "./apply-pause.ts";
 import { LocalIndex } from "./local-index.ts";
 import { type LoadedIndex, loadIndex } from "./manifest.ts";
+import { printableName } from "./printable-name.ts";
 import type { IndexingNode } from "./services.ts";
 import type { SearchedShard } from "./shard-search.ts";
 import { ShardSearches } from "./shard-searches.ts";
@@ -56,7 +58,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     this.source = source;
     this.wake = wake;
     this.#database = source.database;
-    for (const root of [...node.store.indexes.rootsOf(keyspace)]) {
+    for (const root of node.store.indexes.rootsOf(keyspace).slice()) {
       const stored = root.takeStored();
       const loaded = stored && loadIndex(this, stored);
       const schema = source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
@@ -178,9 +180,14 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     const count = (this.#errors.get(index.schema.id)?.count ?? 0) + 1;
     this.#errors.set(index.schema.id, { count, lastMs: env.monotonicMs(), text });
     coverageProbe("index: discarded after an error");
-    const names = this.source.definitions.filter(({ schema }) => schema.id === index.schema.id).map(({ name }) => name);
-    const next = count < ERRORS_MAX ? "now" : `in ${FAILED_MS / 60_000} minutes`;
-    env.log("warn", `an index was discarded, and is rebuilt ${next}; no key is lost`, { group, names, detail: text });
+    this.node.indexing.discards += 1;
+    const definitions = this.source.definitions.filter(({ schema }) => schema.id === index.schema.id);
+    const names = definitions.map(({ name }) => printableName(name)).join(", ");
+    const [kind, next] =
+      count < ERRORS_MAX
+        ? (["index-discarded", "now"] as const)
+        : (["index-failed", `in ${FAILED_MS / 60_000} minutes`] as const);
+    recordEvent(env, { kind, group, text: `An index was discarded, and is rebuilt ${next}: ${names}`, error: text });
     this.#drop(index);
     this.#reopen();
   }
@@ -225,6 +232,26 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
 
   /** True if every search could be answered now, or after the marked keys have been read. */
   get isReady(): boolean {
-    return this.source.definitions.every(({ schema }) => this.#indexOf(schema)?.isBuilding === false);
+    return (this.state ?? "ready") === "ready";
+  }
+
+  /** A shard without slots has no searches, and gets no changes of the definitions. */
+  get #isSearched(): boolean {
+    return this.source.definitions.length > 0 && this.source.ownership.report.owned.length > 0;
+  }
+
+  /** The worst state among the indexes, or undefined if there are none. It is cheap enough for every tick. */
+  get state(): IndexState | undefined {
+    if (!this.#isSearched) return undefined;
+    for (const { count } of this.#errors.values()) if (count >= ERRORS_MAX) return "failed";
+    if (!this.#indexes.some((index) => index.isBuilding && !this.#unusedSinceMs.has(index))) return "ready";
+    return this.node.isDiskNearlyFull() ? "blocked" : "building";
+  }
+
+  /** The index of each name, which is undefined if it has failed. */
+  get defined(): { readonly name: string; readonly index: LocalIndex | undefined }[] {
+    if (!this.#isSearched) return [];
+    const byId = new Map(this.#indexes.map((index) => [index.schema.id, index]));
+    return this.source.definitions.map(({ name, schema }) => ({ name, index: byId.get(schema.id) }));
   }
 }

@@ -111,6 +111,7 @@ export class ShardSearch implements SearchMemory {
       );
       if (outcome !== undefined) return outcome;
       coverageProbe("index: search restarts");
+      shard.node.indexing.restarts += 1;
       if (!index.isStopped) attempts += 1;
     }
     return { reply: KEPT_CHANGING };

@@ -136,6 +136,13 @@ export function readSearchReply(reply: Reply): ResultReader | SearchProgress | u
   return { ...readSummary(input), hitCount: input.u32(), nextHit, contents: contents.items };
 }
 
+/**
+ * Whether a replica can answer the searches of all its indexes. A `blocked` build waits for disk space. The names are
+ * public, and the positions are part of the wire format.
+ */
+export const INDEX_STATES = ["ready", "building", "blocked", "failed"] as const;
+export type IndexState = (typeof INDEX_STATES)[number];
+
 /** The state of an index on one replica. */
 export interface IndexStatus extends SearchProgress {
   readonly name: string;

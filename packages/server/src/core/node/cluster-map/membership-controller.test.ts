@@ -90,7 +90,12 @@ class World {
       map: { current: mapOf() },
       replicas: this.replicas,
       diskReports: new Map(),
-      hints: { reachableLeader: () => SELF, isUp: (node) => !this.down.has(node) },
+      hints: {
+        isVoteOnly: () => false,
+        indexStateOf: () => undefined,
+        reachableLeader: () => SELF,
+        isUp: (node) => !this.down.has(node),
+      },
       upgrade: {
         levels: { ...NEW_DIRECTORY, minPeerLevel: LEVEL_NEWEST, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
       },

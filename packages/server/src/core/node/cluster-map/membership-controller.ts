@@ -20,7 +20,13 @@ import {
   nodeOf,
 } from "../../replication/cluster/index.ts";
 import type { LeaderHints } from "../../replication/leadership/index.ts";
-import { type DiskReport, encodeMembers, isDiskStall, type MembersMessage } from "../../replication/messages/index.ts";
+import {
+  type DiskReport,
+  encodeMembers,
+  type IndexState,
+  isDiskStall,
+  type MembersMessage,
+} from "../../replication/messages/index.ts";
 import type { Replica } from "../../replication/replica/index.ts";
 import type { Upgrade } from "../../replication/upgrade/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
@@ -37,7 +43,7 @@ interface ControllerDependencies {
   readonly links: Pick<PeerLinks, "send">;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp" | "isVoteOnly" | "indexStateOf">;
   readonly diskReports: ReadonlyMap<NodeId | undefined, DiskReport>;
   readonly upgrade: Pick<Upgrade, "levels">;
   /** Proposes a change to the meta group, which this node leads. `complete` is always called. */
@@ -214,7 +220,20 @@ export class MembershipController {
       )
       .map(({ peer }) => peer);
     const joint = votersOutgoing.length > 0 || replica.removals.isPending;
-    return { group, leader: id, term, changes: configurations, voters, learners, joint, active, caughtUp };
+    const report = { group, leader: id, term, changes: configurations, voters, learners, joint, active, caughtUp };
+    return replica.indexes?.state === undefined ? report : { ...report, ...this.#indexesOf(group, active) };
+  }
+
+  #indexesOf(group: GroupId, active: readonly ReplicaId[]): Pick<GroupReport, "searchable" | "indexing"> {
+    const { hints, map } = this.#deps;
+    const inState = (wanted: IndexState): ReplicaId[] =>
+      active.filter((peer) => {
+        const node = nodeOf(map.current, group, peer);
+        if (node === undefined || !hints.isUp(node) || hints.isVoteOnly(node, group)) return false;
+        // A new replica reports no indexes until it has its rows.
+        return (hints.indexStateOf(node, group) ?? "building") === wanted;
+      });
+    return { searchable: inState("ready"), indexing: inState("building") };
   }
 
   /** Executes a step if this node leads the group, and the term and the configuration are still as reported. */

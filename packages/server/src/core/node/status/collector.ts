@@ -38,12 +38,14 @@ import type { ReplicaHost } from "../replica-host.ts";
 import type { ReplicaReconciler } from "../replica-reconciler.ts";
 import { checkStatusOf, lastCheckAgeOf } from "./checks.ts";
 import { FailureDomains, voterSetsOf } from "./fault-tolerance.ts";
+import { IndexMonitor } from "./indexes.ts";
 import type { LeaderEvents } from "./leader-events.ts";
 import { LinkEvents } from "./link-events.ts";
 import { LinkGraph } from "./link-graph.ts";
 import { LockTimer } from "./lock-timer.ts";
 import type {
   AtomicReadCounts,
+  IndexReport,
   KeyCounts,
   KeyCountsByShard,
   NodeObservations,
@@ -127,12 +129,14 @@ export class StatusCollector {
   readonly #lockTimer: LockTimer;
   readonly #moveTimer: MoveTimer;
   readonly #stalls: StallMonitor;
+  readonly #indexes: IndexMonitor;
   #latencySources: readonly LatencySource[] | undefined;
 
   constructor(self: NodeInfo, deps: CollectorDependencies & RequestQueues) {
     this.#self = self;
     this.#deps = deps;
     this.serving = new ServingMonitor(deps);
+    this.#indexes = new IndexMonitor(deps);
     this.#lockTimer = new LockTimer(deps.replicas);
     const leadsCoordinator = (): boolean => {
       const group = coordinatorOf(deps.map.current);
@@ -146,6 +150,7 @@ export class StatusCollector {
       this.#moveTimer.tick(nowMs);
       this.#lockTimer.tick(nowMs);
       this.#stalls.tick(nowMs);
+      this.#indexes.tick();
       deps.leaderEvents.tick(nowMs);
       linkEvents.tick(nowMs);
       return undefined;
@@ -181,6 +186,7 @@ export class StatusCollector {
 
   #observe(): NodeObservations {
     const { raft, log, store, map, replicas, eligibility, clock, upgrade, routing, host } = this.#deps;
+    let indexes: readonly IndexReport[] | undefined;
     return {
       id: this.#self.id,
       name: this.#self.name,
@@ -227,6 +233,11 @@ export class StatusCollector {
       corruptReplicasRemoved: this.#deps.reconciler.corruptReplicasRemoved,
       keyspace: host.keyspaceCounts,
       keysLed: this.#shardsLed().reduce((sum, { stateMachine }) => sum + stateMachine.keyspace.keys, 0),
+      indexing: host.indexing,
+      indexes: () => {
+        indexes ??= this.#indexes.report();
+        return indexes;
+      },
       keysByDatabase: (scope, fromLeaders) => this.#keysByDatabase(scope, fromLeaders),
       averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
@@ -272,6 +283,8 @@ export class StatusCollector {
       voterSets: voterSetsOf(stateMachine.applied.confState),
       isCatchingUp: !catchUp.isCaughtUp(replica),
       isLearner: stateMachine.applied.confState.learners.includes(replica.id),
+      indexes: replica.serves ? replica.indexes?.state : undefined,
+      isRebuildingIndexes: replica.serves && this.#indexes.isRebuilding(replica),
       locksHeldMs: this.#lockTimer.heldMs(replica),
       leaderChanges: replica.leaderChanges,
       sessions: stateMachine instanceof ShardStateMachine ? stateMachine.sessions : 0,

@@ -9,7 +9,8 @@ import {
   type SlotRange,
   type Term,
 } from "../../base/index.ts";
-import type { KeyspaceStatistics } from "../../execution/state-machine/index.ts";
+import type { IndexingCounts } from "../../execution/indexing/index.ts";
+import type { IndexState, KeyspaceStatistics } from "../../execution/state-machine/index.ts";
 import type { Role } from "../../raft/index.ts";
 import { type ClusterMap, type NodeLevels, type RespPortMode } from "../../replication/cluster/index.ts";
 import type { CoordinatorCounts } from "../../replication/coordinator/index.ts";
@@ -36,8 +37,9 @@ import type { PathCounts } from "./path-counts.ts";
  */
 export interface StatusModel extends NodeObservations {
   /**
-   * True if the node accepts clients, and every replica on it is running, has a leader and has caught up. A rolling
-   * restart may then proceed to the next node. Shards without slots are ignored, except for the coordinator's.
+   * True if the node accepts clients, and every replica on it is running, has a leader, has caught up and is not
+   * rebuilding its indexes. A rolling restart may then proceed to the next node. Shards without slots are ignored, except
+   * for the coordinator's.
    */
   readonly ready: boolean;
   /** Why clients are better off on another node. It is empty if they are not. See `ServingMonitor`. */
@@ -122,6 +124,9 @@ export interface NodeObservations {
   readonly keyspace: Readonly<KeyspaceStatistics>;
   /** The number of keys in the shards that this node leads. */
   readonly keysLed: number;
+  readonly indexing: IndexingCounts;
+  /** The search indexes. The first call visits those of every replica. */
+  indexes(): readonly IndexReport[];
   /**
    * Counts the keys of each database, in the shards that this node leads or in the whole cluster. The caller may pass
    * counts that it has read from the leaders. Any other shard's counts can lag behind acknowledged writes: they come
@@ -147,6 +152,25 @@ export interface ShardUsage {
   /** An estimate for one replica, which includes overwritten and deleted values until they are compacted. */
   readonly bytes: number;
   readonly commandsPerSecond: number;
+}
+
+/** A search index, summed over replicas. The names of these fields are public. */
+export interface IndexReport {
+  /** Unusual bytes are escaped. */
+  readonly name: string;
+  /** The replicas that have the definition, those of them that are building the index, and those on which it has failed. */
+  readonly replicas: number;
+  readonly building: number;
+  readonly failed: number;
+  /** The share of their keys that the replicas have indexed, on average. */
+  readonly indexedShare: number;
+  /** This rises while a build advances, even within one large slot. */
+  readonly scanSteps: number;
+  /** See `IndexStatus`. These two count only leaders, so that each document counts once. */
+  readonly documents: number;
+  readonly failures: number;
+  readonly bytes: number;
+  readonly segments: number;
 }
 
 /** The names of these fields are public. */
@@ -203,6 +227,8 @@ export interface GroupStatus {
   readonly receivedBytes?: number | undefined;
   /** The voters in the replica's Raft configuration. A joint one has two sets. Nodes before 0.5.0 do not report this. */
   readonly voterSets?: readonly (readonly ReplicaId[])[] | undefined;
+  /** Undefined unless the replica has search indexes. */
+  readonly indexes?: IndexState | undefined;
 }
 
 /** The running or else the last comparison of a shard's replicas. The names of these fields are public. */
@@ -226,6 +252,8 @@ export interface ReplicaState extends GroupStatus {
   /** True if the replica has not caught up with its leader. */
   readonly isCatchingUp: boolean;
   readonly isLearner?: boolean;
+  /** See `IndexMonitor.isRebuilding`. */
+  readonly isRebuildingIndexes?: boolean;
   /** For how long the cross-shard batch that holds locks in the replica has held them, or 0 if there is none. */
   readonly locksHeldMs: number;
   readonly leaderChanges: number;
@@ -269,6 +297,10 @@ export interface Problem {
     | "catching-up"
     | "learner-waiting"
     | "behind"
+    | "index-failed"
+    | "index-blocked"
+    | "index-building"
+    | "index-rebuilding"
     | "requests-stalled"
     | "batch-stuck"
     | "move-stuck"

@@ -11,7 +11,7 @@ import { type StandbyStatus } from "../archive/standby-lag.ts";
 import type { DataSizeStatus } from "../data-size/data-size.ts";
 import type { CertificateStatus } from "./certificates.ts";
 import type { PeerStatus } from "./link-graph.ts";
-import type { GroupStatus, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
+import type { GroupStatus, IndexReport, MoveState, Problem, ReplicaState, StatusModel } from "./model.ts";
 
 /**
  * The public, serializable form of the status model. `/status` and embedded nodes return it, and `sherd status` reads
@@ -41,6 +41,8 @@ export interface NodeStatus {
   readonly standby?: StandbyStatus;
   /** The differences between replicas that no operator has acknowledged, if there are any. */
   readonly mismatches?: readonly MismatchStatus[];
+  /** Only a node with search indexes has this. */
+  readonly indexes?: readonly IndexReport[];
   /** Only a node with TLS has this. */
   readonly certificates?: readonly CertificateStatus[];
   /** The mode in effect. It is missing until the node has the current cluster map, and before 0.7.0. */
@@ -62,6 +64,7 @@ export interface LevelsStatus {
 export function toNodeStatus(model: StatusModel): NodeStatus {
   const { mismatches } = comparisonOf(model.map);
   const { certificates = [] } = model;
+  const indexes = model.indexes();
   return {
     id: model.id,
     name: model.name,
@@ -79,6 +82,7 @@ export function toNodeStatus(model: StatusModel): NodeStatus {
     ...(model.lastBackupAtMs !== undefined && { lastBackupAtMs: model.lastBackupAtMs }),
     ...(model.respPortMode !== undefined && { respPortMode: model.respPortMode }),
     ...(model.reportedRole !== undefined && { reportedRole: model.reportedRole }),
+    ...(indexes.length > 0 && { indexes }),
     ...(certificates.length > 0 && { certificates }),
     ...(mismatches.length > 0 && { mismatches: mismatches.map(toMismatchStatus) }),
   };
@@ -111,6 +115,7 @@ function toGroupStatus(state: ReplicaState): GroupStatus {
     voterSets: state.voterSets,
     ...(copies.length > 0 && { copies }),
     ...(receivedBytes > 0 && { receivedBytes }),
+    ...(state.indexes !== undefined && { indexes: state.indexes }),
     ...(state.failedCommand && { failedCommand: state.failedCommand }),
   };
 }

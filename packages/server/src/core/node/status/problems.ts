@@ -3,6 +3,7 @@ import { Role } from "../../raft/index.ts";
 import { type ClusterMap, coordinatorOf, membersOf, placementsOf } from "../../replication/cluster/index.ts";
 import { mismatchProblems } from "./checks.ts";
 import { diskHealthProblems } from "./disk-health.ts";
+import { indexProblems } from "./indexes.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 import { describeGroups, listed } from "./names.ts";
 import { networkHealthProblems } from "./network-health.ts";
@@ -69,6 +70,7 @@ export function findProblems(node: NodeObservations): Problem[] {
   problems.push(...stallProblems(node));
   problems.push(...mismatchProblems(node.map), ...standbyProblems(node));
   problems.push(...lagProblems(node), ...stuckBatchProblems(node), ...stuckMoveProblems(node), ...expiryProblems(node));
+  problems.push(...indexProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
   if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   problems.push(...timeProblems(node));

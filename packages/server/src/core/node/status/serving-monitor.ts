@@ -61,6 +61,8 @@ export class ServingMonitor {
   /** Returns why a load balancer should avoid a node that has these problems. */
   reasonsAmong(problems: readonly Problem[]): NotServingReason[] {
     const kinds = new Set<NotServingReason>(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
+    // The leaders answer the searches.
+    kinds.delete("index-rebuilding");
     if (this.isCutOff) kinds.add("cut-off");
     if (this.#hasCaughtUp) {
       kinds.delete("no-leader");

@@ -35,6 +35,9 @@ export interface GroupReport extends ConfigurationVersion {
   readonly active: readonly ReplicaId[];
   /** Members whose log has reached a recent index of the leader's log. */
   readonly caughtUp: readonly ReplicaId[];
+  /** If the group has indexes: the active members that can answer searches, and those whose build is under way. */
+  readonly searchable?: readonly ReplicaId[];
+  readonly indexing?: readonly ReplicaId[];
 }
 
 export const isCurrent = ({ leader, active, caughtUp }: GroupReport, replica: ReplicaId): boolean =>

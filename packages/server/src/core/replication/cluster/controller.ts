@@ -259,12 +259,25 @@ function remove(
   if (after.filter(counts).length * 2 <= after.length) return "wait";
   // A corrupt voter logs writes, so it counts towards the majority, but it has no rows.
   if (after.filter(counts).every((voter) => observed.corrupt.has(voter))) return "wait";
+  if (awaitsIndexes(report, removed, after)) return "wait";
   if (removed !== leader)
     return { kind: "configure", change: { remove: removed, ...(promote !== undefined && { promote }) } };
-  const successor = successors.find((voter) => voter !== removed && counts(voter));
+  const able = successors.filter((voter) => voter !== removed && counts(voter));
+  const successor = able.find((voter) => report.searchable?.includes(voter)) ?? able[0];
   if (successor !== undefined) return { kind: "transfer", to: successor };
   // Only the incoming learner could take over leadership, so promote it first.
   return promote === undefined ? "wait" : { kind: "configure", change: { promote } };
+}
+
+/**
+ * True if the searches need the voter until another has built its indexes. They should survive a failure, like the quorum,
+ * but that must not delay the repair of a group that has had one. A build that has failed or is blocked is not awaited.
+ */
+function awaitsIndexes(report: GroupReport, removed: ReplicaId, after: readonly ReplicaId[]): boolean {
+  const { voters, active, searchable = [], indexing = [] } = report;
+  if (!searchable.includes(removed) || !after.some((voter) => indexing.includes(voter))) return false;
+  const wanted = voters.every((voter) => active.includes(voter)) ? 2 : 1;
+  return after.filter((voter) => searchable.includes(voter)).length < wanted;
 }
 
 /**

@@ -13,7 +13,7 @@ import type { Env, PeerLinks } from "../../env/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Log } from "../../storage/wal/index.ts";
 import { type CurrentMap, nodeOf } from "../cluster/index.ts";
-import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
+import { type DatabaseHint, encodeHints, type GroupHint, type Hints, type IndexState } from "../messages/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -80,6 +80,7 @@ export interface LeaderHintsDependencies {
  * - each group's leader, for nodes that do not host the group
  * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
  * - the leader's last log index, and its group's format level
+ * - whether each replica with indexes can answer searches
  * - the node's map version, clock and format levels, and whether it is eligible to lead and has the capacity
  *
  * Any hint may be lost or delayed, so correctness never depends on one.
@@ -95,6 +96,7 @@ export class LeaderHints {
   readonly #ineligible: Set<NodeId> = new Set();
   readonly #overloaded: Set<NodeId> = new Set();
   readonly #voteOnlyGroups: Map<NodeId, readonly GroupId[]> = new Map();
+  readonly #indexStates: Map<NodeId, ReadonlyMap<GroupId, IndexState>> = new Map();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
 
   constructor(deps: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
@@ -171,6 +173,15 @@ export class LeaderHints {
     return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
+  /** The state of the indexes of the node's replica. It is undefined if that has none, or has not received them yet. */
+  indexStateOf(node: NodeId, group: GroupId): IndexState | undefined {
+    if (node !== this.#deps.self) return this.#indexStates.get(node)?.get(group);
+    const replica = this.#deps.replicas.get(group);
+    const state = replica?.serves === true ? replica.indexes?.state : undefined;
+    // The snapshot replaces the indexes, and the leader may hear of its end before the next hints.
+    return state === "ready" && replica?.transfers.isReceiving === true ? "building" : state;
+  }
+
   /** Sends the hints to the new peer at once. */
   linkUp(node: NodeId): void {
     this.#upSinceMs.set(node, this.#deps.env.monotonicMs());
@@ -184,6 +195,7 @@ export class LeaderHints {
     this.#ineligible.delete(node);
     this.#overloaded.delete(node);
     this.#voteOnlyGroups.delete(node);
+    this.#indexStates.delete(node);
     this.#deps.clock.forget(node);
     this.#deps.quiescence.forget(node);
     for (const replica of this.#deps.replicas.values()) {
@@ -209,8 +221,11 @@ export class LeaderHints {
     const { self, env, links, log, eligibility, executionLoad } = this.#deps;
     const groups: GroupHint[] = [];
     const voteOnlyGroups: GroupId[] = [];
+    let indexStates: Map<GroupId, IndexState> | undefined;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves) voteOnlyGroups.push(replica.group);
+      const indexState = this.indexStateOf(self, replica.group);
+      if (indexState !== undefined) indexStates = (indexStates ?? new Map()).set(replica.group, indexState);
       if (!replica.leads) continue;
       this.#updateMatchIndexes(replica);
       replica.release();
@@ -233,7 +248,7 @@ export class LeaderHints {
     const { levels, hashSeeds } = this.#deps.upgrade;
     const wallMs = env.wallMs();
     const state = { mapVersion: map.version, isIneligible, isOverloaded: executionLoad.isOverloaded, wallMs };
-    const hints = { ...state, groups, voteOnlyGroups, levels, hashSeeds };
+    const hints = { ...state, groups, voteOnlyGroups, levels, hashSeeds, ...(indexStates && { indexStates }) };
     const message = encodeHints(hints);
     for (const node of nodes) {
       if (node === self || !links.isUp(node)) continue;
@@ -270,6 +285,8 @@ export class LeaderHints {
     else this.#overloaded.delete(from);
     if (hints.voteOnlyGroups === undefined) this.#voteOnlyGroups.delete(from);
     else this.#voteOnlyGroups.set(from, hints.voteOnlyGroups);
+    if (hints.indexStates === undefined) this.#indexStates.delete(from);
+    else this.#indexStates.set(from, hints.indexStates);
     const nowMs = this.#deps.env.monotonicMs();
     const reportsOffsets = hints.levels !== undefined && rulesAt(hints.levels.newest).reportsClockOffsets;
     const reportedMs = reportsOffsets ? (hints.clockOffsetMs ?? 0) : undefined;

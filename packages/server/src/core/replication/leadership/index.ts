@@ -5,6 +5,7 @@
  * - Hints may be lost or delayed, so correctness never depends on them.
  * - The node's time steps only if a majority of the wall clocks agrees.
  * - The meta group's leader gives way only if its node is ineligible or its replica must go.
+ * - Among equally healthy members, one that can answer searches leads. Health and shutdowns never wait for an index.
  * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
  * This folder does not run elections (the Raft core does) or send requests to leaders (`routing/` does).

@@ -27,6 +27,7 @@ const membersWith = (condition: typeof anyCondition) =>
       condition,
       links: fc.nat(2),
       lags: rarely,
+      lacksIndexes: rarely,
       isLeaving: rarely,
       isOverloaded: rarely,
       single: requests,
@@ -61,14 +62,16 @@ function leadersOf({ members: drawn, firstLeader, coordinator, batches, redirect
     chooseSuccessor({
       self: leader.node,
       health: CONDITIONS[leader.condition][0],
+      lacksIndexes: leader.lacksIndexes,
       applied: 1,
       candidates: members
         .filter((member) => member !== leader)
-        .map(({ at, node, condition, links, lags }) => ({
+        .map(({ at, node, condition, links, lags, lacksIndexes }) => ({
           node,
           replica: replicaId(at + 1),
           health: CONDITIONS[condition][1],
           hasMoreLinks: links > leader.links,
+          lacksIndexes,
           matched: lags ? 0 : 1,
         })),
       staying: staying.map(({ node }) => node),
@@ -100,9 +103,12 @@ function leadersOf({ members: drawn, firstLeader, coordinator, batches, redirect
 test("under any fixed health and traffic, the leader comes to rest, on an eligible node if one is ready", () => {
   fc.assert(
     fc.property(groups, (group) => {
-      const { condition } = leadersOf(group).at(-1)!;
-      if (group.members.some((member) => member.condition === "healthy" && !member.lags && !member.isLeaving))
-        expect(CONDITIONS[condition][0]).toBe("eligible");
+      const { condition, lacksIndexes } = leadersOf(group).at(-1)!;
+      const ready = group.members.filter(
+        (member) => member.condition === "healthy" && !member.lags && !member.isLeaving,
+      );
+      if (ready.length > 0) expect(CONDITIONS[condition][0]).toBe("eligible");
+      if (ready.some((member) => !member.lacksIndexes)) expect(lacksIndexes).toBe(false);
     }),
     { numRuns: scaled(500) },
   );
@@ -113,6 +119,9 @@ test.each<[string, Partial<Group["members"][number]>[], number, number]>([
   ["the coordinator before the preferred member", [{ single: 60 }, { single: 60 }, {}], 25, 2],
   ["the clients before the coordinator", [{}, { single: 250 }, {}], 25, 1],
   ["health before the clients", [{}, { single: 250, condition: "poorLinks" }, {}], 0, 0],
+  ["indexes before the clients", [{}, { single: 250, lacksIndexes: true }, { lacksIndexes: true }], 0, 0],
+  ["health before indexes", [{ lacksIndexes: true }, { condition: "poorLinks" }, { condition: "faultyDisk" }], 0, 0],
+  ["the preferred member if none has the indexes", [1, 2, 3].map(() => ({ lacksIndexes: true })), 0, 0],
   [
     "a fallback before a faulty disk",
     [{ condition: "recoveredDisk" }, { condition: "poorLinks" }, { condition: "faultyDisk" }],
@@ -121,6 +130,11 @@ test.each<[string, Partial<Group["members"][number]>[], number, number]>([
   ],
 ])("ranks %s", (_name, differences, batches, expected) => {
   const idle = { links: 0, lags: false, isLeaving: false, isOverloaded: false, single: 0, splitRead: 0 };
-  const members = differences.map((difference) => ({ ...idle, condition: "healthy" as const, ...difference }));
+  const members = differences.map((difference) => ({
+    ...idle,
+    lacksIndexes: false,
+    condition: "healthy" as const,
+    ...difference,
+  }));
   expect(leadersOf({ members, firstLeader: 2, coordinator: 2, batches, redirected: 0 }).at(-1)?.at).toBe(expected);
 });

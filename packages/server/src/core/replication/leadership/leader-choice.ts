@@ -8,6 +8,8 @@ export interface Candidate {
   /** A steady node is eligible, and has been connected for a while. A fallback is ineligible, but works. */
   readonly health: "steady" | "eligible" | "fallback" | "ineligible";
   readonly hasMoreLinks: boolean;
+  /** The group has indexes, and the member cannot answer all their searches. */
+  readonly lacksIndexes: boolean;
   /** Undefined if the member has not answered the leader recently. */
   readonly matched: number | undefined;
 }
@@ -17,6 +19,8 @@ export interface LeaderView {
   readonly self: NodeId;
   /** A failing leader must go at once. An ineligible one can wait until its successor has caught up. */
   readonly health: "eligible" | "ineligible" | "failing";
+  /** As for a candidate, but only once the other members have had the time to report the same. */
+  readonly lacksIndexes: boolean;
   readonly applied: number;
   readonly candidates: readonly Candidate[];
   /** The members' nodes that are not leaving. The first is the preferred one. */
@@ -29,25 +33,37 @@ export interface LeaderView {
 }
 
 /**
- * Returns the member that should take over now, if any. Members rank by health, then traffic, then preference.
+ * Returns the member that should take over now, if any. Members rank by health, then indexes, then traffic, then preference.
  *
  * Leaders come to rest, because an unhealthy leader gives way only to better health or more links, a healthy one only to
- * a healthy member, and the traffic that draws a leader to a node also keeps it there.
+ * a healthy member whose indexes are no worse, and the traffic that draws a leader to a node also keeps it there.
  */
 export function chooseSuccessor(view: LeaderView): Candidate | undefined {
-  const { self, health, applied, candidates, staying } = view;
+  const { health, applied, candidates, staying } = view;
   const active = candidates.filter(({ matched }) => matched !== undefined);
   active.sort((a, b) => (b.matched ?? 0) - (a.matched ?? 0));
   const fallbacks = active.filter((one) => one.health === "fallback");
-  if (health === "failing")
-    return active.find((one) => one.health === "steady" || one.health === "eligible") ?? fallbacks[0];
+  const isCurrent = ({ matched }: Candidate): boolean => matched !== undefined && matched >= applied;
+  if (health === "failing") {
+    const eligible = active.filter((one) => one.health === "steady" || one.health === "eligible");
+    return eligible.find((one) => !one.lacksIndexes && isCurrent(one)) ?? eligible[0] ?? fallbacks[0];
+  }
   const steady = candidates.filter((one) => one.health === "steady" && staying.includes(one.node));
-  const ready = steady.filter(({ matched }) => matched !== undefined && matched >= applied);
-  // A healthy leader waits for the best member to catch up, so that the leadership moves only once.
-  const nodes = health === "eligible" ? [self, ...steady.map(({ node }) => node)] : ready.map(({ node }) => node);
-  const best = bestOf(nodes, view);
+  const ready = steady.filter(isCurrent);
+  const best = bestOf(choicesOf(view, steady, ready), view);
   if (best === undefined) return fallbacks.find(({ hasMoreLinks }) => hasMoreLinks);
   return ready.find(({ node }) => node === best);
+}
+
+/** Returns the nodes among which traffic and preference decide. `ready` has the steady members that have caught up. */
+function choicesOf({ self, health, lacksIndexes }: LeaderView, steady: Candidate[], ready: Candidate[]): NodeId[] {
+  const nodesOf = (members: Candidate[]): NodeId[] => members.map(({ node }) => node);
+  const withIndexes = (members: Candidate[]): NodeId[] => nodesOf(members.filter((one) => !one.lacksIndexes));
+  if ((health !== "eligible" || lacksIndexes) && withIndexes(ready).length > 0) return withIndexes(ready);
+  if (health !== "eligible") return nodesOf(ready);
+  // A healthy leader waits for the best member to catch up, so that the leadership moves only once.
+  const able = withIndexes(steady);
+  return [self, ...(lacksIndexes && able.length === 0 ? nodesOf(steady) : able)];
 }
 
 /** Ranks equally healthy nodes. Without a reason for another node, the first one is best. */

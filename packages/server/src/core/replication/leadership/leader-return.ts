@@ -131,7 +131,7 @@ export class LeaderReturn {
     const { map, hints } = this.#deps;
     const choices = awaited.flatMap((replica) => {
       const leader = nodeOf(map.current, replica.group, replica.leader);
-      if (leader === undefined || !hints.isSteady(leader)) return [];
+      if (leader === undefined || !hints.isSteady(leader) || replica.indexes?.isReady === false) return [];
       const rank = this.#turnsOf(replica) + (this.#isPreferred(replica) ? 0 : TURNS_MAX);
       return { replica, leader, rank, refusals: this.#refusals.get(leader) ?? 0 };
     });

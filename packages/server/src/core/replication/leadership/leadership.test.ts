@@ -24,6 +24,7 @@ const steadyHints = (isUp: (node: NodeId) => boolean): LeadershipDependencies["h
   isIneligible: () => false,
   isOverloaded: () => false,
   isVoteOnly: () => false,
+  indexStateOf: () => undefined,
 });
 
 /** One node of a group with three members: the preferred leader, or another node chosen by position. */

@@ -23,6 +23,8 @@ const FAILOVER_RANK_DELAY_MS = 50;
 const LEADER_BALANCE_TICKS = 40;
 /** A restarted node's last notice may be lost, so the earlier ones expire. */
 const NOTICE_MS = 5_000;
+/** A leader gives way for its indexes after this many windows. By then the hints show whether its followers build too. */
+const UNINDEXED_WINDOWS = 2;
 
 /** The parts of the node that `Leadership` depends on. */
 export interface LeadershipDependencies {
@@ -31,7 +33,10 @@ export interface LeadershipDependencies {
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
-  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly">;
+  readonly hints: Pick<
+    LeaderHints,
+    "isUp" | "isSteady" | "isIneligible" | "isOverloaded" | "isVoteOnly" | "indexStateOf"
+  >;
   readonly diskReports: ReadonlyMap<NodeId, DiskReport>;
   /** Whether this node itself may lead. */
   readonly eligibility: LeaderEligibility;
@@ -68,6 +73,8 @@ export class Leadership {
   readonly #returning: Map<NodeId, ReturningNode> = new Map();
   /** For each group that this node leads, the number of `Traffic`'s windows that have ended since it began to. */
   readonly #windowsLed: Map<GroupId, number> = new Map();
+  /** For each of those whose indexes are not ready, the number of windows that have ended since they were. */
+  readonly #windowsUnindexed: Map<GroupId, number> = new Map();
 
   constructor(deps: LeadershipDependencies) {
     this.#deps = deps;
@@ -115,7 +122,11 @@ export class Leadership {
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
-    return this.#deps.eligibility.isIneligible ? living.length + rank : rank;
+    if (this.#deps.eligibility.isIneligible) return living.length + rank;
+    const { hints } = this.#deps;
+    const isBetter = ({ node }: ReplicaInfo): boolean =>
+      hints.indexStateOf(node, replica.group) === "ready" && !hints.isIneligible(node);
+    return replica.indexes?.isReady === false && living.some(isBetter) ? living.length + rank : rank;
   }
 
   /**
@@ -153,14 +164,37 @@ export class Leadership {
     }
     const checksAll = count % LEADER_BALANCE_TICKS === 0;
     if (isFailing || !(checksAll || hasWindowEnded)) return;
-    for (const replica of replicas.values()) if (checksAll || this.#isDrawn(replica.group)) this.#balance(replica);
+    for (const replica of replicas.values())
+      if (checksAll || this.#isDrawn(replica.group) || this.#lacksIndexes(replica)) this.#balance(replica);
   }
 
   #countWindowsLed(hasWindowEnded: boolean): void {
-    for (const group of this.#windowsLed.keys()) if (!this.#leads(group)) this.#windowsLed.delete(group);
+    for (const counts of [this.#windowsLed, this.#windowsUnindexed])
+      for (const group of counts.keys()) if (!this.#leads(group)) counts.delete(group);
     if (!hasWindowEnded) return;
-    for (const { group, leads } of this.#deps.replicas.values())
-      if (leads) this.#windowsLed.set(group, (this.#windowsLed.get(group) ?? 0) + 1);
+    for (const { group, leads, indexes } of this.#deps.replicas.values()) {
+      if (!leads) continue;
+      this.#windowsLed.set(group, (this.#windowsLed.get(group) ?? 0) + 1);
+      if (indexes?.isReady === false) this.#windowsUnindexed.set(group, (this.#windowsUnindexed.get(group) ?? 0) + 1);
+      else this.#windowsUnindexed.delete(group);
+    }
+  }
+
+  #lacksIndexes({ group, indexes }: Replica): boolean {
+    return (this.#windowsUnindexed.get(group) ?? 0) >= UNINDEXED_WINDOWS && indexes?.isReady === false;
+  }
+
+  /** Gives the leadership to a member that can answer searches, which fail until then. Returns true if that has begun. */
+  #giveWayForIndexes(leader: Replica): boolean {
+    // A build may end sooner than a new leader could repeat the copy.
+    if (leader.indexes?.state === "building" && leader.transfers.outgoing.isCostlyToRepeat) return false;
+    const view = this.#viewOf(leader, this.#deps.eligibility.isIneligible ? "ineligible" : "eligible");
+    const successor = chooseSuccessor(view);
+    if (successor === undefined || successor.lacksIndexes) return false;
+    this.#deps.raft.transferLeader(leader.group, successor.replica);
+    // A failed transfer blocks writes for a while, so the next attempt waits.
+    this.#windowsUnindexed.delete(leader.group);
+    return true;
   }
 
   onReturnNotice(from: NodeId, notice: ReturnNotice, nowMs: number): void {
@@ -206,6 +240,7 @@ export class Leadership {
   #balance(replica: Replica, onlyTo?: NodeId): void {
     const { eligibility, traffic } = this.#deps;
     if (!replica.leads || eligibility.electionsAreSlow) return;
+    if (this.#lacksIndexes(replica) && this.#giveWayForIndexes(replica)) return;
     if (!eligibility.linksUnhealthy && this.#hasLongWork(replica)) return;
     // A copy can make the links of any sender look slow or unstable, and would then restart at one after the other.
     if (replica.transfers.outgoing.isAdvancing && eligibility.peersWithMoreLinks.length === 0) return;
@@ -257,18 +292,21 @@ export class Leadership {
     // A new leader knows the other nodes' requests only after a whole window. A restarted node does not wait for that.
     const demand = traffic.demandOf(group, (this.#windowsLed.get(group) ?? 0) < 2 && this.#returning.size === 0);
     const candidates = this.candidatesOf(leader, raft.progress(group));
-    return { self, health, applied, candidates, staying, attracting, demand, coordinator: this.#coordinatorFor(group) };
+    const [lacksIndexes, coordinator] = [this.#lacksIndexes(leader), this.#coordinatorFor(group)];
+    return { self, health, lacksIndexes, applied, candidates, staying, attracting, demand, coordinator };
   }
 
   /** Returns the other members that could be elected. The Raft core ignores a transfer to a learner. */
-  candidatesOf({ group, id, stateMachine }: Replica, progress: readonly PeerProgress[] = []): Candidate[] {
+  candidatesOf({ group, id, stateMachine, indexes }: Replica, progress: readonly PeerProgress[] = []): Candidate[] {
     const { map, hints, eligibility } = this.#deps;
     const { voters } = stateMachine.applied.confState;
+    const hasIndexes = indexes?.state !== undefined;
     return membersOf(map.current, group).flatMap(({ node, replica }) => {
       if (replica === id || !voters.includes(replica) || !hints.isUp(node) || hints.isVoteOnly(node, group)) return [];
       const matched = progress.find(({ peer, recentActive }) => peer === replica && recentActive)?.matched;
       const hasMoreLinks = eligibility.peersWithMoreLinks.includes(node);
-      return { node, replica, health: this.#healthOf(node), hasMoreLinks, matched };
+      const lacksIndexes = hasIndexes && hints.indexStateOf(node, group) !== "ready";
+      return { node, replica, health: this.#healthOf(node), hasMoreLinks, lacksIndexes, matched };
     });
   }
 

@@ -1,5 +1,6 @@
 /** The encoding of messages between nodes (docs/formats/messages.md). `transport/` sends and receives them. */
 
+export type { IndexState } from "../../execution/state-machine/index.ts";
 export { type BusyNotice, encodeBusyNotice } from "./busy-notice.ts";
 export {
   type ComparisonAnswer,

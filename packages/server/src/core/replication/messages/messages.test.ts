@@ -124,6 +124,11 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   const behind: Hints = { ...seeded, clockOffsetMs: -0x1234 };
   expect([...encodeHints(behind)]).toEqual([...encodeHints(seeded), 0, 1, 0x34, 0x12, 0, 0, 0, 0, 0, 0]);
   expect(received(encodeHints(behind), decodeHints)).toEqual(behind);
+  const indexStates = new Map([[groupId(3), "building" as const]]);
+  const indexed = { ...behind, indexStates };
+  expect([...encodeHints(indexed)]).toEqual([...encodeHints(behind), 1, 0, 0, 0, 3, 0, 0, 0, 1]);
+  expect(received(encodeHints(indexed), decodeHints)).toEqual(indexed);
+  expect(received(encodeHints({ ...seeded, indexStates }), decodeHints)).toEqual({ ...indexed, clockOffsetMs: 0 });
   // An older version reads the fields that it knows and ignores the rest.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);

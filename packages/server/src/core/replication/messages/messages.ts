@@ -20,6 +20,7 @@ import {
   utf8,
   utf8Bytes,
 } from "../../base/index.ts";
+import { INDEX_STATES, type IndexState } from "../../execution/state-machine/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
 import { type BusyNotice, decodeBusyNotice } from "./busy-notice.ts";
 import { type ComparisonMessage, decodeComparison } from "./comparison.ts";
@@ -91,6 +92,8 @@ export interface Hints {
   readonly isOverloaded?: boolean;
   /** The recipient's clock minus the sender's, as measured by the sender. It is sent only with `hashSeeds`. */
   readonly clockOffsetMs?: number;
+  /** The state of each of the sender's replicas that has indexes. It is sent only with `hashSeeds`. */
+  readonly indexStates?: ReadonlyMap<GroupId, IndexState>;
 }
 
 /** A Pub/Sub message. Channels and shard channels have separate namespaces. */
@@ -270,12 +273,31 @@ export function encodeHints(hints: Hints): Uint8Array {
   if (hints.hashSeeds === undefined) return out.view();
   out.u16(levels.createdLevel ?? 0);
   for (const seed of hints.hashSeeds) out.u32(seed);
-  const { isOverloaded = false, clockOffsetMs } = hints;
+  const { isOverloaded = false, indexStates } = hints;
+  // An omitted offset means the same as 0.
+  const clockOffsetMs = hints.clockOffsetMs ?? (indexStates === undefined ? undefined : 0);
   if (isOverloaded || clockOffsetMs !== undefined) out.u8(isOverloaded ? 1 : 0);
   if (clockOffsetMs === undefined) return out.view();
   out.u8(clockOffsetMs < 0 ? 1 : 0);
   out.u64(Math.round(Math.abs(clockOffsetMs)));
+  if (indexStates !== undefined) encodeIndexStates(out, indexStates);
   return out.view();
+}
+
+function encodeIndexStates(out: ByteWriter, states: ReadonlyMap<GroupId, IndexState>): void {
+  out.u32(states.size);
+  for (const [group, state] of states) {
+    out.u32(group);
+    out.u8(INDEX_STATES.indexOf(state));
+  }
+}
+
+/** A state of a later release counts as a failure. */
+function decodeIndexStates(input: ByteReader): Map<GroupId, IndexState> {
+  const states = new Map<GroupId, IndexState>();
+  for (let left = input.u32(); left > 0; left -= 1)
+    states.set(groupId(input.u32()), INDEX_STATES[input.u8()] ?? "failed");
+  return states;
 }
 
 function encodeDatabaseHints(out: ByteWriter, databases: readonly DatabaseHint[]): void {
@@ -339,7 +361,9 @@ export function decodeHints(input: ByteReader): Hints {
   const hashSeeds = [input.u32(), input.u32()] as const;
   const load = input.remaining > 0 && input.u8() === 1 ? { isOverloaded: true } : {};
   const clock = input.remaining > 0 ? { clockOffsetMs: (input.u8() === 1 ? -1 : 1) * input.u64() } : {};
-  return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, hashSeeds, ...load, ...clock };
+  const indexes = input.remaining > 0 ? { indexStates: decodeIndexStates(input) } : {};
+  const further = { hashSeeds, ...load, ...clock, ...indexes };
+  return { ...hints, levels: createdLevel === 0 ? levels : { ...levels, createdLevel }, ...further };
 }
 
 /** `id` is the attempt whose reply has been dropped. */
@@ -374,8 +398,8 @@ function decodeMembers(bytes: Uint8Array): MembersMessage {
   const { reports, step, damaged } = JSON.parse(utf8(bytes)) as MembersMessage;
   const isValid =
     Array.isArray(damaged ?? []) &&
-    (reports ?? []).every(({ voters, learners, active, caughtUp }) =>
-      [voters, learners, active, caughtUp].every(Array.isArray),
+    (reports ?? []).every(({ voters, learners, active, caughtUp, searchable = [], indexing = [] }) =>
+      [voters, learners, active, caughtUp, searchable, indexing].every(Array.isArray),
     ) &&
     (step === undefined || (step.mark !== undefined && (step.kind === "transfer" || step.change !== undefined)));
   if (!isValid) throw new RangeError("an invalid membership message");

@@ -227,6 +227,16 @@ function sherdFields({ node, clients, status }: InfoSources): Field[] {
   ];
 }
 
+/** These cover the indexes of this node's replicas, and the documents of the shards that it leads. */
+function searchFields({ status }: InfoSources): Field[] {
+  const indexes = status.indexes();
+  return [
+    ["search_number_of_indexes", indexes.length],
+    ["search_number_of_active_indexes_indexing", indexes.filter(({ building }) => building > 0).length],
+    ["search_total_indexed_documents", indexes.reduce((sum, { documents }) => sum + documents, 0)],
+  ];
+}
+
 function commandFields({ sinceReset }: AdminSources): Field[] {
   const fields: Field[] = [];
   sinceReset.statistics.forEach(({ name, calls, failed, rejected, durations }) => {
@@ -288,6 +298,7 @@ const sections: readonly Section[] = [
     },
   },
   { name: "Modules", fields: moduleFields },
+  { name: "Search", extra: true, fields: searchFields },
   { name: "Commandstats", extra: true, fields: commandFields },
   {
     name: "Errorstats",

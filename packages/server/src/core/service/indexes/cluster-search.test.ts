@@ -126,7 +126,7 @@ test.each([
   ["", RUNNING, 30_000, /^-Timeout limit was reached/],
   ["TIMEOUT 0", RUNNING, 30_000, /^-Timeout limit was reached/],
   ["TIMEOUT 45000", RUNNING, 45_000, /^-Timeout limit was reached/],
-  ["", BUILDING, 10_000, /^-TRYAGAIN .* 25% .*sherd wait/],
+  ["", BUILDING, 10_000, /^-TRYAGAIN .* 25% .*sherd wait --indexes/],
   ["TIMEOUT 2000", BUILDING, 2_000, /^-TRYAGAIN/],
 ])("a search with '%s' polls a slow shard under one id until its deadline", (options, progress, ms, error) => {
   const { client, shards, node, after } = indexedWorld(20, { manual: true });

@@ -73,7 +73,7 @@ const timedOut = (timeoutMs: number): ErrorReply =>
 const stillBuilding = (share: number): ErrorReply =>
   noEffectError(
     "TRYAGAIN",
-    `The index is being built, and a shard has indexed ${Math.floor(100 * share)}% of its keys. \`sherd wait\` returns when it is ready`,
+    `The index is being built, and a shard has indexed ${Math.floor(100 * share)}% of its keys. \`sherd wait --indexes\` returns when it is ready`,
   );
 
 /** One search of all shards. It makes rounds until the results of a single round give the whole reply. */

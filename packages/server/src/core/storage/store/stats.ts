@@ -16,6 +16,9 @@ export interface StoreStats {
   readonly cacheHits: number;
   /** The number of rows that were read from the engine. */
   readonly cacheMisses: number;
+  /** The part of `cacheBytes` in blocks of indexes, and the number of such blocks that were read from the engine. */
+  readonly indexCacheBytes: number;
+  readonly indexBlockReads: number;
   readonly flushes: number;
   readonly flushedRows: number;
   /**

@@ -297,6 +297,8 @@ class NodeStore implements Store {
       keyFilterBytes: rows.keyIndexes.filterBytes,
       cacheHits: rows.hits,
       cacheMisses: fetches.misses,
+      indexCacheBytes: this.#parts.indexFiles.cache.bytes,
+      indexBlockReads: this.#parts.indexFiles.reader.reads,
       engineWrites: writes.durations,
       engineWrittenBytes: writes.writtenBytes,
     };

@@ -14,6 +14,7 @@ interface BlockRead {
 
 /** Reads blocks of index segments. The blocks that one event-loop iteration asks for share engine reads. */
 export class BlockReader {
+  reads = 0;
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
@@ -29,6 +30,7 @@ export class BlockReader {
 
   /** `done` gets a block with its own buffer, or undefined if it is missing or corrupt. */
   add(key: Uint8Array, done: BlockRead["done"]): void {
+    this.reads += 1;
     if (this.#waiting.push({ key, done }) === 1) this.#env.requestIteration();
   }
 
