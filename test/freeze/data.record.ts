@@ -52,6 +52,15 @@ async function fill(redis: Redis, database: number): Promise<void> {
   );
 }
 
+/** So many documents make the shards write segments. Most are deleted again, which keeps the answers small. */
+async function createIndex(redis: Redis): Promise<void> {
+  await send(redis, "ft.create frozen prefix 1 indexed: schema t tag n numeric sortable");
+  const keys = Array.from({ length: 30_000 }, (_, at) => `indexed:${at}`);
+  await Promise.all(keys.map((key, at) => redis.hset(key, "t", at % 2 === 0 ? "even" : "odd", "n", at)));
+  await send(redis, "ft.search frozen * limit 0 0");
+  await redis.del(keys.slice(20));
+}
+
 /** Level 4 misreads these filters, and a later level may refuse them. */
 async function useFilters(redis: Redis): Promise<void> {
   const script = "redis.call('set', KEYS[1] .. ':reply', cjson.encode(redis.pcall('json.del', KEYS[1], ARGV[1])))";
@@ -127,6 +136,7 @@ async function answersOf(redis: Redis): Promise<Answer[]> {
   for (const database of DATABASES) {
     await redis.select(database);
     const commands: Answer["command"][] = [["dbsize"], ["fcall", "answer", "0"]];
+    if (database === 0) commands.push(["ft.search", "frozen", "@t:{odd} @n:[5 +inf]", "sortby", "n"]);
     for (const key of await redis.keys("*")) commands.push(...(await readsOf(redis, key)));
     for (const command of commands) answers.push({ database, command, reply: await redis.call(...command) });
   }
@@ -164,6 +174,7 @@ test.skipIf(existsSync(FILE))(`records ${FILE}`, async () => {
   ];
   await fill(redis, 0);
   await redis.call("function", "load", LIBRARY);
+  await createIndex(redis);
   await send(redis, "acl setuser reader on >secret ~* +@read", `set padding ${"x".repeat(700_000)}`);
   await succeed("cluster", "compact", ...http);
 

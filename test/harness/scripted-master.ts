@@ -6,6 +6,13 @@ import { CommandParser } from "../../packages/server/src/transfer/rdb/index.ts";
 
 const ID = "5".repeat(40);
 
+export type ScriptedReply = string | readonly ScriptedReply[];
+
+const encode = (reply: ScriptedReply): string =>
+  typeof reply === "string"
+    ? `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`
+    : `*${reply.length}\r\n${reply.map(encode).join("")}`;
+
 /**
  * Stands in for a Redis with modules as the source of `sherd copy --follow`. It has no data: it sends a given snapshot
  * and given commands, and continues its stream from any offset.
@@ -13,6 +20,8 @@ const ID = "5".repeat(40);
 export class ScriptedMaster {
   port = 0;
   fullSyncs = 0;
+  /** The reply of FT.INFO for each index. Without it, the master has no search. */
+  indexes: Map<string, ScriptedReply> | undefined;
   readonly #snapshot: Uint8Array;
   readonly #replicas = new Set<Socket>();
   readonly #stream: Uint8Array[] = [];
@@ -49,6 +58,8 @@ export class ScriptedMaster {
 
   #answer(socket: Socket, [name, first, second]: readonly string[]): void {
     if (name === "PSYNC") this.#attach(socket, first === ID ? Number(second) - 1 : undefined);
+    else if (name === "FT._LIST" && this.indexes !== undefined) socket.write(encode([...this.indexes.keys()]));
+    else if (name === "FT.INFO") socket.write(encode(this.indexes?.get(first ?? "") ?? []));
     else if (name === "INFO") {
       const offset = this.#stream.reduce((sum, { length }) => sum + length, 0);
       const info = `run_id:${ID}\r\nrole:master\r\nmaster_replid:${ID}\r\nmaster_repl_offset:${offset}\r\nrepl_backlog_size:${2 ** 30}\r\n`;

@@ -50,12 +50,12 @@ export function register(program: Command): void {
 
 async function runExport(file: string, options: ExportOptions): Promise<ExitCode> {
   const { describeLeftOut } = await import("../transfer/data/index.ts");
-  const { isOk, Reporter, reportFields, warnIfKept } = await import("./copying/report.ts");
+  const { describeIndexes, isOk, Reporter, reportFields, warnIfKept } = await import("./copying/report.ts");
   const reporter = new Reporter(options, file);
   const report = await write(file, options, reporter.monitor);
   const { stored, leftOut } = report.written;
   warnIfKept(report);
-  let text = reporter.headline("exported", stored) + report.note + describeLeftOut(leftOut);
+  let text = reporter.headline("exported", stored) + report.note + describeIndexes(report) + describeLeftOut(leftOut);
   if (report.divertedTo !== undefined)
     text += `The export is incomplete, so it is in ${report.divertedTo}, and ${file} is unchanged.\n`;
   else if (!leftOut.isEmpty) text += "The export is incomplete.\n";

@@ -48,7 +48,7 @@ export function register(program: Command): void {
         "skipExisting",
       ]),
     )
-    .option("--start-over", "with --follow: first delete all keys and functions of the target")
+    .option("--start-over", "with --follow: first delete all keys, functions and indexes of the target")
     .option("--timeline <name>", "use this timeline of --list, if several have the time")
     .option(
       "--match <pattern>",

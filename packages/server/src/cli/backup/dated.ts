@@ -4,7 +4,7 @@ import { print, writeText } from "../../terminal/output.ts";
 import { type backups, describeLeftOut } from "../../transfer/data/index.ts";
 import { type BackupMonitor, type BackupOptions, backUp } from "../../transfer/jobs/backup.ts";
 import { type ExportingOptions, withStore } from "../copying/exporting.ts";
-import { Reporter, reportFields } from "../copying/report.ts";
+import { describeIndexes, Reporter, reportFields } from "../copying/report.ts";
 
 export type DatedOptions = ExportingOptions & BackupOptions;
 
@@ -13,8 +13,14 @@ export async function backUpDated(directory: string, options: DatedOptions): Pro
   const rotations: backups.Rotation[] = [];
   const monitor: BackupMonitor = {
     ...reporter.monitor,
-    onWritten({ written, note, problems }) {
-      writeText(reporter.headline("exported", written.stored) + note + describeLeftOut(written.leftOut));
+    onWritten(report) {
+      const { written, note, problems } = report;
+      writeText(
+        reporter.headline("exported", written.stored) +
+          note +
+          describeIndexes(report) +
+          describeLeftOut(written.leftOut),
+      );
       if (problems.includes("source-denied")) print("The user needs the rules +sherd.scripts and +function|list.");
     },
     onNamed: ({ path, isComplete }) =>

@@ -63,7 +63,11 @@ export async function restore(source: string, options: RestoreOptions): Promise<
 function summarize(report: Restored, { place }: Backup, options: RestoreOptions, reporter: Reporter): ExitCode {
   const { matched, expired, unusedSettings } = report;
   warnIfKept(report);
-  let text = reporter.headline("restored", report.written.stored, report.selected) + describeStored(report);
+  let text =
+    reporter.headline("restored", report.written.stored, report.selected) +
+    describeStored(report, options.output !== undefined);
+  if (report.unselectedIndexes > 0)
+    text += `The backup also has ${data.countOfIndexes(report.unselectedIndexes)}, which only a restore of all of database 0 includes.\n`;
   if (options.users === true || options.output === undefined)
     text += describeUsers(report, options.users === true, "restore");
   text += data.describeLeftOut(report.missing, "missing from this backup");

@@ -1,14 +1,24 @@
 import { userPath } from "../../platform/user-path.ts";
+import { describeBytes, sentence } from "../../remote/types.ts";
 import { parseClusterUrl } from "../../remote/url.ts";
 import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { countOf, formatNumber, print } from "../../terminal/output.ts";
-import { describeLeftOut, type Store } from "../../transfer/data/index.ts";
+import {
+  countOfIndexes,
+  describeIndexes,
+  describeLeftOut,
+  encodeBytes,
+  INDEXES_BUILDING,
+  namesOfIndexes,
+  type Store,
+  warningsOfIndexes,
+} from "../../transfer/data/index.ts";
 import { type FollowOptions, finish, follow, type MasterStatus } from "../../transfer/follow/index.ts";
 import { compareSides, type Sides, withSides } from "../../transfer/jobs/migration.ts";
 import { printRecord } from "../admin/report.ts";
 import { stoppable } from "../interrupt.ts";
 import type { MigrationOptions } from "./migration-options.ts";
-import { Reporter, reasonFields } from "./report.ts";
+import { indexFields, leftOutIndexFields, Reporter, reasonFields } from "./report.ts";
 import { addressOfSide } from "./sides.ts";
 import { retryOptionsOf } from "./transfer.ts";
 
@@ -54,9 +64,14 @@ async function followOrFinish(stores: Sides, options: MigrationOptions): Promise
     return EXIT.ok;
   }
   // A signal simply ends the process, because every step can be repeated.
-  const omissions = await finish(all);
+  const { omissions, indexes } = await finish(all);
   const lacking = `, but ${formatNumber(omissions)} keys or commands were left out; --verify names the keys that differ`;
-  return reporter.finish(omissions === 0, { omissions }, `finished${omissions === 0 ? "" : lacking}\n`);
+  const text = `finished${omissions === 0 ? "" : lacking}\n`;
+  if (indexes === undefined) return reporter.finish(omissions === 0, { omissions }, text);
+  const { stored, unread } = indexes;
+  display.notify(warningsOfIndexes(stored, unread));
+  const more = describeIndexes(stored, unread) + (stored.names.length > 0 ? INDEXES_BUILDING : "");
+  return reporter.finish(omissions === 0, { omissions, indexes: indexFields(stored, unread) }, text + more);
 }
 
 const describeMaster = (status: MasterStatus): string =>
@@ -110,9 +125,24 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
   if (hasOtherFunctions)
     report += "different: the target lacks a function library of the source, or has another version of it\n";
   if (functionsRefusal !== undefined) report += `not compared: the function libraries: ${functionsRefusal}\n`;
+  const { differing, uncompared, refusal } = found.indexes;
+  if (differing.length > 0)
+    report += `different: ${countOfIndexes(differing.length)} (missing from the target, or another schema): ${namesOfIndexes(differing)}\n`;
+  for (const { name, reason } of uncompared)
+    report += `not compared: the index ${describeBytes(name)}: ${sentence(reason)}\n`;
+  if (refusal !== undefined) report += `not compared: the indexes: ${sentence(refusal)}\n`;
   if (isUnfinished)
     report += "The target is not ready for clients: its keys do not expire until --finish, or its import, has ended.\n";
-  const fields = { keys, differences: reasonFields(differences), hasOtherFunctions, functionsRefusal, isUnfinished };
-  const verdict = functionsRefusal === undefined ? "Both sides are equal.\n" : "The keys are equal.\n";
+  const indexes = { differing: differing.map(encodeBytes), uncompared: leftOutIndexFields(uncompared), refusal };
+  const fields = {
+    keys,
+    differences: reasonFields(differences),
+    hasOtherFunctions,
+    functionsRefusal,
+    indexes,
+    isUnfinished,
+  };
+  const isAllCompared = (functionsRefusal ?? refusal) === undefined && uncompared.length === 0;
+  const verdict = isAllCompared ? "Both sides are equal.\n" : "The keys are equal.\n";
   return reporter.finish(isEqual, fields, isEqual ? report + verdict : report);
 }

@@ -46,17 +46,30 @@ export class Reporter {
 }
 
 /** These give exit code 1. A dated backup is stricter, because it replaces older ones. */
-const FAILURES: readonly Problem[] = ["keys-left-out", "keys-differ", "functions-differ", "functions-refused"];
+const FAILURES: readonly Problem[] = [
+  "keys-left-out",
+  "keys-differ",
+  "functions-differ",
+  "functions-refused",
+  "indexes-differ",
+  "indexes-refused",
+];
 
 export const isOk = ({ problems }: TransferReport): boolean => !problems.some((problem) => FAILURES.includes(problem));
 
-/** The lines about scripts, function libraries and the keys that were not stored. */
-export function describeStored({ scripts, functions, unread, written }: TransferReport): string {
+export const describeIndexes = ({ indexes, unread }: TransferReport): string =>
+  data.describeIndexes(indexes, unread.indexes ?? data.NO_INDEXES);
+
+/** The lines about scripts, function libraries, indexes and the keys that were not stored. */
+export function describeStored(report: TransferReport, isFile = false): string {
+  const { scripts, functions, indexes, unread, written } = report;
   const withRefusal = <T>(stored: T, refusal: string | undefined): T =>
     refusal === undefined ? stored : { ...stored, refusal };
   return (
     data.describeScripts(withRefusal(scripts, unread.scripts)) +
     data.describeFunctions(withRefusal(functions, unread.functions)) +
+    describeIndexes(report) +
+    (indexes.names.length > 0 && !isFile ? data.INDEXES_BUILDING : "") +
     data.describeWritten(written)
   );
 }
@@ -80,6 +93,16 @@ const tallyFields = ({ count, named }: data.KeyTally): object => ({
 export const reasonFields = ({ byReason }: data.LeftOut): object[] =>
   Array.from(byReason, ([reason, keys]) => ({ reason, ...tallyFields(keys) }));
 
+export const leftOutIndexFields = (indexes: readonly data.LeftOutIndex[]): object[] =>
+  indexes.map(({ name, reason }) => ({ name: data.encodeBytes(name), reason }));
+
+export const indexFields = ({ names, differing, refused }: data.StoredIndexes, unread: data.UnreadIndexes): object => ({
+  count: names.length,
+  differing: differing.map(data.encodeBytes),
+  leftOut: leftOutIndexFields([...unread.leftOut, ...refused]),
+  refusal: unread.refusal,
+});
+
 /** Scripts, libraries and users are only counted, because users have the hashes of their passwords. */
 export function reportFields(report: TransferReport): object {
   const { written, scripts, functions, unread, origin } = report;
@@ -96,6 +119,7 @@ export function reportFields(report: TransferReport): object {
       differing: functions.differing ?? [],
       refusal: unread.functions ?? functions.refusal,
     },
+    indexes: indexFields(report.indexes, unread.indexes ?? data.NO_INDEXES),
     users: report.users,
     ...origin,
     divertedTo: report.divertedTo,

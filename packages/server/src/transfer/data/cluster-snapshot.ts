@@ -11,11 +11,12 @@ import type { KeyedRows } from "../../core/storage/store/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { type Coverage, covering, EVERY_DATABASE } from "./coverage.ts";
 import type { DeliveredKeys } from "./delivered-keys.ts";
+import type { IndexArgs } from "./index-definition.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "./limits.ts";
 import { PageLoader, type PageRef } from "./page-loader.ts";
 import { readRows } from "./read-rows.ts";
 import type { Sink } from "./record.ts";
-import { type Command, isUnknownCommand, listOf, textOf } from "./replies.ts";
+import { bulksOf, type Command, isUnknownCommand, listOf, textOf } from "./replies.ts";
 import { outageOf } from "./retrier.ts";
 import type { Store } from "./store.ts";
 import { runWorkers } from "./workers.ts";
@@ -47,6 +48,8 @@ export class ClusterSnapshot {
   readonly suspended: readonly number[];
   /** Describes the differences between replicas that no operator has acknowledged. */
   readonly mismatches: readonly string[];
+  /** The definitions just before the snapshot's moment. */
+  readonly indexes: readonly IndexArgs[];
   /** Includes keys that have expired and were not deleted yet. */
   readonly keys: number;
   readonly #store: Store;
@@ -55,7 +58,8 @@ export class ClusterSnapshot {
   readonly #renewal: NodeJS.Timeout;
   #isInUse = false;
 
-  private constructor(store: Store, [id, timeMs, level, shards, cluster, suspended, mismatches]: readonly RespValue[]) {
+  private constructor(store: Store, reply: readonly RespValue[]) {
+    const [id, timeMs, level, shards, cluster, suspended, mismatches, indexes] = reply;
     this.#store = store;
     this.#id = textOf(id);
     this.timeMs = Number(timeMs);
@@ -63,6 +67,7 @@ export class ClusterSnapshot {
     this.cluster = textOf(cluster);
     this.suspended = listOf(suspended).map(Number);
     this.mismatches = listOf(mismatches).map((text) => textOf(text));
+    this.indexes = listOf(indexes).map((args) => bulksOf(args) as IndexArgs);
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();

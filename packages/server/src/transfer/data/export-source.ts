@@ -4,6 +4,7 @@ import type { Coverage } from "./coverage.ts";
 import { databasesOf, totalKeys } from "./databases.ts";
 import { describeSuspension, type Extras } from "./extras.ts";
 import { describeFunctions, readFunctions } from "./functions.ts";
+import { readIndexes, type UnreadIndexes } from "./read-indexes.ts";
 import { readStore } from "./read-store.ts";
 import type { Sink } from "./record.ts";
 import { describeScripts, describeUsers } from "./report.ts";
@@ -11,8 +12,9 @@ import { readScripts } from "./scripts.ts";
 import type { Store } from "./store.ts";
 import { readUsers } from "./users.ts";
 
-/** The server's reasons if it has refused to list its scripts or its function libraries. */
 export interface UnreadExtras {
+  readonly indexes?: UnreadIndexes | undefined;
+  /** The server's reasons if it has refused to list its scripts or its function libraries. */
   readonly scripts?: string | undefined;
   readonly functions?: string | undefined;
 }
@@ -65,6 +67,7 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
         mismatches: snapshot.mismatches,
         extras: {
           ...extras,
+          indexes: snapshot.indexes,
           snapshotAtMs: snapshot.timeMs,
           level: snapshot.level,
           cluster: snapshot.cluster,
@@ -85,21 +88,23 @@ export async function openSource(store: Store, { users, requiresSnapshot }: Sour
     throw noSnapshot(store, snapshot.reason);
   const total = totalKeys(await databasesOf(store));
   const { extras, note, unread } = await readExtras(store, users === true);
+  const indexes = await readIndexes(store);
   return {
     total,
     isSnapshot: false,
-    extras,
-    unread,
+    extras: { ...extras, indexes: indexes.definitions },
+    unread: { ...unread, indexes },
     note: describeNoSnapshot(snapshot.reason) + note,
     read: (sink) => readStore(store, sink),
     close: () => Promise.resolve(),
   };
 }
 
+/** Reads all but the indexes, which a cluster snapshot may provide. */
 export async function readExtras(
   store: Store,
   withUsers: boolean,
-): Promise<Required<Pick<ExportSource, "extras" | "note" | "unread">>> {
+): Promise<{ readonly extras: Omit<Extras, "indexes">; readonly note: string; readonly unread: UnreadExtras }> {
   const scripts = await readScripts(store);
   const functions = await readFunctions(store);
   const users = withUsers ? await readUsers(store) : [];

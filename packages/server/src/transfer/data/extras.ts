@@ -1,4 +1,5 @@
 import { databaseSetOf, describeDatabases, type Level } from "../../core/base/index.ts";
+import type { IndexArgs } from "./index-definition.ts";
 
 /** What an export holds besides keys. */
 export interface Extras {
@@ -6,6 +7,8 @@ export interface Extras {
   readonly scripts: readonly Uint8Array[];
   /** The sources of function libraries. */
   readonly functions: readonly Uint8Array[];
+  /** The definitions of search indexes, which belong to database 0. */
+  readonly indexes: readonly IndexArgs[];
   /** Lines of ACL LIST, with one character for each byte. */
   readonly users: readonly string[];
   /** The Unix time of the cluster snapshot, if the keys come from one. */
@@ -21,7 +24,7 @@ export interface Extras {
 /** What the first line of an export says about the source of its keys. */
 export type Origin = Pick<Extras, "snapshotAtMs" | "cluster" | "expirySuspended">;
 
-export const NO_EXTRAS: Extras = { scripts: [], functions: [], users: [] };
+export const NO_EXTRAS: Extras = { scripts: [], functions: [], indexes: [], users: [] };
 
 /** A line for the report of an export, or nothing. */
 export const describeSuspension = (databases: readonly number[]): string =>

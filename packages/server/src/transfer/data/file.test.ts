@@ -282,7 +282,12 @@ test.runIf(process.platform === "linux")("a full disk ends a compressed export",
 });
 
 test("users and functions travel in a private file, whose truncation between sections is noticed", async () => {
-  const extras = { scripts: [], functions: [Buffer.from("#!lua name=f")], users: ["user z\xff on nopass"] };
+  const extras = {
+    scripts: [],
+    functions: [Buffer.from("#!lua name=f")],
+    indexes: [],
+    users: ["user z\xff on nopass"],
+  };
   await writeExport(path, (sink) => sink.take(records("a")), { extras });
   expect(statSync(path).mode & 0o077).toBe(0);
   const found: unknown[] = [];

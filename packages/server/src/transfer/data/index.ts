@@ -21,6 +21,7 @@
  * - A refusal, a missing field or a reply of another form never counts as "empty" or "equal" (`info.ts`, `replies.ts`).
  * - The value and the expiry time of a record are read atomically. Different records are from the same moment only if
  *   they come from a cluster snapshot.
+ * - A search index is created with its whole definition, or is reported by name (`index-definition.ts`).
  * - A sink receives only complete values, and a key of the target never holds a partial value (`staging.ts`).
  * - The data in flight is bounded in bytes, whatever the number and the size of the values (`limits.ts`).
  * - A file gets its final name only when it is finished, and an incomplete export never replaces a complete one. A file
@@ -49,6 +50,14 @@ export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extra
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { filesAt, openReadStream } from "./files/index.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
+export { type IndexArgs, isSameDefinition, whyIndexRefused } from "./index-definition.ts";
+export {
+  countOfIndexes,
+  describeIndexes,
+  INDEXES_BUILDING,
+  namesOfIndexes,
+  warningsOfIndexes,
+} from "./index-report.ts";
 export { Info } from "./info.ts";
 export { type Input, openInput } from "./input.ts";
 export { encodeBytes } from "./json-bytes.ts";
@@ -58,6 +67,16 @@ export { CodeCheck, newLua } from "./lua.ts";
 export { PageLoader, type PageRef } from "./page-loader.ts";
 export { Reader } from "./read.ts";
 export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./read-file.ts";
+export {
+  type Ask,
+  type FoundIndexes,
+  type LeftOutIndex,
+  listIndexes,
+  NO_INDEXES,
+  ONLY_DATABASE_0,
+  readIndexes,
+  type UnreadIndexes,
+} from "./read-indexes.ts";
 export { readRows, type StoredKey } from "./read-rows.ts";
 export { readDatabase, readStore } from "./read-store.ts";
 export { type DataRecord, type KeyName, type KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
@@ -115,3 +134,11 @@ export {
   isReplaceable,
   writeExport,
 } from "./write-file.ts";
+export {
+  createIndex,
+  describeIndexRefusal,
+  dropIndex,
+  IndexWriter,
+  NO_STORED_INDEXES,
+  type StoredIndexes,
+} from "./write-indexes.ts";

@@ -1,5 +1,7 @@
 import { STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { ValueType } from "../../core/rdb/index.ts";
+import { describeBytes } from "../../remote/types.ts";
+import { type IndexArgs, whyIndexRefused } from "./index-definition.ts";
 import { InvalidLine } from "./json-bytes.ts";
 import { CodeCheck } from "./lua.ts";
 import type { KeyName } from "./record.ts";
@@ -18,6 +20,7 @@ export interface LineChecks {
   /** Returns undefined for a key that will not be stored. */
   value(name: KeyName, type: ValueType): ValueChecks | undefined;
   code(kind: "script" | "function", text: Uint8Array): void;
+  index(args: IndexArgs): void;
   user(line: string): void;
 }
 
@@ -32,11 +35,15 @@ function refuse(problem: string | undefined): void {
 }
 
 /** Another server has its own limits, its own Lua and its own ACL rules, so only its values are checked. */
-export function lineChecksFor(store: Store): LineChecks {
+export function lineChecksFor(store: Store, skipsUnsupportedIndexes = false): LineChecks {
   const isSherd = store.topology.kind === "sherd";
   const [code, users, hasCounters] = [new CodeCheck(), new UserCheck(), hasStreamCounters(store.topology.version)];
   return {
     code: (kind, text) => refuse(isSherd ? code[kind](text) : undefined),
+    index(args) {
+      const reason = isSherd && !skipsUnsupportedIndexes ? whyIndexRefused(args) : undefined;
+      refuse(reason && `sherd refuses the index ${describeBytes(args[0])}: ${reason}`);
+    },
     user: (line) => refuse(isSherd ? users.whyRefused(line) : undefined),
     value(_name, type) {
       const { lineForm, checkItems } = TRANSFER_TYPES[type];

@@ -2,6 +2,7 @@ import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX } from "../../core/base/ind
 import type { ValueType } from "../../core/rdb/index.ts";
 import { escapeUnprintable } from "../../remote/types.ts";
 import type { Origin } from "./extras.ts";
+import type { IndexArgs } from "./index-definition.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
@@ -28,6 +29,8 @@ export const VERSION = {
   modules: 4,
   /** Adds runs of zeros in chunks. */
   sparse: 5,
+  /** Adds the definitions of search indexes. */
+  indexes: 6,
 } as const;
 
 /** A line has at most one very large element, in which escapes take two bytes for one. The rest of a line is short. */
@@ -63,6 +66,7 @@ export type Line =
     }
   | { readonly kind: "left-out"; readonly key: LeftOutKey }
   | { readonly kind: "script" | "function"; readonly text: Uint8Array }
+  | { readonly kind: "index"; readonly args: IndexArgs }
   | { readonly kind: "user"; readonly text: string }
   | {
       readonly kind: "footer";
@@ -101,6 +105,7 @@ export function footerLine(keys: number, leftOut: LeftOut, continues = false): s
 
 export const scriptLine = (text: Uint8Array): string => lineOf({ script: encodeBytes(text) });
 export const functionLine = (code: Uint8Array): string => lineOf({ function: encodeBytes(code) });
+export const indexLine = (args: IndexArgs): string => lineOf({ index: args.map(encodeBytes) });
 export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Buffer.from(rules, "latin1")) });
 
 /** A key that is too long is named by its beginning. */
@@ -127,8 +132,9 @@ export function parseLine(text: string, decode: Decode = decodeBytes): Line {
     return { kind: "function", text: decodeBytes(fields["function"], UNSPLIT_STRING_BYTES_MAX, '"function"') };
   if ("user" in fields) return parseUser(fields);
   if ("keys" in fields) return parseFooter(fields);
+  if ("index" in fields) return parseIndex(fields);
   throw new InvalidLine(
-    'it has none of "format", "key", "chunk", "leftOutKey", "script", "function", "user" and "keys"',
+    'it has none of "format", "key", "chunk", "leftOutKey", "script", "function", "index", "user" and "keys"',
   );
 }
 
@@ -147,9 +153,9 @@ function parseHeader({ format, version, database = 0, cluster, snapshotAt, expir
   if (format !== FORMAT) throw new InvalidLine(`the format is ${quoted(format)}, not "${FORMAT}"`);
   if (typeof version === "string")
     throw new InvalidLine(`"version" is ${quoted(version)}, but must be a number without quotes`);
-  if (!isCount(version) || version < VERSION.plain || version > VERSION.sparse) {
-    const message = `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.sparse}`;
-    throw isCount(version) && version > VERSION.sparse ? new NewerVersion(message) : new InvalidLine(message);
+  if (!isCount(version) || version < VERSION.plain || version > VERSION.indexes) {
+    const message = `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.indexes}`;
+    throw isCount(version) && version > VERSION.indexes ? new NewerVersion(message) : new InvalidLine(message);
   }
   if (!isCount(database) || database >= DATABASES) {
     throw new InvalidLine(`"database" is ${quoted(database)}, but must be 0 to ${DATABASES - 1}`);
@@ -172,6 +178,13 @@ function parseChunk(fields: Fields, decode: Decode): Line {
     zeros,
     itemsAs: (type) => decodeItems(type, fields, type === "string" ? decodeBytes : decode),
   };
+}
+
+function parseIndex({ index }: Fields): Line {
+  const words: readonly unknown[] = Array.isArray(index) ? index : [];
+  const [name, ...rest] = words.map((word) => decodeBytes(word, UNSPLIT_STRING_BYTES_MAX, 'an element of "index"'));
+  if (name === undefined) throw new InvalidLine('"index" must be an array with the arguments of FT.CREATE');
+  return { kind: "index", args: [name, ...rest] };
 }
 
 function parseUser({ user }: Fields): Line {

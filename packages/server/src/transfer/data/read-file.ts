@@ -1,6 +1,7 @@
 import { SherdError, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { Extras, Origin } from "./extras.ts";
 import { holesOf } from "./holes.ts";
+import type { IndexArgs } from "./index-definition.ts";
 import { type Input, openInput } from "./input.ts";
 import { checkBytes, type Decode, decodeBytes, InvalidLine } from "./json-bytes.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
@@ -100,9 +101,9 @@ async function readLines(
           throw new SherdError("SHERD_EXPORT_LINE", `${name}:${last}: ${error.message}.`, { cause: error });
       }
     }
-    if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
     const extras = parser.takeExtras();
     if (extras !== undefined) await handlers?.takeExtras(extras);
+    if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
   }
   if (last > 0 && !parser.isInSection && !parser.expectsSection)
     return { keys: parser.keys, leftOut: parser.leftOut, warnings: warnings.describe(name) };
@@ -134,7 +135,7 @@ class SectionParser {
   readonly leftOut: LeftOut = new LeftOut();
   /** What has been assembled and not taken yet. */
   readonly records: DataRecord[] = [];
-  #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; users: string[] } | undefined;
+  #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; indexes: IndexArgs[]; users: string[] } | undefined;
   readonly #assembles: boolean;
   readonly #checks: LineChecks | undefined;
   #keysBeforeSection = 0;
@@ -161,16 +162,26 @@ class SectionParser {
         return this.#namedInSection.add(line.key);
       case "script":
       case "function":
+      case "index":
       case "user":
-        if (line.kind === "user") this.#checks?.user(line.text);
-        else this.#checks?.code(line.kind, line.text);
-        this.#extras ??= { scripts: [], functions: [], users: [] };
-        if (line.kind === "user") this.#extras.users.push(line.text);
-        else this.#extras[`${line.kind}s`].push(line.text);
-        return;
+        return this.#addExtra(line);
       case "footer":
         this.expectsSection = line.continues;
         return this.#endSection(line.keys, line.leftOut);
+    }
+  }
+
+  #addExtra(line: Extract<Line, { kind: "script" | "function" | "index" | "user" }>): void {
+    this.#extras ??= { scripts: [], functions: [], indexes: [], users: [] };
+    if (line.kind === "index") {
+      this.#checks?.index(line.args);
+      this.#extras.indexes.push(line.args);
+    } else if (line.kind === "user") {
+      this.#checks?.user(line.text);
+      this.#extras.users.push(line.text);
+    } else {
+      this.#checks?.code(line.kind, line.text);
+      this.#extras[`${line.kind}s`].push(line.text);
     }
   }
 

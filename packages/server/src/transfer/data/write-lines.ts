@@ -2,7 +2,7 @@ import { LEVEL_NEWEST, rulesAt } from "../../core/base/index.ts";
 import type { Extras } from "./extras.ts";
 import { extentsOf } from "./holes.ts";
 import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "./limits.ts";
-import { footerLine, functionLine, headerLine, leftOutLine, scriptLine, userLine, VERSION } from "./line.ts";
+import { footerLine, functionLine, headerLine, indexLine, leftOutLine, scriptLine, userLine, VERSION } from "./line.ts";
 import { LineBuffer } from "./line-buffer.ts";
 import { type DataRecord, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
 import { WeightedSemaphore } from "./semaphore.ts";
@@ -17,10 +17,10 @@ export async function writeLines(
   fill: (sink: Sink) => Promise<void>,
   extras: Extras,
 ): Promise<{ readonly keys: number; readonly leftOut: LeftOut }> {
-  const sections = new SectionWriter(write, rulesAt(extras.level ?? LEVEL_NEWEST).exportsSparseValues);
+  const sections = new SectionWriter(write, extras);
   await write(headerLine(VERSION.plain, 0, new Date(), extras));
   await fill(sections);
-  await sections.end(extras);
+  await sections.end();
   return { keys: sections.keys, leftOut: sections.leftOut };
 }
 
@@ -29,14 +29,18 @@ class SectionWriter implements Sink {
   keys = 0;
   readonly leftOut: LeftOut = new LeftOut();
   readonly #write: Write;
+  /** Its lists may grow until the end. */
+  readonly #extras: Extras;
   readonly #omitsHoles: boolean;
+  #writtenIndexes = 0;
   /** Keeps the lines of a chunked value together. */
   readonly #mutex: WeightedSemaphore = new WeightedSemaphore(1);
   #lastBatchBytes = 0;
   #section = { version: VERSION.plain as number, database: 0, keys: 0, leftOut: new LeftOut() };
 
-  constructor(write: Write, omitsHoles: boolean) {
-    this.#omitsHoles = omitsHoles;
+  constructor(write: Write, extras: Extras) {
+    this.#extras = extras;
+    this.#omitsHoles = rulesAt(extras.level ?? LEVEL_NEWEST).exportsSparseValues;
     this.#write = write;
   }
 
@@ -44,6 +48,7 @@ class SectionWriter implements Sink {
     let written = Promise.resolve();
     await this.#mutex.run(1, async () => {
       const lines = new LineBuffer(this.#lastBatchBytes);
+      lines.addText(this.#newIndexLines());
       for (const record of records) {
         const { value, database } = record;
         const sparse = this.#omitsHoles ? asSparse(value) : undefined;
@@ -100,7 +105,16 @@ class SectionWriter implements Sink {
     });
   }
 
-  async end({ scripts, functions, users }: Extras): Promise<void> {
+  /** The definitions precede the keys, so that an import can create the indexes first. */
+  #newIndexLines(): string {
+    const added = this.#extras.indexes.slice(this.#writtenIndexes);
+    this.#writtenIndexes += added.length;
+    return added.map((args) => this.#enter(VERSION.indexes, 0) + indexLine(args)).join("");
+  }
+
+  async end(): Promise<void> {
+    const { scripts, functions, indexes, users } = this.#extras;
+    if (indexes.length > this.#writtenIndexes) await this.#write(this.#newIndexLines());
     for (const text of scripts) await this.#write(this.#enter(VERSION.databases, 0) + scriptLine(text));
     for (const line of [...functions.map(functionLine), ...users.map(userLine)])
       await this.#write(this.#enter(VERSION.chunks, 0) + line);
@@ -110,7 +124,9 @@ class SectionWriter implements Sink {
   /** The lines that must precede a line of this version and database. */
   #enter(version: number, database: number): string {
     const current = this.#section;
-    if (current.version >= version && current.database === database) return "";
+    // The definitions have their own section, which can be deleted for an older release.
+    const fits = current.version === VERSION.indexes ? version === VERSION.indexes : current.version >= version;
+    if (fits && current.database === database) return "";
     this.#section = { version, database, keys: 0, leftOut: new LeftOut() };
     return footerLine(current.keys, current.leftOut, true) + headerLine(version, database, new Date());
   }

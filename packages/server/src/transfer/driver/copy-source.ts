@@ -7,27 +7,43 @@ import type { SourceSummary, TransferSource } from "./types.ts";
 /** When a copy reads a snapshot. */
 export type SnapshotUse = "always" | "if-possible" | "never";
 
+/** Gives the sink the indexes, once and before any key. Without those of a snapshot, it asks the store. */
+type SendIndexes = (definitions?: readonly data.IndexArgs[]) => Promise<void>;
+
 /**
  * The contents of a store, or of the database that its address names, for a sink that cannot start again. It reads a
  * cluster snapshot. If there is none, or if it fails halfway, it scans for the keys that the sink does not have yet.
  */
 export const copySource = (store: data.Store, use: SnapshotUse): TransferSource => ({
   async read(handlers) {
-    const summary = await readKeys(store, handlers, use);
+    let indexes: data.FoundIndexes | undefined;
+    const sendIndexes: SendIndexes = async (definitions) => {
+      if (indexes !== undefined) return;
+      const isKnown = definitions !== undefined && store.database === 0;
+      indexes = isKnown ? { definitions, leftOut: [] } : await data.readIndexes(store);
+      await handlers.takeExtras({ indexes: indexes.definitions });
+    };
+    const summary = await readKeys(store, handlers, use, sendIndexes);
     const { extras, unread } = await data.readExtras(store, false);
     await handlers.takeExtras(extras);
-    return { ...summary, unread };
+    return { ...summary, unread: { ...unread, indexes } };
   },
 });
 
 const databasesIn = ({ address: { database } }: data.Store): readonly number[] =>
   database === undefined ? data.EVERY_DATABASE : [database];
 
-async function readKeys(store: data.Store, sink: data.Sink, use: SnapshotUse): Promise<SourceSummary> {
+async function readKeys(
+  store: data.Store,
+  sink: data.Sink,
+  use: SnapshotUse,
+  sendIndexes: SendIndexes,
+): Promise<SourceSummary> {
   const delivered = new data.DeliveredKeys();
-  const result = use === "never" ? "--no-snapshot was given." : await trySnapshot(store, sink, delivered);
+  const result = use === "never" ? "--no-snapshot was given." : await trySnapshot(store, sink, delivered, sendIndexes);
   if (typeof result !== "string") return result;
   if (use === "always") throw data.noSnapshot(store, result);
+  await sendIndexes();
   const isSherd = store.topology.kind === "sherd";
   if (!delivered.isEmpty) store.notify(`warning: ${result} The remaining keys are read one by one.\n`);
   // A key that was delivered twice with different values would be reported as a conflict with the target.
@@ -45,6 +61,7 @@ async function trySnapshot(
   store: data.Store,
   sink: data.Sink,
   delivered: data.DeliveredKeys,
+  sendIndexes: SendIndexes,
 ): Promise<SourceSummary | string> {
   const sinkFailures: unknown[] = [];
   const fail = (error: unknown): never => {
@@ -63,6 +80,7 @@ async function trySnapshot(
     warnOfMismatches(snapshot.mismatches, store.notify);
     const databases = databasesIn(store);
     try {
+      await sendIndexes(snapshot.indexes);
       data.mustCover(await snapshot.read(watched, databases, delivered), databases);
     } finally {
       await snapshot.close();

@@ -20,8 +20,12 @@ export const fileSink =
         );
     };
     const { keys, leftOut, ...names } = await data.writeExport(path, fillCompletely, { ...options, extras });
+    const indexes = extras.indexes.map(([name]) => name);
+    const refused = indexes.map((name) => ({ name, reason: "an RDB file cannot hold its definition" }));
     return {
       ...names,
+      indexes: { ...data.NO_STORED_INDEXES, ...(options.format === undefined ? { names: indexes } : { refused }) },
+      mayOmitIndexes: true,
       written: { ...data.nothingWritten(), stored: keys, leftOut },
       scripts: { texts: extras.scripts },
       functions: { texts: extras.functions },

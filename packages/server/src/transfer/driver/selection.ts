@@ -14,6 +14,9 @@ export interface Selection {
 /** A transfer of some keys leaves the scripts and the function libraries alone. */
 export const isPartial = ({ match, database }: Selection): boolean => match !== undefined || database !== undefined;
 
+/** Indexes belong to database 0, whose flush drops them, so they come with all its keys. */
+export const hasIndexes = ({ match, database = 0 }: Selection): boolean => match === undefined && database === 0;
+
 const EXPIRY_REASONS = { keep: "in the file, but an import skips them", drop: "not restored" } as const;
 
 export class KeyFilter {
@@ -42,6 +45,7 @@ export class KeyFilter {
     return {
       value: (name, type) => (this.#matches(name) ? checks.value(name, type) : undefined),
       code: (kind, text) => (isPartial(selection) ? undefined : checks.code(kind, text)),
+      index: (args) => (hasIndexes(selection) ? checks.index(args) : undefined),
       user: (line) => (selection.users === true ? checks.user(line) : undefined),
     };
   }

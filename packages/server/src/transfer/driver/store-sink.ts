@@ -4,23 +4,40 @@ import type { TransferSink } from "./types.ts";
 
 interface StoreSinkOptions {
   readonly existing: data.Existing;
+  /** An index that sherd cannot create is reported, instead of making the file invalid. */
+  readonly skipsUnsupported?: boolean;
+  /** See `SinkSummary`. */
+  readonly mayOmitIndexes?: boolean;
   /** Runs before the users are stored, which may end the access to the store. */
   readonly afterKeys?: (() => Promise<void>) | undefined;
 }
 
 export const storeSink =
-  (store: data.Store, { existing, afterKeys }: StoreSinkOptions): TransferSink =>
+  (store: data.Store, { existing, skipsUnsupported, mayOmitIndexes, afterKeys }: StoreSinkOptions): TransferSink =>
   async (fill, extras) => {
     const writer = await data.Writer.open(store, existing);
+    const indexWriter = new data.IndexWriter(store, existing === "replace");
     const sink: data.Sink = {
-      take: (records) => writer.take(records.filter((record) => !isSuspendedCheckpoint(record))),
+      async take(records) {
+        // By now, a regular file has been validated.
+        if (extras.indexes.length > 0) await indexWriter.catchUp(extras.indexes);
+        await writer.take(records.filter((record) => !isSuspendedCheckpoint(record)));
+      },
       leaveOut: (key) => writer.leaveOut(key),
     };
-    await fill(sink, data.lineChecksFor(store));
+    await fill(sink, data.lineChecksFor(store, skipsUnsupported));
     await writer.end();
+    await indexWriter.catchUp(extras.indexes);
     const scripts = await data.storeScripts(store, { texts: extras.scripts });
     const functions = await data.storeFunctions(store, { texts: extras.functions }, existing === "replace");
     await afterKeys?.();
     await data.storeUsers(store, extras.users);
-    return { written: writer.written, scripts, functions, acceptsExisting: existing === "skip" };
+    return {
+      written: writer.written,
+      scripts,
+      functions,
+      indexes: indexWriter.stored,
+      mayOmitIndexes,
+      acceptsExisting: existing === "skip",
+    };
   };

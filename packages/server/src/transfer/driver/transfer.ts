@@ -1,6 +1,15 @@
 import type { Progress } from "../../terminal/progress.ts";
-import { type Extras, LeftOut, type LineChecks, type Sink, type UnreadExtras } from "../data/index.ts";
-import { isPartial, KeyFilter, type Selection } from "./selection.ts";
+import {
+  type Extras,
+  type IndexArgs,
+  LeftOut,
+  type LineChecks,
+  NO_INDEXES,
+  type Sink,
+  type UnreadExtras,
+  warningsOfIndexes,
+} from "../data/index.ts";
+import { hasIndexes, isPartial, KeyFilter, type Selection } from "./selection.ts";
 import type {
   Monitor,
   Problem,
@@ -27,10 +36,13 @@ export async function transfer(
 ): Promise<TransferReport> {
   const filter = new KeyFilter(selection);
   const [scripts, functions, users]: [Uint8Array[], Uint8Array[], string[]] = [[], [], []];
-  let [done, foundUsers] = [0, 0];
+  const indexes: IndexArgs[] = [];
+  let [done, foundUsers, foundIndexes] = [0, 0, 0];
   const addExtras = (more: Partial<Extras>): void => {
     foundUsers += more.users?.length ?? 0;
     if (selection.users === true) for (const user of more.users ?? []) users.push(user);
+    foundIndexes += more.indexes?.length ?? 0;
+    if (hasIndexes(selection)) for (const args of more.indexes ?? []) indexes.push(args);
     if (isPartial(selection)) return;
     for (const text of more.scripts ?? []) scripts.push(text);
     for (const text of more.functions ?? []) functions.push(text);
@@ -62,8 +74,10 @@ export async function transfer(
   };
 
   addExtras(source.extras ?? {});
-  const stored = await sink(fill, { ...source.extras, scripts, functions, users });
+  const stored = await sink(fill, { ...source.extras, scripts, functions, indexes, users });
   const { leftOut: missing = new LeftOut(), unread = {}, note = "" } = summary;
+  const warnings = warningsOfIndexes(stored.indexes, unread.indexes ?? NO_INDEXES);
+  if (warnings !== "") monitor.warn(warnings);
   const { snapshotAtMs, cluster, expirySuspended } = summary.origin ?? source.extras ?? {};
   return {
     ...stored,
@@ -75,17 +89,23 @@ export async function transfer(
     expired: filter.expired,
     missing,
     unread,
+    unselectedIndexes: foundIndexes - indexes.length,
     users: { found: foundUsers, stored: users.length },
   };
 }
 
 function problemsOf(stored: SinkSummary, missing: LeftOut, unread: UnreadExtras): Problem[] {
-  const { written, scripts, functions, acceptsExisting } = stored;
+  const { written, scripts, functions, indexes, acceptsExisting, mayOmitIndexes = false } = stored;
+  const { leftOut, refusal: unlisted } = unread.indexes ?? NO_INDEXES;
+  const isRefused = indexes.refused.length > 0;
   const found: Record<Problem, boolean> = {
     "keys-left-out": !written.leftOut.isEmpty || !missing.isEmpty,
     "keys-differ": written.differing.count > 0,
     "functions-differ": acceptsExisting !== true && (functions.differing?.length ?? 0) > 0,
     "functions-refused": functions.refusal !== undefined,
+    "indexes-differ": acceptsExisting !== true && indexes.differing.length > 0,
+    "indexes-refused": isRefused && !mayOmitIndexes,
+    "indexes-left-out": leftOut.length > 0 || unlisted !== undefined || (isRefused && mayOmitIndexes),
     "scripts-refused": scripts.refusal !== undefined,
     "source-denied": [unread.scripts, unread.functions].some((refusal) => refusal?.startsWith("NOPERM")),
   };

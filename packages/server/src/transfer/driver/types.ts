@@ -7,6 +7,7 @@ import type {
   Origin,
   Sink,
   StoredFunctions,
+  StoredIndexes,
   StoredScripts,
   UnreadExtras,
   Written,
@@ -51,7 +52,10 @@ export interface SinkSummary {
   readonly written: Written;
   readonly scripts: StoredScripts;
   readonly functions: StoredFunctions;
-  /** The target may keep its own versions of function libraries. */
+  readonly indexes: StoredIndexes;
+  /** It is no failure if the target refuses an index. */
+  readonly mayOmitIndexes?: boolean | undefined;
+  /** The target may keep its own versions of function libraries and indexes. */
   readonly acceptsExisting?: boolean;
   /** See `WrittenExport`. */
   readonly divertedTo?: string;
@@ -64,6 +68,10 @@ export type Problem =
   | "keys-differ"
   | "functions-differ"
   | "functions-refused"
+  | "indexes-differ"
+  | "indexes-refused"
+  /** The source has not listed its indexes, or has some that this kind of transfer cannot carry. */
+  | "indexes-left-out"
   | "scripts-refused"
   /** The source's user may not read the scripts or the function libraries. */
   | "source-denied";
@@ -80,5 +88,7 @@ export interface TransferReport extends SinkSummary {
   /** See `SourceSummary.leftOut`. */
   readonly missing: LeftOut;
   readonly unread: UnreadExtras;
+  /** The number of the source's indexes that the selection excludes. */
+  readonly unselectedIndexes: number;
   readonly users: { readonly found: number; readonly stored: number };
 }

@@ -5,7 +5,7 @@ import { addressName } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
-import { describeUnknownIdentity, namingFile, type Store } from "../data/index.ts";
+import { describeIndexes, describeUnknownIdentity, namingFile, type Store, warningsOfIndexes } from "../data/index.ts";
 import {
   type Checkpoint,
   CheckpointKey,
@@ -17,6 +17,7 @@ import {
   slotsMove,
 } from "../replay/index.ts";
 import { Follower } from "./follower.ts";
+import { type CopiedIndexes, copyIndexes } from "./indexes.ts";
 import { layoutOf, type Master, type MasterState, Masters, slotsOfLayout } from "./masters.ts";
 import type { MasterStatus } from "./status.ts";
 import { StreamSpool } from "./stream-spool.ts";
@@ -75,12 +76,20 @@ export function follow(
   });
 }
 
+export interface Finished {
+  /** The number of keys and commands that were left out. */
+  readonly omissions: number;
+  /** Undefined without the source. */
+  readonly indexes: CopiedIndexes | undefined;
+}
+
 /**
- * Applies the source's remaining writes, and removes the traces of following from the target. Returns the number of
- * keys and commands that were left out. It can be repeated after an interruption.
+ * Applies the source's remaining writes, and removes the traces of following from the target. It can be repeated after an
+ * interruption.
  */
-export async function finish(options: FollowOptions): Promise<number> {
-  const { target, only, notify, spoolDirectory } = options;
+export async function finish(options: FollowOptions): Promise<Finished> {
+  const { source, target, only, notify, spoolDirectory } = options;
+  let indexes: CopiedIndexes | undefined;
   const omissions = await withSpool(options, async () => {
     const keys = await claimAll(target);
     for (const key of keys) mustCopySameDatabases(key, only);
@@ -100,6 +109,7 @@ export async function finish(options: FollowOptions): Promise<number> {
       await withFollowers(options, keys, masters, (followers, signal) => catchUp(followers, masters, signal));
       options.signal.throwIfAborted();
     }
+    indexes = source && (await copyIndexes(source, target, "end"));
     for (const key of keys) if (key.current !== undefined) await key.update({ phase: "releasing" });
     await resumeExpiry(
       target,
@@ -117,7 +127,7 @@ export async function finish(options: FollowOptions): Promise<number> {
     return total;
   });
   removeIfEmpty(join(spoolDirectory, "lock"), spoolDirectory);
-  return omissions;
+  return { omissions, indexes };
 }
 
 const KEEP_KEYS = "--finish --without-source keeps the keys that are left.";
@@ -253,6 +263,13 @@ function followerOf(
   };
   const spool = new StreamSpool(join(options.spoolDirectory, `master-${index}`));
   const scope = { only, slots: slotsOfLayout(source.layout) };
+  const loadIndexes = async (): Promise<boolean> => {
+    // All masters have the same indexes.
+    if (masters === undefined || index > 0) return true;
+    const { stored, unread } = await copyIndexes(masters.store, options.target, "load");
+    notify(warningsOfIndexes(stored, unread) + describeIndexes(stored, unread));
+    return unread.lacksSearch !== true;
+  };
   return {
     name,
     follower: new Follower(key, spool, {
@@ -264,6 +281,7 @@ function followerOf(
       source,
       master: access,
       setup,
+      loadIndexes,
     }),
   };
 }

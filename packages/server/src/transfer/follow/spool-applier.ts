@@ -15,6 +15,8 @@ import { type TargetSetup } from "./target-setup.ts";
 
 export interface ApplierOptions extends ReplayOptions {
   readonly setup: TargetSetup;
+  /** Runs before the keys of a snapshot are stored. Returns false if the source has no command to list indexes. */
+  readonly loadIndexes: () => Promise<boolean>;
 }
 
 /** The checkpoint for a new snapshot, before the target has been prepared. */
@@ -76,10 +78,11 @@ export class SpoolApplier {
     if (first !== undefined)
       await this.#key.commit({ ...first, held: await options.setup.prepare(this.#key, contents.keys, this.#signal) });
     await clearIfNeeded(this.#key, options.scope);
+    const areIndexesCopied = await options.loadIndexes();
     const onProgress = (keys: number): void => {
       this.loadedKeys = keys;
     };
-    await this.#reading((stream) => loadSnapshot(this.#key, stream, { ...options, onProgress }));
+    await this.#reading((stream) => loadSnapshot(this.#key, stream, { ...options, onProgress, areIndexesCopied }));
   }
 
   async #reading<T>(read: (stream: ByteStream) => Promise<T>): Promise<T> {

@@ -19,6 +19,7 @@ import {
   withFieldExpiry,
 } from "../data/index.ts";
 import { CheckpointKey, isCheckpointKey, releasedTime, type Scope } from "../replay/index.ts";
+import { type ComparedIndexes, compareIndexes } from "./indexes.ts";
 
 /**
  * A key may differ only because a write has not reached the target yet. So it is compared again this many times, at
@@ -40,6 +41,7 @@ export interface Verified {
   hasOtherFunctions: boolean;
   /** Why the function libraries were not compared, if they were not. */
   functionsRefusal: string | undefined;
+  readonly indexes: ComparedIndexes;
   /** The target still has the checkpoint of a copy or an import that has not been finished. */
   readonly isUnfinished: boolean;
   /** That copy or import holds its expiry times (`held-ttls.ts`). */
@@ -52,7 +54,7 @@ type Side = Reader | undefined;
 /** What one side has under a key. */
 type Summary = { readonly digest: string; readonly expiresAtMs: number | undefined } | { readonly unreadable: string };
 
-/** Compares all keys, with their values and TTLs, and the function libraries. It changes nothing. */
+/** Compares all keys, with their values and TTLs, the function libraries and the indexes. It changes nothing. */
 export async function verify(
   source: Store,
   target: Store,
@@ -68,6 +70,7 @@ export async function verify(
     differences: new LeftOut(),
     hasOtherFunctions: wanted.texts.some((text) => !libraries.has(textOf(text))),
     functionsRefusal: wanted.refusal ?? (wanted.texts.length > 0 ? found.refusal : undefined),
+    indexes: await compareIndexes(source, target),
     isUnfinished: checkpoints.length > 0,
     holdsTtls: checkpoints.some(({ held }) => held !== "suspended"),
   };

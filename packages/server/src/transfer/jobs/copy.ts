@@ -36,7 +36,8 @@ export function copy({ from, to, retry, existing, snapshot, monitor }: CopyJob):
       if (origin === (to.database ?? origin)) await mustBeTwoStores(source, target);
       await warnOfOtherMode(source, target);
       const keys = { ...copySource(source, snapshot), total: data.totalKeys(selected) };
-      const store = storeSink(target, { existing });
+      // The keys of another server may well be copied to a target without search.
+      const store = storeSink(target, { existing, mayOmitIndexes: source.topology.kind !== "sherd" });
       const sink: TransferSink = (fill, extras) =>
         store((writer) => fill(intoDatabase(writer, to.database, [...selected.keys()])), extras);
       const report = await transfer(keys, {}, sink, { monitor, label: "copy" });

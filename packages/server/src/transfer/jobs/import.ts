@@ -35,8 +35,11 @@ export async function importFile(file: string, job: ImportJob): Promise<Imported
   return { format: "jsonl", report: await importKeys(fileSource(input), job) };
 }
 
-const importKeys = (source: TransferSource, { store, existing, users, monitor }: ImportJob): Promise<TransferReport> =>
-  transfer(source, { users }, storeSink(store, { existing }), { monitor, label: "import" });
+const importKeys = (
+  source: TransferSource,
+  { store, existing, users, skipsUnsupported, monitor }: ImportJob,
+): Promise<TransferReport> =>
+  transfer(source, { users }, storeSink(store, { existing, skipsUnsupported }), { monitor, label: "import" });
 
 /** A snapshot alone is imported like an export. Commands after it must be replayed. */
 async function importRedis(input: rdb.RedisInput, job: ImportJob): Promise<Imported> {

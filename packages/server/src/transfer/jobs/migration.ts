@@ -39,5 +39,6 @@ export async function compareSides(
   const counts = [...(await data.databasesOf(source))].filter(([database]) => (only?.from ?? database) === database);
   const progress = monitor.startProgress("verify", data.totalKeys(new Map(counts)));
   const found = await verify(source, target, only, (done) => progress.update(done)).finally(() => progress.stop());
-  return { ...found, isEqual: found.differences.isEmpty && !found.hasOtherFunctions };
+  const { differences, hasOtherFunctions, indexes } = found;
+  return { ...found, isEqual: differences.isEmpty && !hasOtherFunctions && indexes.differing.length === 0 };
 }

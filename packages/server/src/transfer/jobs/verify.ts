@@ -148,7 +148,7 @@ const discard: TransferSink = async (fill) => {
     },
     leaveOut: async (key) => written.leftOut.add(key),
   });
-  return { written, scripts: { texts: [] }, functions: { texts: [] } };
+  return { written, scripts: { texts: [] }, functions: { texts: [] }, indexes: data.NO_STORED_INDEXES };
 };
 
 async function restoreNewest(objects: ObjectStore, signal: AbortSignal, monitor: Monitor): Promise<Result[]> {

@@ -2,7 +2,7 @@
 
 /** For `sherd restore --follow`. */
 export const RELOAD_STANDBY =
-  "if the archive has all that you need, `sherd restore ARCHIVE --follow --start-over` deletes all keys and functions of the target, and loads it again.";
+  "if the archive has all that you need, `sherd restore ARCHIVE --follow --start-over` deletes all keys, functions and indexes of the target, and loads it again.";
 
 /** For `sherd copy --follow`. */
 export const COPY_AGAIN =

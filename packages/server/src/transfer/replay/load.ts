@@ -22,8 +22,17 @@ export function mustBeSupported(problems: string, { name, skipsUnsupported }: Re
 export const describeUnsupported = ({ unsupported }: RdbContents): string =>
   describeLeftOut(unsupported, "not supported");
 
-export const describeModules = ({ modules }: RdbContents): string =>
-  modules.size === 0 ? "" : `ignored: data of modules outside keys, such as indexes (${[...modules].join(", ")})\n`;
+/** The names under which RediSearch and valkey-search store the definitions of indexes, in formats of their own. */
+const SEARCH_MODULES = ["ft_index0", "Vk-Search"];
+
+export function describeModules({ modules }: RdbContents, areIndexesCopied = false): string {
+  const ignored = [...modules].filter((name) => !SEARCH_MODULES.includes(name));
+  const warning =
+    ignored.length === modules.size || areIndexesCopied
+      ? ""
+      : "left out: the search indexes, if there are any, because sherd cannot read their definitions in a snapshot. Create them with FT.CREATE, or use `sherd copy` with the running server.\n";
+  return ignored.length === 0 ? warning : `${warning}ignored: data of modules outside keys (${ignored.join(", ")})\n`;
+}
 
 /**
  * Throws if the target has a key in the scope. Replayed commands have the same effect as at the source only if they
@@ -45,6 +54,8 @@ export async function clearIfNeeded(key: CheckpointKey, scope: Scope): Promise<v
 }
 
 export interface LoadHooks {
+  /** The caller reads the indexes from the running source. */
+  readonly areIndexesCopied?: boolean;
   /** Called with the number of keys so far. It may throw to stop the load. */
   onProgress(keys: number): void;
 }
@@ -91,7 +102,7 @@ export async function loadSnapshot(
     refusal === undefined ? [] : [`left out: scripts or functions: ${refusal}\n`],
   );
   const notes = describeLeftOut(contents.unsupported) + describeLeftOut(writer.written.leftOut) + refusals.join("");
-  options.notify(notes + describeModules(contents));
+  options.notify(notes + describeModules(contents, options.areIndexesCopied));
   await key.update({
     phase: "replaying",
     keys,

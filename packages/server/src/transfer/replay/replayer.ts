@@ -3,7 +3,16 @@ import { SherdError } from "../../core/base/index.ts";
 import type { RdbTarget } from "../../core/rdb/index.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { countOf } from "../../terminal/output.ts";
-import { firstError, listOf, type Store } from "../data/index.ts";
+import {
+  type Ask,
+  createIndex,
+  describeIndexRefusal,
+  dropIndex,
+  firstError,
+  INDEXES_BUILDING,
+  listOf,
+  type Store,
+} from "../data/index.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { editCostsOf } from "./edit-costs.ts";
@@ -61,6 +70,8 @@ type CommandStep = Step & { readonly action: { readonly kind: "command" } };
 
 const isCommand = (step: Step): step is CommandStep => step.action.kind === "command";
 
+const isFlush = ({ words }: Step): boolean => keyword(words[0]).startsWith("flush");
+
 /** Returns the position of the MULTI before the step at `at`, or `at` if that step is not in a transaction. */
 function transactionStart(steps: readonly Step[], at: number): number {
   let start = at;
@@ -93,6 +104,8 @@ export class Replayer {
   /** Whether the target has only a part of a transaction of the source. */
   #isSplit = false;
   #allowsJsonScripts: boolean | undefined;
+  #hasCreatedIndex = false;
+  readonly #ask: Ask = (command) => this.#key.store.call(Buffer.alloc(0), command);
 
   /** The key must have a checkpoint. The input must begin at its offset. */
   constructor(key: CheckpointKey, options: ReplayOptions) {
@@ -163,12 +176,15 @@ export class Replayer {
     for (const [at, step] of steps.entries()) {
       const { action } = step;
       if (action.kind === "command" || action.kind === "nothing") continue;
-      if (action.kind === "unsupported" && this.#options.skipsUnsupported) {
+      if (action.kind === "unsupported" && this.#options.skipsUnsupported && action.outdates === undefined) {
         this.#omit(step, `was skipped: ${action.reason}.`);
         continue;
       }
-      // Functions and scripts change no keys, so they may run ahead of their transaction. Clearing keys must not.
-      const end = action.kind === "clear" ? at : Math.max(from, transactionStart(steps, at));
+      // Functions, scripts and indexes change no keys, so they may run ahead of their transaction. Clearing keys must
+      // not, nor may an index that a flush would then drop.
+      const start = Math.max(from, transactionStart(steps, at));
+      const end =
+        action.kind === "clear" || (action.kind === "index" && steps.slice(start, at).some(isFlush)) ? at : start;
       await this.#commit(steps.slice(from, end));
       await this.#runAlone(step);
       // The next commit includes this step, so the checkpoint moves past it before a step of a later transaction runs
@@ -183,12 +199,28 @@ export class Replayer {
     const { action } = step;
     const { store } = this.#key;
     if (action.kind === "clear") return deleteKeys(store, action.scope);
-    if (action.kind === "unsupported") return this.#refuse(step, action.reason);
+    if (action.kind === "index") return this.#changeIndex(step, action);
+    if (action.kind === "unsupported") {
+      if (action.outdates === undefined || !this.#options.skipsUnsupported) return this.#refuse(step, action.reason);
+      await this.#changeIndex(step, { name: action.outdates });
+      return this.#omit(step, `was skipped, and the index was dropped: ${action.reason}.`);
+    }
     if (action.kind !== "code") return;
     const reply = await store.call(Buffer.alloc(0), action.command);
     const isRepeatedDelete =
       keyword(step.words[1]) === "delete" && reply instanceof RespError && /not found/i.test(reply.message);
     if (reply instanceof RespError && !isRepeatedDelete) this.#refuse(step, reply.message);
+  }
+
+  async #changeIndex(step: Step, { name, definition }: Omit<Action & { kind: "index" }, "kind">): Promise<void> {
+    const result = await (definition === undefined
+      ? dropIndex(this.#ask, name)
+      : createIndex(this.#ask, definition, true));
+    if (result instanceof RespError) return this.#refuse(step, describeIndexRefusal(result));
+    if (result === "differs") return this.#refuse(step, "the target shows another schema for the index");
+    if (result !== "stored" || this.#hasCreatedIndex) return;
+    this.#hasCreatedIndex = true;
+    this.#options.notify(`${this.#describe(step)} has created an index. ${INDEXES_BUILDING}`);
   }
 
   async #commit(steps: readonly Step[]): Promise<void> {

@@ -19,6 +19,7 @@ async function translated(lines: string, scope: Scope = { only: undefined }): Pr
   for (const line of lines.split("; ")) {
     const action = await translator.next({ words: line.split(" ").map(bytesOf), end: 0 });
     if (action.kind === "command") shown = `${action.database}: ${action.command.map(textOf).join(" ")}`;
+    else if (action.kind === "index") shown = action.definition?.map(textOf).join(" ") ?? `drop ${textOf(action.name)}`;
     else shown = action.kind === "unsupported" ? action.reason : action.kind;
   }
   return shown;
@@ -41,6 +42,19 @@ test.each([
   ["bitop diff d a b", "0: bitop diff d a b"],
   ["move k 16", "sherd refuses MOVE: DB index is out of range"],
   ["swapdb 0 16", "sherd refuses SWAPDB: DB index is out of range"],
+  ["FT.CREATE i SCHEMA t TAG", "i SCHEMA t TAG"],
+  ["FT._CREATEIFNX i SCHEMA t TAG", "i SCHEMA t TAG"],
+  ["_FT.CREATE i SCHEMA t TAG n TEXT", "the type TEXT of the field `n` is not supported"],
+  ["select 1; FT.CREATE i SCHEMA t TAG", "indexes work only in database 0"],
+  ["FT.DROPINDEX i", "drop i"],
+  ["FT._DROPINDEXIFX i _FORCEKEEPDOCS", "drop i"],
+  ["FT._DROPIFX i KEEPDOCS", "drop i"],
+  ["select 1; FT.DROPINDEX i", "nothing"],
+  ["FT.DROPINDEX i DD", "the command deletes the documents of an index without naming them"],
+  ["FT.DROP i", "the command deletes the documents of an index without naming them"],
+  ["FT._ALTERIFNX i SCHEMA ADD n TAG", "sherd cannot add fields to an index"],
+  ["FT._ALIASADDIFNX a i", "sherd has no command FT._ALIASADDIFNX"],
+  ["FT.CREATE", "FT.CREATE has a wrong number of arguments"],
   ["select 16; incr k", "only databases 0 to 15 are supported"],
 ])("%s", async (lines, expected) => {
   expect(await translated(lines)).toBe(expected);

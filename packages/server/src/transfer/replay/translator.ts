@@ -3,6 +3,7 @@ import type { RdbTarget } from "../../core/rdb/index.ts";
 import { type Command, textOf } from "../data/index.ts";
 import type { LoggedCommand } from "../rdb/index.ts";
 import type { TtlHolder } from "./held-ttls.ts";
+import { type IndexAction, indexActionOf, isIndexCommand } from "./index-commands.ts";
 import { fromJsonDialect, type JsonDialect } from "./json-dialect.ts";
 import { COPY_AGAIN } from "./last-resorts.ts";
 import { keyword, rewrite, Unsupported } from "./rewrite.ts";
@@ -18,7 +19,7 @@ export type Action =
   | { readonly kind: "code"; readonly command: Command }
   /** FLUSHALL or FLUSHDB on one master of a cluster. It runs by itself, and may run twice. */
   | { readonly kind: "clear"; readonly scope: Scope }
-  | { readonly kind: "unsupported"; readonly reason: string };
+  | IndexAction;
 
 const NOTHING: Action = { kind: "nothing" };
 /** These change no data. The last two are about the idempotent producers of a stream, which sherd does not have. */
@@ -83,6 +84,7 @@ export class Translator {
       return action(withinOneDatabase(name, words, this.database, scope.only.from));
     if (database === undefined) return NOTHING;
     if (!(database < DATABASES)) throw new Unsupported(`only databases 0 to ${DATABASES - 1} are supported`);
+    if (isIndexCommand(name)) return indexActionOf(name, words, database === 0 && this.database === 0) ?? NOTHING;
     if (name === "flushdb") return this.#clear(database);
     if (name === "swapdb") return action(words);
     const command = rewrite(name, words, this.#holder.hold, this.#target);

@@ -2,9 +2,16 @@ import { userLine } from "../../core/execution/acl/index.ts";
 import { mergeByRecency, ScriptTexts, StoredLibraries } from "../../core/execution/scripting/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
 import type { Keyspace } from "../../core/storage/store/index.ts";
-import { describeFunctions, describeScripts, describeSuspension, describeUsers, type Extras } from "../data/index.ts";
+import {
+  describeFunctions,
+  describeScripts,
+  describeSuspension,
+  describeUsers,
+  type Extras,
+  type IndexArgs,
+} from "../data/index.ts";
 
-/** Collects the scripts and functions of shards whose store has been flushed. */
+/** Collects the scripts, functions and indexes of shards whose store has been flushed. */
 export function extrasOf(shards: readonly { readonly keyspace: Keyspace }[], usersOf: ClusterMap | undefined): Extras {
   const loaded = shards.map(({ keyspace }) => {
     const texts = new ScriptTexts();
@@ -17,7 +24,8 @@ export function extrasOf(shards: readonly { readonly keyspace: Keyspace }[], use
   const [newest] = shards
     .map(({ keyspace }) => new StoredLibraries(keyspace).current)
     .sort((one, other) => other.version - one.version);
-  return { scripts, functions: newest?.libraries.all.map(({ code }) => code) ?? [], users };
+  const functions = newest?.libraries.all.map(({ code }) => code) ?? [];
+  return { scripts, functions, indexes: newest?.libraries.indexes.map(({ args }) => args as IndexArgs) ?? [], users };
 }
 
 /** Lines for the report. */

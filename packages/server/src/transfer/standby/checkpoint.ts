@@ -15,10 +15,12 @@ export interface StandbyCheckpoint {
   readonly owner: string;
   readonly epoch: number;
   readonly position: MirrorPosition;
-  /** The functions and the keys in `PENDING_KEY` may differ from those at `position`. */
+  /** The functions, the indexes and the keys in `PENDING_KEY` may differ from those at `position`. */
   readonly pending?: true | undefined;
   /** The pending keys belong to a round that is applied in parts. */
   readonly inParts?: true | undefined;
+  /** The target has refused to create or drop an index. */
+  readonly indexesDiffer?: true | undefined;
   /** While loading, the number of keys that are known to be stored. */
   readonly loadedKeys?: number | undefined;
   /** It grows once a second while a follower finds nothing more in the archive. */
@@ -67,6 +69,7 @@ export const CHECKPOINT: z.ZodType<StandbyCheckpoint> = z.object({
   position: POSITION,
   pending: z.literal(true).optional(),
   inParts: z.literal(true).optional(),
+  indexesDiffer: z.literal(true).optional(),
   loadedKeys: count.optional(),
   idleChecks: count.optional(),
   drained: z.boolean().optional(),

@@ -7,6 +7,7 @@
  * - Unless its checkpoint says otherwise (`whyIncomplete`), the target has the source's state at that position.
  * - Every write of a follower to a key is conditional on the checkpoint, so a process that was replaced changes none.
  * - A round is one transaction, or else the target refuses reads until it has all of the round.
+ * - Indexes change after the round's transaction, while the checkpoint is pending. One that the target refuses is named.
  * - Nothing expires at the target before its promotion.
  * - Only `startsOver` deletes keys that did not come from the archive, and only `isForced` if they may be newer.
  *

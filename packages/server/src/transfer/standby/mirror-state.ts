@@ -42,11 +42,12 @@ function readersOf(view: MirrorView): Pick<MirrorState, "row" | "pages"> {
 /** The mirror must not have advanced since it has pinned the view. */
 export function stateOf(view: MirrorView): MirrorState {
   const { shards } = view;
-  const { scripts, functions } = extrasOf(shards, undefined);
+  const { scripts, functions, indexes } = extrasOf(shards, undefined);
   return {
     ...readersOf(view),
     scripts,
     functions,
+    indexes,
     isStandby: shards.some(({ machine }) => machine.fence.current?.isStandby === true),
   };
 }
@@ -62,15 +63,19 @@ export function roundOf(changes: RoundChanges, previous: MirrorState, position: 
   // Scripts are ordered by their last use, and a use is not a change.
   const hasNewScripts = differ(sorted(previous.scripts), sorted(after.scripts));
   const hasNewFunctions = differ(previous.functions, after.functions);
+  const hasNewIndexes =
+    previous.indexes.length !== after.indexes.length ||
+    previous.indexes.some((args, at) => differ(args, after.indexes[at] ?? []));
   return {
     position,
-    hasChanges: !changes.isEmpty || hasNewScripts || hasNewFunctions,
+    hasChanges: !changes.isEmpty || hasNewScripts || hasNewFunctions || hasNewIndexes,
     swaps: changes.swaps,
     cleared: changes.cleared,
     before: { ...previous, ...readersOf(changes.before) },
     after,
     hasNewScripts,
     hasNewFunctions,
+    hasNewIndexes,
     async *keys() {
       for (const part of changes.keys()) {
         yield (await runTask(part)).map(({ database, slot, key, row, pages }) => ({

@@ -211,6 +211,8 @@ class Promotion {
     this.#state = `${store.name} no longer follows. Repeat the command to finish its promotion.`;
     const inexact = whyInexact(checkpoint);
     if (inexact !== undefined) monitor.warn(`warning: ${store.name} may differ from the source. ${inexact}\n`);
+    if (checkpoint.indexesDiffer === true)
+      monitor.warn(`warning: ${store.name} has refused some of the source's indexes. The follower has named them.\n`);
     await endFollowing(store, checkpoint.held, monitor);
     await storeExtras(store, this.#extras, this.#job, async () => {
       if (store.topology.kind === "sherd") await callOrThrow(store, "CONFIG", "SET", "read-only", "no");

@@ -1,6 +1,6 @@
 import { type ClusterIdentity, identityOf, isSameCluster, STANDBY_CHECKPOINT_KEY } from "../../core/archive/index.ts";
 import { SherdError } from "../../core/base/index.ts";
-import { databasesToRead, readFunctions, type Store, textOf } from "../data/index.ts";
+import { databasesToRead, listIndexes, readFunctions, type Store, textOf } from "../data/index.ts";
 import { RELOAD_STANDBY, suspendExpiry } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import { checkpointKeyOf } from "./checkpoint.ts";
@@ -35,8 +35,12 @@ export async function mustSuit(store: Store, startsOver: boolean): Promise<void>
     throw new SherdError("SHERD_CONFIG_INVALID", `${store.name} does not list its function libraries: ${refusal}`, {
       advice: "The follower's user needs +@all.",
     });
-  if (used === undefined && texts.length === 0) return;
-  const contents = used === undefined ? "function libraries" : `keys in database ${used}`;
+  // The follower would drop the indexes of a sherd cluster, but not those of a Redis.
+  const indexes =
+    store.topology.kind === "sherd" ? await listIndexes((command) => store.call(Buffer.alloc(0), command)) : [];
+  if (used === undefined && texts.length === 0 && !(Array.isArray(indexes) && indexes.length > 0)) return;
+  const extras = texts.length > 0 ? "function libraries" : "indexes";
+  const contents = used === undefined ? extras : `keys in database ${used}`;
   throw new LastingFailure("SHERD_TARGET_NOT_EMPTY", `${store.name} has ${contents}, and is not a standby.`, {
     advice: "It may have been promoted, so clients may be using it. Use an empty target.",
     lastResort: RELOAD_STANDBY,

@@ -10,6 +10,7 @@ import { decodeNames, encodeNames, PENDING_KEY, stagingKeyOf } from "./checkpoin
 import type { ChangedKey, MirrorKey, MirrorRound, MirrorState } from "./mirror-types.ts";
 import { type StandbyTarget, TransactionTooLarge } from "./target.ts";
 import { askTarget, QUEUE_LIMIT, queuedBytesMaxOf } from "./target-checks.ts";
+import { TargetIndexes } from "./target-indexes.ts";
 import { TargetScripts } from "./target-scripts.ts";
 
 const MIB = 1024 * 1024;
@@ -66,6 +67,7 @@ export class TargetWriter {
   readonly #notify: (line: string) => void;
   /** Receives the number of stored keys during a load, or a round in parts. */
   readonly #onLoad: (keys: number) => void;
+  readonly #indexes: TargetIndexes;
   #scripts: TargetScripts = new TargetScripts();
   /** The unsent commands on staging keys, and the keys that they begin. */
   #staged: { names: MirrorKey[]; batch: CommandList } = { names: [], batch: new CommandList() };
@@ -75,6 +77,7 @@ export class TargetWriter {
     this.#server = server;
     this.#notify = notify;
     this.#onLoad = onLoad;
+    this.#indexes = new TargetIndexes(target, notify);
   }
 
   /** Stores all keys but the first `skipped`, and returns the number of all keys. */
@@ -90,7 +93,7 @@ export class TargetWriter {
     return loadedKeys;
   }
 
-  /** Stores the pending keys, the scripts and the functions. `state` must be at the checkpoint's position. */
+  /** Stores the pending keys, the scripts, the functions and the indexes. `state` must be at the checkpoint's position. */
   async repair(state: MirrorState): Promise<void> {
     const { store, checkpoint } = this.#target;
     const length = requireInteger(await askTarget(store, "LLEN", PENDING_KEY));
@@ -115,6 +118,7 @@ export class TargetWriter {
       await this.#target.update({}, [storeFunctions(state)]);
     this.#scripts = new TargetScripts();
     await this.#storeScripts(state);
+    await this.#storeIndexes(state);
     await this.#confirm();
   }
 
@@ -128,7 +132,7 @@ export class TargetWriter {
     // A flush or a swap would also affect the staging keys.
     const limits = databaseCommandsOf(round).length > 0 ? [undefined] : [KEY_BYTES_MAX, SMALL_KEY_BYTES_MAX];
     for (const keyBytesMax of limits) {
-      if (await this.#tryAtOnce(round, keyBytesMax)) return this.#confirm();
+      if (await this.#tryAtOnce(round, keyBytesMax)) return this.#finish(round);
       await this.#sendStaged();
       // Only staging keys are pending, which this deletes.
       if (this.#target.checkpoint.pending === true)
@@ -160,7 +164,7 @@ export class TargetWriter {
     const mayCloseConnection = store.topology.kind === "single" && transaction.bytes > BATCH_BYTES;
     if (mayCloseConnection && transaction.bytes > (await queuedBytesMaxOf(store))) return false;
     await this.#sendStaged();
-    const isCertain = transaction.commands.every(cannotFail);
+    const isCertain = transaction.commands.every(cannotFail) && !changesIndexes(round);
     try {
       await this.#target.update(
         { position: round.position, pending: isCertain ? undefined : true },
@@ -189,7 +193,7 @@ export class TargetWriter {
       });
     }
     await this.#target.updateStreaming({ position: round.position, pending: true }, this.#partsOf(round));
-    await this.#confirm();
+    await this.#finish(round);
   }
 
   /** Yields all commands of a round, without staging any key. */
@@ -224,6 +228,17 @@ export class TargetWriter {
     await this.#target.update({ position: round.position, pending: true, inParts: true }, last);
     await this.repair(round.after);
     await this.#target.report();
+  }
+
+  /** Call this after the round's transaction. */
+  async #finish(round: MirrorRound): Promise<void> {
+    if (changesIndexes(round)) await this.#storeIndexes(round.after);
+    await this.#confirm();
+  }
+
+  async #storeIndexes({ indexes }: MirrorState): Promise<void> {
+    const indexesDiffer = (await this.#indexes.update(indexes)) ? undefined : true;
+    if (indexesDiffer !== this.#target.checkpoint.indexesDiffer) await this.#target.update({ indexesDiffer });
   }
 
   async #confirm(): Promise<void> {
@@ -316,6 +331,10 @@ const storeFunctions = ({ functions }: MirrorState): TargetCommand =>
     "FUNCTION",
     ...(functions.length === 0 ? ["FLUSH"] : ["RESTORE", encodeFunctions(functions), "FLUSH"]),
   );
+
+/** A flush of database 0 drops the target's indexes. The source may have kept its own, or have created them again. */
+const changesIndexes = ({ hasNewIndexes, cleared, after }: MirrorRound): boolean =>
+  hasNewIndexes || (cleared.includes(0) && after.indexes.length > 0);
 
 const keylessCommandsOf = (round: MirrorRound): TargetCommand[] => [
   ...databaseCommandsOf(round),

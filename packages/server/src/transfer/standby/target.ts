@@ -4,7 +4,7 @@ import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../../remote/address.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
-import { firstError, outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
+import { type Command, firstError, outageOf, type RetryOptions, Store, textOf } from "../data/index.ts";
 import { type Committed, type FencedKey, RELOAD_STANDBY, type TargetCommand, TtlHolder } from "../replay/index.ts";
 import { LastingFailure } from "./changes/index.ts";
 import {
@@ -204,6 +204,25 @@ export class StandbyTarget {
     const error = firstError(replies);
     if (error !== undefined)
       throw new StaleCheckpoint(`A command failed at ${this.store.name}: ${sentence(error.message)}`);
+  }
+
+  /**
+   * Sends an idempotent FT command, and returns its error, or else OK. A Redis gets it in a transaction, because its
+   * statistics would otherwise show a write by another client.
+   */
+  async changeIndex(command: Command): Promise<RespValue> {
+    if (this.store.topology.kind === "sherd") {
+      const outcome = await this.#key.callIfUnchanged(command);
+      if (outcome === "changed") throw new StaleCheckpoint(`The checkpoint at ${this.store.name} has changed.`);
+      return outcome instanceof RespError ? outcome : "OK";
+    }
+    try {
+      await this.update({}, [{ database: 0, command }]);
+      return "OK";
+    } catch (error) {
+      if (error instanceof SherdError && error.cause instanceof RespError) return error.cause;
+      throw error;
+    }
   }
 
   /** Makes a sherd cluster answer reads with LOADING until the next `report`. A Redis has no such means. */

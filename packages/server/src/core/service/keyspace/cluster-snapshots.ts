@@ -21,6 +21,7 @@ import {
   type CommandSpec,
   err,
   errorReply,
+  indexCatalog,
   integer,
   NOT_AN_INTEGER,
   type NodeHandlers,
@@ -53,6 +54,7 @@ import {
   membersOf,
   type ShardInfo,
 } from "../../replication/cluster/index.ts";
+import { sendToShard } from "./shards.ts";
 
 const NO_SLOT = slot(0);
 const TOKEN_BYTES = 16;
@@ -99,6 +101,12 @@ function sendToAll(
     node.execute({ ...message, slot: NO_SLOT, shard: group, redirect: false, allowStale: false, complete });
 }
 
+/** The reply of OPEN has the definitions, so that a user who may take a snapshot needs no permission for FT commands. */
+function readIndexes(node: NodeApi, done: (reply: Reply) => void): void {
+  if (!node.requestLimits.rules.hasSearch) return done(array([]));
+  sendToShard({ redirect: false, allowStale: false }, node, indexCatalog.describe, NO_SLOT, [], done);
+}
+
 /**
  * Opening a cluster snapshot flushes each shard's memtable, and writes wait meanwhile. The leaders flush once
  * beforehand, so that little is left for that second flush.
@@ -106,17 +114,22 @@ function sendToAll(
 function open(node: NodeApi, randomBytes: RandomBytes): Reply | AsyncReply {
   if (coordinatorOf(node.map) === undefined) return NOT_UPGRADED;
   const asyncReply = new AsyncReply();
-  const complete = (reply: Reply): void =>
-    asyncReply.complete(reply.type === "bulk" ? describe(node, CLUSTER_SNAPSHOT_CODEC.decode(reply.bytes)) : reply);
-  sendToAll(node, node.map.shards, { spec: SNAPSHOT_FLUSH, args: [] }, (flushed) => {
-    if (flushed !== OK) return asyncReply.complete(flushed);
+  const openWith = (indexes: Reply): void => {
+    if (indexes.type !== "array") return asyncReply.complete(indexes);
+    const complete = (reply: Reply): void =>
+      asyncReply.complete(
+        reply.type === "bulk" ? describe(node, CLUSTER_SNAPSHOT_CODEC.decode(reply.bytes), indexes.items) : reply,
+      );
     const args = [randomBytes(TOKEN_BYTES)];
     node.coordinate({ spec: SNAPSHOT_OPEN, args, slot: NO_SLOT, redirect: false, allowStale: false, complete });
-  });
+  };
+  sendToAll(node, node.map.shards, { spec: SNAPSHOT_FLUSH, args: [] }, (flushed) =>
+    flushed === OK ? readIndexes(node, openWith) : asyncReply.complete(flushed),
+  );
   return asyncReply;
 }
 
-function describe(node: NodeApi, { id, timeMs, shards, suspended }: ClusterSnapshot): Reply {
+function describe(node: NodeApi, { id, timeMs, shards, suspended }: ClusterSnapshot, indexes: readonly Reply[]): Reply {
   const described = shards.map(({ group, slots, keyCounts }) =>
     array([
       integer(group),
@@ -130,9 +143,9 @@ function describe(node: NodeApi, { id, timeMs, shards, suspended }: ClusterSnaps
   const { level } = node.requestLimits;
   const items = [name, integer(timeMs), integer(level), array(described), bulkText(node.map.clusterId)];
   const mismatches = comparisonOf(node.map).mismatches.map((one) => bulkText(describeMismatch(one)));
-  if (suspended !== undefined || mismatches.length > 0)
-    items.push(array(databasesIn(suspended ?? NO_DATABASES).map(integer)));
-  return array(mismatches.length === 0 ? items : [...items, array(mismatches)]);
+  const optional = [databasesIn(suspended ?? NO_DATABASES).map(integer), mismatches, indexes];
+  const count = [suspended !== undefined, mismatches.length > 0, indexes.length > 0].lastIndexOf(true) + 1;
+  return array([...items, ...optional.slice(0, count).map((list) => array(list))]);
 }
 
 /** The cluster ports of the nodes that have a replica of the shard, the leader's first. */

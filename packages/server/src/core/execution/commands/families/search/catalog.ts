@@ -85,7 +85,8 @@ const reading =
     read(orAbort(context.scripts.libraries.read(slot)), args);
 
 function describe(libraries: Libraries, [name]: Args): Reply {
-  const index = libraries.indexNamed(latin1(name as Uint8Array));
+  if (name === undefined) return array(libraries.indexes.map(({ args }) => array(args.map(bulk))));
+  const index = libraries.indexNamed(latin1(name));
   return index === undefined ? NIL : array(index.args.map(bulk));
 }
 
@@ -102,12 +103,12 @@ const define = (fields: Omit<InternalCommand, "level" | "keys">): CommandSpec =>
  * - `create` has the canonical arguments of FT.CREATE.
  * - `drop` has the index's name, and then the patterns of the keys that the user may read.
  * - `dropAll` completes a flush on the cluster port.
- * - `describe` returns the arguments of the named index, or nil.
+ * - `describe` returns the arguments of the named index, or nil. Without a name, it returns those of all indexes.
  */
 export const indexCatalog: Readonly<Record<"create" | "drop" | "dropAll" | "list" | "describe", CommandSpec>> = {
   create: define({ name: "ft.create", opcode: 695, arity: -2, flags: ["write", "denyoom"], run: changing(create) }),
   drop: define({ name: "ft.dropindex", opcode: 696, arity: -2, flags: ["write"], run: changing(drop) }),
   dropAll: define({ name: "index.dropall", opcode: 697, arity: 1, flags: ["write"], run: changing(() => []) }),
   list: define({ name: "index.list", opcode: 698, arity: 1, flags: ["readonly"], run: reading(list) }),
-  describe: define({ name: "index.describe", opcode: 699, arity: 2, flags: ["readonly"], run: reading(describe) }),
+  describe: define({ name: "index.describe", opcode: 699, arity: -1, flags: ["readonly"], run: reading(describe) }),
 };

@@ -1,0 +1,96 @@
+import type { RespValue } from "@sherd/client";
+import { expect, test } from "vitest";
+import { NO_EXTRAS } from "./extras.ts";
+import { definitionFromInfo, type IndexArgs, isSameDefinition } from "./index-definition.ts";
+import { textOf } from "./replies.ts";
+import { writeLines } from "./write-lines.ts";
+
+const words = (line: string): Buffer[] => line.split(" ").map((word) => Buffer.from(word === '""' ? "" : word));
+const argsOf = (line: string): IndexArgs => words(line) as [Buffer];
+
+function rebuilt(definition: string, attributes: readonly string[], ...more: RespValue[]): string {
+  const items = ["prefixes", words("a: b:"), ...words(definition)];
+  const reply = ["index_definition", items, "attributes", attributes.map(words), "num_docs", 3, ...more];
+  const found = definitionFromInfo(Buffer.from("i"), reply);
+  return typeof found === "string" ? found : found.map(textOf).join(" ");
+}
+
+const TAG = "identifier t attribute t type TAG SEPARATOR ,";
+
+test("the replies of Redis Stack and Redis 8 give the whole definition", () => {
+  const attributes = [
+    'identifier $.t attribute type type TAG SEPARATOR "" CASESENSITIVE INDEXEMPTY INDEXMISSING',
+    "identifier $.n attribute 1 type NUMERIC SORTABLE UNF NOINDEX",
+  ];
+  const schema = "SCHEMA $.t AS type TAG CASESENSITIVE INDEXEMPTY INDEXMISSING $.n AS 1 NUMERIC SORTABLE UNF NOINDEX";
+  for (const more of ["", " indexes_all false", " score_field __score payload_field __payload"])
+    expect(rebuilt(`key_type JSON default_score 1${more}`, attributes)).toBe(`i ON JSON PREFIX 2 a: b: ${schema}`);
+  const options = ["index_options", ["NOFREQS"], "stopwords_list", []];
+  expect(rebuilt("key_type HASH default_language german default_score 0.5", [TAG], ...options)).toBe(
+    "i ON HASH PREFIX 2 a: b: LANGUAGE german SCORE 0.5 NOFREQS STOPWORDS 0 SCHEMA t TAG SEPARATOR ,",
+  );
+});
+
+test("the flags of valkey-search have values", () => {
+  const attributes = [
+    "identifier t attribute t user_indexed_memory 7 type TAG SEPARATOR | CASESENSITIVE 0 size 1 SORTABLE 1 UNF 0",
+    "identifier u attribute u type TAG SEPARATOR 0 CASESENSITIVE 1 size 0",
+    "identifier n attribute n type NUMERIC size 1 SORTABLE 0",
+  ];
+  expect(rebuilt('key_type HASH default_score 1 score_field ""', attributes, "language", "english")).toBe(
+    "i ON HASH PREFIX 2 a: b: SCHEMA t TAG SEPARATOR | SORTABLE u TAG SEPARATOR 0 CASESENSITIVE n NUMERIC",
+  );
+});
+
+test("Kvrocks has other names", () => {
+  const field = [...words("identifier t type tag properties"), [...words("separator ; case_sensitive"), 1]];
+  const reply = ["index_definition", ["key_type", "hash", "prefixes", []], "fields", [field]];
+  expect(definitionFromInfo(Buffer.from("i"), reply)).toEqual(
+    argsOf('i ON HASH PREFIX 1 "" SCHEMA t TAG SEPARATOR ; CASESENSITIVE').map((arg, at) =>
+      at === 0 ? arg : new Uint8Array(arg),
+    ),
+  );
+});
+
+test.each([
+  ["key_type HASH", "identifier b attribute b type TEXT WEIGHT 1", "the type TEXT of the field `b`"],
+  ["key_type HASH", "identifier v attribute v type VECTOR algorithm FLAT dim 3", "the type VECTOR of the field `v`"],
+  ["key_type HASH filter @n>1", "identifier n attribute n type NUMERIC", "the option FILTER of FT.CREATE"],
+  ["key_type HASH score_field rank", "identifier n attribute n type NUMERIC", "the option SCORE_FIELD of FT.CREATE"],
+  ["key_type HASH novelty 1", "identifier n attribute n type NUMERIC", 'the option "novelty"'],
+  ["key_type HASH", "identifier n attribute n type NUMERIC ROUNDED", 'the option "ROUNDED"'],
+])("no part of an index is created: %s, %s", (definition, attribute, feature) => {
+  expect(rebuilt(definition, [TAG, attribute])).toBe(`${feature} is not supported`);
+});
+
+test("a reply without prefixes does not become an index of all keys", () => {
+  for (const reply of ["OK", [], ["index_definition", words("key_type HASH prefix a:"), "attributes", [words(TAG)]]])
+    expect(definitionFromInfo(Buffer.from("i"), reply)).toContain("unknown form");
+});
+
+test("definitions are compared by their meaning", () => {
+  const same = (line: string): boolean => isSameDefinition(argsOf("i SCHEMA t TAG"), argsOf(line));
+  expect(isSameDefinition(argsOf("i SCHEMA t TAG u TAG"), argsOf("i SCHEMA u TAG t TAG"))).toBe(true);
+  expect(same("i ON HASH LANGUAGE english SCORE 1.0 SCHEMA t AS t tag SEPARATOR ,")).toBe(true);
+  for (const line of ["j SCHEMA t TAG", "i SCHEMA t TAG CASESENSITIVE", "i PREFIX 1 a SCHEMA t TAG", "i SCHEMA t TEXT"])
+    expect(same(line), line).toBe(false);
+});
+
+test("only an export with indexes has a section of version 6, which precedes the keys and has none of them", async () => {
+  const linesWith = async (indexes: readonly IndexArgs[]): Promise<unknown[]> => {
+    let text = "";
+    const write = async (bytes: string | Uint8Array): Promise<void> => {
+      text += Buffer.from(bytes).toString();
+    };
+    const record = { database: 0, key: Buffer.from("k"), value: Buffer.from("v"), expiresAtMs: undefined };
+    await writeLines(write, (sink) => sink.take([record]), { ...NO_EXTRAS, indexes });
+    return text
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line) as unknown);
+  };
+  const keys = [{ version: 1 }, { key: "k" }, { keys: 1 }];
+  expect(await linesWith([])).toMatchObject(keys);
+  const section = [{ version: 6 }, { index: ["i", "SCHEMA", "t", "TAG"] }, { keys: 0, continues: true }];
+  expect(await linesWith([argsOf("i SCHEMA t TAG")])).toMatchObject([{ version: 1 }, { keys: 0 }, ...section, ...keys]);
+});

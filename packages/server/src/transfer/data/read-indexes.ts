@@ -1,0 +1,90 @@
+import { RespError, type RespValue } from "@sherd/client";
+import { databasesToRead } from "./databases.ts";
+import { definitionFromInfo, type IndexArgs } from "./index-definition.ts";
+import { type Command, confirmingRefusal, isUnknownCommand, textOf } from "./replies.ts";
+import { keyOfEachServer } from "./slot-keys.ts";
+import type { Store } from "./store.ts";
+
+/** Sends a command to one server. */
+export type Ask = (command: Command) => Promise<RespValue>;
+
+export interface LeftOutIndex {
+  readonly name: Uint8Array;
+  readonly reason: string;
+}
+
+/** What is known about a source's indexes, apart from the definitions that can be transferred. */
+export interface UnreadIndexes {
+  readonly leftOut: readonly LeftOutIndex[];
+  /** The server's reason if it has refused to list them. */
+  readonly refusal?: string | undefined;
+  /** The indexes may have aliases and synonyms, which no command lists. */
+  readonly mayHaveAliases?: boolean;
+}
+
+export interface FoundIndexes extends UnreadIndexes {
+  readonly definitions: readonly IndexArgs[];
+  /** The server has no search, or its upgrade is not finished. */
+  readonly lacksSearch?: boolean;
+}
+
+export const NO_INDEXES: FoundIndexes = { definitions: [], leftOut: [] };
+export const ONLY_DATABASE_0 = "indexes work only in database 0";
+
+export const lacksSearch = (reply: RespValue): boolean =>
+  isUnknownCommand(reply) || (reply instanceof RespError && reply.message.includes("SHERD_LEVEL_NOT_YET"));
+
+export const isUnknownIndex = (reply: RespValue): boolean =>
+  reply instanceof RespError && /unknown index|no such index|index.* not found/i.test(reply.message);
+
+/** Each master of a Redis Cluster may have its own indexes. */
+export const serversOf = (store: Store): Ask[] =>
+  (store.topology.kind === "cluster" ? keyOfEachServer(store) : [Buffer.alloc(0)]).map(
+    (key) => (command) => store.call(key, command),
+  );
+
+export async function listIndexes(ask: Ask): Promise<Uint8Array[] | RespError> {
+  const reply = await confirmingRefusal(() => ask(["FT._LIST"]));
+  if (Array.isArray(reply)) return reply.map((name: RespValue) => Buffer.from(textOf(name), "latin1"));
+  return reply instanceof RespError ? reply : new RespError("ERR the reply of FT._LIST is not a list");
+}
+
+/** Returns undefined if there is no such index, and a reason if its definition is unreadable or unsupported. */
+export async function readIndex(ask: Ask, name: Uint8Array): Promise<IndexArgs | string | undefined> {
+  const reply = await ask(["FT.INFO", name]);
+  if (!(reply instanceof RespError)) return definitionFromInfo(name, reply);
+  return isUnknownIndex(reply) ? undefined : reply.message;
+}
+
+/**
+ * Reads the indexes of the database that the store's address names, or of all. A refusal is no error, because the keys
+ * can be transferred nevertheless.
+ */
+export async function readIndexes(store: Store, servers: readonly Ask[] = serversOf(store)): Promise<FoundIndexes> {
+  const { isValkey, kind } = store.topology;
+  // Only valkey-search has indexes in other databases. Redis would list those of database 0 there.
+  if (store.database !== 0 && !isValkey) return NO_INDEXES;
+  const [definitions, leftOut, seen]: [IndexArgs[], LeftOutIndex[], Set<string>] = [[], [], new Set()];
+  for (const ask of servers) {
+    const names = await listIndexes(ask);
+    if (names instanceof RespError)
+      return lacksSearch(names) ? { ...NO_INDEXES, lacksSearch: true } : { ...NO_INDEXES, refusal: names.message };
+    for (const name of names.filter((one) => !seen.has(textOf(one)))) {
+      seen.add(textOf(name));
+      const found = store.database === 0 ? await readIndex(ask, name) : ONLY_DATABASE_0;
+      if (typeof found === "string") leftOut.push({ name, reason: found });
+      else if (found !== undefined) definitions.push(found);
+    }
+  }
+  if (isValkey && store.address.database === undefined) leftOut.push(...(await indexesOfOtherDatabases(store)));
+  return { definitions, leftOut, mayHaveAliases: kind !== "sherd" && definitions.length > 0 };
+}
+
+async function indexesOfOtherDatabases(store: Store): Promise<LeftOutIndex[]> {
+  const leftOut: LeftOutIndex[] = [];
+  for (const database of (await databasesToRead(store)).filter((number) => number > 0)) {
+    const other = await store.openDatabase(database);
+    leftOut.push(...(await readIndexes(other).finally(() => other.destroy())).leftOut);
+  }
+  return leftOut;
+}

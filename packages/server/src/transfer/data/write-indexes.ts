@@ -1,0 +1,101 @@
+import { RespError } from "@sherd/client";
+import { type IndexArgs, isSameDefinition } from "./index-definition.ts";
+import {
+  type Ask,
+  isUnknownIndex,
+  type LeftOutIndex,
+  lacksSearch,
+  ONLY_DATABASE_0,
+  readIndex,
+  serversOf,
+} from "./read-indexes.ts";
+import { isUnknownCommand, textOf } from "./replies.ts";
+import type { Store } from "./store.ts";
+
+export interface StoredIndexes {
+  /** The names of the indexes that the target now has as given. */
+  readonly names: readonly Uint8Array[];
+  /** The names of those that it has with another schema, and has kept. */
+  readonly differing: readonly Uint8Array[];
+  readonly refused: readonly LeftOutIndex[];
+}
+
+export const NO_STORED_INDEXES: StoredIndexes = { names: [], differing: [], refused: [] };
+
+const indexExists = (reply: unknown): boolean => reply instanceof RespError && /already exists/i.test(reply.message);
+
+export const describeIndexRefusal = (error: RespError): string =>
+  isUnknownCommand(error) ? "the target has no search" : error.message;
+
+/** Keeps the documents. It can be repeated. */
+export async function dropIndex(change: Ask, name: Uint8Array): Promise<RespError | undefined> {
+  const reply = await change(["FT.DROPINDEX", name]);
+  return reply instanceof RespError && !isUnknownIndex(reply) && !lacksSearch(reply) ? reply : undefined;
+}
+
+/**
+ * Creates an index unless the server has it. It can be repeated. Without `replaces`, an index with another schema stays.
+ * `change` sends the commands that write.
+ */
+export async function createIndex(
+  ask: Ask,
+  args: IndexArgs,
+  replaces: boolean,
+  change: Ask = ask,
+): Promise<"stored" | "differs" | RespError> {
+  const [name] = args;
+  // RediSearch 1 lacks this command. It would accept the definition, but index no keys.
+  const listed = await ask(["FT._LIST"]);
+  if (listed instanceof RespError && lacksSearch(listed)) return listed;
+  const reply = await change(["FT.CREATE", ...args]);
+  if (!indexExists(reply)) return reply instanceof RespError ? reply : "stored";
+  const found = await readIndex(ask, name);
+  if (typeof found === "object" && isSameDefinition(found, args)) return "stored";
+  if (!replaces) return "differs";
+  return (await dropIndex(change, name)) ?? createIndex(ask, args, false, change);
+}
+
+/** Creates indexes before the keys arrive, so that the target need not read those again. */
+export class IndexWriter {
+  readonly #store: Store;
+  readonly #replaces: boolean;
+  readonly #outcomes: Map<string, { readonly name: Uint8Array; readonly outcome: string }> = new Map();
+  #taken = 0;
+  #done: Promise<void> = Promise.resolve();
+
+  constructor(store: Store, replaces: boolean) {
+    this.#store = store;
+    this.#replaces = replaces;
+  }
+
+  /** Stores the definitions that the list has gained since the last call. Calls may overlap. */
+  catchUp(definitions: readonly IndexArgs[]): Promise<void> {
+    for (const args of definitions.slice(this.#taken)) this.#done = this.#done.then(() => this.#create(args));
+    this.#taken = definitions.length;
+    return this.#done;
+  }
+
+  async #create(args: IndexArgs): Promise<void> {
+    let outcome = this.#store.database === 0 ? "stored" : ONLY_DATABASE_0;
+    for (const ask of serversOf(this.#store)) {
+      if (outcome !== "stored") break;
+      const result = await createIndex(ask, args, this.#replaces);
+      outcome = result instanceof RespError ? describeIndexRefusal(result) : result;
+    }
+    // Concatenated exports may repeat a name, and a later success must not hide a conflict.
+    const [name] = args;
+    if (outcome !== "stored" || !this.#outcomes.has(textOf(name))) this.#outcomes.set(textOf(name), { name, outcome });
+  }
+
+  get stored(): StoredIndexes {
+    const all = [...this.#outcomes.values()];
+    const namesWith = (wanted: string): Uint8Array[] =>
+      all.filter(({ outcome }) => outcome === wanted).map(({ name }) => name);
+    const refused = all.filter(({ outcome }) => outcome !== "stored" && outcome !== "differs");
+    return {
+      names: namesWith("stored"),
+      differing: namesWith("differs"),
+      refused: refused.map(({ name, outcome }) => ({ name, reason: outcome })),
+    };
+  }
+}
