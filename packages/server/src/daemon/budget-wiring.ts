@@ -59,6 +59,7 @@ export function controlMemory(
       warnings.log(performance.now(), "warn", "TLS connections", message, { connections });
     },
     rows: () => store,
+    hasIndexes: () => store.keyspaces.some(({ keyObserver }) => keyObserver !== undefined),
     limitRowCache: (bytes) => store.limitCache(bytes),
     limitKeyIndex: (bytes, shrinkAboveBytes) => store.limitKeyIndex(bytes, shrinkAboveBytes),
   });

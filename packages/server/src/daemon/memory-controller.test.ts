@@ -17,6 +17,7 @@ class Model {
   residentBytes = 0;
   tlsConnections = 0;
   warnings = 0;
+  hasIndexes = false;
 
   constructor(totalMib: number, cacheMib?: number) {
     this.controller = new MemoryController(memoryBudget(totalMib * MIB, cacheMib && cacheMib * MIB), {
@@ -33,6 +34,7 @@ class Model {
         this.warnings += 1;
       },
       rows: () => ({ cacheBytes: this.cacheBytes, memtableBytes: 0, keyIndexBytes: this.keyIndexBytes }),
+      hasIndexes: () => this.hasIndexes,
       residentBytes: () => this.residentBytes,
       limitKeyIndex: (_bytes, shrinkAboveBytes) => {
         this.shrinkAboveBytes = shrinkAboveBytes;
@@ -195,4 +197,12 @@ test("near the budget, garbage is collected although the heap is below its limit
   };
   expect(collections(300)).toBe(0);
   expect(collections(490)).toBeGreaterThan(0);
+});
+
+test("the row cache leaves room for the batches and merges of search indexes", () => {
+  const node = new Model(1_024);
+  const full = node.cacheBytes;
+  node.hasIndexes = true;
+  node.run(3, 0);
+  expect(Math.round((full - node.cacheBytes) / MIB)).toBe(102);
 });

@@ -12,7 +12,10 @@ const FRAGMENTATION_FRACTION = 1 / 8;
 /** The part of the budget that stays free for what RSS gains after the row cache has filled. */
 const MARGIN_FRACTION = 1 / 32;
 /** When RSS is within this part of the budget, less garbage is tolerated. */
-const NEAR_BUDGET_FRACTION = 1 / 12;
+const NEAR_BUDGET_FRACTION = 1 / 16;
+/** Search indexes need memory in bursts, for their batches and merges, which the lowest measurement does not show. */
+const INDEXING_FRACTION = 1 / 10;
+const INDEXING_BYTES_MAX = 256 * MIB;
 /** RSS that no measured user explains takes at most this part of the budget from the heap. */
 const UNEXPLAINED_FRACTION_MAX = 1 / 4;
 /** The references within the key index can address 8 GiB, which must also hold the entries of cached rows. */
@@ -43,6 +46,7 @@ export interface MemoryUsers {
   onTooManyTlsConnections(count: number): void;
   /** Returns the size of the rows in memory and of the key index, which are part of the heap. */
   rows(): { readonly cacheBytes: number; readonly memtableBytes: number; readonly keyIndexBytes: number };
+  hasIndexes?(): boolean;
   limitKeyIndex(bytes: number, shrinkAboveBytes: number): void;
   limitRowCache(bytes: number): void;
 }
@@ -93,7 +97,10 @@ export class MemoryController implements BudgetUse {
     const cachedBytes = rows.cacheBytes + rows.keyIndexBytes;
     const othersBytes = heapBytes - cachedBytes - Math.min(rows.memtableBytes, memtableBytes);
     if (this.#hasJustCollected || othersBytes < this.#othersBytes) this.#othersBytes = othersBytes;
-    this.#divide(Math.floor(heapBytesMax - this.#garbageBytes - memtableBytes - this.#othersBytes), rows.keyIndexBytes);
+    const indexingBytes =
+      users.hasIndexes?.() === true ? Math.min(INDEXING_BYTES_MAX, this.#budget.totalBytes * INDEXING_FRACTION) : 0;
+    const usedBytes = this.#garbageBytes + memtableBytes + this.#othersBytes + indexingBytes;
+    this.#divide(Math.floor(heapBytesMax - usedBytes), rows.keyIndexBytes);
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
     this.#cachePeakBytes = Math.max(this.#cachePeakBytes, cachedBytes);
     // A garbage collection is pointless unless the heap has grown since the last one.
