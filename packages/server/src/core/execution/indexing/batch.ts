@@ -7,6 +7,8 @@ import { MISSED } from "./read-documents.ts";
 
 /** The cost of a key besides its value. */
 const KEY_COST = 2_048;
+/** This time has passed even while expiry is suspended. */
+const ALWAYS_EXPIRED_MS = -1;
 
 /** The documents that an index has omitted. */
 export interface Failures {
@@ -65,13 +67,12 @@ export class Batch {
     if (outcome.kind === "missed") return MISSED;
     const failure = outcome.kind === "failed" ? outcome.error.text : outcome.result;
     if (failure !== undefined) this.#owner.onFailure(key, failure);
-    else
-      this.builder.endDocument({
-        slot,
-        version: row.version,
-        expiresAtMs: ttlOf(row),
-        fieldExpiryMs: fieldExpiryOf(row),
-      });
+    const fieldExpiryMs = fieldExpiryOf(row);
+    // An invalid hash becomes valid when its invalid field expires. A search finds it then by a document that never matches.
+    if (failure === undefined || fieldExpiryMs !== 0) {
+      const expiresAtMs = failure === undefined ? ttlOf(row) : ALWAYS_EXPIRED_MS;
+      this.builder.endDocument({ slot, version: row.version, expiresAtMs, fieldExpiryMs });
+    }
     return KEY_COST + 4 * row.payload.length + source.workBytes;
   }
 
