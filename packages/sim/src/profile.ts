@@ -15,6 +15,7 @@ import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
 import type { Sizes } from "./node/index.ts";
 import { PROFILES, type ProfileKind, WITH_MEMBERS } from "./profiles.ts";
+import { forSearch } from "./search/limits.ts";
 import type { Random } from "./world/index.ts";
 
 /**
@@ -62,6 +63,7 @@ export interface Profile {
   readonly standby: boolean;
   readonly eviction: boolean;
   readonly pubsub: "alone" | "beside" | undefined;
+  readonly search: "alone" | "beside" | undefined;
   /** See `ProfileKind`. */
   readonly drawsCluster: boolean;
   readonly hasLastingFault: boolean;
@@ -109,26 +111,33 @@ function drawKeyIndexLimits(random: Random): Partial<Profile["sizes"]["store"]> 
   };
 }
 
-/** Draws the parameters of a run. `name` is a key of `PROFILES`. */
-export function drawProfile(random: Random, name = "default"): Profile {
-  const kind = PROFILES[name];
-  if (kind === undefined) {
+/** Draws the parameters of a run. `name` is a key of `PROFILES`, whose settings `changes` replace. */
+export function drawProfile(random: Random, name = "default", changes: Partial<ProfileKind> = {}): Profile {
+  const named = PROFILES[name];
+  if (named === undefined) {
     throw new RangeError(`There is no profile "${name}", but there are ${Object.keys(PROFILES).join(", ")}.`);
   }
-  const profile = drawLimits(random, kind, drawParameters(random, kind));
+  const kind = { ...named, ...changes };
+  const drawn = drawLimits(random, kind, drawParameters(random, kind));
+  const profile = drawn.search === undefined ? drawn : forSearch(random.stream("index limits"), drawn);
   return profile.archive || profile.eviction ? forArchive(random, profile) : profile;
 }
 
 function drawWorkloads(
   random: Random,
   kind: ProfileKind,
-): Pick<Profile, "commands" | "archive" | "standby" | "eviction" | "pubsub"> {
+): Pick<Profile, "commands" | "archive" | "standby" | "eviction" | "pubsub" | "search"> {
+  const searches = random.stream("search");
+  if (searches.chance(kind.search?.alone ?? 0))
+    return { commands: false, archive: false, standby: false, eviction: false, pubsub: undefined, search: "alone" };
+  const search = searches.chance(kind.search?.beside ?? 0) ? "beside" : undefined;
   const eviction = random.chance(kind.eviction ?? 0);
   const archive = random.chance(kind.archive ?? 0) && !eviction;
   const standby = random.chance(kind.standby ?? 0) && archive;
   const hasPubsub = random.stream("pubsub").chance(kind.pubsub ?? 0);
   const pubsub = kind.pubsub === 1 ? "alone" : hasPubsub ? "beside" : undefined;
-  return { commands: !eviction && kind.archive !== 1 && pubsub !== "alone", archive, standby, eviction, pubsub };
+  const commands = !eviction && kind.archive !== 1 && pubsub !== "alone";
+  return { commands, archive, standby, eviction, pubsub, search };
 }
 
 /**

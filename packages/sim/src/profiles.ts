@@ -49,6 +49,8 @@ export interface ProfileKind {
   readonly eviction?: number;
   /** The share of runs with publishers and subscribers. With 1, they are the only workload, in the mode `single`. */
   readonly pubsub?: number;
+  /** The shares of runs in which searches are the only workload, and of the other runs in which they join the others. */
+  readonly search?: { readonly alone: number; readonly beside: number };
   /** The share of runs in which all limits of a node are tiny. */
   readonly tight?: number;
   /** The share of runs that do not slow writes down, so that they reach the hard limits of the memtable and LSM level 0. */
@@ -141,6 +143,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     standby: 0.5,
     eviction: 0.12,
     proxies: 0.4,
+    search: { alone: 0.12, beside: 0.3 },
   },
   default: {
     what: "each fault kind in about half of the runs, with retries and competing membership changes",

@@ -4,7 +4,6 @@ import { archiveBugs } from "./archive-bugs.ts";
 import { blobBugs } from "./blob-bugs.ts";
 import { blockingReadBugs } from "./blocking-read-bugs.ts";
 import type { Bug } from "./bug.ts";
-import { ceilingBugs } from "./ceiling-bugs.ts";
 import { clockBugs } from "./clock-bugs.ts";
 import { crossShardBugs } from "./cross-shard-bugs.ts";
 import { cutOffBugs } from "./cut-off-bugs.ts";
@@ -61,6 +60,7 @@ import { readBugs } from "./read-bugs.ts";
 import { resendBugs } from "./resend-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scanRepeatsSlot, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
+import { searchBugs } from "./search-bugs.ts";
 import { sessionBugs } from "./session-bugs.ts";
 import { slotOrderBugs } from "./slot-order-bugs.ts";
 import { standbyBugs } from "./standby-bugs.ts";
@@ -493,7 +493,7 @@ export const bugs: readonly Bug[] = [
   ...standbyBugs,
   ...blobBugs,
   ...evictionBugs,
-  ...ceilingBugs,
+  ...searchBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);

@@ -1,5 +1,6 @@
 import { EvictionFeature } from "sherd/core/execution/state-machine";
 import type { Bug } from "./bug.ts";
+import { ceilingBugs } from "./ceiling-bugs.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 export const evictionBugs: readonly Bug[] = [
@@ -56,4 +57,5 @@ export const evictionBugs: readonly Bug[] = [
     profile: "eviction",
     breaks: "nothing is evicted unless the settings ask for it",
   },
+  ...ceilingBugs,
 ];

@@ -7,11 +7,10 @@ import { patched } from "./cross-shard-bugs.ts";
 /** These runs have no fuzzing clients, because each change of a library repairs the libraries of all shards. */
 const DEPLOYMENTS = { commandNames: ["multi"], startsNew: true } as const;
 
-/** A finish is delayed as by a slow link, so that more calls arrive before it. */
+/** A finish is delayed as by a slow link, so that more reads arrive before it. */
 const FINISH_DELAY_MS = 50;
 
-const preparedIgnored: Sabotage = {
-  ...patched(LockingBatch, () => ({ blocksLibraries: () => false })),
+export const lateFinishes: Sabotage = {
   node(node, { world, process }) {
     const { routing } = node.components;
     const route = routing.route.bind(routing);
@@ -25,6 +24,11 @@ const preparedIgnored: Sabotage = {
     };
     return node;
   },
+};
+
+const preparedIgnored: Sabotage = {
+  ...patched(LockingBatch, () => ({ blocksLibraries: () => false })),
+  ...lateFinishes,
 };
 
 export const functionBugs: readonly Bug[] = [

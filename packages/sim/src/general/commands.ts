@@ -72,9 +72,11 @@ export class CommandWorkload implements Workload {
   readonly #transactions: TransactionClients | undefined;
   readonly #movingKeys: MovingKeyClients | undefined;
   readonly #firstLevel: Level;
+  readonly #foreignKeys: () => Iterable<string>;
   #history: readonly Operation[] = [];
 
-  constructor(stage: Stage, options: RunOptions, firstLevel: Level) {
+  /** `foreignKeys` returns the keys that other workloads have used in database 0. */
+  constructor(stage: Stage, options: RunOptions, firstLevel: Level, foreignKeys: () => Iterable<string>) {
     const { world, hosts, profile, cluster } = stage;
     const [{ recorder }, { commandNames }] = [cluster, options];
     this.#stage = stage;
@@ -82,6 +84,7 @@ export class CommandWorkload implements Workload {
     this.#world = world;
     this.#recorder = recorder;
     this.#firstLevel = firstLevel;
+    this.#foreignKeys = foreignKeys;
     this.#movingKeys = this.#movingKeyClients();
     const mayFlush = !hasTransactions(profile, options) && this.#movingKeys === undefined && !profile.archive;
     this.#clients = makeClients(world, hosts, recorder, { ...profile, mayFlush, commandNames });
@@ -216,7 +219,7 @@ export class CommandWorkload implements Workload {
     const { keys, surveys } = this.#recorder;
     // Each key without a history widens the range that DBSIZE may return.
     const hasOrderedKeys = this.#clients.some((client) => client instanceof HashOrderClient);
-    const otherKeys = [...fuzzedKeysOf(this.#options.commandNames), ...ATOMIC_KEYS, STREAM_KEY];
+    const otherKeys = [...fuzzedKeysOf(this.#options.commandNames), ...ATOMIC_KEYS, STREAM_KEY, ...this.#foreignKeys()];
     checkSurveys(
       keys.map((key) => this.#recorder.of(key)),
       surveys,

@@ -7,11 +7,13 @@ import { type FaultStep, Faults } from "../faults/index.ts";
 import { LeaseOperator } from "../lease-operator.ts";
 import { Members } from "../members.ts";
 import { drawProfile } from "../profile.ts";
+import type { ProfileKind } from "../profiles.ts";
 import { Proxies } from "../proxy/index.ts";
 import { PubSubWorkload } from "../pubsub/index.ts";
 import { Recovery } from "../recovery.ts";
 import { Resharding } from "../resharding.ts";
 import type { RunOptions } from "../run-options.ts";
+import { SearchWorkload } from "../search/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import { RollingUpgrade } from "../upgrade.ts";
 import type { Violation, World } from "../world/index.ts";
@@ -27,6 +29,10 @@ const AFTER_FAULTS_STEPS = 0.25;
 const SPARES = 3;
 /** Handovers take much CPU time, and each restore from an archive repeats them. */
 const ARCHIVED_MOVE_EVERY_MS = [300, 2_000] as const;
+
+/** A run whose fixed command list includes FT.SEARCH has no other workload. */
+const changesFor = ({ commandNames }: RunOptions): Partial<ProfileKind> =>
+  commandNames?.includes("ft.search") === true ? { search: { alone: 1, beside: 0 } } : {};
 
 /** See `RunResult`. */
 interface Findings {
@@ -49,10 +55,10 @@ export class GeneralRun {
   readonly #proxies: Proxies | undefined;
 
   constructor(world: World, options: RunOptions) {
-    const profile = drawProfile(world.random.stream("profile"), options.profile);
+    const profile = drawProfile(world.random.stream("profile"), options.profile, changesFor(options));
     const { steps, sabotage, engine = profile.engine, onlyFaults: only } = options;
     const moves = hasMoves(profile, options);
-    const needsNewest = hasTransactions(profile, options) || moves || profile.leases;
+    const needsNewest = hasTransactions(profile, options) || moves || profile.leases || profile.search === "alone";
     const configuration = configurationOf(world.random, profile, options, needsNewest);
     const { plan, newDirectoryLevels, changesMembers } = configuration;
     const ownMode = profile.pubsub === "alone" ? "single" : undefined;
@@ -77,10 +83,13 @@ export class GeneralRun {
 
     const proxies = hasProxies(profile, options);
     if (proxies) this.#proxies = new Proxies(stage, sabotage);
-    if (profile.commands) this.#commands = new CommandWorkload(stage, options, level);
+    const searches = profile.search && new SearchWorkload(stage);
+    if (profile.commands)
+      this.#commands = new CommandWorkload(stage, options, level, () => searches?.history.keys ?? []);
     this.#workloads = [
       this.#commands ?? [],
       profile.eviction ? new EvictionWorkload(stage) : [],
+      searches ?? [],
       profile.pubsub ? new PubSubWorkload(stage, (ownMode ?? plan.settings?.respPortMode) === "single") : [],
       // It comes last, because its check ends with FLUSHALL.
       profile.archive ? new ArchiveWorkload(stage, this.#commands?.spareDatabases) : [],
@@ -93,8 +102,19 @@ export class GeneralRun {
     const { network } = cluster;
     this.#faults = new Faults({ world, hosts, network, map: plan, plan: profile.faults, untilMs: FAULTS_MS_MAX, only });
 
-    const { commands, archive, standby, eviction, pubsub, leases, sizes } = profile;
-    const parts = { commands, archive, standby, eviction, pubsub, leases, moves, proxies, members: changesMembers };
+    const { commands, archive, standby, eviction, pubsub, search, leases, sizes } = profile;
+    const parts = {
+      commands,
+      archive,
+      standby,
+      eviction,
+      pubsub,
+      search,
+      leases,
+      moves,
+      proxies,
+      members: changesMembers,
+    };
     const drawn = Object.entries({ ...parts, "tiny limits": sizes.command !== undefined }).filter(([, has]) => has);
     for (const what of [`engine: ${engine}`, ...describeConfiguration(configuration), ...drawn.map(([name]) => name)])
       world.coverage.count(`run with ${what}`);

@@ -241,6 +241,7 @@ export class Boot {
           ...MOVE_LIMITS,
           chunkBytes: Math.min(MOVE_LIMITS.chunkBytes, (sizes.log.frameBytesMax ?? Infinity) / 4),
         },
+        indexLimits: sizes.indexes,
         skipsFetchesEagerly: sizes.skipsFetchesEagerly,
         comparisonLimits: this.#options.comparison,
         trafficLimits: sizes.traffic,

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { assert, type LargeRequestLimits, LEVEL_NEWEST, type Level, type Paging, SherdError } from "sherd/core/base";
 import { type ApplyMarker, type ApplyPosition } from "sherd/core/env";
 import type { AdmissionLimits, LargeReplyLimits } from "sherd/core/execution/admission";
+import type { IndexLimits } from "sherd/core/execution/indexing";
 import type { LuaRuntimes } from "sherd/core/execution/scripting";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
@@ -43,6 +44,7 @@ export interface Sizes {
   readonly admission?: AdmissionLimits;
   readonly largeRequests?: LargeRequestLimits;
   readonly moves?: MoveLimits;
+  readonly indexes?: IndexLimits;
   readonly traffic?: TrafficLimits;
   readonly emptyShardMs?: number | undefined;
   readonly skipsFetchesEagerly?: boolean;
@@ -84,7 +86,7 @@ export interface HostProxy {
 }
 
 /** Placeholder values for INFO, which simulated clients never send. */
-const FACTS: ServerInfo = {
+const FACTS: Omit<ServerInfo, "secrets"> = {
   version: "0.0.0",
   processId: 1,
   system: "simulated",
@@ -98,11 +100,12 @@ const FACTS: ServerInfo = {
   debugCommand: "no",
   stall: () => {},
   respPortMode: "cluster",
-  secrets: {
-    sha256Hex: (bytes) => createHash("sha256").update(bytes).digest("hex"),
-    randomBytes: (count) => new Uint8Array(count),
-  },
 };
+/** Only runs with searches get random bytes, because the ids of searches must differ between processes. */
+const secretsFrom = (random: Random | undefined): ServerInfo["secrets"] => ({
+  sha256Hex: (bytes) => createHash("sha256").update(bytes).digest("hex"),
+  randomBytes: (count) => Uint8Array.from({ length: count }, () => random?.u32() ?? 0),
+});
 /**
  * The probability that a power failure corrupts the engine's own log. The disk still counts as intact, because the node
  * replays the lost writes from its WAL.
@@ -163,6 +166,7 @@ export class SimHost {
   #process: SimProcess | undefined;
   #node: Node | undefined;
   #store: Store | undefined;
+  #engine: ObservedEngine | undefined;
   #connections: Connections | undefined;
 
   constructor(options: SimHostOptions) {
@@ -213,6 +217,10 @@ export class SimHost {
 
   get store(): Store | undefined {
     return this.alive ? this.#store : undefined;
+  }
+
+  get engine(): ObservedEngine | undefined {
+    return this.alive ? this.#engine : undefined;
   }
 
   /** Accepts client connections. Undefined while the node is not serving. */
@@ -400,6 +408,7 @@ export class SimHost {
         const served = sabotage?.node?.(node, { world: this.#world, process }) ?? node;
         this.#connections = new Connections(observeReads(served, this.#options.watcher), {
           ...FACTS,
+          secrets: secretsFrom(this.#options.sizes.indexes && this.#random.stream(`secrets ${this.#starts}`)),
           ...this.#options.serverInfo,
         });
       },
@@ -432,11 +441,12 @@ export class SimHost {
     const { snapshotReadRowsMax } = sizes;
     const given = snapshotReadRowsMax === undefined ? opened : withShortSnapshotReads(opened, snapshotReadRowsMax);
     const engine = sabotage?.engine?.(given, { world: this.#world, process }) ?? given;
-    return new ObservedEngine(
+    this.#engine = new ObservedEngine(
       engine,
       process,
       this.#options.engineKind === "memory" ? this.disk : undefined,
       this.disk.operations,
     );
+    return this.#engine;
   }
 }

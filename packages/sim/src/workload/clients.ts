@@ -63,6 +63,7 @@ const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boo
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
 export const OWN_CLIENTS: readonly string[] = [
   "client",
+  "ft.search",
   "multi",
   "sherd.expiry",
   "sherd.once",

@@ -14,8 +14,11 @@
  * This folder does not parse queries (`search` does), encode segments (`segments`), confirm leadership (`replica`), or
  * merge the results of shards.
  */
+export { DirtySlots } from "./dirty-slots.ts";
 export { INDEX_LIMITS, type IndexLimits, indexLimitsFor } from "./limits.ts";
-export type { LocalIndex } from "./local-index.ts";
+export { LocalIndex } from "./local-index.ts";
+export { Marks } from "./marks.ts";
 export { printableName } from "./printable-name.ts";
 export { type IndexingCounts, type IndexingNode, IndexResources } from "./services.ts";
 export { ShardIndexes } from "./shard-indexes.ts";
+export { Task } from "./task.ts";

@@ -16,11 +16,12 @@ const STEP_BYTES: number = 128 * 1024;
  * key from the shard's source, and returns its cost in bytes, or MISSED. `between` runs at each yield.
  */
 export function* readDocuments(
-  { keyspace, source }: IndexedShard,
+  { node, keyspace, source }: IndexedShard,
   count: number,
   attempt: (index: number) => number,
   between?: () => Work | undefined,
 ): Work {
+  const stepBytes = Math.min(STEP_BYTES, node.admission.limits.sliceBytes);
   const held = { pins: [] as Pins[], hasEnded: false };
   const release = (kept: number): void => {
     for (const pins of held.pins.splice(0, held.pins.length - kept)) pins.release();
@@ -34,7 +35,7 @@ export function* readDocuments(
         for (let next = 0; next < pending.length; ) {
           let bytes = 0;
           keyspace.withoutCountingAccesses(() => {
-            for (; next < pending.length && bytes < STEP_BYTES; next += 1) {
+            for (; next < pending.length && bytes < stepBytes; next += 1) {
               const cost = attempt(pending[next] as number);
               bytes += cost === MISSED ? 1_024 : cost;
               if (cost !== MISSED) continue;

@@ -55,7 +55,7 @@ export {
   decodeCommandPart,
 } from "./command-parts.ts";
 export { Databases } from "./databases.ts";
-export { type DocumentSource, hasPages, isOfType, type Moment, ttlOf } from "./document-source.ts";
+export { DocumentSource, hasPages, isOfType, type Moment, ttlOf } from "./document-source.ts";
 export {
   type DecodedCommand,
   decodeCommandArgs,

@@ -59,6 +59,7 @@ export { OverdueCheck } from "./overdue-check.ts";
 export { PendingRead } from "./pending-read.ts";
 export { ReadIndexQueue } from "./read-index-queue.ts";
 export { ReadLease } from "./read-lease.ts";
+export { ReadServer } from "./read-server.ts";
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { RemovalBarrier } from "./removal-barrier.ts";
 export { type HostingNode, Replica } from "./replica.ts";

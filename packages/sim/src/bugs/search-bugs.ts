@@ -1,0 +1,213 @@
+import { latin1, SLOT_COUNT } from "sherd/core/base";
+import { DirtySlots, LocalIndex, Marks } from "sherd/core/execution/indexing";
+import { DocumentSource, SEARCH, ShardStateMachine } from "sherd/core/execution/state-machine";
+import { ReadServer } from "sherd/core/replication/replica";
+import { DeadSet, SegmentBuilder } from "sherd/core/segments";
+import type { SegmentFile } from "sherd/core/storage/store";
+import type { Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+import { patched } from "./cross-shard-bugs.ts";
+import { lateFinishes } from "./function-bugs.ts";
+
+const WRONG_RESULT = "a shard's result is that of a naive search";
+
+/** Changes what a getter of a class returns, until the result is called. */
+function changeGetter<Instance, Name extends keyof Instance>(
+  { prototype }: { prototype: Instance },
+  name: Name,
+  change: (value: Instance[Name]) => Instance[Name],
+): () => void {
+  const original = Object.getOwnPropertyDescriptor(prototype, name) as TypedPropertyDescriptor<Instance[Name]>;
+  Object.defineProperty(prototype, name, {
+    get(this: Instance) {
+      return change(original.get?.call(this) as Instance[Name]);
+    },
+  });
+  return () => Object.defineProperty(prototype, name, original);
+}
+
+function whileChanged(restore: () => void, run: () => void): void {
+  try {
+    run();
+  } finally {
+    restore();
+  }
+}
+
+const marksIgnored = patched(LocalIndex, ({ requestView }) => ({
+  requestView(request) {
+    whileChanged(
+      changeGetter(Marks, "size", () => 0),
+      () => requestView.call(this, request),
+    );
+  },
+}));
+
+const roundForgotten = patched(Marks, ({ beginRound }) => ({
+  beginRound() {
+    const marked = beginRound.call(this);
+    this.endRound();
+    return marked;
+  },
+}));
+
+const purgeSkipped = patched(DirtySlots, ({ beginPurge }) => ({
+  beginPurge() {
+    beginPurge.call(this);
+    return new Uint8Array(SLOT_COUNT);
+  },
+}));
+
+const deferralLost = patched(DirtySlots, ({ add }) => ({
+  add(range) {
+    if (range.from < range.to) add.call(this, range);
+  },
+}));
+
+const foreignSlotsShown = patched(DocumentSource, ({ momentAt }) => ({
+  momentAt(clockMs) {
+    const moment = momentAt.call(this, clockMs);
+    return Object.assign(moment, { slots: { ...moment.slots, foreign: [] } });
+  },
+}));
+
+/** Only searches ask for shared rows. They get the version that the index had read at the last view. */
+function versionsUnchecked(): Sabotage {
+  const [read, viewed] = [
+    new WeakMap<DocumentSource, Map<string, number>>(),
+    new WeakMap<DocumentSource, Map<string, number>>(),
+  ];
+  return patched(DocumentSource, ({ momentAt, rowOfType }) => ({
+    momentAt(clockMs) {
+      viewed.set(this, new Map(read.get(this)));
+      return momentAt.call(this, clockMs);
+    },
+    rowOfType(slot, key, keyType, isShared) {
+      const row = rowOfType.call(this, slot, key, keyType, isShared);
+      if (!row) return row;
+      if (isShared) return { ...row, version: viewed.get(this)?.get(latin1(key)) ?? row.version };
+      read.set(this, (read.get(this) ?? new Map<string, number>()).set(latin1(key), row.version));
+      return row;
+    },
+  }));
+}
+
+const fieldExpiriesLost = patched(SegmentBuilder, ({ endDocument }) => ({
+  endDocument(row) {
+    endDocument.call(this, { ...row, fieldExpiryMs: 0 });
+  },
+}));
+
+const batchIgnored = patched(ReadServer, ({ serve }) => ({
+  serve(reads, allowStale) {
+    const searches = reads.filter(({ request }) => request.spec === SEARCH);
+    const others = reads.filter((read) => !searches.includes(read));
+    const restore = changeGetter(ShardStateMachine, "lockingBatch", (batch) =>
+      batch?.blocksLibraries() === true ? batch : undefined,
+    );
+    whileChanged(restore, () => serve.call(this, searches, allowStale));
+    serve.call(this, others, allowStale);
+  },
+}));
+
+const withSegments = (spoil: (file: SegmentFile) => void): Sabotage => ({
+  store(store) {
+    const createSegment = store.indexes.createSegment.bind(store.indexes);
+    store.indexes.createSegment = (done) =>
+      createSegment((file) => {
+        spoil(file);
+        done(file);
+      });
+    return store;
+  },
+});
+
+const bugs: readonly Omit<Bug, "profile">[] = [
+  {
+    name: "journal-not-stored",
+    what: "a flush does not store an index's journal, so a restart forgets the keys of its tail",
+    make: () => patched(Marks, () => ({ store() {} })),
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "dirty-slots-not-stored",
+    what: "a flush does not store an index's dirty slots, so a restart takes an unfinished build for finished",
+    make: () => ({ patch: () => changeGetter(DirtySlots, "unstored", () => []) }),
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "view-before-marks",
+    what: "a search takes its view of an idle index while keys are still marked",
+    make: () => marksIgnored,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "merge-revives",
+    what: "the documents that die during a merge are alive in its result",
+    make: () => patched(DeadSet, () => ({ addedSince: () => [] })),
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "recreated-key-is-new",
+    what: "a key that is created again during a round counts as new, so the document of that round stays alive",
+    make: () => roundForgotten,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "dirty-slots-not-purged",
+    what: "a dirty slot is scanned without removing its old documents",
+    make: () => purgeSkipped,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "single-slot-stays-clean",
+    what: "a slot does not become dirty when a value with pages moves in, or when the marks overflow",
+    make: () => deferralLost,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "foreign-slots-searched",
+    what: "a search also finds the keys that a move is copying or has left behind",
+    make: () => foreignSlotsShown,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "result-rows-unchecked",
+    what: "a search returns the fields of a row that is newer than its view",
+    make: versionsUnchecked,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "expired-fields-match",
+    what: "a hash matches by a field that has expired but has not been deleted yet",
+    make: () => fieldExpiriesLost,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "search-ignores-prepared",
+    what: "a search does not wait for a prepared cross-shard batch, so it misses an acknowledged write",
+    make: () => batchIgnored,
+    timing: () => lateFinishes,
+    breaks: "a search sees every acknowledged write",
+  },
+  {
+    name: "segment-not-written",
+    what: "a segment is published although its last blocks were never written",
+    make: () =>
+      withSegments((file) => Object.assign(file, { whenWritten: (_isLast: boolean, done: () => void) => done() })),
+    breaks: "only an index on a corrupt disk is discarded",
+  },
+  {
+    name: "segment-never-deleted",
+    what: "a reference to each segment is never released",
+    make: () => withSegments((file) => file.retain()),
+    breaks: "an index leaves nothing behind",
+  },
+];
+
+export const searchBugs: readonly Bug[] = bugs.map((bug) => ({
+  ...bug,
+  profile: "everything",
+  commandNames: ["ft.search"],
+  startsNew: true,
+}));

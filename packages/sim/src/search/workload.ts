@@ -1,0 +1,283 @@
+import { hashSlotOf, latin1Bytes, type Slot } from "sherd/core/base";
+import type { Reply } from "sherd/core/execution/commands";
+import { Task } from "sherd/core/execution/indexing";
+import { readSearchReply, SEARCH_REQUEST_CODEC } from "sherd/core/execution/state-machine";
+import type { Node } from "sherd/core/node";
+import type { Replica } from "sherd/core/replication/replica";
+import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
+import type { SimHost, SimProcess } from "../node/index.ts";
+import type { Stage, Workload } from "../stage.ts";
+import type { Program } from "../transactions/index.ts";
+import { slotOf } from "../workload/index.ts";
+import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { SearchHistory, type Span } from "./history.ts";
+import { leakOf } from "./leaks.ts";
+import { Oracle } from "./oracle.ts";
+import { createCommand, drawSearch, INDEXES, type IndexName, type Search, searchForAll } from "./queries.ts";
+import { HASH_TAGS, KEY_PREFIX, PATIENCE_MS, spanOf, Writer } from "./writer.ts";
+
+/** As the only workload, it runs under faults for this long per step, up to the maximum. */
+const MS_PER_STEP = 8;
+const ALONE_MS_MAX = 12_000;
+const LIVENESS_MS = 30_000;
+const POLL_MS = 400;
+const NAMES = Object.keys(INDEXES) as IndexName[];
+const PREFIXES = [[KEY_PREFIX], [KEY_PREFIX], [`${KEY_PREFIX}a:`], [`${KEY_PREFIX}a:`, `${KEY_PREFIX}b:`]] as const;
+/** These commands would disturb other workloads. */
+const WIPES: readonly Argv[] = [["flushall"], ["flushdb"], ["swapdb", "0", "1"], ["swapdb", "0", "1"]];
+/** The errors of an unavailable cluster, of an unfinished upgrade, and of the lowered limit for replies. */
+const EXPECTED_ERRORS = /^-(CLUSTERDOWN|TRYAGAIN|LOADING|Timeout limit)|SHERD_LEVEL_NOT_YET|the reply exceeds/;
+
+/** Writers, searchers, and an operator who creates and drops indexes. All use database 0. */
+export class SearchWorkload implements Workload {
+  readonly favouriteSlot: Slot = slotOf(HASH_TAGS[0] as string);
+  readonly close: () => void;
+  readonly history: SearchHistory = new SearchHistory();
+  readonly #stage: Stage;
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #oracle: Oracle;
+  readonly #isAlone: boolean;
+  readonly #runners: ProgramRunner[] = [];
+  #isStopped = false;
+
+  constructor(stage: Stage) {
+    const { world, hosts, profile } = stage;
+    this.#stage = stage;
+    this.#world = world;
+    this.#random = world.random.stream("search");
+    this.#isAlone = profile.search === "alone";
+    const slots = new Set(HASH_TAGS.map(slotOf));
+    this.#oracle = new Oracle(world, hosts, (slot, key) => key?.startsWith(KEY_PREFIX) ?? slots.has(hashSlotOf(slot)));
+    const delayProbability = this.#random.pick([0, 0.03, 0.2, 0.7]);
+    for (const host of hosts) host.onNode.push((node, process) => this.#delayTasks(node, process, delayProbability));
+    this.close = this.#oracle.observe();
+  }
+
+  get hasDoneEnough(): boolean {
+    return !this.#isAlone || this.#world.nowMs >= Math.min(this.#stage.steps * MS_PER_STEP, ALONE_MS_MAX);
+  }
+
+  /** Delays some time slices of indexes and searches, as other work would, so that entries are applied between them. */
+  #delayTasks(node: Node, process: SimProcess, probability: number): void {
+    const { admission } = node;
+    const enqueue = admission.enqueue.bind(admission);
+    admission.enqueue = (...args) => {
+      if (!(args[0] instanceof Task) || this.#isStopped || !this.#random.chance(probability)) return enqueue(...args);
+      this.#world.after(2 ** this.#random.between(0, 6), () => process.run(() => enqueue(...args)));
+    };
+  }
+
+  start(): void {
+    const [random, world] = [this.#random, this.#world];
+    const slowdown = this.#isAlone ? 1 : 3;
+    const isEvictable = this.#stage.profile.eviction;
+    const searchProbability = random.pick([0.05, 0.3]);
+    const writers = [
+      { name: "w", keys: random.pick([20, 120]) / (isEvictable ? 4 : 1), pipelineMax: 12, thinkMs: 200 },
+      { name: "hot", keys: 4, pipelineMax: 3, thinkMs: random.pick([10, 100]) },
+    ];
+    for (const { name, thinkMs, ...habits } of writers) {
+      const writer = new Writer(name, world, this.history, { ...habits, isEvictable });
+      const search = (): Program<unknown> => this.#search(drawSearch(random));
+      this.#repeat(name, slowdown * thinkMs, function* () {
+        yield* writer.next();
+        if (random.chance(searchProbability)) yield* search();
+      });
+    }
+    this.#repeat("searcher", slowdown * random.pick([100, 1_000]), () => this.#searchOrLeave());
+    const operate = (): void => this.#repeat("operator", 400, () => this.#operate());
+    world.after(random.pick([0, 2_000]), operate);
+    if (random.chance(0.6)) this.#keepSearchingReplicas(slowdown * 300);
+  }
+
+  #runnerOf(name: string, next: () => Program, hosts?: readonly SimHost[]): ProgramRunner {
+    const client = { name: `search ${name}`, setup: [["select", "0"]], next };
+    const stage = this.#stage;
+    return new ProgramRunner(this.#world, client, () => hosts ?? (this.#isStopped ? stage.intactHosts() : stage.hosts));
+  }
+
+  #repeat(name: string, thinkMsMax: number, next: () => Program): void {
+    const runner = this.#runnerOf(name, next);
+    const repeat = (): void => {
+      if (this.#isAlone) this.#stage.cluster.recorder.countUnrecorded(1);
+      this.#world.after(runner.random.between(0, thinkMsMax), () => this.#isStopped || runner.run(repeat));
+    };
+    repeat();
+    this.#runners.push(runner);
+  }
+
+  *#searchOrLeave(): Program {
+    yield* this.#search(drawSearch(this.#random), this.#random.chance(0.1) ? this.#random.between(0, 30) : undefined);
+  }
+
+  /** Returns the reply, if one has arrived. */
+  *#search(search: Search, patienceMs: number = PATIENCE_MS): Program<Seen | undefined> {
+    const [asked, began] = [this.#oracle.ask(search), this.#world.moment()];
+    const [received] = (yield { commands: [["ft.search", ...asked.args]], patienceMs }) ?? [];
+    if (received === undefined) return undefined;
+    const { reply, moment: ended } = received;
+    const error = reply instanceof Failure ? showReply(reply) : undefined;
+    const isMissing = error?.endsWith("no such index") === true;
+    this.#world.coverage.count(`search: ${isMissing ? "no such index" : (error?.slice(0, 40) ?? "reply checked")}`);
+    if (error === undefined || isMissing) {
+      const page = isMissing ? undefined : this.#oracle.pageOf(asked, reply as Seen[]);
+      this.history.searches.push({ asked, page, began, ended });
+    } else if (!EXPECTED_ERRORS.test(error) && !(error.includes("has failed on the leader") && this.#hasLostData))
+      throw new Violation("only expected errors are returned", `FT.SEARCH ${asked.args.join(" ")}: ${error}`);
+    return reply;
+  }
+
+  get #hasLostData(): boolean {
+    return this.#stage.hosts.some(({ mayHaveLostData }) => mayHaveLostData);
+  }
+
+  *#send(command: Argv): Program<Span | undefined> {
+    const began = this.#world.moment();
+    const received = yield { commands: [command], patienceMs: PATIENCE_MS };
+    const reply = showReply(received?.[0]?.reply ?? null);
+    if (!reply.includes("already exists")) this.#world.trace.event(`search operator: ${command.join(" ")}: ${reply}`);
+    return received && spanOf(began, 1, received);
+  }
+
+  *#create(index: IndexName, prefixes: readonly string[]): Program {
+    const span = yield* this.#send(createCommand(index, prefixes));
+    if (span !== undefined) this.history.creations.push({ ...span, index });
+  }
+
+  *#drop(index: IndexName, deletesDocuments = false): Program {
+    const span = yield* this.#send(["ft.dropindex", index, ...(deletesDocuments ? ["dd"] : [])]);
+    if (span !== undefined) this.history.drops.push({ ...span, index });
+    if (span !== undefined && deletesDocuments) this.history.wipes.push(span);
+  }
+
+  /** Most of the time, all indexes exist already. */
+  *#operate(): Program {
+    const random = this.#random;
+    const choice = random.fraction();
+    if (choice < 0.12) yield* this.#drop(random.pick(NAMES), random.chance(0.1));
+    else if (choice < 0.16 && this.#isAlone) {
+      const span = yield* this.#send(random.pick(WIPES));
+      if (span !== undefined) this.history.wipes.push(span);
+    } else if (choice < 0.22 && this.#isAlone)
+      yield* this.#send(["sherd.expiry", random.pick(["suspend", "resume", "resume"]), "0"]);
+    // Other workloads' hashes would be in an index of all keys.
+    for (const index of NAMES)
+      yield* this.#create(index, this.#isAlone && random.chance(0.15) ? [""] : random.pick(PREFIXES));
+  }
+
+  /** Clients reach only the leaders' indexes. */
+  #keepSearchingReplicas(pauseMsMax: number): void {
+    if (this.#isStopped) return;
+    const random = this.#random;
+    this.#world.after(random.between(0, pauseMsMax), () => this.#keepSearchingReplicas(pauseMsMax));
+    const host = random.pick(this.#stage.hosts);
+    const replicas = searchableOn(host);
+    if (replicas.length > 0) this.#searchReplica(host, random.pick(replicas), drawSearch(random), () => undefined);
+  }
+
+  /** The oracle checks the result. */
+  #searchReplica({ node, process }: SimHost, replica: Replica, search: Search, done: (reply: Reply) => void): void {
+    const { args } = this.#oracle.ask(search);
+    const request = SEARCH_REQUEST_CODEC.encode({ id: args.join(), contentFrom: 0, contentTo: search.count });
+    const poll = (): void =>
+      replica.indexes?.searches.poll([request, ...args.map(latin1Bytes)], 0, ({ reply }) => {
+        const result = readSearchReply(reply);
+        if (result === undefined || "slots" in result) done(reply);
+        else this.#world.after(0, () => process?.run(poll));
+      });
+    if (node !== undefined) process?.run(poll);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  finish(): void {
+    awaitRunners(this.#world, this.#runners);
+    const hosts = this.#stage.intactHosts();
+    for (const index of ["h", "j"] as const) {
+      for (const host of hosts) this.#until("searches succeed after the faults", () => this.#problemAt(host, index));
+      this.#run(hosts, () => this.#search(searchForAll(index, "v")));
+      for (const host of hosts)
+        this.#until("every replica has a current index", () => this.#replicasProblem(host, index));
+    }
+    this.#awaitNoLeak(hosts);
+  }
+
+  /** A slow engine deletes only a few segments per second, so the timeout applies to its progress. */
+  #awaitNoLeak(hosts: readonly SimHost[]): void {
+    const world = this.#world;
+    const firstSeenMs = new Map<string, number>();
+    for (let leak = this.#leakOn(hosts); leak !== undefined; leak = this.#leakOn(hosts)) {
+      const sinceMs = firstSeenMs.get(leak) ?? world.nowMs;
+      if (world.nowMs - sinceMs > LIVENESS_MS) throw new Violation("an index leaves nothing behind", leak);
+      firstSeenMs.set(leak, sinceMs);
+      world.run(world.nowMs + POLL_MS);
+    }
+  }
+
+  /** Drops the indexes, also those that a late FT.CREATE has made. */
+  #leakOn(hosts: readonly SimHost[]): string | undefined {
+    const names = hosts
+      .flatMap(searchableOn)
+      .flatMap(({ indexes }) => (indexes?.source.ownership.report.owned.length === 0 ? [] : (indexes?.statuses ?? [])));
+    for (const index of NAMES) if (names.some(({ name }) => name === index)) this.#run(hosts, () => this.#drop(index));
+    // Prefetches wait while the cache is over its limit. In the tightest caches, their own pins keep it there.
+    const checksPins = this.#stage.profile.sizes.store.fetchedBytesMax === undefined;
+    for (const host of hosts) {
+      const leak = leakOf(this.#world, host, checksPins);
+      if (leak !== undefined) return `${host.name} has ${leak}`;
+    }
+    return undefined;
+  }
+
+  #problemAt(host: SimHost, index: IndexName): string | undefined {
+    const reply = this.#run([host], () => this.#search(searchForAll(index, "keys", 0), LIVENESS_MS));
+    if (Array.isArray(reply)) return undefined;
+    this.#run([host], () => this.#create(index, PREFIXES[0]));
+    return `${index} at ${host.name}: ${showReply(reply ?? "no reply")}`;
+  }
+
+  #replicasProblem(host: SimHost, index: IndexName): string | undefined {
+    const [replicas, replies] = [searchableOn(host), [] as Reply[]];
+    for (const replica of replicas)
+      this.#searchReplica(host, replica, searchForAll(index, "all"), (reply) => replies.push(reply));
+    const isAnswered = (): boolean => replies.length === replicas.length;
+    this.#world.run(this.#world.nowMs + LIVENESS_MS / 2, isAnswered);
+    const error = replies.find(({ type }) => type === "error");
+    if (isAnswered() && error === undefined) return undefined;
+    // A late drop may have removed the index.
+    this.#run([host], () => this.#create(index, PREFIXES[0]));
+    return `${index} on ${host.name}: ${error?.type === "error" ? error.text : "a replica does not answer"}`;
+  }
+
+  #run<Result>(hosts: readonly SimHost[], program: () => Program<Result>): Result {
+    const results: Result[] = [];
+    function* next(): Program {
+      results.push(yield* program());
+    }
+    const runner = this.#runnerOf(`final ${this.#world.moment()}`, next, hosts);
+    runner.run(() => runner.disconnect());
+    awaitRunners(this.#world, [runner]);
+    return results[0] as Result;
+  }
+
+  #until(invariant: string, problem: () => string | undefined): void {
+    const world = this.#world;
+    const endMs = world.nowMs + LIVENESS_MS;
+    for (let left = problem(); left !== undefined; left = problem()) {
+      if (world.nowMs > endMs) throw new Violation(invariant, `after ${LIVENESS_MS} ms, ${left}`);
+      world.run(world.nowMs + POLL_MS);
+    }
+  }
+
+  check(): void {
+    const flushes = this.#stage.cluster.recorder.of("").filter(({ outcome }) => outcome !== "refused");
+    this.#world.coverage.count("search: keys checked against their writes", this.history.check(flushes));
+  }
+}
+
+const searchableOn = ({ node }: SimHost): Replica[] =>
+  [...(node?.replicas() ?? [])].filter(({ indexes }) => indexes !== undefined);
