@@ -1,6 +1,7 @@
 /**
- * Libraries for locks, rate limits, caches and queues, and the JSON and Bloom APIs of four clients, work unchanged on
- * five shards (needs npm, PyPI, Go, Maven, and Debian's `ruby-sidekiq`, `php-redis` and `php-laravel-framework`).
+ * Libraries for locks, rate limits, caches, queues and search, and the JSON and Bloom APIs of four clients, work
+ * unchanged on five shards (needs npm, PyPI, Go, Maven, and Debian's `ruby-sidekiq`, `php-redis` and
+ * `php-laravel-framework`).
  * `SHERD_TEST_ORDERED_PIPELINES=slot` runs them in that mode.
  *
  * Each runs its main documented use in three setups: on the RESP port with one shard, on the RESP port with five
@@ -14,17 +15,10 @@ import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import {
-  goMissing,
-  NO_MAVEN_CENTRAL,
-  NO_MODULES,
-  NO_PYPI,
-  pythonMissing,
-  type Run,
-  run,
-} from "../harness/external-programs.ts";
+import { goMissing, NO_MAVEN_CENTRAL, NO_MODULES, type Run, run } from "../harness/external-programs.ts";
 import { classPathOf } from "../harness/maven.ts";
 import { installedCopyOf } from "../harness/npm.ts";
+import { pythonWith } from "../harness/pip.ts";
 
 const here = (name: string): string => fileURLToPath(new URL(`../compat/libraries/${name}`, import.meta.url));
 const TIMEOUT = { timeout: 480_000 };
@@ -102,18 +96,6 @@ interface Program {
   readonly jobs: number;
 }
 
-/** Installs packages for the current test, and returns the interpreter that has them. */
-async function pythonWith(requirements: string, skip: (why: string) => void): Promise<string> {
-  const why = await pythonMissing();
-  if (why !== undefined) skip(`not run: there is no ${why}`);
-  const venv = directory();
-  expect(await run("python3", ["-m", "venv", venv])).toMatchObject({ code: 0 });
-  const installed = await run(join(venv, "bin", "pip"), ["install", "--quiet", "-r", here(requirements)]);
-  if (installed.code !== 0 && NO_PYPI.test(installed.output)) skip("not run: they cannot be had from PyPI here");
-  expect(installed, installed.output).toMatchObject({ code: 0 });
-  return join(venv, "bin", "python");
-}
-
 /** `clusterJobs` refers to the jobs of cluster.py, which runs with the same packages. */
 async function runPython(
   requirements: string,
@@ -121,7 +103,7 @@ async function runPython(
   clusterJobs: number,
   skip: (why: string) => void,
 ): Promise<void> {
-  const python = await pythonWith(requirements, skip);
+  const python = await pythonWith(here(requirements), skip);
   const { host, port } = await place(1);
   expectAllOk(await run(python, [here(name), host, port]), jobs);
   const several = await place(SHARDS);
@@ -211,7 +193,7 @@ async function expectOkInBothProtocols(program: string, args: readonly string[],
 }
 
 test("JSON and Bloom filters: redis-py", TIMEOUT, async ({ skip }) => {
-  const python = await pythonWith("json-and-bloom/requirements.txt", skip);
+  const python = await pythonWith(here("json-and-bloom/requirements.txt"), skip);
   await expectOkInBothProtocols(python, [here("json-and-bloom/client.py")], 3);
 });
 
@@ -226,4 +208,21 @@ test("JSON and Bloom filters: go-redis", TIMEOUT, async ({ skip }) => {
 test("JSON and Bloom filters: Jedis", TIMEOUT, async ({ skip }) => {
   const classPath = await classPathOf(here("java/pom.xml"), skip);
   await expectOkInBothProtocols("java", ["-cp", classPath, here("json-and-bloom/WithJedis.java")], 3);
+});
+
+test("Node: LangGraph's savers and redis-om's queries", TIMEOUT, async ({ skip }) => {
+  const program = join(await installedCopyOf(here("search"), skip), "main.mjs");
+  for (const shards of [1, SHARDS]) {
+    const { host, port } = await place(shards, 1);
+    expectAllOk(await run(execPath, [program, `redis://${host}:${port}`, "app", "once"]), 5);
+  }
+});
+
+test("Python: LangGraph's savers and redis-om's queries", TIMEOUT, async ({ skip }) => {
+  const python = await pythonWith(here("search/requirements.txt"), skip);
+  const [one, several] = [await place(1, 1), await place(SHARDS, 1)];
+  const urls = [one, several].map(({ host, port }) => `redis://${host}:${port}`);
+  // By default redis-om uses RESP3, and the savers RESP2. They cannot read what redis-py returns with `protocol=3`.
+  for (const [at, url] of [...urls, `${urls[1]}?protocol=2`].entries())
+    expectAllOk(await run(python, [here("search/main.py"), url, `app${at}`, "once"]), 7);
 });

@@ -64,7 +64,7 @@ async def channels_pubsub():
 
 
 async def redis_om():
-    """Uses only the features that need neither the JSON module nor the search module."""
+    """Its queries are in search/objects.py."""
 
     class Album(HashModel, index=True):
         title: str
