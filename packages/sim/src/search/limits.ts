@@ -17,6 +17,7 @@ const drawIndexLimits = (random: Random): IndexLimits => ({
   scanKeys: random.pick([3, 16, 256]),
   unusedMs: random.pick([100, 2_000]),
   pauseMs: random.pick([100, 500]),
+  expiredHashesMax: random.pick([1, INDEX_LIMITS.expiredHashesMax]),
 });
 
 interface Run {

@@ -34,6 +34,23 @@ test.each([
   expect(run.countOf("index: search meets expired fields")).toBeGreaterThan(0);
 });
 
+test("fields that expire all at once need no memory in proportion to their number", () => {
+  const count = 200;
+  const run = new SearchScenario({ limits: { expiredHashesMax: 8, searchBytesMax: 50_000 } });
+  expect(run.ask(CREATE, "SHERD.EXPIRY SUSPEND 0")).toBe("OK");
+  run.fill(count);
+  run.ask("HSET d:other t b");
+  run.ask(...Array.from({ length: count }, (_, at) => `HPEXPIRE d:${at} 1 FIELDS 1 t`));
+  expect(run.count("@t:{a}")).toBe(`[[${count}]]`);
+  const searches = ["FT.SEARCH i @t:{b} NOCONTENT", "FT.SEARCH i @t:{a} NOCONTENT"];
+  expect(
+    run
+      .post(["SHERD.EXPIRY RESUME 0", ...searches])
+      .wait()
+      .slice(1),
+  ).toEqual([[1, "d:other"], [0]]);
+});
+
 test("while expiry is suspended, a search shows expired keys and fields, but no invalid hash", () => {
   const run = new SearchScenario();
   expect(run.ask(CREATE, "SHERD.EXPIRY SUSPEND 0")).toBe("OK");
@@ -124,8 +141,8 @@ test.each([
   ["depth", [`${"-(".repeat(5_000)}@t:{a}${")".repeat(5_000)}`], /nest|deep/],
   ["conditions", ["@n:[1 2] ".repeat(10_001)], /too many clauses/],
   ["memory", ["*", "LIMIT", "0", "200"], /more than 20000 bytes of memory/],
-])("a search beyond the limit of %s gets a quick error, and keeps no memory", (_what, args, error) => {
-  const run = new SearchScenario({ limits: { searchBytesMax: 20_000 } });
+])("a search beyond the limit of %s gets a quick error, and keeps no memory", (limit, args, error) => {
+  const run = new SearchScenario({ limits: limit === "memory" ? { searchBytesMax: 20_000 } : {} });
   run.fill(200);
   expect([run.ask(CREATE), run.count()]).toEqual(["OK", "[[200]]"]);
   const sinceMs = run.world.nowMs;

@@ -1,7 +1,9 @@
 /** The hazards of indexes on disk: crashes, corruption, exceptions, merges and a full disk. */
 
 import { latin1 } from "sherd/core/base";
+import { LocalIndex } from "sherd/core/execution/indexing";
 import { Extractor } from "sherd/core/search";
+import { SegmentFile } from "sherd/core/storage/store";
 import { expect, onTestFinished, test } from "vitest";
 import { patched } from "../bugs/index.ts";
 import { NEARLY_FULL_BYTES } from "../faults/disk-faults.ts";
@@ -97,6 +99,38 @@ test("an extractor that throws fails only its index, until a restart", () => {
   expect(run.ask("FT.SEARCH j * LIMIT 0 0")).toBe(`[${KEYS + 1}]`);
 });
 
+test.each(["tick", "onFreeze"] as const)("an exception in an index's %s rebuilds it, and the node goes on", (step) => {
+  const run = indexed();
+  const restore = patched(LocalIndex, () => ({
+    [step]() {
+      restore();
+      throw new PlantedException("once");
+    },
+  })).patch!();
+  onTestFinished(restore);
+  run.ask("DEL d:0");
+  run.flush();
+  expect([run.count(), run.countOf("index: discarded after an error")]).toEqual([`[[${KEYS - 1}]]`, 1]);
+});
+
+test("a build waits for its segments to be stored, and so never slows the writes", () => {
+  const run = new SearchScenario({ limits: { tailBytes: 1_024, tailKeys: 1_000_000, scanKeys: 8 } });
+  const slowly = patched(SegmentFile, ({ whenWritten }) => ({
+    whenWritten(isLast, done) {
+      whenWritten.call(this, isLast, () => run.world.after(200, () => run.host.process!.run(done)));
+    },
+  }));
+  onTestFinished(slowly.patch!());
+  run.fill(300);
+  run.ask(CREATE);
+  let slowed = 0;
+  run.waitUntil("the build", () => {
+    slowed += Number(run.indexesOn().slowsWrites);
+    return run.indexesOn().state === "ready";
+  });
+  expect([slowed, run.count()]).toEqual([0, "[[300]]"]);
+});
+
 /** Starts a search that stops after it has taken its view. */
 function heldSearch(run: SearchScenario) {
   const slices: (() => void)[] = [];
@@ -128,7 +162,7 @@ test("a search whose client has left releases its view", () => {
   const search = heldSearch(run);
   run.ask("FT.DROPINDEX i");
   run.runFor(5_000);
-  expect(leakOf(run.world, run.host)).toBe("a search's permit");
+  expect(leakOf(run.world, run.host)).toBe("memory for searches");
   search.connection.close();
   run.runFor(6_000);
   expect(leakOf(run.world, run.host)).toBeUndefined();

@@ -87,11 +87,18 @@ test("a hash's field is listed once, also if several fields index it", () => {
   expect(extract(line, hash({ b: "x", a: "1" })).values).toEqual(["1", 1, "x"]);
 });
 
-test("a tag that is too long omits its document, but a long list of tags does not", () => {
+function termLengthsOf(f: string): number[] {
+  const lengths: number[] = [];
+  const term = (_field: number, _bytes: Uint8Array, from: number, to: number): void => void lengths.push(to - from);
+  new Extractor(schemaOf("SCHEMA f TAG")).extract(hash({ f }), { term, number: () => {}, sortText: () => {} });
+  return lengths;
+}
+
+test("a tag that is too long is cut, and its document keeps its other tags", () => {
   expect(extract("SCHEMA f TAG", hash({ f: "a".repeat(TERM_BYTES_MAX) })).values).toHaveLength(1);
   // The folded form of this letter is one byte longer.
   for (const f of ["a".repeat(TERM_BYTES_MAX + 1), "Ⱥ".repeat(TERM_BYTES_MAX / 2)])
-    expect(extract("SCHEMA f TAG", hash({ f })).values).toBe("a tag is longer than 32768 bytes (field `f`)");
+    expect(termLengthsOf(`${f}more,b`)).toEqual([TERM_BYTES_MAX + 1, 1]);
   const list = extract("SCHEMA f TAG", hash({ f: `${"a".repeat(999)},`.repeat(40) }));
   expect([list.values.length, list.sortTexts[0]!.length]).toEqual([40, TERM_BYTES_MAX]);
 });

@@ -19,7 +19,8 @@ import { parsePaths, RootMembers } from "./paths.ts";
 import { MISSING_TERM } from "./terms.ts";
 
 const NO_SEPARATOR = -1;
-const TAG_TOO_LONG = `a tag is longer than ${TERM_BYTES_MAX} bytes`;
+/** A longer tag is cut to a length that no tag of a query has, so that only patterns match it. */
+const CUT_TAG_BYTES: number = TERM_BYTES_MAX + 1;
 const TOO_MANY_VALUES = `the document has more than ${DOCUMENT_VALUES_MAX} tags and numbers`;
 
 /** A field's options, in the form that the hot path reads. */
@@ -195,15 +196,14 @@ export class Extractor {
 
   #tag(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     if (from === to && !field.keepsEmptyTags) return undefined;
-    if (to - from > TERM_BYTES_MAX) return TAG_TOO_LONG;
     this.#values += 1;
     if (this.#values > DOCUMENT_VALUES_MAX) return TOO_MANY_VALUES;
     if (field.foldsTags && mayNeedFolding(bytes, from, to)) {
       const folded = this.#folded;
-      foldCase(bytes, from, to, folded);
-      if (folded.length > TERM_BYTES_MAX) return TAG_TOO_LONG;
-      sink.term(field.number, folded.raw, 0, folded.length);
-    } else sink.term(field.number, bytes, from, to);
+      // A folded letter has at least a third of its bytes.
+      foldCase(bytes, from, Math.min(to, from + 4 * CUT_TAG_BYTES), folded);
+      sink.term(field.number, folded.raw, 0, Math.min(folded.length, CUT_TAG_BYTES));
+    } else sink.term(field.number, bytes, from, Math.min(to, from + CUT_TAG_BYTES));
     return undefined;
   }
 

@@ -6,9 +6,11 @@
  * and the record has the first document and the number of each such block.
  *
  * The directory is a record block too. It has a record for each of the dictionary's blocks, with the u32 number and the
- * first term. A last record has the u32 number of the filter's first block, and the u32 count of its blocks.
+ * shortest prefix of its first term that is above the previous block. A last record has the u32 number of the filter's
+ * first block, and the u32 count of its blocks.
  */
 
+import { EMPTY_BYTES, u16At } from "../base/index.ts";
 import { hashOf } from "./bytes-table.ts";
 import { writeFilter } from "./filter.ts";
 import { IntegerList, RecordList } from "./lists.ts";
@@ -30,6 +32,8 @@ export class DictionaryWriter {
   readonly #postings: IntegerList = new IntegerList();
   readonly #postingBlocks: IntegerList = new IntegerList();
   #count = 0;
+  /** The last term of the previous block. */
+  #lastTerm: Uint8Array = EMPTY_BYTES;
 
   constructor(writer: SegmentWriter) {
     this.#writer = writer;
@@ -68,11 +72,19 @@ export class DictionaryWriter {
   }
 
   #endBlock(): void {
-    const { raw } = this.#records.out;
+    const [first, last] = [this.#termAt(0), this.#termAt(this.#records.length - 1)];
+    let shared = 0;
+    while (shared < this.#lastTerm.length && first[shared] === this.#lastTerm[shared]) shared += 1;
     this.#directory.out.u32(this.#writer.append(this.#records.toBlock()));
-    this.#directory.append(raw, 2, 2 + (raw[0] as number) + 256 * (raw[1] as number));
+    this.#directory.append(first, 0, Math.min(first.length, shared + 1));
     this.#directory.endRecord();
+    this.#lastTerm = last.slice();
     this.#records.clear();
+  }
+
+  #termAt(index: number): Uint8Array {
+    const record = this.#records.view(index);
+    return record.subarray(2, 2 + u16At(record, 0));
   }
 
   *finish(section: number): Work {

@@ -19,7 +19,7 @@ export { hitsOf, withExpiredFields, withoutKeys, withoutSlots } from "./document
 export { IntegerList } from "./lists.ts";
 export type { SearchMemory } from "./matcher.ts";
 export { type Merged, merge } from "./merge.ts";
-export { search } from "./search.ts";
+export { matchingAmong, search } from "./search.ts";
 export {
   CorruptSegment,
   liveCountOf,

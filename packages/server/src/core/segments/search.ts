@@ -87,3 +87,26 @@ function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expi
   if (onExpiredKey !== undefined) for (const { key } of yield* hitsOf(segment, expired)) onExpiredKey(key);
   return without(documents, expired);
 }
+
+/** Returns those of the documents that match the query, or whose expiry time is negative. */
+export function* matchingAmong(
+  state: SegmentState,
+  documents: Uint32Array,
+  query: Query,
+  seed: number,
+  memory: SearchMemory,
+): Work<Uint32Array> {
+  const { segment } = state;
+  const candidates = { from: 0, to: segment.header.documents, list: documents };
+  const matcher = yield* new Matchers(seed).of(query, state, memory);
+  const others = without(documents, yield* matcher.select(candidates));
+  const expiries = yield* Column.open(segment, Section.expiries);
+  if (expiries === undefined) return without(documents, others);
+  const invalid = yield* selectByNumber(
+    expiries,
+    others,
+    (min) => min < 0,
+    (timeMs) => timeMs < 0,
+  );
+  return without(documents, without(others, invalid));
+}

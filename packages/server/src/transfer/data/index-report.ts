@@ -9,7 +9,7 @@ export const namesOfIndexes = (names: readonly Uint8Array[]): string => names.ma
 
 /** A line for a target that has been given indexes. */
 export const INDEXES_BUILDING =
-  "The indexes may still be building. For sherd, `sherd wait` returns when they are ready.\n";
+  "The indexes may still be building. For sherd, `sherd wait --indexes` returns when they are ready.\n";
 
 /** One warning for each index that the target will lack, with the reason. */
 export function warningsOfIndexes({ refused }: StoredIndexes, unread: UnreadIndexes): string {

@@ -95,7 +95,13 @@ export class DirtySlots {
   get unstored(): SlotRange[] {
     if (this.#count === 0 && this.#scanned.length === 0) return [];
     const slots = new SlotSet(this.#scanned);
-    for (let slot = 0; slot < SLOT_COUNT; slot += 1) if (!this.isClean(slot)) slots.add([{ from: slot, to: slot }]);
+    for (let from = 0; from < SLOT_COUNT; from += 1) {
+      if (this.isClean(from)) continue;
+      const clean = this.#states.indexOf(State.clean, from);
+      const to = (clean < 0 ? SLOT_COUNT : clean) - 1;
+      slots.add([{ from, to }]);
+      from = to;
+    }
     return slots.ranges();
   }
 }

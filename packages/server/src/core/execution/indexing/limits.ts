@@ -23,8 +23,10 @@ export interface IndexLimits {
   readonly finalDocuments: number;
   /** With this many marks, the index reads their keys at once. With four times as many, leaders propose no writes. */
   readonly dueMarks: number;
-  /** Further marks make their slots dirty instead. */
+  /** The memory of all marks on a node. Further marks make their slots dirty instead. */
   readonly marksBytesMax: number;
+  /** A search reads at most this many hashes with expired fields again. Otherwise it waits for their deletion. */
+  readonly expiredHashesMax: number;
   /** The number of keys in one step of a scan. */
   readonly scanKeys: number;
   /** An index that no definition needs is kept current for this long, in case it is created again. */
@@ -45,7 +47,8 @@ export const INDEX_LIMITS: IndexLimits = {
   mergeFactor: 8,
   finalDocuments: 2 ** 18,
   dueMarks: 1_024,
-  marksBytesMax: 64 * MIB,
+  marksBytesMax: 256 * MIB,
+  expiredHashesMax: 2_048,
   scanKeys: 4_096,
   unusedMs: 60_000,
   pauseMs: 500,
@@ -56,6 +59,6 @@ export const indexLimitsFor = ({ totalBytes }: MemoryBudget): IndexLimits => ({
   ...INDEX_LIMITS,
   tailBytes: Math.min(INDEX_LIMITS.tailBytes, totalBytes / 128),
   allTailsBytes: Math.min(INDEX_LIMITS.allTailsBytes, totalBytes / 64),
-  marksBytesMax: Math.min(INDEX_LIMITS.marksBytesMax, totalBytes / 16),
+  marksBytesMax: Math.min(INDEX_LIMITS.marksBytesMax, totalBytes / 8),
   searchBytesMax: Math.min(INDEX_LIMITS.searchBytesMax, totalBytes / 4),
 });

@@ -36,6 +36,10 @@ const HOLDING_MARKS_FACTOR = 32;
 /** If new marks have arrived during this many rounds in a row while a search waits, applying pauses for the next. */
 const UNFINISHED_ROUNDS_MAX = 2;
 
+const MARKS_SHARES = 256;
+/** A scan waits while `SegmentList.backlog` is this high. */
+const SCAN_BACKLOG_MAX: number = 2 / 3;
+
 /** A search that waits for the index to be current. */
 export interface ViewRequest {
   /** Called at the moment whose state the view will show. */
@@ -87,9 +91,13 @@ export class LocalIndex {
   #storing: Coverage;
   #stored: Coverage;
   #memoryBytes = 0;
+  /** This index's part of `IndexResources.markBytes`. */
+  #markBytes = 0;
   #tailSinceMs: number | undefined;
   #isTailOld = false;
   #hasOldMarks = false;
+  /** It is measured at most once per tick, however many searches wait. */
+  #indexedShare: number | undefined;
 
   constructor(
     shard: IndexedShard,
@@ -133,13 +141,23 @@ export class LocalIndex {
   // --- The replica's side
 
   mark(slot: Slot, key: Uint8Array, existed: boolean): void {
-    const { marksBytesMax, dueMarks } = this.#shard.node.indexing.limits;
-    if (this.#marks.open.keys.memoryBytes >= marksBytesMax) {
+    const resources = this.#shard.node.indexing;
+    const { marksBytesMax, dueMarks } = resources.limits;
+    const { keys } = this.#marks.open;
+    const bytes = keys.memoryBytes;
+    // An index with few marks is not rebuilt because of the marks of others.
+    if (resources.markBytes >= marksBytesMax && bytes >= marksBytesMax / MARKS_SHARES) {
       coverageProbe("index: marks overflow");
       return this.#slots.add({ from: slot, to: slot });
     }
     this.#marks.add(slot, key, existed);
+    this.#countMarks(keys.memoryBytes - bytes);
     if (this.#marks.size === dueMarks) this.wake();
+  }
+
+  #countMarks(bytes: number): void {
+    this.#markBytes += bytes;
+    this.#shard.node.indexing.markBytes += bytes;
   }
 
   get slowsWrites(): boolean {
@@ -160,6 +178,7 @@ export class LocalIndex {
     this.#tailSinceMs = covers(this.#storing, this.#read) ? undefined : (this.#tailSinceMs ?? nowMs);
     this.#isTailOld = nowMs - (this.#tailSinceMs ?? nowMs) >= limits.tailMs;
     this.#hasOldMarks = this.#marks.size > 0;
+    this.#indexedShare = undefined;
     this.#segments.maintain();
     if (this.#hasOldMarks || this.#isStoreDue || this.#dirtyRun !== undefined || this.#onProgress !== undefined)
       this.wake();
@@ -181,6 +200,7 @@ export class LocalIndex {
     this.#task?.cancel();
     this.#segments.stop();
     node.indexing.tails.delete(this);
+    this.#countMarks(-this.#markBytes);
     for (const request of [...this.#cut.splice(0), ...this.#requests]) request.onView(undefined);
     this.#requests.clear();
     releaseAll(this.#segments.all);
@@ -195,6 +215,11 @@ export class LocalIndex {
 
   get indexedShare(): number {
     if (!this.isBuilding) return 1;
+    this.#indexedShare ??= this.#measureShare();
+    return this.#indexedShare;
+  }
+
+  #measureShare(): number {
     const { source } = this.#shard;
     let [indexed, all] = [0, 0];
     for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
@@ -341,6 +366,7 @@ export class LocalIndex {
   *#readMarks(): Work {
     const end = this.#marks.end;
     const marked = this.#marks.beginRound();
+    const bytes = this.#markBytes;
     const { records, hashes } = marked.keys;
     this.#hasOldMarks = false;
     this.#shard.wake();
@@ -351,6 +377,7 @@ export class LocalIndex {
     };
     yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#commitIfFull);
     this.#marks.endRound();
+    this.#countMarks(-bytes);
     this.#read = { ...this.#read, ...end };
   }
 
@@ -362,6 +389,8 @@ export class LocalIndex {
     }
     const { node, source } = this.#shard;
     if (node.isDiskNearlyFull() && source.keysInSlot(run.from as Slot) > 0) return false;
+    // A scan yields long before a backlog would slow the clients' writes.
+    if (this.#memoryBytes >= node.indexing.tailBytes || this.#segments.backlog >= SCAN_BACKLOG_MAX) return false;
     this.#marks.open.overlapsScan = true;
     const { schema, options } = this;
     const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#commitIfFull };

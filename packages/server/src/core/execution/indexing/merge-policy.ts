@@ -4,7 +4,7 @@ import type { IndexLimits } from "./limits.ts";
 /** A document counts once for each of these bytes that it has, and at least once. */
 const WEIGHT_BYTES = 512;
 
-function weightOf(state: SegmentState): number {
+export function weightOf(state: SegmentState): number {
   const { documents, bytes } = state.segment.header;
   return liveCountOf(state) * Math.max(1, bytes / documents / WEIGHT_BYTES);
 }

@@ -6,7 +6,8 @@ import type { IndexedShard } from "./services.ts";
 export const MISSED = -1;
 /** The rows of this many keys are fetched together. */
 const CHUNK_KEYS = 512;
-/** One fetch reads about this much. */
+/** One fetch asks for about this many rows, and reads about this much. */
+const FETCH_ROWS = 1_024;
 const FETCH_BYTES: number = 4 * 1024 * 1024;
 /** The work between two yields. */
 const STEP_BYTES: number = 128 * 1024;
@@ -16,12 +17,11 @@ const STEP_BYTES: number = 128 * 1024;
  * key from the shard's source, and returns its cost in bytes, or MISSED. `between` runs at each yield.
  */
 export function* readDocuments(
-  { node, keyspace, source }: IndexedShard,
+  shard: IndexedShard,
   count: number,
   attempt: (index: number) => number,
   between?: () => Work | undefined,
 ): Work {
-  const stepBytes = Math.min(STEP_BYTES, node.admission.limits.sliceBytes);
   const held = { pins: [] as Pins[], hasEnded: false };
   const release = (kept: number): void => {
     for (const pins of held.pins.splice(0, held.pins.length - kept)) pins.release();
@@ -29,35 +29,21 @@ export function* readDocuments(
   try {
     for (let from = 0; from < count; from += CHUNK_KEYS) {
       let pending = Array.from({ length: Math.min(CHUNK_KEYS, count - from) }, (_, at) => from + at);
-      while (pending.length > 0) {
-        const missed: number[] = [];
-        const rows: RowToFetch[] = [];
-        for (let next = 0; next < pending.length; ) {
-          let bytes = 0;
-          keyspace.withoutCountingAccesses(() => {
-            for (; next < pending.length && bytes < stepBytes; next += 1) {
-              const cost = attempt(pending[next] as number);
-              bytes += cost === MISSED ? 1_024 : cost;
-              if (cost !== MISSED) continue;
-              missed.push(pending[next] as number);
-              for (const row of source.missingRows) rows.push(row);
-            }
-          });
-          yield bytes;
-          const work = between?.();
-          if (work !== undefined) yield* work;
-        }
-        // A value with pages needs several fetches. Their rows stay until some key has succeeded.
-        if (missed.length < pending.length) release(missed.length === 0 ? 0 : Math.min(1, held.pins.length));
-        pending = missed;
-        if (missed.length === 0) break;
+      for (let keysMax = CHUNK_KEYS; pending.length > 0; ) {
+        const { left, rows } = yield* attemptSome(shard, pending, keysMax, attempt, between);
+        // A value with pages needs several fetches. Their rows stay until some key has succeeded, so fewer keys go on.
+        const hasSucceeded = left.length < pending.length;
+        if (hasSucceeded) release(left.length === 0 ? 0 : Math.min(1, held.pins.length));
+        keysMax = hasSucceeded || held.pins.length === 0 ? Math.min(CHUNK_KEYS, 2 * keysMax) : Math.ceil(keysMax / 4);
+        pending = left;
+        if (rows.length === 0) continue;
         yield (resume) => {
           const done = (pins: Pins): void => {
             if (held.hasEnded) return pins.release();
             held.pins.push(pins);
             resume();
           };
-          keyspace.fetch(rows, done, "now", { bytesLeft: FETCH_BYTES });
+          shard.keyspace.fetch(rows, done, "now", { bytesLeft: FETCH_BYTES });
         };
       }
     }
@@ -65,4 +51,34 @@ export function* readDocuments(
     held.hasEnded = true;
     release(0);
   }
+}
+
+/** Attempts the first keys. Returns the keys that are left, and the rows that they have missed. */
+function* attemptSome(
+  { node, keyspace, source }: IndexedShard,
+  pending: readonly number[],
+  keysMax: number,
+  attempt: (index: number) => number,
+  between: (() => Work | undefined) | undefined,
+): Work<{ left: number[]; rows: RowToFetch[] }> {
+  const [missed, rows]: [number[], RowToFetch[]] = [[], []];
+  const stepBytes = Math.min(STEP_BYTES, node.admission.limits.sliceBytes);
+  let next = 0;
+  const hasMore = (): boolean => next < pending.length && missed.length < keysMax && rows.length < FETCH_ROWS;
+  while (hasMore()) {
+    let bytes = 0;
+    keyspace.withoutCountingAccesses(() => {
+      for (; hasMore() && bytes < stepBytes; next += 1) {
+        const cost = attempt(pending[next] as number);
+        bytes += cost === MISSED ? 1_024 + source.workBytes : cost;
+        if (cost !== MISSED) continue;
+        missed.push(pending[next] as number);
+        for (const row of source.missingRows) rows.push(row);
+      }
+    });
+    yield bytes;
+    const work = between?.();
+    if (work !== undefined) yield* work;
+  }
+  return { left: missed.concat(pending.slice(next)), rows };
 }

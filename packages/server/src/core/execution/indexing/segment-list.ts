@@ -11,7 +11,7 @@ import {
   type Work,
 } from "../../segments/index.ts";
 import type { SegmentFile } from "../../storage/store/index.ts";
-import { chooseMerge } from "./merge-policy.ts";
+import { chooseMerge, weightOf } from "./merge-policy.ts";
 import type { IndexingNode } from "./services.ts";
 import { Task } from "./task.ts";
 
@@ -79,13 +79,17 @@ export class SegmentList {
     return this.#jobs.some(({ result }) => result !== undefined);
   }
 
+  /** How far merges on disk are behind. At 1, the tail waits for them. */
+  get backlog(): number {
+    if (this.#jobs.every((job) => job === this.#tailJob)) return 0;
+    const { finalDocuments, mergeFactor } = this.#node.indexing.limits;
+    const small = this.all.filter((state) => state.file !== undefined && weightOf(state) < finalDocuments);
+    return small.length / (MERGE_BACKLOG_FACTOR * mergeFactor);
+  }
+
   /** Whether `store` may be called now. */
   get mayStore(): boolean {
-    if (this.#tailJob !== undefined) return false;
-    const { limits } = this.#node.indexing;
-    const small = this.all.filter((state) => state.file !== undefined && liveCountOf(state) < limits.finalDocuments);
-    const isMerging = this.#jobs.length > 0;
-    return !isMerging || small.length < MERGE_BACKLOG_FACTOR * limits.mergeFactor;
+    return this.#tailJob === undefined && this.backlog < 1;
   }
 
   /** `states` has the segments of `all` in their order, with their new dead sets. */

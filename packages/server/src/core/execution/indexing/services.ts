@@ -30,6 +30,8 @@ export class IndexResources implements IndexingCounts {
   readonly searches: Permits = new Permits(RUNNING_SEARCHES_MAX);
   /** The indexes whose tails are not empty. */
   readonly tails: Set<object> = new Set();
+  /** The memory of all marked keys. */
+  markBytes = 0;
   searchBytes = 0;
   restarts = 0;
   pausedMs = 0;

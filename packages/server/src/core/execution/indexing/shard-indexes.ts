@@ -58,14 +58,49 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     this.source = source;
     this.wake = wake;
     this.#database = source.database;
-    for (const root of node.store.indexes.rootsOf(keyspace).slice()) {
+    for (const root of node.store.indexes.rootsOf(keyspace).slice())
+      if (!this.#load(root)) node.store.indexes.dropRoot(keyspace, root);
+    this.sync();
+  }
+
+  /** Returns false if the stored index is outdated or unusable. */
+  #load(root: IndexRoot): boolean {
+    try {
       const stored = root.takeStored();
       const loaded = stored && loadIndex(this, stored);
-      const schema = source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
-      if (schema === undefined || this.#indexOf(schema) !== undefined) node.store.indexes.dropRoot(keyspace, root);
-      else this.#open(schema, root, loaded);
+      const schema = this.source.definitions.find((definition) => definition.schema.id === loaded?.schemaId)?.schema;
+      if (schema === undefined || this.#indexOf(schema) !== undefined) return false;
+      this.#open(schema, root, loaded);
+      return true;
+    } catch (error) {
+      this.node.exceptions.contain(error, "read", "indexing", this.keyspace.group);
+      return false;
     }
-    this.sync();
+  }
+
+  /** Tries again after an error, until the index counts as failed. */
+  #create(schema: Schema): void {
+    const { indexes } = this.node.store;
+    while (this.#indexOf(schema) === undefined && !this.#hasFailed(schema)) {
+      const root = indexes.createRoot(this.keyspace);
+      try {
+        this.#open(schema, root, undefined);
+      } catch (error) {
+        indexes.dropRoot(this.keyspace, root);
+        this.#recordError(schema, error);
+      }
+    }
+  }
+
+  /** Runs a step of each index outside its tasks, where an exception would end the node. */
+  #forEach(step: (index: LocalIndex) => void): void {
+    for (const index of this.#indexes) {
+      try {
+        if (!index.isStopped) step(index);
+      } catch (error) {
+        this.#onError(index, error);
+      }
+    }
   }
 
   #indexOf({ id }: Schema): LocalIndex | undefined {
@@ -94,11 +129,8 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     if (database !== this.#database) for (const index of this.#indexes) this.#drop(index);
     this.#definitions = definitions;
     this.#database = database;
-    const { env, store } = this.node;
-    for (const { schema } of definitions) {
-      if (this.#indexOf(schema) === undefined && !this.#hasFailed(schema))
-        this.#open(schema, store.indexes.createRoot(this.keyspace), undefined);
-    }
+    const { env } = this.node;
+    for (const { schema } of definitions) this.#create(schema);
     const used = new Set(definitions.map(({ schema }) => schema.id));
     for (const index of this.#indexes) {
       if (used.has(index.schema.id)) this.#unusedSinceMs.delete(index);
@@ -142,13 +174,13 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
 
   tick(nowMs: number): void {
     for (const [index, sinceMs] of this.#unusedSinceMs)
-      if (nowMs - sinceMs >= this.node.indexing.limits.unusedMs) this.#drop(index);
+      if (nowMs - sinceMs >= this.node.indexing.limits.unusedMs || index.isBuilding) this.#drop(index);
     for (const [id, { lastMs }] of this.#errors) {
       if (nowMs - lastMs < FAILED_MS) continue;
       this.#errors.delete(id);
       this.#reopen();
     }
-    for (const index of this.#indexes) index.tick(nowMs);
+    if (this.#indexes.length > 0) this.#forEach((index) => index.tick(nowMs));
     this.searches.tick(nowMs);
     if (this.#tickWaiters.length > 0) for (const resume of this.#tickWaiters.splice(0)) resume();
   }
@@ -158,7 +190,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   }
 
   onFreeze(): void {
-    for (const index of this.#indexes) index.onFreeze();
+    this.#forEach((index) => index.onFreeze());
   }
 
   /** Deletes the indexes, because the replica's state is replaced or discarded, or the replica has failed. */
@@ -171,25 +203,29 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
   // --- Errors and the status
 
   #onError(index: LocalIndex, error: unknown): void {
+    this.#recordError(index.schema, error);
+    this.#drop(index);
+    this.#reopen();
+  }
+
+  #recordError({ id }: Schema, error: unknown): void {
     const { env, exceptions } = this.node;
     const { group } = this.keyspace;
     const isCorrupt = error instanceof CorruptSegment;
     const text = isCorrupt
       ? `its data is corrupt: ${error.message}`
       : exceptions.contain(error, "read", "indexing", group).text;
-    const count = (this.#errors.get(index.schema.id)?.count ?? 0) + 1;
-    this.#errors.set(index.schema.id, { count, lastMs: env.monotonicMs(), text });
+    const count = (this.#errors.get(id)?.count ?? 0) + 1;
+    this.#errors.set(id, { count, lastMs: env.monotonicMs(), text });
     coverageProbe("index: discarded after an error");
     this.node.indexing.discards += 1;
-    const definitions = this.source.definitions.filter(({ schema }) => schema.id === index.schema.id);
+    const definitions = this.source.definitions.filter(({ schema }) => schema.id === id);
     const names = definitions.map(({ name }) => printableName(name)).join(", ");
     const [kind, next] =
       count < ERRORS_MAX
         ? (["index-discarded", "now"] as const)
         : (["index-failed", `in ${FAILED_MS / 60_000} minutes`] as const);
     recordEvent(env, { kind, group, text: `An index was discarded, and is rebuilt ${next}: ${names}`, error: text });
-    this.#drop(index);
-    this.#reopen();
   }
 
   #reopen(): void {

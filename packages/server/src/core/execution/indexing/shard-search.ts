@@ -5,8 +5,11 @@ import {
   type Document,
   Extractor,
   type Hit,
+  parseSearchOptions,
+  type Query,
   SearchError,
   type SearchOptions,
+  upperBoundOf,
 } from "../../search/index.ts";
 import {
   CorruptSegment,
@@ -14,6 +17,7 @@ import {
   hashOf,
   hitsOf,
   MemoryBlocks,
+  matchingAmong,
   type SearchMemory,
   Segment,
   SegmentBuilder,
@@ -34,6 +38,14 @@ import type { IndexedShard } from "./services.ts";
 /** After this many attempts whose results have changed, a search pauses applying. After the second number it fails. */
 const UNPAUSED_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 5;
+
+/** A search that has met too many expired fields tries again after this many ticks. */
+const EXPIRY_WAIT_TICKS = 4;
+/** The memory of an argument besides its bytes, and the memory and the work of compiling one of its bytes. */
+const ARGUMENT_BYTES = 8;
+const COMPILED_BYTES_FACTOR = 16;
+const COMPILING_COST_FACTOR = 128;
+const SHORT_QUERY_BYTES = 4_096;
 
 const KEPT_CHANGING = noEffectError(
   "TRYAGAIN",
@@ -67,12 +79,16 @@ export class ShardSearch implements SearchMemory {
   readonly #shard: SearchedShard;
   readonly #request: SearchRequest;
   readonly #clockMs: number;
+  readonly #argumentBytes: number;
   #bytes = 0;
+  /** The last attempt has met too many expired fields. */
+  #awaitsExpiry = false;
 
-  constructor(shard: SearchedShard, request: SearchRequest, options: SearchOptions, clockMs: number) {
+  constructor(shard: SearchedShard, request: SearchRequest, args: readonly Uint8Array[], clockMs: number) {
     this.#shard = shard;
     this.#request = request;
-    this.options = options;
+    this.options = parseSearchOptions(args);
+    this.#argumentBytes = args.reduce((sum, { length }) => sum + length + ARGUMENT_BYTES, 0);
     this.#clockMs = clockMs;
   }
 
@@ -84,7 +100,7 @@ export class ShardSearch implements SearchMemory {
     const bytesMax = Math.min(searchBytesMax, REPLY_BYTES_MAX);
     if (this.#bytes > bytesMax)
       throw new SearchError(
-        `ERR the search needs more than ${bytesMax} bytes of memory; lower LIMIT, or RETURN fewer fields`,
+        `ERR the search needs more than ${bytesMax} bytes of memory; lower LIMIT, RETURN fewer fields, or shorten the query`,
       );
     // Small searches go on, so that one large search cannot make them fail.
     if (resources.searchBytes > searchBytesMax && this.#bytes > searchBytesMax / 128)
@@ -97,19 +113,33 @@ export class ShardSearch implements SearchMemory {
   }
 
   *run(): Work<SearchOutcome> {
+    try {
+      this.reserve(this.#argumentBytes);
+      return yield* this.#runAttempts();
+    } finally {
+      this.release(this.#bytes);
+    }
+  }
+
+  *#runAttempts(): Work<SearchOutcome> {
     const shard = this.#shard;
     for (let attempts = 0; attempts < ATTEMPTS_MAX; ) {
       // A shard without slots gets no changes of the definitions.
       if (shard.source.ownership.report.owned.length === 0) return { reply: NO_SLOTS };
       const index = shard.indexNamed(this.options.index);
       if ("type" in index) return { reply: index };
-      const compiled = compileSearch(this.options, index.schema);
-      // A build can take long, so it is awaited without a permit.
-      if (index.isBuilding) yield* this.#awaitView(index, releaseAll);
-      const outcome = yield* shard.node.indexing.searches.run(
-        this.#attempt(index, compiled, attempts >= UNPAUSED_ATTEMPTS),
-      );
+      // A build can take long, so it is awaited without a permit. An error in a short query is reported before that.
+      if (index.isBuilding) {
+        if (this.#argumentBytes <= SHORT_QUERY_BYTES) compileSearch(this.options, index.schema);
+        yield* this.#awaitView(index, releaseAll);
+      }
+      this.#awaitsExpiry = false;
+      const outcome = yield* shard.node.indexing.searches.run(this.#attempt(index, attempts >= UNPAUSED_ATTEMPTS));
       if (outcome !== undefined) return outcome;
+      if (this.#awaitsExpiry) {
+        for (let left = EXPIRY_WAIT_TICKS; left > 0; left -= 1) yield (resume) => shard.nextTick(resume);
+        continue;
+      }
       coverageProbe("index: search restarts");
       shard.node.indexing.restarts += 1;
       if (!index.isStopped) attempts += 1;
@@ -118,10 +148,13 @@ export class ShardSearch implements SearchMemory {
   }
 
   /** Returns undefined if the search must begin again. */
-  *#attempt(index: LocalIndex, compiled: CompiledSearch, pauses: boolean): Work<SearchOutcome | undefined> {
+  *#attempt(index: LocalIndex, pauses: boolean): Work<SearchOutcome | undefined> {
     const shard = this.#shard;
     const held: { segments: readonly ListedSegment[] } = { segments: [] };
     try {
+      this.reserve(COMPILED_BYTES_FACTOR * this.#argumentBytes);
+      const compiled = compileSearch(this.options, index.schema);
+      yield COMPILING_COST_FACTOR * this.#argumentBytes;
       while (pauses && !shard.pause.join(this)) yield (resume) => shard.nextTick(resume);
       const view = yield* this.#awaitView(index, (segments) => {
         held.segments = segments;
@@ -134,7 +167,7 @@ export class ShardSearch implements SearchMemory {
     } finally {
       shard.pause.leave(this);
       releaseAll(held.segments);
-      this.release(this.#bytes);
+      this.release(this.#bytes - this.#argumentBytes);
     }
   }
 
@@ -175,10 +208,10 @@ export class ShardSearch implements SearchMemory {
     if (moment.isBlockedByLock) return { reply: NO_SLOTS, isBlockedByLock: true };
     const { schema, options, schemaChecksum } = index;
     const slots = moment.slots.foreign.length === 0 ? undefined : ownedSlotsOf(moment);
-    const states =
-      schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, moment, segments, slots) : segments;
-    if (states === undefined) return undefined;
     const { sortField, query } = compiled;
+    const states =
+      schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, query, moment, segments, slots) : segments;
+    if (states === undefined) return undefined;
     const { offset, count, isDescending, hasContent } = this.options;
     const field =
       sortField === undefined
@@ -208,10 +241,11 @@ export class ShardSearch implements SearchMemory {
 
   /**
    * A hash stays indexed with an expired field until that is deleted. For this search, a segment with the live fields
-   * replaces the documents of such hashes.
+   * replaces the documents of such hashes, as far as they may match. If they are many, the search waits for the deletions.
    */
   *#withCurrentHashes(
     index: LocalIndex,
+    query: Query,
     moment: Moment,
     segments: readonly SegmentState[],
     slots: Uint8Array | undefined,
@@ -220,7 +254,11 @@ export class ShardSearch implements SearchMemory {
     const hits: Hit[] = [];
     for (const state of segments) {
       const { segment, dead } = state;
-      const expired = yield* withExpiredFields(state, moment.expiry.cutoffMs);
+      let expired = yield* withExpiredFields(state, moment.expiry.cutoffMs);
+      if (expired.length > 0)
+        expired = yield* matchingAmong(state, expired, upperBoundOf(query, index.schema), index.options.seed, this);
+      this.#awaitsExpiry = hits.length + expired.length > this.#shard.node.indexing.limits.expiredHashesMax;
+      if (this.#awaitsExpiry) return undefined;
       states.push(expired.length === 0 ? state : { segment, dead: dead.with(expired) });
       if (expired.length === 0) continue;
       this.reserve(512 * expired.length);

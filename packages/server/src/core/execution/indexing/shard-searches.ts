@@ -1,5 +1,5 @@
 import { smallCopy } from "../../base/index.ts";
-import { parseSearchOptions, SearchError } from "../../search/index.ts";
+import { SearchError } from "../../search/index.ts";
 import type { Work } from "../../segments/index.ts";
 import { noEffectError, type Reply, searchError } from "../commands/index.ts";
 import {
@@ -61,9 +61,9 @@ export class ShardSearches {
   }
 
   *#run(polled: Polled, request: SearchRequest, args: readonly Uint8Array[], clockMs: number): Work {
-    const options = parseSearchOptions(args);
-    polled.indexName = options.index;
-    this.#deliver(request.id, polled, yield* new ShardSearch(this.#shard, request, options, clockMs).run());
+    const search = new ShardSearch(this.#shard, request, args, clockMs);
+    polled.indexName = search.options.index;
+    this.#deliver(request.id, polled, yield* search.run());
   }
 
   #deliver(id: string, polled: Polled, outcome: SearchOutcome | undefined): void {

@@ -121,6 +121,7 @@ export class DocumentSource {
     if (row !== undefined) return row !== null && isOfType(row, keyType) ? row : null;
     const kind = keyspace.kindOf(storedSlot, key);
     if (kind !== undefined && !isOfType({ kind }, keyType)) return null;
+    this.workBytes = 0;
     this.missingRows = [{ slot: storedSlot, key: context.latin1(key) }];
     return undefined;
   }

@@ -176,6 +176,7 @@ test.each([
   ["parentheses and negations", "(((((@n:[1 1])))))".repeat(CLAUSES_MAX), ""],
   ["levels", `${"-(@t:{a} ".repeat(65)}${")".repeat(65)}`, ""],
   ["tags in a query", `@t:{a${"|a".repeat(QUERY_VALUES_MAX)}}`, ""],
+  ["bytes in a tag", `@t:{${"a".repeat(32 * 1024 + 1)}}`, ""],
   ["tags with wildcards", "@t:{a*} ".repeat(PATTERNS_MAX + 1), ""],
   ["bytes from a tag's first wildcard", `@t:{*${"a".repeat(255)}}`, ""],
   ["bytes from a tag's first wildcard", `@t:{w'${"?".repeat(256)}'}`, ""],

@@ -4,7 +4,7 @@ import { ByteWriter, EMPTY_BYTES } from "../../base/index.ts";
 import { Char } from "../../json/index.ts";
 import { foldCase, mayNeedFolding } from "../case-folding.ts";
 import { checkLimit } from "../errors.ts";
-import { PATTERN_TAIL_BYTES_MAX, PATTERNS_MAX, QUERY_BYTES_MAX, QUERY_VALUES_MAX } from "../limits.ts";
+import { PATTERN_TAIL_BYTES_MAX, PATTERNS_MAX, QUERY_BYTES_MAX, QUERY_VALUES_MAX, TERM_BYTES_MAX } from "../limits.ts";
 import { type Field, hasFlag, SearchError, type TermPattern } from "../model.ts";
 import { isMissingTerm } from "../terms.ts";
 import { ANY_CHARACTER, ANY_TEXT, patternOf } from "./pattern.ts";
@@ -53,6 +53,7 @@ export class TagReader {
         const isSuffix = scanner.take("*");
         this.#readText();
         const text = this.#copyOfText(folds);
+        checkLimit(text.length, TERM_BYTES_MAX, "bytes in a tag");
         const isPrefix = scanner.take("*");
         if (isSuffix || isPrefix) this.#addAffix(list, text, isSuffix, isPrefix);
         else if (text.length > 0 || field === undefined || hasFlag(field, "INDEXEMPTY")) addTerm(list, text);

@@ -48,6 +48,7 @@ export class IndexRequest extends InFlightRequest {
       resp: client.resp,
       isUnwanted: () => this.unwanted,
       mayBeUnwanted: () => client.isHalfClosed,
+      isRestricted: () => client.user?.keys !== undefined,
       checkPrefixes: (prefixes, writes) => checkPrefixes(client, this.#shared, prefixes, writes),
     };
   }

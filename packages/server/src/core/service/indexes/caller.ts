@@ -7,6 +7,8 @@ export interface IndexCaller {
   readonly isUnwanted: () => boolean;
   /** The client has closed its side of the connection. */
   readonly mayBeUnwanted: () => boolean;
+  /** The user may not use all keys. */
+  readonly isRestricted: () => boolean;
   /** Returns an error unless the user may now read all keys with these prefixes, and with `writes` change them. */
   readonly checkPrefixes: (prefixes: readonly string[], writes: boolean) => ErrorReply | undefined;
 }

@@ -154,6 +154,12 @@ test("DD deletes more documents than a search lists, and ends although a writer 
   expect([...node.rows.keys()].filter((key) => !key.includes("new"))).toEqual(["other"]);
 });
 
+test("DD deletes nothing if the name has been given to an index of other keys", () => {
+  const { client, node, shards } = indexedWorld(20);
+  shards.prefixes = [""];
+  expect([ask(client, "FT.DROPINDEX i DD"), node.rows.size]).toEqual([expect.stringMatching(/^-Unknown Index/), 20]);
+});
+
 test("DD that fails after a deletion does not deny it, and keeps the index", () => {
   const { client, node } = indexedWorld(20);
   const { reply } = node;
@@ -264,4 +270,12 @@ test("a search shows in MONITOR, the slow log and the statistics, and is not tra
   expect(ask(writer, "INFO commandstats")).toContain("cmdstat_ft.search:calls=1,");
   node.iterate();
   expect(ask(writer, "INFO stats")).toContain("tracking_total_keys:0");
+});
+
+test("a user without the prefixes is refused before any shard searches", () => {
+  const run = indexedWorld(3);
+  const user = loginWith(run, "+@all ~mine:*");
+  run.node.executed.length = 0;
+  expect(ask(user, "FT.SEARCH i *")).toEqual(DENIED);
+  expect(run.node.executed).toEqual([indexCatalog.describe.name]);
 });

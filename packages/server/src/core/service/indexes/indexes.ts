@@ -97,7 +97,14 @@ export class Indexes {
       buildWaitMs: BUILD_WAIT_MS,
       newReply: (total) => builder(total, withSortKeys),
     };
-    this.#run(plan, caller, done);
+    if (!caller.isRestricted()) return this.#run(plan, caller, done);
+    // Results name their prefixes. But a shard's error, or the time that it takes, would also show what matches.
+    findIndex(this.#node, args[0] as Uint8Array, (index) => {
+      if (index === undefined || "type" in index) return done(index ?? searchError(`${options.index}: no such index`));
+      const denied = caller.checkPrefixes(index.schema.prefixes, false);
+      if (denied === undefined) this.#run(plan, caller, done);
+      else done(denied);
+    });
   }
 
   info(name: Uint8Array, caller: IndexCaller, done: Done): void {
@@ -129,14 +136,13 @@ export class Indexes {
     const dropNow = (then: Done): void => this.change(dropCommand(name, caller.client.user), caller.client, then);
     findIndex(this.#node, name, (index) => {
       if (index === undefined || "type" in index) return done(index ?? NO_INDEX_TO_DROP);
-      const isRestricted = caller.client.user?.keys !== undefined;
-      const denied = isRestricted ? caller.checkPrefixes(index.schema.prefixes, deletesDocuments) : undefined;
+      const denied = caller.isRestricted() ? caller.checkPrefixes(index.schema.prefixes, deletesDocuments) : undefined;
       if (denied !== undefined) return done(denied);
       if (!deletesDocuments) return dropNow(done);
       const outcome = new Outcome("write");
       const finish = (reply: Reply): void =>
         done(reply.type === "error" ? outcome.finalReply(reply, partlyDeleted(reply)) : reply);
-      this.#deleteDocuments(name, caller, outcome, (error) => {
+      this.#deleteDocuments(name, index.schema.prefixes, caller, outcome, (error) => {
         if (error === undefined) dropNow(finish);
         else finish(isNoSuchIndex(error) ? NO_INDEX_TO_DROP : error);
       });
@@ -145,16 +151,17 @@ export class Indexes {
 
   #deleteDocuments(
     name: Uint8Array,
+    prefixes: readonly string[],
     caller: DroppingCaller,
     outcome: Outcome,
     done: (error: ErrorReply | undefined) => void,
   ): void {
-    let prefixes: readonly string[] = [];
     const searcher: IndexCaller = {
       ...caller,
       checkPrefixes(found) {
-        prefixes = found;
-        return caller.checkPrefixes(found, true);
+        // The name may have been given to an index of other keys meanwhile.
+        const isSame = found.length === prefixes.length && found.every((prefix, at) => prefix === prefixes[at]);
+        return isSame ? caller.checkPrefixes(found, true) : NO_INDEX_TO_DROP;
       },
     };
     const deps = {

@@ -41,7 +41,7 @@
 
 export { PREFIX_BYTES, RowClass } from "./engine-format.ts";
 export type { IndexRoot, StoredIndex } from "./indexes/index-root.ts";
-export type { SegmentFile } from "./indexes/segment-file.ts";
+export { SegmentFile } from "./indexes/segment-file.ts";
 export { PACKED_HEADER_BYTES, PackedRowCursor } from "./packed-rows.ts";
 export type { KeyedRow, KeyedRows, PageName, PinnedRows, RawRow, RawRows } from "./pinned-rows.ts";
 export { successor } from "./range-reader.ts";

@@ -21,6 +21,7 @@ const handlerOf =
       resp: client.resp,
       isUnwanted: () => client.closed,
       mayBeUnwanted: () => client.isHalfClosed,
+      isRestricted: () => client.user?.keys !== undefined,
       checkPrefixes: (prefixes: readonly string[], writes: boolean) => checkPrefixes(client, shared, prefixes, writes),
       recheck: () => checkPermission(client, shared, spec, args) ?? checkReadOnly(client, shared.node, spec, args),
     };

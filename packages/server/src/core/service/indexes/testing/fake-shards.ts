@@ -23,6 +23,7 @@ export class FakeShards {
   before: ((shard: GroupId) => Reply | undefined) | undefined;
   /** The slots that a shard owns, if they differ from those in the node's map. */
   readonly slots: Map<number, readonly SlotRange[]> = new Map();
+  prefixes: readonly string[] = ["d:"];
   readonly checksums: Map<number, number> = new Map();
   readonly statuses: Map<number, Partial<IndexStatus>> = new Map();
   readonly #node: World["node"];
@@ -67,7 +68,7 @@ export class FakeShards {
     return encodeShardResult({
       slots,
       schemaChecksum: this.checksums.get(shard) ?? 0,
-      prefixes: ["d:"],
+      prefixes: this.prefixes,
       total: all.length,
       hits,
       contents: wanted.map(({ payload }) => array([bulkText("n"), bulk(payload)])),

@@ -40,7 +40,7 @@ export const NO_INDEX_TO_DROP: ErrorReply = searchError("Unknown Index name");
 /** The first sentence is that of Redis. */
 export const INDEX_DENIED: ErrorReply = errorReply(
   "NOPERM",
-  "User does not have the required permissions to query the index. The user's key patterns must cover all of its prefixes",
+  "User does not have the required permissions to query the index. The user's key patterns must cover all of its prefixes, and for DD allow writes",
 );
 const TOO_MANY = err(`a cluster may have ${INDEXES_MAX} indexes. Remove unused ones with FT.DROPINDEX`);
 const TOO_LARGE = err(

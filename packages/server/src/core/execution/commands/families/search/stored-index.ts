@@ -2,8 +2,8 @@ import { compareBytes, latin1 } from "../../../../base/index.ts";
 import { type IndexDefinition, parseDefinition, type Schema } from "../../../../search/index.ts";
 
 /**
- * A definition in the catalog. Its schema is parsed at the first use. Applying an entry never needs the schema, so a
- * fault of the parser cannot stop a shard.
+ * A definition in the catalog. Its schema is parsed at the first use, from arguments that the client's node and the
+ * coordinator have already parsed.
  */
 export class StoredIndex implements IndexDefinition {
   readonly name: string;
