@@ -151,6 +151,8 @@ export class SimHost {
   onEnded: (() => void) | undefined;
   /** Each is called with the node of every new process, before that accepts clients. */
   readonly onNode: ((node: Node, process: SimProcess) => void)[] = [];
+  /** Each is called with the engine of every new process, before its first request. */
+  readonly onEngine: ((engine: ObservedEngine) => void)[] = [];
   readonly #options: SimHostOptions;
   readonly #world: World;
   readonly #random: Random;
@@ -447,6 +449,7 @@ export class SimHost {
       this.#options.engineKind === "memory" ? this.disk : undefined,
       this.disk.operations,
     );
+    for (const listener of this.onEngine) listener(this.#engine);
     return this.#engine;
   }
 }

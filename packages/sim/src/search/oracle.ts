@@ -88,11 +88,18 @@ export class Oracle {
   readonly #world: World;
   readonly #hosts: readonly SimHost[];
   readonly #isChecked: (slot: Slot, key?: string) => boolean;
+  readonly #isDamaged: (host: SimHost) => boolean;
   readonly #shards: Map<GroupId, ShardRows> = new Map();
   /** By their arguments. */
   readonly #asked: Map<string, Asked> = new Map();
 
-  constructor(world: World, hosts: readonly SimHost[], isChecked: (slot: Slot, key?: string) => boolean) {
+  constructor(
+    world: World,
+    hosts: readonly SimHost[],
+    isChecked: (slot: Slot, key?: string) => boolean,
+    isDamaged: (host: SimHost) => boolean,
+  ) {
+    this.#isDamaged = isDamaged;
     this.#world = world;
     this.#hosts = hosts;
     this.#isChecked = isChecked;
@@ -159,7 +166,8 @@ export class Oracle {
   /** A rebuild would hide a lost block. */
   #checkDiscard({ node: { env } }: ShardIndexes): void {
     const host = this.#hosts.find(({ node }) => node?.env === env);
-    if (host?.mayHaveLostData === false) throw new Violation("only an index on a corrupt disk is discarded", host.name);
+    if (host !== undefined && !this.#isDamaged(host))
+      throw new Violation("only an index on a corrupt disk is discarded", host.name);
   }
 
   /** A result must hold both at the log time and at the replica's time, because an expired key must never return. */

@@ -11,6 +11,7 @@ import type { Program } from "../transactions/index.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
+import { IndexDamage } from "./damage.ts";
 import { SearchHistory, type Span } from "./history.ts";
 import { leakOf } from "./leaks.ts";
 import { Oracle } from "./oracle.ts";
@@ -38,6 +39,7 @@ export class SearchWorkload implements Workload {
   readonly #world: World;
   readonly #random: Random;
   readonly #oracle: Oracle;
+  readonly #damage: IndexDamage;
   readonly #isAlone: boolean;
   readonly #runners: ProgramRunner[] = [];
   #isStopped = false;
@@ -49,7 +51,10 @@ export class SearchWorkload implements Workload {
     this.#random = world.random.stream("search");
     this.#isAlone = profile.search === "alone";
     const slots = new Set(HASH_TAGS.map(slotOf));
-    this.#oracle = new Oracle(world, hosts, (slot, key) => key?.startsWith(KEY_PREFIX) ?? slots.has(hashSlotOf(slot)));
+    const isChecked = (slot: Slot, key?: string): boolean => key?.startsWith(KEY_PREFIX) ?? slots.has(hashSlotOf(slot));
+    const damages = world.random.stream("index damage");
+    this.#damage = new IndexDamage(damages.chance(0.3) ? hosts : [], damages);
+    this.#oracle = new Oracle(world, hosts, isChecked, (host) => host.mayHaveLostData || this.#damage.hasHit(host));
     const delayProbability = this.#random.pick([0, 0.03, 0.2, 0.7]);
     for (const host of hosts) host.onNode.push((node, process) => this.#delayTasks(node, process, delayProbability));
     this.close = this.#oracle.observe();
@@ -192,6 +197,7 @@ export class SearchWorkload implements Workload {
 
   stop(): void {
     this.#isStopped = true;
+    this.#damage.isOver = true;
   }
 
   finish(): void {
