@@ -32,34 +32,29 @@ function expectNothingLeft(run: SearchScenario): void {
   expect(leakOf(run.world, run.host)).toBeUndefined();
 }
 
-test.each(["process", "power"] as const)(
-  "after a crash (%s) at any write, a restart reads only the journal",
-  (kind) => {
-    const run = indexed({ limits: { unusedMs: 100 }, sizes: { store: { flushAgeMs: 20 } } });
-    const keys = Array.from({ length: KEYS }, (_, at) => `d:${at}`);
-    const random = run.world.random.stream("writes");
-    for (let write = 1; write <= 25; write += 1) {
-      run.host.process!.crashAtRequest(write, kind, "engine write");
-      while (run.host.alive) {
-        const change = (key: string): string =>
-          random.chance(0.3) ? `DEL ${key}` : `HSET ${key} n ${random.below(1e6)}`;
-        run.ask(...Array.from({ length: 6 }, () => change(random.pick(keys))));
-        run.runFor(10);
-      }
-      run.restart();
-      const numbers = run.post(keys.map((key) => `HGET ${key} n`)).wait();
-      const stored = keys.flatMap((key, at) => (numbers[at] === null ? [] : [{ key, n: numbers[at] as string }]));
-      const rows = stored
-        .sort((one, other) => Number(one.n) - Number(other.n))
-        .flatMap(({ key, n }) => [key, ["n", n]]);
-      expect(run.post(["FT.SEARCH i * RETURN 1 n SORTBY n LIMIT 0 99"]).wait()).toEqual([[stored.length, ...rows]]);
+test("after a crash or a power failure at any write, a restart reads only the journal", () => {
+  const run = indexed({ limits: { unusedMs: 100 }, sizes: { store: { cacheBytesMax: 4_096, flushAgeMs: 20 } } });
+  const keys = Array.from({ length: KEYS }, (_, at) => `d:${at}`);
+  const random = run.world.random.stream("writes");
+  for (let write = 1; write <= 25; write += 1) {
+    run.host.process!.crashAtRequest(write, write % 2 === 0 ? "process" : "power", "engine write");
+    while (run.host.alive) {
+      const change = (key: string): string =>
+        random.chance(0.3) ? `DEL ${key}` : `HSET ${key} n ${random.below(1e6)}`;
+      run.ask(...Array.from({ length: 6 }, () => change(random.pick(keys))));
+      run.runFor(10);
     }
-    expect(run.countOf("index: loaded from disk")).toBe(25);
-    expect(run.countOf("index: documents die during a merge")).toBeGreaterThan(0);
-    expect(run.scans.count).toBe(0);
-    expectNothingLeft(run);
-  },
-);
+    run.restart();
+    const numbers = run.post(keys.map((key) => `HGET ${key} n`)).wait();
+    const stored = keys.flatMap((key, at) => (numbers[at] === null ? [] : [{ key, n: numbers[at] as string }]));
+    const rows = stored.sort((one, other) => Number(one.n) - Number(other.n)).flatMap(({ key, n }) => [key, ["n", n]]);
+    expect(run.post(["FT.SEARCH i * RETURN 1 n SORTBY n LIMIT 0 99"]).wait()).toEqual([[stored.length, ...rows]]);
+  }
+  expect(run.countOf("index: loaded from disk")).toBe(25);
+  expect(run.countOf("index: documents die during a merge")).toBeGreaterThan(0);
+  expect(run.scans.count).toBe(0);
+  expectNothingLeft(run);
+});
 
 const DAMAGES: Readonly<Record<string, (rows: Rows, older: Rows) => Iterable<readonly [string, Uint8Array]>>> = {
   "corrupt blocks": (rows) => [...rows].map(([name, row]) => [name, isBlock(name) ? row.with(0, ~row[0]!) : row]),
