@@ -11,7 +11,7 @@ const TAGS = ["thread_id", "checkpoint_ns", "checkpoint_id", "parent_checkpoint_
 const NUMBERS = ["checkpoint_ts", "step"];
 
 export const createIndex = (name: string): string[] => [
-  ...["FT.CREATE", name, "ON", "JSON", "PREFIX", "1", "checkpoint:", "SCHEMA"],
+  ...`FT.CREATE ${name} ON JSON PREFIX 1 checkpoint: SCHEMA`.split(" "),
   ...TAGS.flatMap((field) => [`$.${field}`, "AS", field, "TAG"]),
   ...NUMBERS.flatMap((field) => [`$.${field}`, "AS", field, "NUMERIC"]),
 ];
@@ -47,8 +47,10 @@ export const lookupOf = (index: string, thread: number): string[] => ["FT.SEARCH
 
 /** Like `lookupOf`, with a second tag that all checkpoints have, and the latest first. */
 export const historyOf = (index: string, thread: number): string[] => [
-  ...["FT.SEARCH", index, `${threadTagOf(thread)} @checkpoint_ns:{__empty__}`],
-  ...["SORTBY", "checkpoint_ts", "DESC", "LIMIT", "0", "10", "DIALECT", "2"],
+  "FT.SEARCH",
+  index,
+  `${threadTagOf(thread)} @checkpoint_ns:{__empty__}`,
+  ..."SORTBY checkpoint_ts DESC LIMIT 0 10 DIALECT 2".split(" "),
 ];
 
 export async function must(connection: RespConnection, command: readonly string[]): Promise<RespValue> {

@@ -87,7 +87,7 @@ export class ShardSearches {
   tick(nowMs: number): void {
     if (this.#searches.size === 0) return;
     // A reply can lead to the next poll at once.
-    for (const [id, polled] of [...this.#searches]) {
+    for (const [id, polled] of Array.from(this.#searches)) {
       if (polled.done !== undefined) {
         if (nowMs - polled.sinceMs >= SEARCH_POLL_MS) this.#reportProgress(polled);
       } else if (nowMs - polled.sinceMs >= ABANDONED_MS) {

@@ -10,7 +10,7 @@ test.for([
     const { client, node } = world({ coordinator: true });
     const status = node.inspect();
     vi.spyOn(node, "inspect").mockReturnValue({ ...status, levels: { ...status.levels, minPeerLevel: 1, inForce } });
-    expect(String(client.ask("SHERD.EXPIRY", "SUSPEND")).includes("SHERD_LEVEL_NOT_YET")).toBe(!isAccepted);
+    expect(JSON.stringify(client.ask("SHERD.EXPIRY", "SUSPEND")).includes("SHERD_LEVEL_NOT_YET")).toBe(!isAccepted);
     expect(node.coordinated.size).toBe(isAccepted ? 1 : 0);
   },
 );

@@ -119,6 +119,6 @@ export class Keyspaces {
   #remove(keyspace: MemoryKeyspace): void {
     this.#all = this.#all.filter((other) => other !== keyspace);
     keyspace.lifecycle.drop();
-    for (const root of [...keyspace.indexRoots]) this.#dependencies.indexFiles.dropRoot(keyspace, root);
+    for (const root of keyspace.indexRoots.slice()) this.#dependencies.indexFiles.dropRoot(keyspace, root);
   }
 }
