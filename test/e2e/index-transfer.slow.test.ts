@@ -58,7 +58,7 @@ test("a backup by a user without FT commands has the indexes, and an import chec
 
   await send(port, "FT.CREATE orders SCHEMA other TAG");
   expect(await run(1, "import", file, "--port", port)).toContain("not replaced: 1 index with another schema");
-  expect(await run(0, "import", file, "--port", port, "--replace")).toContain("`sherd wait`");
+  expect(await run(0, "import", file, "--port", port, "--replace")).toContain("`sherd wait --indexes`");
   expect(await askAt(port, SEARCH)).toEqual(FOUND);
   expect(await run(0, "import", file, "--port", port)).toContain("with 1 index");
 });
@@ -98,7 +98,7 @@ test("a copy without a snapshot, the files of a stopped node, and the archive be
     return [output, await indexesAt(port), await askAt(port, "DBSIZE")];
   };
   expect(await restored(0, "--database", "0")).toEqual([expect.stringContaining("with 1 index"), ["orders"], 2]);
-  expect(await restored(1)).toEqual([expect.stringContaining("`sherd wait`"), ["second"], 2]);
+  expect(await restored(1)).toEqual([expect.stringContaining("`sherd wait --indexes`"), ["second"], 2]);
   expect(await restored(0, "--match", "*1")).toEqual([expect.stringContaining("also has 1 index"), [], 1]);
 
   await source.terminate("node-1");
