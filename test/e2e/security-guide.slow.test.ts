@@ -17,12 +17,13 @@ const APP = { username: "app", password: "PASSWORD" };
 /**
  * The commands without keys that neither name, count by slot nor change a key. A container stands for all of its
  * subcommands. The channels of the pub/sub commands are checked against the user's patterns, and so are the commands in
- * transactions and wrappers.
+ * transactions and wrappers, and the prefixes of an index.
  */
 const HARMLESS = `acl|cat acl|genpass acl|whoami asking auth client|caching client|capa client|getname client|getredir
   client|id client|info client|no-touch client|reply client|setinfo client|setname client|trackinginfo cluster|info
   cluster|keyslot cluster|links cluster|myid cluster|myshardid cluster|nodes cluster|shards cluster|slots command|count
   command|docs command|getkeys command|getkeysandflags command|info command|list discard echo exec hello info
+  ft._list ft.create ft.drop ft.dropindex ft.info ft.search
   lolwut memory|doctor memory|malloc-stats memory|purge memory|stats multi ping psubscribe publish pubsub|numpat
   pubsub|numsub pubsub|shardnumsub punsubscribe quit readonly readwrite reset script|exists script|flush script|kill script|load
   select sentinel sherd.await sherd.closeslot sherd.forward sherd.once sherd.openslot sherd.option sherd.round sherd.via
@@ -59,6 +60,7 @@ test("the guide's user runs BullMQ, and with the deny list it finds no other key
   expect(await ask(admin, "ACL", "LOG")).toBe("[]");
 
   await ask(admin, "SET", "private", "1");
+  expect(await ask(admin, "FT.CREATE", "all", "SCHEMA", "t", "TAG")).toBe('"OK"');
   const slot = await ask(admin, "CLUSTER", "KEYSLOT", "private");
   const app = await dial(cluster, "node-1", APP, "clusterPort");
   const lines = ["KEYS *", "SCAN 0", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "SWAPDB 0 1", "GET private"];
@@ -76,6 +78,11 @@ test("the guide's user runs BullMQ, and with the deny list it finds no other key
     "PUBSUB CHANNELS",
     "SHERD.ONCE 1 1 1 DEL private",
     "SHERD.AWAIT 0 BLPOP private 1",
+    "FT.CREATE mine SCHEMA t TAG",
+    "FT.SEARCH all *",
+    "FT.INFO all",
+    "FT.DROP all",
+    "FT.DROPINDEX all DD",
   ])
     expect(await ask(app, ...line.split(" ")), line).toMatch(/^-NOPERM/);
   for (const line of ["INFO everything", "CLUSTER INFO", "MEMORY DOCTOR"])
