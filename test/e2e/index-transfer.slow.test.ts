@@ -61,6 +61,8 @@ test("a backup by a user without FT commands has the indexes, and an import chec
   expect(await run(0, "import", file, "--port", port, "--replace")).toContain("`sherd wait --indexes`");
   expect(await askAt(port, SEARCH)).toEqual(FOUND);
   expect(await run(0, "import", file, "--port", port)).toContain("with 1 index");
+  expect(await run(1, "import", edited, "--port", port, "--skip-unsupported", "--replace")).toContain("left out: 1");
+  expect(await askAt(port, SEARCH)).toEqual(FOUND);
 });
 
 test.runIf(REDIS_PROGRAMS.includes("redis-server"))(

@@ -1,5 +1,5 @@
 import { RespError } from "@sherd/client";
-import { type IndexArgs, isSameDefinition } from "./index-definition.ts";
+import { type IndexArgs, isSameDefinition, whyIndexRefused } from "./index-definition.ts";
 import {
   type Ask,
   isUnknownIndex,
@@ -52,6 +52,9 @@ export async function createIndex(
   const found = await readIndex(ask, name);
   if (typeof found === "object" && isSameDefinition(found, args)) return "stored";
   if (!replaces) return "differs";
+  // The server reports an existing name before it reads the definition. An index must not be dropped for an invalid one.
+  const refusal = whyIndexRefused(args);
+  if (refusal !== undefined) return new RespError(`ERR ${refusal}`);
   return (await dropIndex(change, name)) ?? createIndex(ask, args, false, change);
 }
 
