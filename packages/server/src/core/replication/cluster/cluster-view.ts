@@ -35,7 +35,7 @@ export interface GroupReport extends ConfigurationVersion {
   readonly active: readonly ReplicaId[];
   /** Members whose log has reached a recent index of the leader's log. */
   readonly caughtUp: readonly ReplicaId[];
-  /** If the group has indexes: the active members that can answer searches, and those whose build is under way. */
+  /** The active members that can answer searches, and those that are building indexes. It is absent without indexes. */
   readonly searchable?: readonly ReplicaId[];
   readonly indexing?: readonly ReplicaId[];
 }
