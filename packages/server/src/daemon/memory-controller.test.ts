@@ -206,3 +206,13 @@ test("the row cache leaves room for the batches and merges of search indexes", (
   node.run(3, 0);
   expect(Math.round((full - node.cacheBytes) / MIB)).toBe(102);
 });
+
+test("under pressure, the key index leaves room for search indexes too", () => {
+  const node = new Model(512);
+  node.otherBytes = 200 * MIB;
+  node.run(5, 30);
+  expect(node.controller.keyIndexLimitBytes).toBe(32 * MIB);
+  node.hasIndexes = true;
+  node.run(1, 0);
+  expect(node.controller.keyIndexLimitBytes).toBe(8 * MIB);
+});

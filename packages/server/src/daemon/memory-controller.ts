@@ -16,6 +16,8 @@ const NEAR_BUDGET_FRACTION = 1 / 16;
 /** Search indexes need memory in bursts, for their batches and merges, which the lowest measurement does not show. */
 const INDEXING_FRACTION = 1 / 10;
 const INDEXING_BYTES_MAX = 256 * MIB;
+/** Beside them, the key index keeps this part of its usual minimum. */
+const INDEXED_KEY_INDEX_FRACTION = 1 / 4;
 /** RSS that no measured user explains takes at most this part of the budget from the heap. */
 const UNEXPLAINED_FRACTION_MAX = 1 / 4;
 /** The references within the key index can address 8 GiB, which must also hold the entries of cached rows. */
@@ -97,10 +99,10 @@ export class MemoryController implements BudgetUse {
     const cachedBytes = rows.cacheBytes + rows.keyIndexBytes;
     const othersBytes = heapBytes - cachedBytes - Math.min(rows.memtableBytes, memtableBytes);
     if (this.#hasJustCollected || othersBytes < this.#othersBytes) this.#othersBytes = othersBytes;
-    const indexingBytes =
-      users.hasIndexes?.() === true ? Math.min(INDEXING_BYTES_MAX, this.#budget.totalBytes * INDEXING_FRACTION) : 0;
+    const hasIndexes = users.hasIndexes?.() === true;
+    const indexingBytes = hasIndexes ? Math.min(INDEXING_BYTES_MAX, this.#budget.totalBytes * INDEXING_FRACTION) : 0;
     const usedBytes = this.#garbageBytes + memtableBytes + this.#othersBytes + indexingBytes;
-    this.#divide(Math.floor(heapBytesMax - usedBytes), rows.keyIndexBytes);
+    this.#divide(Math.floor(heapBytesMax - usedBytes), rows.keyIndexBytes, hasIndexes);
     this.#lowBytes = this.#hasJustCollected ? heapBytes : Math.min(this.#lowBytes, heapBytes);
     this.#cachePeakBytes = Math.max(this.#cachePeakBytes, cachedBytes);
     // A garbage collection is pointless unless the heap has grown since the last one.
@@ -142,9 +144,10 @@ export class MemoryController implements BudgetUse {
   }
 
   /** Divides memory between the key index and the row cache. The index shrinks only when the cache has nothing left. */
-  #divide(freeBytes: number, usedByIndexBytes: number): void {
+  #divide(freeBytes: number, usedByIndexBytes: number, hasSearchIndexes: boolean): void {
     const { rowCacheBytes, rowCacheFloorBytes, keyIndexBytes } = this.#budget;
-    const indexLimit = Math.min(KEY_INDEX_BYTES_MAX, Math.max(keyIndexBytes, freeBytes - rowCacheFloorBytes));
+    const indexBytesMin = hasSearchIndexes ? keyIndexBytes * INDEXED_KEY_INDEX_FRACTION : keyIndexBytes;
+    const indexLimit = Math.min(KEY_INDEX_BYTES_MAX, Math.max(indexBytesMin, freeBytes - rowCacheFloorBytes));
     this.keyIndexLimitBytes = Math.floor(indexLimit);
     // The entries of cached rows can take the index a little beyond its limit, which is no reason to shrink it.
     const hasNothingLeft = usedByIndexBytes > freeBytes;

@@ -24,7 +24,7 @@ export interface MemoryBudget {
   readonly rowCacheBytes: number;
   /** The key index takes memory from the row cache until that and the key filters have this much left. */
   readonly rowCacheFloorBytes: number;
-  /** What the entries of the key index may take under any pressure. */
+  /** What the entries of the key index may take under any pressure, unless the node has search indexes. */
   readonly keyIndexBytes: number;
   /** The Bloom filters of the keys for which the key index has no room. */
   readonly keyFilterBytes: number;
