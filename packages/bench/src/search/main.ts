@@ -108,7 +108,9 @@ async function measureIndexed(cluster: ProcessCluster): Promise<void> {
   await write(of, "indexed");
   await lookUp(of, "a tag with ten checkpoints, among 1,000 threads", lookupOf, 1_000);
   await lookUp(of, "the same among all threads", lookupOf, threads);
-  await lookUp(of, "the same with a second tag and SORTBY", historyOf, threads);
+  const keysOf: typeof lookupOf = (index, thread) => [...lookupOf(index, thread), "NOCONTENT"];
+  await lookUp(of, "the same with NOCONTENT", keysOf, threads);
+  await lookUp(of, "the documents of a thread, with a second tag and SORTBY", historyOf, threads);
   await timed("counting all checkpoints", () => expectTotal(of(0), COUNT_ALL, count));
   await timed("a range that matches a tenth", () => expectTotal(of(0), ["FT.SEARCH", INDEX, "@step:[3 3]"], threads));
   await searchHotKeys(of);
