@@ -30,6 +30,7 @@ test("options that concern only text change nothing", () => {
 
 test.each([
   ["LIMIT 1 1000000", "LIMIT exceeds maximum of 1000000"],
+  ["LIMIT 0 -1", "Bad arguments for LIMIT: Expected a number from 0 to 1000000"],
   ["LIMIT 0", "Bad arguments for LIMIT: Expected an argument, but none provided"],
   ["TIMEOUT soon", "Bad arguments for TIMEOUT: Could not convert argument to expected type"],
   ["DIALECT 3", "ERR DIALECT 3 is not supported"],

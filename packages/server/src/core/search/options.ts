@@ -110,9 +110,14 @@ function skipOption(input: Arguments, option: string): void {
 }
 
 function readLimit(input: Arguments, options: Draft): void {
-  options.offset = input.count("LIMIT");
-  options.count = input.count("LIMIT");
+  options.offset = readLimitPart(input);
+  options.count = readLimitPart(input);
   if (options.offset + options.count > RESULTS_MAX) throw new SearchError(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
+}
+
+function readLimitPart(input: Arguments): number {
+  if (input.peek().startsWith("-")) throw badArguments("LIMIT", `Expected a number from 0 to ${RESULTS_MAX}`);
+  return input.count("LIMIT");
 }
 
 function readDialect(input: Arguments): 1 | 2 {
