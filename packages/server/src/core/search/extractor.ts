@@ -19,7 +19,7 @@ import { parsePaths, RootMembers } from "./paths.ts";
 import { MISSING_TERM } from "./terms.ts";
 
 const NO_SEPARATOR = -1;
-/** A longer tag is cut to a length that no tag of a query has, so that only patterns match it. */
+/** A longer tag is cut to a length that no tag of a query has, by which patterns recognize it. */
 const CUT_TAG_BYTES: number = TERM_BYTES_MAX + 1;
 const TOO_MANY_VALUES = `the document has more than ${DOCUMENT_VALUES_MAX} tags and numbers`;
 

@@ -74,6 +74,8 @@ export interface DocumentSink {
 /** Selects the terms that start with `prefix` and for which `matches` is true. */
 export interface TermPattern {
   readonly prefix: Uint8Array;
+  /** It ends with a star, so it selects a term if it selects a beginning of that. */
+  readonly isOpenEnded: boolean;
   matches(bytes: Uint8Array, from: number, to: number): boolean;
 }
 

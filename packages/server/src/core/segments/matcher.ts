@@ -1,6 +1,6 @@
 /** Evaluates a query on one segment. Each condition narrows a list of candidates, the most selective one first. */
 
-import type { NumericRange, Query, TermPattern } from "../search/index.ts";
+import { type NumericRange, type Query, SearchError, TERM_BYTES_MAX, type TermPattern } from "../search/index.ts";
 import { Column, selectByNumber } from "./column.ts";
 import {
   Dictionary,
@@ -177,14 +177,70 @@ function inRange(column: Column, documents: number, { min, max, excludesMin, exc
   };
 }
 
-function* scanPattern(dictionary: Dictionary, pattern: TermPattern, found: (record: TermRecord) => void): Work {
+/** The documents that match, unless the answer for a live candidate depends on the part of a tag that was cut off. */
+class Decided implements Matcher {
+  readonly countMax: number;
+  readonly #matching: Matcher;
+  readonly #undecided: Matcher;
+  readonly #state: SegmentState;
+
+  constructor(matching: Matcher, undecided: Matcher, state: SegmentState) {
+    this.#matching = matching;
+    this.#undecided = undecided;
+    this.#state = state;
+    this.countMax = matching.countMax + undecided.countMax;
+  }
+
+  *select(candidates: Candidates): Work<Uint32Array> {
+    const selected = yield* this.#matching.select(candidates);
+    const others = { ...candidates, list: without(listOf(candidates), selected) };
+    if (this.#state.dead.liveAmong(yield* this.#undecided.select(others)).length === 0) return selected;
+    throw new SearchError(
+      `ERR a document has a tag of more than ${TERM_BYTES_MAX} bytes, which this pattern cannot be compared with; search by a prefix, or shorten the tag`,
+    );
+  }
+}
+
+/** The documents of some terms of one dictionary. */
+class Postings {
+  readonly #segment: Segment;
+  readonly #memory: Pick<SearchMemory, "reserve">;
+  readonly #frequent: Matcher[] = [];
+  #rare: DocumentSet | undefined;
+
+  constructor(segment: Segment, memory: Pick<SearchMemory, "reserve">) {
+    this.#segment = segment;
+    this.#memory = memory;
+  }
+
+  add(record: TermRecord): void {
+    if (!record.isInline) {
+      this.#memory.reserve(POSTINGS_BYTES + 4 * record.wordCount);
+      this.#frequent.push(new Frequent(this.#segment, record.postingBlocks));
+      return;
+    }
+    this.#rare ??= new DocumentSet(0, this.#segment.header.documents);
+    for (let at = 0, count = record.wordCount; at < count; at += 1) this.#rare.add(record.word(at));
+  }
+
+  finish(): Matcher {
+    if (this.#rare === undefined) return anyOf(this.#frequent);
+    this.#memory.reserve(this.#rare.memoryBytes);
+    return anyOf([...this.#frequent, new Known(this.#rare)]);
+  }
+}
+
+function* scanPattern(dictionary: Dictionary, pattern: TermPattern, found: Postings, undecided: Postings): Work {
   const { prefix } = pattern;
   const cursor = new TermCursor(dictionary, prefix);
   while (cursor.next() || (yield* cursor.nextBlock())) {
     const { block, termFrom, termTo } = cursor;
     const order = compareParts(block, termFrom, Math.min(termTo, termFrom + prefix.length), prefix, 0, prefix.length);
     if (order > 0) return;
-    if (order === 0 && pattern.matches(block, termFrom, termTo)) found(cursor);
+    if (order < 0) continue;
+    const isCut = termTo - termFrom > TERM_BYTES_MAX;
+    if ((!isCut || pattern.isOpenEnded) && pattern.matches(block, termFrom, termTo)) found.add(cursor);
+    else if (isCut) undecided.add(cursor);
   }
 }
 
@@ -241,29 +297,24 @@ export class Matchers {
         return new Known(Uint32Array.from(yield* documentsOfKeys(state, keys)));
       }
       default:
-        return yield* this.#ofTerms(query, segment, memory);
+        return yield* this.#ofTerms(query, state, memory);
     }
   }
 
-  *#ofTerms(query: Query & { kind: "terms" }, segment: Segment, memory: Pick<SearchMemory, "reserve">): Work<Matcher> {
+  *#ofTerms(
+    query: Query & { kind: "terms" },
+    state: SegmentState,
+    memory: Pick<SearchMemory, "reserve">,
+  ): Work<Matcher> {
+    const { segment } = state;
     const dictionary = yield* Dictionary.open(segment, sectionOf(query.field, FieldPart.terms));
     if (dictionary === undefined) return NOTHING;
-    const found: { rare?: DocumentSet } = {};
-    const matchers: Matcher[] = [];
-    const add = (record: TermRecord): void => {
-      if (!record.isInline) {
-        memory.reserve(POSTINGS_BYTES + 4 * record.wordCount);
-        matchers.push(new Frequent(segment, record.postingBlocks));
-        return;
-      }
-      found.rare ??= new DocumentSet(0, segment.header.documents);
-      for (let at = 0, count = record.wordCount; at < count; at += 1) found.rare.add(record.word(at));
-    };
-    yield* dictionary.find(this.#hashed(query), (_, record) => add(record));
-    for (const pattern of query.patterns) yield* scanPattern(dictionary, pattern, add);
-    const { rare } = found;
-    if (rare === undefined) return anyOf(matchers);
-    memory.reserve(rare.memoryBytes);
-    return anyOf([...matchers, new Known(rare)]);
+    const found = new Postings(segment, memory);
+    yield* dictionary.find(this.#hashed(query), (_, record) => found.add(record));
+    if (query.patterns.length === 0) return found.finish();
+    const cut = new Postings(segment, memory);
+    for (const pattern of query.patterns) yield* scanPattern(dictionary, pattern, found, cut);
+    const undecided = cut.finish();
+    return undecided.countMax === 0 ? found.finish() : new Decided(found.finish(), undecided, state);
   }
 }

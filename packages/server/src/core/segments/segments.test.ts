@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes, SeededRandom } from "../base/index.ts";
-import { compareHits, type Hit, type Query } from "../search/index.ts";
+import { compareHits, type Hit, type Query, TERM_BYTES_MAX } from "../search/index.ts";
+import { compile, schemaOf } from "../search/testing/helpers.ts";
 import { documentsOfKeys, wantedKeysOf } from "./documents.ts";
 import {
   CorruptSegment,
@@ -141,6 +142,7 @@ class World {
       return { kind, field: NUMBERS, ...bounds, excludesMin: this.below(2) === 0, excludesMax: this.below(2) === 0 };
     const patterns = this.#some(1, () => ({
       prefix: latin1Bytes(this.pick(["", "a", "b1", "co", "z", "\xff"])),
+      isOpenEnded: false,
       matches: (bytes: Uint8Array, _from: number, to: number) => bytes[to - 1] !== 0x31,
     }));
     return { kind: "terms", field: TAGS, terms: this.#some(3, this.#tag).map(latin1Bytes), patterns };
@@ -255,6 +257,22 @@ test("a selective search, and the first page of a large one, read few of a segme
   expect(readsOf(tagged("missing"), 0)).toBe(2);
   expect(readsOf({ kind: "and", children: [] }, 20_000)).toBeLessThan(12);
   expect(readsOf({ kind: "and", children: [] }, 20_000, NUMBERS)).toBeLessThan(16);
+});
+
+test("a pattern fails if its answer for a live candidate depends on the part of a tag that was cut off", () => {
+  const [builder, blocks] = [new SegmentBuilder(OPTIONS), new MemoryBlocks()];
+  const model = { key: "", version: 1, slot: 0, expiresAtMs: 0, fieldExpiryMs: 0, numbers: [] };
+  addTo(builder, OPTIONS, "cut", { ...model, tags: [`abc${"x".repeat(TERM_BYTES_MAX - 2)}`, "long"] });
+  addTo(builder, OPTIONS, "whole", { ...model, tags: ["dyx"] });
+  const segment = new Segment(run(builder.build(blocks)), blocks);
+  const totalOf = (text: string, dead = DeadSet.EMPTY): number => {
+    const { query } = compile(schemaOf("SCHEMA t TAG"), text);
+    const wanted = { query, order: { field: undefined, isDescending: false }, hitsMax: 0, slots: undefined };
+    return run(search([{ segment, dead }], { ...wanted, expiry: NEVER, memory: NO_MEMORY_LIMIT }, OPTIONS)).total;
+  };
+  for (const text of ["@t:{*x}", "@t:{*y*}", "-@t:{w'a*z'}"]) expect(() => totalOf(text)).toThrow("shorten the tag");
+  expect(["@t:{ab*}", "@t:{*bc*}", "@t:{w'd*x'}", "@t:{*x | long}"].map((text) => totalOf(text))).toEqual([1, 1, 1, 2]);
+  expect(totalOf("@t:{*x}", DeadSet.EMPTY.with([0]))).toBe(1);
 });
 
 test("blocks in which only dead documents have expired fields are read once", () => {

@@ -13,6 +13,7 @@ export function patternOf(prefix: Uint8Array, tail: readonly number[]): TermPatt
   const automaton = tail.length === 1 && tail[0] === ANY_TEXT ? undefined : new Automaton(tail);
   return {
     prefix,
+    isOpenEnded: tail.at(-1) === ANY_TEXT,
     matches: (bytes, from, to) =>
       to - from >= prefix.length &&
       startsWith(bytes, from, prefix) &&
