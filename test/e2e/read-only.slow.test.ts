@@ -23,6 +23,8 @@ const WRITES = [
   "FLUSHALL",
   "FLUSHDB",
   "SWAPDB 0 1",
+  "FT.CREATE new SCHEMA t TAG",
+  "FT.DROPINDEX i",
   "SCRIPT FLUSH",
   "FUNCTION FLUSH",
   "FCALL put 0",
@@ -31,6 +33,7 @@ const WRITES = [
   "EVAL redis.call('flushall') 0",
 ];
 const READ = "EVAL return(redis.call('mget','a','b')) 1 a";
+const CREATE_INDEX = "FT.CREATE i PREFIX 1 doc: SCHEMA t TAG";
 const REFUSED = expect.stringContaining("READONLY You can't write");
 const END_LOAD = "SHERD.STANDBY REPORT 1 DOUBTFUL";
 const WAIT = { timeout: 20_000 };
@@ -66,12 +69,14 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.dispose());
 beforeEach(async () => {
-  expect(await (await connect())(END_LOAD, "CONFIG SET read-only no", "RPUSH list x", "MSET a 1 b 2")).toBe("OK");
+  const send = await connect();
+  expect(await send(END_LOAD, "CONFIG SET read-only no", "RPUSH list x", CREATE_INDEX, "MSET a 1 b 2")).toBe("OK");
 });
 
 test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only reads work", async (command) => {
   const [send, blocked, queued] = [await connect(), await connect(), await connect()];
   const pop = blocked("BLPOP empty 0");
+  await send("HSET doc:1 t x");
   await queued("MULTI", "SET a x");
   await expect.poll(() => send("INFO clients"), WAIT).toContain("blocked_clients:1");
   await send(command);
@@ -81,6 +86,7 @@ test.each(["CONFIG SET read-only yes", "SHERD.STANDBY FENCE"])("after %s, only r
   expect(await send("EXEC")).toContain("EXECABORT");
   expect(await send("MULTI", READ, "FCALL put 0", "EXEC")).toEqual([["1", "2"], REFUSED]);
   expect([await send(READ), await send("FCALL peek 0")]).toEqual([["1", "2"], "1"]);
+  expect(await send("FT.SEARCH i @t:{x} NOCONTENT")).toEqual([1, "doc:1"]);
   expect(await send(`SHERD.ONCE 1 1 1 ${READ}`)).toEqual(REFUSED);
   expect(await send("XREAD BLOCK 100 STREAMS s $")).toBeNull();
   expect(await send("SHERD.EXPIRY RESUME")).toBe("OK");
@@ -145,6 +151,22 @@ test("a standby hides expired keys and fields from reads, until its follower ren
   expect(await follower("SHERD.EXPIRY RESUME", "CONFIG SET read-only no", "EXISTS a c")).toBe(1);
 });
 
+test("a standby hides expired keys and fields from searches too, but a migration does not", async () => {
+  const [follower, send] = [await connect(), await connect()];
+  const search = () => send("FT.SEARCH i @t:{x} SORTBY t LIMIT 0 0");
+  await follower("FLUSHALL", CREATE_INDEX, "SHERD.EXPIRY SUSPEND", "SHERD.STANDBY WRITER");
+  await follower("HSET doc:1 t x", "PEXPIREAT doc:1 5", "HSET doc:2 u x", "HSETEX doc:2 PXAT 5 FIELDS 1 t x");
+  expect([await search(), await send("HGET doc:1 t"), await send("HGET doc:2 t")]).toEqual([[2], "x", "x"]);
+  await follower("SHERD.STANDBY BEGIN", reportNow());
+  expect([await search(), await send("HGET doc:1 t"), await send("HGET doc:2 t")]).toEqual([[0], null, null]);
+  expect(await send("FT.SEARCH i *")).toEqual([1, "doc:2", ["u", "x"]]);
+  await follower("SHERD.STANDBY FENCE");
+  expect([await search(), await send("HGET doc:1 t")]).toEqual([[0], null]);
+  await follower("SHERD.STANDBY BEGIN", reportNow());
+  expect(await follower("MULTI", "PERSIST doc:1", "HPERSIST doc:2 FIELDS 1 t", "EXEC")).toEqual([1, [1]]);
+  expect(await search()).toEqual([2]);
+});
+
 const READS = [
   "GET a",
   "MGET a b",
@@ -154,6 +176,9 @@ const READS = [
   "KEYS *",
   "DBSIZE",
   "RANDOMKEY",
+  "FT.SEARCH i *",
+  "FT.INFO i",
+  "FT._LIST",
   "FCALL peek 0",
   "FUNCTION DUMP",
   "SHERD.SNAPSHOT OPEN",
