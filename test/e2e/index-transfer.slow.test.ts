@@ -65,6 +65,22 @@ test("a backup by a user without FT commands has the indexes, and an import chec
   expect(await askAt(port, SEARCH)).toEqual(FOUND);
 });
 
+test("--replace keeps the target's index if the target refuses the new one", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const [port, file] = [cluster.firstNode.respPort, join(newDirectory(), "export")];
+  await send(port, "FT.CREATE orders PREFIX 1 other: SCHEMA t TAG");
+  await run(0, "export", file, "--port", port);
+  await send(port, "FLUSHALL", CREATE, ...ORDERS, "ACL SETUSER app on >secret ~order:* +@all");
+  const replace = ["import", file, "--port", port, "--replace"];
+  expect(await run(1, ...replace, "--user", "app", "--password", "secret")).toContain('"orders" is left out: NOPERM');
+  expect(await askAt(port, SEARCH)).toEqual(FOUND);
+
+  await send(port, "CONFIG SET max-data-size 1");
+  await expect.poll(() => askAt(port, "SET probe 1").catch(String), PATIENT).toContain("OOM");
+  expect(await run(1, ...replace)).toContain('"orders" is left out: OOM');
+  expect(await askAt(port, SEARCH)).toEqual(FOUND);
+});
+
 test.runIf(REDIS_PROGRAMS.includes("redis-server"))(
   "a target without search gets the keys, and is not equal",
   async () => {
@@ -168,16 +184,19 @@ test("a migration takes the indexes from FT.INFO and the stream, and names those
     ["orders", infoOf(tag, "identifier total attribute sum type NUMERIC SORTABLE UNF")],
     ["texts", infoOf(tag, "identifier body attribute body type TEXT WEIGHT 1")],
     ["old", infoOf(tag)],
+    ["заказы", infoOf("identifier größe attribute größe type NUMERIC")],
   ]);
   const copy = ["copy", "--from", urlAt(master.port), "--to", urlAt(port), "--spool", join(newDirectory(), "spool")];
   const copier = startCommand(...copy, "--follow");
   await expect.poll(() => copier.output, PATIENT).toContain('the index "texts" is left out: the type TEXT');
   master.indexes.delete("old");
   master.propagate(words(...ORDERS, "FT._CREATEIFNX new SCHEMA t TAG", "FT._DROPINDEXIFX old _FORCEKEEPDOCS"));
-  await expect.poll(() => indexesAt(port), PATIENT).toEqual(["new", "orders"]);
+  await expect.poll(() => indexesAt(port), PATIENT).toEqual(["new", "orders", expect.any(String)]);
   await copier.signal("SIGKILL");
   expect(await run(0, ...copy, "--finish")).toContain('left out: 1 index: "texts"');
   expect(await askAt(port, SEARCH)).toEqual(FOUND);
+  await send(port, "HSET order:3 größe 4");
+  expect(await askAt(port, "FT.SEARCH заказы * FILTER größe 4 4 NOCONTENT")).toEqual([1, "order:3"]);
 });
 
 test("an append-only file creates its indexes in order, and never one with a part of its fields", async () => {

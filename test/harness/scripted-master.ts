@@ -8,10 +8,9 @@ const ID = "5".repeat(40);
 
 export type ScriptedReply = string | readonly ScriptedReply[];
 
+/** The search modules send names and prefixes as simple strings. */
 const encode = (reply: ScriptedReply): string =>
-  typeof reply === "string"
-    ? `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`
-    : `*${reply.length}\r\n${reply.map(encode).join("")}`;
+  typeof reply === "string" ? `+${reply}\r\n` : `*${reply.length}\r\n${reply.map(encode).join("")}`;
 
 /**
  * Stands in for a Redis with modules as the source of `sherd copy --follow`. It has no data: it sends a given snapshot

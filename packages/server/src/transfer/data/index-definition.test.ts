@@ -1,8 +1,10 @@
-import type { RespValue } from "@sherd/client";
+import { RespError, type RespValue } from "@sherd/client";
 import { expect, test } from "vitest";
 import { NO_EXTRAS } from "./extras.ts";
 import { definitionFromInfo, type IndexArgs, isSameDefinition } from "./index-definition.ts";
+import { readIndexes } from "./read-indexes.ts";
 import { textOf } from "./replies.ts";
+import type { Store } from "./store.ts";
 import { writeLines } from "./write-lines.ts";
 
 const words = (line: string): Buffer[] => line.split(" ").map((word) => Buffer.from(word === '""' ? "" : word));
@@ -40,6 +42,26 @@ test("the flags of valkey-search have values", () => {
   expect(rebuilt('key_type HASH default_score 1 score_field ""', attributes, "language", "english")).toBe(
     "i ON HASH PREFIX 2 a: b: SCHEMA t TAG SEPARATOR | SORTABLE u TAG SEPARATOR 0 CASESENSITIVE n NUMERIC",
   );
+});
+
+test("simple strings keep their bytes, unless those are not UTF-8", () => {
+  const withPrefix = (prefix: RespValue): IndexArgs | string => {
+    const attribute = "identifier 名 attribute größe type TAG SEPARATOR , CASESENSITIVE 0 size 0".split(" ");
+    const reply = ["index_definition", ["key_type", "HASH", "prefixes", [prefix]], "attributes", [attribute]];
+    return definitionFromInfo(Buffer.from("i"), reply);
+  };
+  const wanted = argsOf("i ON HASH PREFIX 1 café: SCHEMA 名 AS größe TAG SEPARATOR ,");
+  expect(Array.from(withPrefix("café:"), textOf)).toEqual(wanted.map(textOf));
+  expect(withPrefix("\uFFFD:")).toContain("not UTF-8");
+  expect(withPrefix(Buffer.from("\uFFFD:"))).toBeInstanceOf(Array);
+});
+
+test("a listed index that FT.INFO does not find is named", async () => {
+  const store = { topology: { kind: "single", isValkey: false }, database: 0 } as Store;
+  const found = await readIndexes(store, [
+    ([name]) => Promise.resolve(name === "FT._LIST" ? ["\uFFFD"] : new RespError("Unknown index name")),
+  ]);
+  expect(found.leftOut).toMatchObject([{ reason: expect.stringContaining("not UTF-8") as unknown }]);
 });
 
 test("Kvrocks has other names", () => {

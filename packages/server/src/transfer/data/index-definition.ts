@@ -25,6 +25,12 @@ export function whyIndexRefused(args: readonly Uint8Array[]): string | undefined
   return typeof parsed === "string" ? parsed : undefined;
 }
 
+/** Returns a key that the index covers, if sherd accepts the definition. */
+export function coveredKeyOf(args: IndexArgs): Uint8Array | undefined {
+  const parsed = parse(args);
+  return typeof parsed === "string" ? undefined : latin1Bytes(parsed.schema.prefixes[0] ?? "");
+}
+
 /** Some servers do not show the default language, or list the fields in another order. */
 function comparable(args: IndexArgs): unknown {
   const parsed = parse(args);
@@ -37,6 +43,13 @@ export const isSameDefinition = (one: IndexArgs, other: IndexArgs): boolean =>
   isDeepStrictEqual(comparable(one), comparable(other));
 
 const UNKNOWN_FORM = "the reply of FT.INFO has an unknown form";
+
+/** The search modules send names, prefixes and paths as simple strings, which the client has decoded as UTF-8. */
+export const withBulkStrings = (reply: RespValue): RespValue =>
+  Array.isArray(reply) ? reply.map(withBulkStrings) : typeof reply === "string" ? Buffer.from(reply) : reply;
+
+const hasLostBytes = (reply: RespValue | undefined): boolean =>
+  typeof reply === "string" ? reply.includes("\uFFFD") : listOf(reply).some(hasLostBytes);
 
 /** The items of `index_definition` that have one value, with their option and the values that mean "not given". */
 const INDEX_OPTIONS: ReadonlyMap<string, readonly [option: string, ...defaults: string[]]> = new Map([
@@ -104,7 +117,10 @@ function fieldWords(attribute: RespValue, unknown: string[]): string[] {
  * because the index could match other documents without it.
  */
 export function definitionFromInfo(name: Uint8Array, reply: RespValue): IndexArgs | string {
-  const info = fieldsOf(reply);
+  const given = fieldsOf(reply);
+  if (["index_definition", "attributes", "fields"].some((part) => hasLostBytes(given.get(part))))
+    return "FT.INFO shows a prefix or a field that is not UTF-8";
+  const info = fieldsOf(withBulkStrings(reply));
   const [definition, attributes] = [
     fieldsOf(info.get("index_definition")),
     info.get("attributes") ?? info.get("fields"),

@@ -1,6 +1,6 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { databasesToRead } from "./databases.ts";
-import { definitionFromInfo, type IndexArgs } from "./index-definition.ts";
+import { definitionFromInfo, type IndexArgs, withBulkStrings } from "./index-definition.ts";
 import { type Command, confirmingRefusal, isUnknownCommand, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
@@ -30,6 +30,7 @@ export interface FoundIndexes extends UnreadIndexes {
 
 export const NO_INDEXES: FoundIndexes = { definitions: [], leftOut: [] };
 export const ONLY_DATABASE_0 = "indexes work only in database 0";
+const NOT_FOUND = "FT.INFO does not find it, because it has just been dropped or its name is not UTF-8";
 
 export const lacksSearch = (reply: RespValue): boolean =>
   isUnknownCommand(reply) || (reply instanceof RespError && reply.message.includes("SHERD_LEVEL_NOT_YET"));
@@ -45,7 +46,7 @@ export const serversOf = (store: Store): Ask[] =>
 
 export async function listIndexes(ask: Ask): Promise<Uint8Array[] | RespError> {
   const reply = await confirmingRefusal(() => ask(["FT._LIST"]));
-  if (Array.isArray(reply)) return reply.map((name: RespValue) => Buffer.from(textOf(name), "latin1"));
+  if (Array.isArray(reply)) return reply.map((name: RespValue) => Buffer.from(textOf(withBulkStrings(name)), "latin1"));
   return reply instanceof RespError ? reply : new RespError("ERR the reply of FT._LIST is not a list");
 }
 
@@ -71,9 +72,9 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
       return lacksSearch(names) ? { ...NO_INDEXES, lacksSearch: true } : { ...NO_INDEXES, refusal: names.message };
     for (const name of names.filter((one) => !seen.has(textOf(one)))) {
       seen.add(textOf(name));
-      const found = store.database === 0 ? await readIndex(ask, name) : ONLY_DATABASE_0;
+      const found = store.database === 0 ? ((await readIndex(ask, name)) ?? NOT_FOUND) : ONLY_DATABASE_0;
       if (typeof found === "string") leftOut.push({ name, reason: found });
-      else if (found !== undefined) definitions.push(found);
+      else definitions.push(found);
     }
   }
   if (isValkey && store.address.database === undefined) leftOut.push(...(await indexesOfOtherDatabases(store)));

@@ -1,5 +1,6 @@
 import { RespError } from "@sherd/client";
-import { type IndexArgs, isSameDefinition, whyIndexRefused } from "./index-definition.ts";
+import { sentence } from "../../remote/types.ts";
+import { coveredKeyOf, type IndexArgs, isSameDefinition, whyIndexRefused } from "./index-definition.ts";
 import {
   type Ask,
   isUnknownIndex,
@@ -82,12 +83,37 @@ export class IndexWriter {
     let outcome = this.#store.database === 0 ? "stored" : ONLY_DATABASE_0;
     for (const ask of serversOf(this.#store)) {
       if (outcome !== "stored") break;
-      const result = await createIndex(ask, args, this.#replaces);
+      let result = await createIndex(ask, args, false);
+      if (result === "differs" && this.#replaces) result = await this.#replace(ask, args);
       outcome = result instanceof RespError ? describeIndexRefusal(result) : result;
     }
     // Concatenated exports may repeat a name, and a later success must not hide a conflict.
     const [name] = args;
     if (outcome !== "stored" || !this.#outcomes.has(textOf(name))) this.#outcomes.set(textOf(name), { name, outcome });
+  }
+
+  /** No command replaces an index in one step, so the old one is created again if the server refuses the new one. */
+  async #replace(ask: Ask, args: IndexArgs): ReturnType<typeof createIndex> {
+    const noSpace = await this.#whyFull(args);
+    if (noSpace !== undefined) return noSpace;
+    const [name] = args;
+    const old = await readIndex(ask, name);
+    const result = await createIndex(ask, args, true);
+    if (!(result instanceof RespError)) return result;
+    if (typeof old === "object" && (await createIndex(ask, old, false)) === "stored") return result;
+    const isLost = (await readIndex(ask, name)) === undefined;
+    return isLost ? new RespError(`${sentence(result.message)} The target's own index has been dropped`) : result;
+  }
+
+  /**
+   * A full sherd would drop the old index, and then refuse both definitions. This write changes nothing, but gets the
+   * same refusal. A Redis has already given it instead of "Index already exists".
+   */
+  async #whyFull(args: IndexArgs): Promise<RespError | undefined> {
+    const key = coveredKeyOf(args);
+    if (key === undefined || this.#store.topology.kind !== "sherd") return undefined;
+    const reply = await this.#store.call(key, ["SETRANGE", key, "0", ""]);
+    return reply instanceof RespError && ["OOM", "MISCONF"].includes(reply.kind) ? reply : undefined;
   }
 
   get stored(): StoredIndexes {
