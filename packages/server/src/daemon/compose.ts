@@ -51,6 +51,7 @@ import { NodeTls } from "./tls.ts";
 import { ignoredUsers, SavedUsers } from "./users.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
+const readModule = (file: string): Uint8Array => readFileSync(new URL(file, WASM_FOLDER));
 const WASM_FOLDER = new URL("../../wasm/", import.meta.url);
 /** The interval at which a stopping node checks whether its leadership transfers are complete. */
 const LEADERSHIP_TRANSFER_POLL_MS = TICK_MS;
@@ -269,10 +270,8 @@ async function openNodeOn(
         shardLimits: { replies: replyLimitsFor(config.budget) },
         indexLimits: indexLimitsFor(config.budget),
         batchBytesMax: config.budget.inputBytes + config.budget.outputBytes,
-        scripts: new LuaRuntimes(
-          (file) => readFileSync(new URL(file, WASM_FOLDER)),
-          (bytes) => env.latin1(bytes),
-        ),
+        readModule,
+        scripts: new LuaRuntimes(readModule, (bytes) => env.latin1(bytes)),
         onMap: (map) => {
           parts.savedMap.onMap(map);
           membershipMarker.onMap(map);

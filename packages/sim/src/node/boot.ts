@@ -35,6 +35,7 @@ import { FalseAlarms } from "./comparisons.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";
 import type { SimHostOptions } from "./host.ts";
 import { LevelChecker } from "./level-checker.ts";
+import { readModule } from "./modules.ts";
 import { observeCommands, observeLinks } from "./observe.ts";
 import { observeRaft } from "./observed-raft.ts";
 import { PlantedException, type SimProcess } from "./process.ts";
@@ -229,6 +230,7 @@ export class Boot {
           () => events.components,
         ),
         scripts: this.#options.scripts,
+        readModule,
         mayContain: (error) => error instanceof PlantedException,
         diskOperations: this.#options.diskOperations,
         applyMarker: this.#options.applyMarker,

@@ -55,7 +55,7 @@ function storedLeakOf(world: World, host: SimHost, keptRoots: readonly number[])
 export function leakOf(world: World, host: SimHost, checksPins = true): string | undefined {
   const { node, store } = host;
   if (node === undefined || store === undefined) return "no process";
-  const unused = new IndexResources();
+  const unused = new IndexResources(() => new Uint8Array(0));
   const keptRoots: number[] = [];
   for (const { keyspace, indexes } of node.replicas()) {
     // A shard without slots does not learn of dropped definitions.

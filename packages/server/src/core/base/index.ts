@@ -83,7 +83,7 @@ export {
   withMultiSlotFlag,
 } from "./slots.ts";
 export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
-export { inRanges, repeat, runToEnd, type Steps } from "./steps.ts";
+export { inRanges, repeat, runToEnd, type Steps, sortedInSteps } from "./steps.ts";
 export * from "./string-limits.ts";
 export { keyOfMapKey, latin1, latin1Bytes, mapKeyOf, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";

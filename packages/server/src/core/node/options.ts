@@ -35,6 +35,8 @@ export interface NodeOptions {
   readonly commandOf: (opcode: number) => CommandSpec | undefined;
   /** The Lua interpreters, which all shards on this node share. */
   readonly scripts: LuaRuntimes;
+  /** Returns the bytes of a file in `packages/server/wasm`. */
+  readonly readModule: (file: string) => Uint8Array;
   /** Restricts the exceptions that become error replies. The simulator allows only those that it has planted. */
   readonly mayContain?: (error: unknown) => boolean;
   /** Called with each newer cluster map, before the node acts on it. Nodes may have joined, left or moved. */

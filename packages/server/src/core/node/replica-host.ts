@@ -131,7 +131,7 @@ export class ReplicaHost implements HostingNode {
     this.admission = deps.admission;
     this.largeRequests = deps.largeRequests;
     this.moveLimits = options.moveLimits;
-    this.indexing = new IndexResources(options.indexLimits);
+    this.indexing = new IndexResources(options.readModule, options.indexLimits);
     this.transferLocks = new TransferLocks(this.env, {
       all: () => Array.from(deps.replicas.values(), ({ transfers }) => transfers),
       isExempt: (holder) =>

@@ -17,6 +17,9 @@ const UNSUPPORTED_TYPES = ["TEXT", "VECTOR", "GEO", "GEOSHAPE"];
 const FIELD_FLAGS: Record<Field["type"], readonly FieldFlag[]> = {
   tag: ["CASESENSITIVE", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"],
   numeric: ["INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"],
+  text: ["NOSTEM", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"],
+  geo: ["INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"],
+  vector: ["INDEXMISSING"],
 };
 
 type IndexOptions = Omit<Schema, "id" | "fields">;

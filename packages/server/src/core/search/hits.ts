@@ -1,6 +1,6 @@
 import { compareBytes } from "../base/index.ts";
 
-/** A document's number or text in the field of SORTBY. It is undefined without SORTBY, or if the field is missing. */
+/** A document's value of a `Measure`. It is undefined if the field is missing. */
 export type SortValue = number | Uint8Array | undefined;
 
 /** A document that matches a query. */
@@ -8,7 +8,10 @@ export interface Hit {
   readonly key: Uint8Array;
   /** The version of the key's row. */
   readonly version: number;
+  /** The distance for KNN, or else the value of SORTBY, or else the negated score if the query has words. */
   readonly sortValue: SortValue;
+  /** The further values that the search has asked for. */
+  readonly values?: readonly SortValue[] | undefined;
 }
 
 /** Missing values come last in both directions. The other two values must have the same type. */

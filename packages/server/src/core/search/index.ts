@@ -17,4 +17,5 @@ export { compareHits, compareSortValues, type Hit, type SortValue } from "./hits
 export * from "./limits.ts";
 export * from "./model.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
+export { scoredWordsOf } from "./scored-words.ts";
 export { upperBoundOf } from "./upper-bound.ts";

@@ -3,6 +3,7 @@
 import type { JsonText } from "../json/index.ts";
 
 export type FieldFlag =
+  | "NOSTEM"
   | "CASESENSITIVE"
   | "WITHSUFFIXTRIE"
   | "INDEXEMPTY"
@@ -11,14 +12,24 @@ export type FieldFlag =
   | "UNF"
   | "NOINDEX";
 
+export interface VectorSpec {
+  readonly elementType: "FLOAT32" | "FLOAT64" | "FLOAT16" | "BFLOAT16" | "INT8" | "UINT8";
+  readonly dimensions: number;
+  /** The distance is the squared Euclidean one, or 1 minus the inner product, or 1 minus the cosine. */
+  readonly metric: "L2" | "IP" | "COSINE";
+}
+
 export interface Field {
-  readonly type: "tag" | "numeric";
+  readonly type: "tag" | "numeric" | "text" | "geo" | "vector";
   /** The name of a hash's field, or a JSONPath. */
   readonly identifier: string;
   /** The name in queries. */
   readonly name: string;
   /** The character at which a tag field's values are split. Without one, each value is one tag. */
   readonly separator?: string | undefined;
+  /** How much an occurrence of a word in a text field counts. The default is 1. */
+  readonly weight?: number | undefined;
+  readonly vector?: VectorSpec | undefined;
   /** In an order that Redis accepts. UNF is listed also where SORTABLE implies it. */
   readonly flags?: readonly FieldFlag[];
 }
@@ -65,7 +76,13 @@ export type Document =
 export interface DocumentSink {
   /** A field may have any number of terms, also repeated or empty ones. A missing field of any type may have one. */
   term(field: number, bytes: Uint8Array, from: number, to: number): void;
-  /** A field may have several numbers, none of which is NaN. The document is sorted by the first. */
+  /** A word of a text field. The positions rise through all fields of a document, and stay below 2^30. */
+  word(field: number, position: number, bytes: Uint8Array, from: number, to: number): void;
+  /** The stem of the last word, if it differs from that. */
+  stem(field: number, position: number, bytes: Uint8Array, from: number, to: number): void;
+  /** A field may have several vectors. The elements are finite, and the field's element type holds them exactly. */
+  vector(field: number, spec: VectorSpec, elements: Float64Array): void;
+  /** A field may have several numbers or geohashes, none of which is NaN. The document is sorted by the first. */
   number(field: number, value: number): void;
   /** The bytes by which the document is sorted. It is called at most once for a field that is not numeric. */
   sortText(field: number, bytes: Uint8Array, from: number, to: number): void;
@@ -86,6 +103,31 @@ export interface NumericRange {
   readonly excludesMax: boolean;
 }
 
+/** A set of positions on the earth, as their geohashes of 52 bits. */
+export interface Area {
+  /** It is false only if no geohash in [min, max] is in the area. */
+  mayContain(min: number, max: number): boolean;
+  contains(geohash: number): boolean;
+}
+
+/** What the vectors of a field are compared with. A document's distance is that of its nearest vector. */
+export interface VectorTarget {
+  readonly field: number;
+  readonly spec: VectorSpec;
+  /** As in `DocumentSink.vector`. */
+  readonly elements: Float64Array;
+}
+
+/** A text field has one of the words, a word with one of the stems, or a word that one of the patterns selects. */
+export interface WordsQuery {
+  readonly kind: "words";
+  /** It is undefined for all text fields. */
+  readonly fields: readonly number[] | undefined;
+  readonly words: readonly Uint8Array[];
+  readonly stems: readonly Uint8Array[];
+  readonly patterns: readonly TermPattern[];
+}
+
 /**
  * A condition on documents. An "and" without children matches all documents, and such an "or" matches none. A compiled
  * query is at most QUERY_DEPTH_MAX levels deep.
@@ -102,7 +144,42 @@ export type Query =
     }
   /** One of the field's numbers is in the range. */
   | ({ readonly kind: "range"; readonly field: number } & NumericRange)
-  | { readonly kind: "keys"; readonly keys: readonly Uint8Array[] };
+  | { readonly kind: "keys"; readonly keys: readonly Uint8Array[] }
+  | WordsQuery
+  /**
+   * Like "and". In addition, one word of each child that has matched words must lie together, with at most `slop` other
+   * positions between them, which may be infinite. If `isOrdered`, their positions must rise from child to child.
+   */
+  | { readonly kind: "near"; readonly children: readonly Query[]; readonly slop: number; readonly isOrdered: boolean }
+  /** It matches all documents, and those that match the child get its score. */
+  | { readonly kind: "optional"; readonly child: Query }
+  /** The child's score is multiplied. */
+  | { readonly kind: "weighted"; readonly child: Query; readonly weight: number }
+  | { readonly kind: "area"; readonly field: number; readonly area: Area }
+  /** The distance is at most the radius. */
+  | { readonly kind: "within"; readonly target: VectorTarget; readonly radius: number };
+
+/** Of the documents that match a query, KNN keeps this many with the least distances. Ties go by `compareHits`. */
+export interface Nearest {
+  readonly target: VectorTarget;
+  readonly count: number;
+}
+
+/** Only words have scores. In a query without any, each document has the score `documentScore`. */
+export interface Scoring {
+  readonly scorer: "BM25STD" | "TFIDF" | "TFIDF.DOCNORM" | "DISMAX" | "DOCSCORE";
+  /** By the number of the field. */
+  readonly weights: readonly number[];
+  /** The index's SCORE, by which each score is multiplied. */
+  readonly documentScore: number;
+}
+
+/** A value of each document that an index has or computes, without the key's row. */
+export type Measure =
+  /** The field's first number, or its sort text. */
+  | { readonly kind: "column"; readonly field: number; readonly isNumeric: boolean }
+  | { readonly kind: "score" }
+  | { readonly kind: "distance"; readonly target: VectorTarget };
 
 /** An error of the client's command. Its message is the whole text of the reply. */
 export class SearchError extends Error {

@@ -37,6 +37,7 @@ export interface SearchOptions {
   /** Undefined if the whole value is wanted. */
   readonly returned: readonly ReturnedField[] | undefined;
   readonly withSortKeys: boolean;
+  readonly withScores: boolean;
   /** Undefined also for TIMEOUT 0, which means no limit. */
   readonly timeoutMs: number | undefined;
 }
@@ -46,7 +47,6 @@ type Draft = { -readonly [key in keyof SearchOptions]: SearchOptions[key] } & { 
 const DEFAULT_COUNT = 10;
 const NO_PARAMS: ReadonlyMap<string, Uint8Array> = new Map();
 const UNSUPPORTED_OPTIONS = [
-  "WITHSCORES",
   "EXPLAINSCORE",
   "SCORER",
   "WITHPAYLOADS",
@@ -76,6 +76,7 @@ export function parseSearchOptions(args: readonly Uint8Array[]): SearchOptions {
     hasContent: true,
     returned: undefined,
     withSortKeys: false,
+    withScores: false,
     timeoutMs: undefined,
   };
   checkLimit(options.query.length, QUERY_BYTES_MAX, "bytes in a query");
@@ -92,6 +93,7 @@ function readOption(input: Arguments, options: Draft): void {
   else if (option === "SORTBY") readSortBy(input, options);
   else if (option === "NOCONTENT") options.hasContent = false;
   else if (option === "WITHSORTKEYS") options.withSortKeys = true;
+  else if (option === "WITHSCORES") options.withScores = true;
   else if (option === "NOSTOPWORDS") options.usesStopWords = false;
   else if (option === "TIMEOUT") options.timeoutMs = input.count(option) || undefined;
   else if (option === "PARAMS") readParams(input, options);

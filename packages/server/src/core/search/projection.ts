@@ -13,8 +13,9 @@ export interface Projection {
   /**
    * Returns names and values, alternating. They are copies or results of `JsonText.read`, so a reply may refer to them.
    * The document must have the schema's key type. Throws a `SearchError` if a path cannot be evaluated in it.
+   * `distances` has the document's distance from each of `projectedTargets`, or undefined if it has no such vector.
    */
-  project(document: Document): Uint8Array[];
+  project(document: Document, distances: readonly (number | undefined)[]): Uint8Array[];
 }
 
 const NO_CONTENT: Projection = { hashFields: [], project: () => [] };

@@ -1,4 +1,4 @@
-import { putU32BigEndian } from "../base/index.ts";
+import { assert, putU32BigEndian } from "../base/index.ts";
 import type { DocumentSink } from "../search/index.ts";
 import { BytesTable, hashOf } from "./bytes-table.ts";
 import { NumberColumnWriter, RecordColumnWriter } from "./column.ts";
@@ -6,6 +6,8 @@ import { DictionaryWriter } from "./dictionary-writer.ts";
 import { DROPPED, FieldValues, inSteps } from "./field-values.ts";
 import { DoubleList, IntegerList } from "./lists.ts";
 import { type BlockSink, Section, type SegmentHeader, type SegmentOptions, SegmentWriter } from "./segment.ts";
+import { lengthOf } from "./text/lengths.ts";
+import { OCCURRENCE_BYTES, WordValues } from "./text/word-values.ts";
 import type { Work } from "./work.ts";
 
 /** What a segment keeps of a key's row besides its fields. An expiry time of 0 means none. */
@@ -19,7 +21,7 @@ export interface DocumentRow {
 /** A builder may have fewer documents than this, so that a hash and a document's number fit into a double. */
 const DOCUMENTS_END: number = 2 ** 21;
 /** The memory of a document besides its key and its fields, and of one value besides its bytes. */
-const DOCUMENT_BYTES = 40;
+const DOCUMENT_BYTES = 48;
 const VALUE_BYTES = 16;
 
 /**
@@ -27,8 +29,7 @@ const VALUE_BYTES = 16;
  * document, pass this object to the extractor, and call `endDocument` if that succeeds.
  */
 export class SegmentBuilder implements DocumentSink {
-  /** An upper bound of the memory. */
-  bytes = 0;
+  #bytes = 0;
   readonly #options: SegmentOptions;
   readonly #keys: BytesTable = new BytesTable();
   /** For each key, 1 if an earlier segment may have a live document of it. */
@@ -41,10 +42,21 @@ export class SegmentBuilder implements DocumentSink {
   readonly #slots: DoubleList = new DoubleList();
   readonly #expiries: DoubleList = new DoubleList();
   readonly #fieldExpiries: DoubleList = new DoubleList();
+  readonly #lengths: DoubleList = new DoubleList();
   readonly #fields: Map<number, FieldValues> = new Map();
+  #words: WordValues | undefined;
+  #stems: WordValues | undefined;
+  /** The current document's count of words, and that of its most frequent word. */
+  #wordCount = 0;
+  #frequencyMax = 0;
 
   constructor(options: SegmentOptions) {
     this.#options = options;
+  }
+
+  /** An upper bound of the memory. */
+  get bytes(): number {
+    return this.#bytes + (this.#words?.termBytes ?? 0) + (this.#stems?.termBytes ?? 0);
   }
 
   /** The number of calls of `beginKey`. */
@@ -66,22 +78,44 @@ export class SegmentBuilder implements DocumentSink {
     this.#slots.push(0);
     this.#expiries.push(Number.NaN);
     this.#fieldExpiries.push(Number.NaN);
-    this.bytes += DOCUMENT_BYTES + key.length;
+    this.#lengths.push(Number.NaN);
+    this.#wordCount = 0;
+    this.#frequencyMax = 0;
+    this.#bytes += DOCUMENT_BYTES + key.length;
   }
 
   term(field: number, bytes: Uint8Array, from: number, to: number): void {
     this.#valuesOf(field).addTerm(this.size - 1, hashOf(this.#options.seed, bytes, from, to), bytes, from, to);
-    this.bytes += VALUE_BYTES + to - from;
+    this.#bytes += VALUE_BYTES + to - from;
+  }
+
+  word(field: number, position: number, bytes: Uint8Array, from: number, to: number): void {
+    this.#words ??= new WordValues();
+    const term = this.#words.termOf(hashOf(this.#options.seed, bytes, from, to), bytes, from, to);
+    this.#frequencyMax = Math.max(this.#frequencyMax, this.#words.add(term, this.size - 1, field, position));
+    this.#wordCount += 1;
+    this.#bytes += OCCURRENCE_BYTES;
+  }
+
+  stem(field: number, position: number, bytes: Uint8Array, from: number, to: number): void {
+    this.#stems ??= new WordValues();
+    const term = this.#stems.termOf(hashOf(this.#options.seed, bytes, from, to), bytes, from, to);
+    this.#stems.add(term, this.size - 1, field, position);
+    this.#bytes += OCCURRENCE_BYTES;
+  }
+
+  vector(): void {
+    assert(false, "no schema has a vector field");
   }
 
   number(field: number, value: number): void {
     this.#valuesOf(field).addNumber(this.size - 1, value);
-    this.bytes += VALUE_BYTES;
+    this.#bytes += VALUE_BYTES;
   }
 
   sortText(field: number, bytes: Uint8Array, from: number, to: number): void {
     this.#valuesOf(field).addText(this.size - 1, bytes, from, to);
-    this.bytes += VALUE_BYTES / 2 + to - from;
+    this.#bytes += VALUE_BYTES / 2 + to - from;
   }
 
   #valuesOf(field: number): FieldValues {
@@ -98,6 +132,7 @@ export class SegmentBuilder implements DocumentSink {
     this.#latest.items[this.#keyOf.at(document)] = document + 1;
     this.#versions.items[document] = version;
     this.#slots.items[document] = slot;
+    if (this.#wordCount > 0) this.#lengths.items[document] = lengthOf(this.#wordCount, this.#frequencyMax);
     if (expiresAtMs !== 0) this.#expiries.items[document] = expiresAtMs;
     if (fieldExpiryMs !== 0) this.#fieldExpiries.items[document] = fieldExpiryMs;
   }
@@ -126,6 +161,9 @@ export class SegmentBuilder implements DocumentSink {
     yield* writeNumbers(writer, Section.slots, this.#slots, kept);
     yield* writeNumbers(writer, Section.expiries, this.#expiries, kept);
     yield* writeNumbers(writer, Section.fieldExpiries, this.#fieldExpiries, kept);
+    yield* writeNumbers(writer, Section.lengths, this.#lengths, kept);
+    if (this.#words !== undefined) yield* this.#words.write(writer, Section.words, numbers);
+    if (this.#stems !== undefined) yield* this.#stems.write(writer, Section.stems, numbers);
     for (const [field, values] of this.#fields) yield* values.write(writer, field, numbers);
     return writer.header(kept.length);
   }

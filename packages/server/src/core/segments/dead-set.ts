@@ -46,7 +46,7 @@ export class DeadSet {
     return count === documents.length ? documents : live.subarray(0, count);
   }
 
-  /** Returns the documents that `earlier`, from which this set has grown, lacks. */
+  /** Returns the documents that `earlier` lacks. This is quick if one set has grown from the other. */
   addedSince(earlier: DeadSet): number[] {
     const added: number[] = [];
     for (const [index, chunk] of this.#chunks.entries()) {

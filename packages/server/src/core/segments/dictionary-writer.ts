@@ -2,19 +2,21 @@
  * A dictionary maps terms to their *postings*, the ascending numbers of the documents that have them.
  *
  * It consists of record blocks. A record has the u16 length of a term, the term, and the u32 number of its postings.
- * A few postings follow as u32. Otherwise that number has the flag IN_BLOCKS, the postings are in blocks of their own,
- * and the record has the first document and the number of each such block.
+ * A few postings follow. Otherwise that number has the flag IN_BLOCKS, the postings are in blocks of their own, and the
+ * record has the first document and the number of each such block. A posting is a u32, except for words
+ * (`text/postings.ts`).
  *
  * The directory is a record block too. It has a record for each of the dictionary's blocks, with the u32 number and the
  * shortest prefix of its first term that is above the previous block. A last record has the u32 number of the filter's
  * first block, and the u32 count of its blocks.
  */
 
-import { EMPTY_BYTES, u16At } from "../base/index.ts";
+import { ByteWriter, EMPTY_BYTES, u16At } from "../base/index.ts";
 import { hashOf } from "./bytes-table.ts";
 import { writeFilter } from "./filter.ts";
 import { IntegerList, RecordList } from "./lists.ts";
-import { bytesOf, type SegmentWriter } from "./segment.ts";
+import type { SegmentWriter } from "./segment.ts";
+import { writePosting } from "./text/postings.ts";
 import type { Work } from "./work.ts";
 
 export const IN_BLOCKS: number = 2 ** 31;
@@ -29,9 +31,12 @@ export class DictionaryWriter {
   readonly #records: RecordList = new RecordList();
   readonly #hashes: IntegerList = new IntegerList();
   /** The current term's postings that are in no block yet, and the entries of its blocks. */
-  readonly #postings: IntegerList = new IntegerList();
+  readonly #postings: ByteWriter = new ByteWriter(64);
   readonly #postingBlocks: IntegerList = new IntegerList();
   #count = 0;
+  /** The first and the last document in `#postings`. */
+  #firstDocument = 0;
+  #lastDocument = 0;
   /** The last term of the previous block. */
   #lastTerm: Uint8Array = EMPTY_BYTES;
 
@@ -41,15 +46,30 @@ export class DictionaryWriter {
 
   /** Adds a posting to the term that the next `endTerm` names. */
   add(document: number): void {
-    this.#postings.push(document);
+    if (this.#postings.length === 0) this.#firstDocument = document;
+    this.#postings.u32(document);
+    this.#endPosting();
+  }
+
+  /** The same for a word, with its encoded occurrences. */
+  addOccurrences(document: number, bytes: Uint8Array, from: number, to: number): void {
+    const isFirst = this.#postings.length === 0;
+    if (isFirst) this.#firstDocument = document;
+    writePosting(this.#postings, isFirst ? document : document - this.#lastDocument, bytes, from, to);
+    this.#lastDocument = document;
+    this.#endPosting();
+  }
+
+  #endPosting(): void {
     this.#count += 1;
-    if (4 * this.#postings.length >= this.#writer.options.blockBytes) this.#endPostingBlock();
+    if (this.#postings.length >= this.#writer.options.blockBytes) this.#endPostingBlock();
   }
 
   #endPostingBlock(): void {
-    this.#postingBlocks.push(this.#postings.at(0));
-    this.#postingBlocks.push(this.#writer.append(bytesOf(this.#postings.copy())));
-    this.#postings.length = 0;
+    const postings = this.#postings;
+    this.#postingBlocks.push(this.#firstDocument);
+    this.#postingBlocks.push(this.#writer.append(postings.raw.slice(0, postings.length)));
+    postings.reset();
   }
 
   /** Terms must be ascending. A term without postings is left out. */
@@ -57,15 +77,17 @@ export class DictionaryWriter {
     if (this.#count === 0) return;
     const { seed, blockBytes } = this.#writer.options;
     const records = this.#records;
-    const isInline = 4 * this.#count <= blockBytes * INLINE_SHARE_MAX;
-    if (!isInline && this.#postings.length > 0) this.#endPostingBlock();
-    const words = isInline ? this.#postings : this.#postingBlocks;
+    const [postings, blocks] = [this.#postings, this.#postingBlocks];
+    const isInline = blocks.length === 0 && postings.length <= blockBytes * INLINE_SHARE_MAX;
+    if (!isInline && postings.length > 0) this.#endPostingBlock();
     records.out.u16(to - from);
     records.append(bytes, from, to);
     records.out.u32(isInline ? this.#count : this.#count + IN_BLOCKS);
-    for (let at = 0; at < words.length; at += 1) records.out.u32(words.at(at));
+    records.append(postings.raw, 0, postings.length);
+    for (let at = 0; at < blocks.length; at += 1) records.out.u32(blocks.at(at));
     records.endRecord();
-    words.length = 0;
+    postings.reset();
+    blocks.length = 0;
     this.#count = 0;
     this.#hashes.push(hashOf(seed, bytes, from, to));
     if (records.blockBytes >= blockBytes && records.length >= BLOCK_TERMS_MIN) this.#endBlock();

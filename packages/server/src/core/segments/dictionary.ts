@@ -3,8 +3,9 @@
 import { EMPTY_BYTES, u16At, u32At } from "../base/index.ts";
 import { hashOf } from "./bytes-table.ts";
 import { IN_BLOCKS } from "./dictionary-writer.ts";
+import type { Candidates } from "./document-sets.ts";
 import { filterBlockOf, mayContain } from "./filter.ts";
-import { compareParts, recordCount, recordStart } from "./lists.ts";
+import { compareParts, lowerBound, recordCount, recordStart } from "./lists.ts";
 import { READ_BLOCKS_MAX, type Segment } from "./segment.ts";
 import { STEP_ITEMS, type Work } from "./work.ts";
 
@@ -15,14 +16,14 @@ export class TermRecord {
   block: Uint8Array = EMPTY_BYTES;
   termFrom = 0;
   termTo = 0;
-  #end = 0;
+  end = 0;
 
   moveTo(block: Uint8Array, index: number): void {
     const start = recordStart(block, index);
     this.block = block;
-    this.#end = recordStart(block, index + 1);
+    this.end = recordStart(block, index + 1);
     this.termFrom = start + 2;
-    this.termTo = Math.max(this.termFrom, Math.min(this.termFrom + u16At(block, start), this.#end));
+    this.termTo = Math.max(this.termFrom, Math.min(this.termFrom + u16At(block, start), this.end));
   }
 
   compareTo(term: Uint8Array, from: number, to: number): number {
@@ -33,29 +34,33 @@ export class TermRecord {
     return u32At(this.block, this.termTo) % IN_BLOCKS;
   }
 
-  /** If true, the words are the postings. Otherwise they are the first document and the number of each block. */
+  /** If true, the postings follow the count. Otherwise the first document and the number of each block do. */
   get isInline(): boolean {
     return u32At(this.block, this.termTo) < IN_BLOCKS;
   }
 
-  get wordCount(): number {
-    return Math.max(0, (this.#end - this.termTo - 4) >> 2);
+  get postingsFrom(): number {
+    return this.termTo + 4;
   }
 
-  word(index: number): number {
+  get integerCount(): number {
+    return Math.max(0, (this.end - this.termTo - 4) >> 2);
+  }
+
+  integer(index: number): number {
     return u32At(this.block, this.termTo + 4 + 4 * index);
   }
 
-  /** Returns every second word, starting with word `first`. */
-  #alternateWords(first: number): Uint32Array {
-    const words = new Uint32Array(this.wordCount >> 1);
-    for (let at = 0; at < words.length; at += 1) words[at] = this.word(first + 2 * at);
-    return words;
+  /** Returns every second integer, starting with number `first`. */
+  #alternateIntegers(first: number): Uint32Array {
+    const integers = new Uint32Array(this.integerCount >> 1);
+    for (let at = 0; at < integers.length; at += 1) integers[at] = this.integer(first + 2 * at);
+    return integers;
   }
 
   /** The record must not be inline. */
   get postingBlocks(): PostingBlocks {
-    return { count: this.count, firstDocuments: this.#alternateWords(0), numbers: this.#alternateWords(1) };
+    return { count: this.count, firstDocuments: this.#alternateIntegers(0), numbers: this.#alternateIntegers(1) };
   }
 }
 
@@ -64,6 +69,17 @@ export interface PostingBlocks {
   readonly count: number;
   readonly firstDocuments: Uint32Array;
   readonly numbers: Uint32Array;
+}
+
+/** Returns the numbers of the blocks in which a candidate may be. */
+export function blocksAmong({ firstDocuments, numbers }: PostingBlocks, { from, to, list }: Candidates): number[] {
+  const wanted: number[] = [];
+  const end = lowerBound(firstDocuments, to);
+  for (let at = Math.max(0, lowerBound(firstDocuments, from + 1) - 1); at < end; at += 1) {
+    const first = list === undefined ? from : (list[lowerBound(list, firstDocuments[at] as number)] ?? to);
+    if (first < Math.min(to, firstDocuments[at + 1] ?? to)) wanted.push(numbers[at] as number);
+  }
+  return wanted;
 }
 
 /** Terms with their hashes, which are the same in all segments of an index. */
@@ -244,5 +260,16 @@ export class TermCursor extends TermRecord {
     this.#count = recordCount(this.block);
     yield 16 * this.block.length;
     return this.next();
+  }
+}
+
+/** Calls `visit` in order for each term that starts with the prefix. */
+export function* scanTerms(dictionary: Dictionary, prefix: Uint8Array, visit: (record: TermRecord) => void): Work {
+  const cursor = new TermCursor(dictionary, prefix);
+  while (cursor.next() || (yield* cursor.nextBlock())) {
+    const { block, termFrom, termTo } = cursor;
+    const order = compareParts(block, termFrom, Math.min(termTo, termFrom + prefix.length), prefix, 0, prefix.length);
+    if (order > 0) return;
+    if (order === 0) visit(cursor);
   }
 }

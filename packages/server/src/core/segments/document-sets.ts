@@ -62,6 +62,30 @@ export function among(documents: Uint32Array, { from, to, list }: Candidates): U
   return part(common, 0, count);
 }
 
+export const sizeOf = ({ from, to, list }: Candidates): number => list?.length ?? to - from;
+
+/** The list must not be empty. */
+export const candidatesOf = (list: Uint32Array): Candidates => ({
+  from: list[0] as number,
+  to: (list[list.length - 1] as number) + 1,
+  list,
+});
+
+export function unionOf(one: Uint32Array, other: Uint32Array): Uint32Array {
+  if (one.length === 0 || other.length === 0) return one.length === 0 ? other : one;
+  const union = new Uint32Array(one.length + other.length);
+  let [count, inOne, inOther] = [0, 0, 0];
+  while (inOne < one.length && inOther < other.length) {
+    const [first, second] = [one[inOne] as number, other[inOther] as number];
+    union[count++] = Math.min(first, second);
+    if (first <= second) inOne += 1;
+    if (second <= first) inOther += 1;
+  }
+  while (inOne < one.length) union[count++] = one[inOne++] as number;
+  while (inOther < other.length) union[count++] = other[inOther++] as number;
+  return part(union, 0, count);
+}
+
 /** Sorts the documents, and removes repetitions. */
 function distinct(documents: Uint32Array): Uint32Array {
   documents.sort();

@@ -52,7 +52,7 @@ export function* documentsOfKeys({ segment, dead }: SegmentState, wanted: Wanted
   const frequent: (readonly [number, PostingBlocks])[] = [];
   yield* dictionary.find(wanted, (index, record) => {
     if (!record.isInline) frequent.push([index, record.postingBlocks]);
-    else for (let at = 0; at < record.wordCount; at += 1) propose(record.word(at), index);
+    else for (let at = 0; at < record.integerCount; at += 1) propose(record.integer(at), index);
   });
   for (const [index, { numbers }] of frequent)
     for (const number of numbers)

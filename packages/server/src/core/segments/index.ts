@@ -17,9 +17,9 @@ export { BytesTable, hashOf } from "./bytes-table.ts";
 export { DeadSet } from "./dead-set.ts";
 export { hitsOf, withExpiredFields, withoutKeys, withoutSlots } from "./documents.ts";
 export { IntegerList } from "./lists.ts";
-export type { SearchMemory } from "./matcher.ts";
+export type { SearchMemory } from "./matching/matcher.ts";
 export { type Merged, merge } from "./merge.ts";
-export { matchingAmong, search } from "./search.ts";
+export { matchingAmong, type SegmentSearch, search } from "./search.ts";
 export {
   CorruptSegment,
   liveCountOf,

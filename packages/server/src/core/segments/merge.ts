@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, u64At } from "../base/index.ts";
+import { EMPTY_BYTES, u32At, u64At } from "../base/index.ts";
 import { Column, type ColumnPart, EVERY_BLOCK, NumberColumnWriter, RecordColumnWriter } from "./column.ts";
 import { Dictionary, TermCursor } from "./dictionary.ts";
 import { DictionaryWriter } from "./dictionary-writer.ts";
@@ -8,7 +8,6 @@ import { recordStart } from "./lists.ts";
 import {
   type BlockSink,
   doublesIn,
-  integersIn,
   layoutOf,
   READ_BLOCKS_MAX,
   type Segment,
@@ -17,6 +16,7 @@ import {
   type SegmentState,
   SegmentWriter,
 } from "./segment.ts";
+import { PostingReader } from "./text/postings.ts";
 import { STEP_COST, STEP_ITEMS, type Work } from "./work.ts";
 
 export interface Merged {
@@ -43,7 +43,8 @@ export function* merge(states: readonly SegmentState[], sink: BlockSink, options
   }
   for (const section of new Set(states.flatMap(({ segment }) => [...segment.header.directories.keys()]))) {
     const layout = layoutOf(section);
-    if (layout === "terms") yield* mergeDictionaries(inputs, section, writer);
+    if (layout === "terms") yield* mergeDictionaries(inputs, section, writer, renumberDocuments);
+    else if (layout === "words") yield* mergeDictionaries(inputs, section, writer, renumberOccurrences);
     else if (layout === "numbers") yield* mergeNumbers(inputs, section, writer);
     else yield* mergeRecords(inputs, section, writer, layout === "documents");
   }
@@ -127,7 +128,29 @@ class CursorQueue {
   }
 }
 
-function* mergeDictionaries(inputs: readonly Input[], section: number, writer: SegmentWriter): Work {
+/** Adds the live ones of some encoded postings to a dictionary, with their new numbers. */
+type Renumber = (bytes: Uint8Array, from: number, to: number, numbers: Int32Array, out: DictionaryWriter) => void;
+
+const renumberDocuments: Renumber = (bytes, from, to, numbers, out) => {
+  for (let at = from; at + 4 <= to; at += 4) {
+    const number = numbers[u32At(bytes, at)] as number;
+    if (number >= 0) out.add(number);
+  }
+};
+
+const renumberOccurrences: Renumber = (bytes, from, to, numbers, out) => {
+  for (const reader = new PostingReader(bytes, from, to); reader.next(); ) {
+    const number = numbers[reader.document] as number;
+    if (number >= 0) out.addOccurrences(number, bytes, reader.from, reader.to);
+  }
+};
+
+function* mergeDictionaries(
+  inputs: readonly Input[],
+  section: number,
+  writer: SegmentWriter,
+  renumber: Renumber,
+): Work {
   const dictionary = new DictionaryWriter(writer);
   const queue = new CursorQueue();
   for (const [rank, { segment, numbers }] of inputs.entries()) {
@@ -137,7 +160,7 @@ function* mergeDictionaries(inputs: readonly Input[], section: number, writer: S
     if (yield* cursor.nextBlock()) queue.add(cursor);
   }
   while (queue.cursors.length > 0) {
-    const atEnd = copyInlineTerms(queue, dictionary);
+    const atEnd = copyInlineTerms(queue, dictionary, renumber);
     if (atEnd !== undefined && (yield* atEnd.nextBlock())) queue.add(atEnd);
     const cursor = queue.cursors.at(-1);
     if (cursor === undefined || cursor.isInline) {
@@ -145,7 +168,7 @@ function* mergeDictionaries(inputs: readonly Input[], section: number, writer: S
       continue;
     }
     queue.cursors.pop();
-    yield* copyPostingBlocks(cursor.dictionary.segment, cursor, dictionary);
+    yield* copyPostingBlocks(cursor.dictionary.segment, cursor, dictionary, renumber);
     queue.endTerm(cursor, dictionary);
     if (cursor.next() || (yield* cursor.nextBlock())) queue.add(cursor);
   }
@@ -153,14 +176,15 @@ function* mergeDictionaries(inputs: readonly Input[], section: number, writer: S
 }
 
 /** Copies terms until one needs a read. Returns a cursor that it has removed because its block has ended. */
-function copyInlineTerms(queue: CursorQueue, dictionary: DictionaryWriter): InputCursor | undefined {
+function copyInlineTerms(
+  queue: CursorQueue,
+  dictionary: DictionaryWriter,
+  renumber: Renumber,
+): InputCursor | undefined {
   const { cursors } = queue;
   for (let left = STEP_ITEMS; left > 0 && (cursors[cursors.length - 1] as InputCursor).isInline; left -= 1) {
     const cursor = cursors.pop() as InputCursor;
-    for (let at = 0, count = cursor.wordCount; at < count; at += 1) {
-      const number = cursor.numbers[cursor.word(at)] as number;
-      if (number >= 0) dictionary.add(number);
-    }
+    renumber(cursor.block, cursor.postingsFrom, cursor.end, cursor.numbers, dictionary);
     queue.endTerm(cursor, dictionary);
     if (!cursor.next()) return cursor;
     queue.add(cursor);
@@ -168,19 +192,17 @@ function copyInlineTerms(queue: CursorQueue, dictionary: DictionaryWriter): Inpu
   return undefined;
 }
 
-function* copyPostingBlocks(segment: Segment, cursor: InputCursor, dictionary: DictionaryWriter): Work {
+function* copyPostingBlocks(
+  segment: Segment,
+  cursor: InputCursor,
+  dictionary: DictionaryWriter,
+  renumber: Renumber,
+): Work {
   const { numbers } = cursor.postingBlocks;
   for (let from = 0; from < numbers.length; from += READ_BLOCKS_MAX) {
     for (const block of yield* segment.blocks([...numbers.subarray(from, from + READ_BLOCKS_MAX)])) {
-      addRenumbered(integersIn(block), cursor.numbers, dictionary);
-      yield 4 * block.length;
+      renumber(block, 0, block.length, cursor.numbers, dictionary);
+      yield 8 * block.length;
     }
-  }
-}
-
-function addRenumbered(postings: Uint32Array, numbers: Int32Array, dictionary: DictionaryWriter): void {
-  for (let at = 0; at < postings.length; at += 1) {
-    const number = numbers[postings[at] as number] as number;
-    if (number >= 0) dictionary.add(number);
   }
 }

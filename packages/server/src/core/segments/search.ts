@@ -1,12 +1,27 @@
-import type { Hit, Query } from "../search/index.ts";
+import { assert } from "../base/index.ts";
+import {
+  type Hit,
+  type Measure,
+  type Nearest,
+  type Query,
+  type Scoring,
+  type SortValue,
+  scoredWordsOf,
+} from "../search/index.ts";
 import { Column, selectByNumber } from "./column.ts";
-import { windowsOf, without } from "./document-sets.ts";
+import { part, windowsOf, without } from "./document-sets.ts";
 import { hitsOf, inSlots } from "./documents.ts";
-import { Matchers, type SearchMemory } from "./matcher.ts";
-import { Section, type SegmentOptions, type SegmentState } from "./segment.ts";
-import { type Order, TopHits } from "./top-hits.ts";
-import { overlapped, type Work } from "./work.ts";
+import { type Matcher, NOTHING, PartMemory, type SearchMemory } from "./matching/matcher.ts";
+import { Matchers } from "./matching/matchers.ts";
+import { Section, type Segment, type SegmentOptions, type SegmentState } from "./segment.ts";
+import { columnValuesOf } from "./sort-values.ts";
+import { lengthsOf } from "./text/lengths.ts";
+import { type LocatedHit, TopHits } from "./top-hits.ts";
+import { overlapped, STEP_COST, STEP_ITEMS, type Work } from "./work.ts";
 
+/** The memory of a hit's list of values, and of each of those. */
+const VALUES_BYTES = 96;
+const VALUE_BYTES = 24;
 /** This many segments may wait for their blocks at once. */
 const OVERLAPPED_SEGMENTS = 8;
 
@@ -19,10 +34,21 @@ export interface Expiry {
   readonly onExpiredKey?: ((key: Uint8Array) => void) | undefined;
 }
 
+export interface Order {
+  /** Without a measure, the hits are in the order of their last writes. A score is negated, so that the best comes first. */
+  readonly measure: Measure | undefined;
+  readonly isDescending: boolean;
+}
+
 export interface SegmentSearch {
   readonly query: Query;
+  /** If it is set, the order must be its ascending distance. It limits the total and the hits. */
+  readonly nearest?: Nearest | undefined;
+  readonly scoring: Scoring;
   readonly order: Order;
   readonly hitsMax: number;
+  /** What each hit gets as its `values`. */
+  readonly values?: readonly Measure[];
   readonly expiry: Expiry;
   /** If it is set, only documents whose slots have a 1 here match. */
   readonly slots: Uint8Array | undefined;
@@ -35,44 +61,119 @@ export interface Found {
 }
 
 /** Counts the live documents that match, and returns the first of them. The result is independent of the segments' bounds. */
-export function* search(states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions): Work<Found> {
-  const { query, order, hitsMax, memory } = wanted;
-  const run = { wanted, matchers: new Matchers(options.seed), top: new TopHits(hitsMax, order, memory), total: 0 };
-  const works = states
-    .filter(({ segment }) => !run.matchers.excludes(query, segment))
-    .map((state) => searchSegment(state, run, options.windowDocuments));
-  yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
-  return { total: run.total, hits: yield* run.top.take() };
-}
+export const search = (states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions): Work<Found> =>
+  new Search(states, wanted, options).run();
 
-interface Run {
-  readonly wanted: SegmentSearch;
-  readonly matchers: Matchers;
-  readonly top: TopHits;
-  total: number;
-}
+class Search {
+  readonly #states: readonly SegmentState[];
+  readonly #wanted: SegmentSearch;
+  readonly #options: SegmentOptions;
+  readonly #matchers: Matchers;
+  readonly #top: TopHits;
+  /** False if all documents have the same score. */
+  #hasScores = false;
+  #total = 0;
 
-function* searchSegment(state: SegmentState, run: Run, windowDocuments: number): Work {
-  const { segment, dead } = state;
-  const { query, order, expiry, slots, memory } = run.wanted;
-  let reserved = 0;
-  const reserve = (bytes: number): void => {
-    memory.reserve(bytes);
-    reserved += bytes;
-  };
-  const matcher = yield* run.matchers.of(query, state, { reserve });
-  const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, windowDocuments);
-  for (const window of order.isDescending ? windows.reverse() : windows) {
-    if (matcher.mayMatch?.(window) === false) continue;
-    let documents = dead.liveAmong(yield* matcher.select(window));
-    yield 256 + 4 * documents.length;
-    if (documents.length === 0) continue;
-    if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
-    documents = yield* withoutExpired(state, documents, expiry);
-    run.total += documents.length;
-    yield* run.top.offer(segment, documents);
+  constructor(states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions) {
+    this.#states = states;
+    this.#wanted = wanted;
+    this.#options = options;
+    this.#matchers = new Matchers(options.seed);
+    this.#top = new TopHits(wanted.hitsMax, wanted.order.isDescending, wanted.memory);
   }
-  memory.release(reserved);
+
+  *run(): Work<Found> {
+    const { query, scoring, order, hitsMax, values = [], memory } = this.#wanted;
+    const wantsScores = hitsMax > 0 && [order.measure, ...values].some((measure) => measure?.kind === "score");
+    this.#hasScores = wantsScores && scoring.scorer !== "DOCSCORE" && scoredWordsOf(query).length > 0;
+    if (this.#hasScores) yield* this.#matchers.prepareScores(query, scoring, this.#states, memory);
+    const works = this.#states
+      .filter(({ segment }) => !this.#matchers.excludes(query, segment))
+      .map((state) => this.#searchSegment(state));
+    yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
+    const hits = yield* this.#top.take();
+    return { total: this.#total, hits: values.length === 0 ? hits : yield* this.#withValues(hits, values) };
+  }
+
+  *#searchSegment(state: SegmentState): Work {
+    const { segment, dead } = state;
+    const { query, order, expiry, slots } = this.#wanted;
+    const memory = new PartMemory(this.#wanted.memory);
+    const matcher = yield* this.#matchers.of(query, state, memory);
+    const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, this.#options.windowDocuments);
+    for (const window of order.isDescending ? windows.reverse() : windows) {
+      if (matcher.mayMatch?.(window) === false) continue;
+      let documents = dead.liveAmong(yield* matcher.select(window));
+      yield 256 + 4 * documents.length;
+      if (documents.length === 0) continue;
+      if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
+      documents = yield* withoutExpired(state, documents, expiry);
+      if (documents.length > 0) yield* this.#offer(segment, matcher, documents);
+    }
+    memory.release();
+  }
+
+  *#offer(segment: Segment, matcher: Matcher, documents: Uint32Array): Work {
+    const { order, hitsMax } = this.#wanted;
+    const { measure } = order;
+    this.#total += documents.length;
+    if (hitsMax === 0) return;
+    if (measure === undefined || measure.kind === "column") return yield* this.#top.offer(segment, documents, measure);
+    const numbers = yield* this.#compute(measure, segment, matcher, documents);
+    if (measure.kind === "score")
+      for (let at = 0; at < numbers.length; at += 1) numbers[at] = 0 - (numbers[at] as number);
+    yield* this.#top.offerComputed(segment, documents, numbers);
+  }
+
+  /** Returns a number or NaN for each of some matches. */
+  *#compute(measure: Measure, segment: Segment, { words }: Matcher, documents: Uint32Array): Work<Float64Array> {
+    assert(measure.kind === "score", "no schema has a vector field");
+    const { documentScore } = this.#wanted.scoring;
+    if (!this.#hasScores) return new Float64Array(documents.length).fill(documentScore);
+    if (words === undefined) return new Float64Array(documents.length);
+    const scores = yield* words.scoresOf(documents, yield* lengthsOf(segment, documents));
+    return documentScore === 1 ? scores : scores.map((score) => score * documentScore);
+  }
+
+  *#withValues(located: readonly LocatedHit[], measures: readonly Measure[]): Work<Hit[]> {
+    this.#wanted.memory.reserve(located.length * (VALUES_BYTES + VALUE_BYTES * measures.length));
+    const hits: Hit[] = [];
+    const bySegment = new Map<Segment, Map<number, SortValue[]>>();
+    for (const { key, version, sortValue, segment, document } of located) {
+      const values: SortValue[] = [];
+      bySegment.set(segment, (bySegment.get(segment) ?? new Map<number, SortValue[]>()).set(document, values));
+      if (hits.push({ key, version, sortValue, values }) % STEP_ITEMS === 0) yield 2 * STEP_COST;
+    }
+    const works = this.#states.flatMap((state) => {
+      const lists = bySegment.get(state.segment);
+      return lists === undefined ? [] : [this.#addValues(state, lists, measures)];
+    });
+    yield* overlapped(works, OVERLAPPED_SEGMENTS);
+    return hits;
+  }
+
+  /** `lists` has the values of each document, which are still empty. */
+  *#addValues(state: SegmentState, lists: ReadonlyMap<number, SortValue[]>, measures: readonly Measure[]): Work {
+    const { segment } = state;
+    const { query, memory } = this.#wanted;
+    const own = new PartMemory(memory);
+    const needsWords = this.#hasScores && measures.some(({ kind }) => kind === "score");
+    const matcher = needsWords ? yield* this.#matchers.of(query, state, own) : NOTHING;
+    const all = Uint32Array.from(lists.keys()).sort();
+    for (const { from, to } of windowsOf(all.length, this.#options.windowDocuments)) {
+      const documents = part(all, from, to);
+      for (const measure of measures) {
+        const values =
+          measure.kind === "column"
+            ? yield* columnValuesOf(segment, documents, measure, memory)
+            : yield* this.#compute(measure, segment, matcher, documents);
+        for (const [at, document] of documents.entries())
+          lists.get(document)?.push(Number.isNaN(values[at]) ? undefined : values[at]);
+        yield 64 * documents.length;
+      }
+    }
+    own.release();
+  }
 }
 
 function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {

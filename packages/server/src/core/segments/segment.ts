@@ -12,18 +12,24 @@ export const Section = {
   slots: 2,
   expiries: 3,
   fieldExpiries: 4,
+  /** Dictionaries of the words of all text fields, and of their stems. The postings have occurrences. */
+  words: 5,
+  stems: 6,
+  /** A column of numbers, each with a document's count of words and the count of its most frequent word. */
+  lengths: 7,
 } as const;
 
 const FIRST_FIELD_SECTION = 8;
 /** A field has a column of numbers, or a column of sort texts and a dictionary of terms. */
 export const FieldPart = { numbers: 0, texts: 1, terms: 2 } as const;
-/** This leaves room for further parts, such as positions and vectors. */
+/** This leaves room for further parts. */
 const PARTS_PER_FIELD = 8;
 
 export const sectionOf = (field: number, part: number): number => FIRST_FIELD_SECTION + PARTS_PER_FIELD * field + part;
 
-export function layoutOf(section: number): "documents" | keyof typeof FieldPart {
+export function layoutOf(section: number): "documents" | "words" | keyof typeof FieldPart {
   if (section === Section.documents) return "documents";
+  if (section === Section.words || section === Section.stems) return "words";
   if (section < FIRST_FIELD_SECTION) return section === Section.keys ? "terms" : "numbers";
   const part = section % PARTS_PER_FIELD;
   if (part === FieldPart.terms) return "terms";

@@ -32,7 +32,10 @@ interface Model {
 }
 
 const [TAGS, NUMBERS] = [0, 1];
-const NO_MEMORY_LIMIT = { reserve: () => undefined, release: () => undefined };
+const UNSCORED = {
+  memory: { reserve: () => undefined, release: () => undefined },
+  scoring: { scorer: "BM25STD", weights: [], documentScore: 1 },
+} as const;
 
 /** Runs work whose waits end at once. A loop that never ends fails the test. */
 function run<Result>(work: Work<Result>): Result {
@@ -179,13 +182,13 @@ const shown = ({ key, version, sortValue }: Hit): string =>
 
 function checkSearch(world: World): void {
   const [query, sortBy, cutoffMs] = [world.query(), world.pick([undefined, TAGS, NUMBERS]), world.below(20)];
-  const field = sortBy === undefined ? undefined : { number: sortBy, isNumeric: sortBy === NUMBERS };
-  const order = { field, isDescending: field !== undefined && world.below(2) === 0 };
+  const measure = sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
+  const order = { measure, isDescending: measure !== undefined && world.below(2) === 0 };
   const [hitsMax, slots] = [world.pick([0, 1, 10, 5_000]), world.pick([undefined, Uint8Array.of(1, 0, 1, 1)])];
   const expired: string[] = [];
   const expiry = { cutoffMs, onExpired: () => undefined, onExpiredKey: (key: Uint8Array) => expired.push(latin1(key)) };
   const found = run(
-    search(world.states, { query, order, hitsMax, slots, expiry, memory: NO_MEMORY_LIMIT }, world.options),
+    search(world.states, { query, order, hitsMax, slots, expiry, ...UNSCORED }, world.options),
   );
 
   const all = [...world.models.values()].filter((model) => slots?.[model.slot] !== 0 && matches(query, model));
@@ -238,10 +241,10 @@ function threads(count: number, options = OPTIONS) {
 }
 
 function searchIn(segment: Segment, query: Query, sortBy?: number, options = OPTIONS) {
-  const field = sortBy === undefined ? undefined : { number: sortBy, isNumeric: sortBy === NUMBERS };
-  const wanted = { query, order: { field, isDescending: field !== undefined }, hitsMax: 10, slots: undefined };
+  const measure = sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
+  const wanted = { query, order: { measure, isDescending: measure !== undefined }, hitsMax: 10, slots: undefined };
   return run(
-    search([{ segment, dead: DeadSet.EMPTY }], { ...wanted, expiry: NEVER, memory: NO_MEMORY_LIMIT }, options),
+    search([{ segment, dead: DeadSet.EMPTY }], { ...wanted, expiry: NEVER, ...UNSCORED }, options),
   );
 }
 
@@ -267,8 +270,8 @@ test("a pattern fails if its answer for a live candidate depends on the part of 
   const segment = new Segment(run(builder.build(blocks)), blocks);
   const totalOf = (text: string, dead = DeadSet.EMPTY): number => {
     const { query } = compile(schemaOf("SCHEMA t TAG"), text);
-    const wanted = { query, order: { field: undefined, isDescending: false }, hitsMax: 0, slots: undefined };
-    return run(search([{ segment, dead }], { ...wanted, expiry: NEVER, memory: NO_MEMORY_LIMIT }, OPTIONS)).total;
+    const wanted = { query, order: { measure: undefined, isDescending: false }, hitsMax: 0, slots: undefined };
+    return run(search([{ segment, dead }], { ...wanted, expiry: NEVER, ...UNSCORED }, OPTIONS)).total;
   };
   for (const text of ["@t:{*x}", "@t:{*y*}", "-@t:{w'a*z'}"]) expect(() => totalOf(text)).toThrow("shorten the tag");
   expect(["@t:{ab*}", "@t:{*bc*}", "@t:{w'd*x'}", "@t:{*x | long}"].map((text) => totalOf(text))).toEqual([1, 1, 1, 2]);

@@ -1,17 +1,17 @@
 import { smallCopy } from "../base/index.ts";
 import { compareHits, compareSortValues, type Hit, type SortValue } from "../search/index.ts";
-import { type BlockTest, Column, type ColumnPart } from "./column.ts";
+import { type BlockTest, type ColumnPart } from "./column.ts";
 import { NO_DOCUMENTS, part } from "./document-sets.ts";
 import { keyIn, requiredColumn, versionIn } from "./documents.ts";
-import { recordStart } from "./lists.ts";
-import type { SearchMemory } from "./matcher.ts";
-import { doublesIn, FieldPart, Section, type Segment, sectionOf } from "./segment.ts";
+import type { SearchMemory } from "./matching/matcher.ts";
+import { doublesIn, Section, type Segment } from "./segment.ts";
+import { type ColumnMeasure, columnOf, valueIn } from "./sort-values.ts";
 import { STEP_COST, STEP_ITEMS, type Work } from "./work.ts";
 
-export interface Order {
-  /** Without a field, the hits are in the order of their last writes. */
-  readonly field: { readonly number: number; readonly isNumeric: boolean } | undefined;
-  readonly isDescending: boolean;
+/** A hit with its document. */
+export interface LocatedHit extends Hit {
+  readonly segment: Segment;
+  readonly document: number;
 }
 
 /** The memory of a hit besides its key and its text. */
@@ -33,15 +33,15 @@ interface Contenders {
 /** Keeps the first `capacity` hits among the documents that it is offered. */
 export class TopHits {
   readonly #capacity: number;
-  readonly #order: Order;
+  readonly #isDescending: boolean;
   readonly #memory: SearchMemory;
   /** A binary heap with the last hit at its root. */
-  readonly #heap: Hit[] = [];
+  readonly #heap: LocatedHit[] = [];
   #chunkDocuments: number = CHUNK_DOCUMENTS_MIN;
 
-  constructor(capacity: number, order: Order, memory: SearchMemory) {
+  constructor(capacity: number, isDescending: boolean, memory: SearchMemory) {
     this.#capacity = capacity;
-    this.#order = order;
+    this.#isDescending = isDescending;
     this.#memory = memory;
   }
 
@@ -50,24 +50,55 @@ export class TopHits {
     return this.#heap.length < this.#capacity ? undefined : this.#heap[0];
   }
 
-  /** Later documents tend to have greater values, so a descending order begins with them. */
-  *offer(segment: Segment, documents: Uint32Array): Work {
+  /** The sort value beyond which no document can be among the first hits. It is undefined while there is room. */
+  get bound(): SortValue {
+    return this.#last?.sortValue;
+  }
+
+  /** Offers ascending documents with their sort values, among which NaN means none. */
+  *offerComputed(segment: Segment, documents: Uint32Array, numbers: Float64Array): Work {
+    for (let from = 0; from < documents.length && this.#capacity > 0; ) {
+      const to = Math.min(documents.length, from + this.#nextChunkSize(documents.length - from));
+      const [kept, values]: [number[], SortValue[]] = [[], []];
+      const last = this.#last;
+      let hasBetterValue = false;
+      for (; from < to; from += 1) {
+        const value = Number.isNaN(numbers[from]) ? undefined : numbers[from];
+        const order = last === undefined ? -1 : compareSortValues(value, last.sortValue, this.#isDescending);
+        if (order > 0) continue;
+        hasBetterValue ||= order < 0;
+        kept.push(documents[from] as number);
+        values.push(value);
+      }
+      if (kept.length > 0) yield* this.#add(segment, { documents: Uint32Array.from(kept), values, hasBetterValue });
+    }
+  }
+
+  #nextChunkSize(left: number): number {
+    const size = Math.min(this.#chunkDocuments, left);
+    this.#chunkDocuments = Math.min(this.#chunkDocuments + size, 4 * STEP_ITEMS);
+    return size;
+  }
+
+  /**
+   * Offers documents whose sort values are in a column, or that have none. Later documents tend to have greater values,
+   * so a descending order begins with them.
+   */
+  *offer(segment: Segment, documents: Uint32Array, measure: ColumnMeasure | undefined): Work {
     if (this.#capacity === 0) return;
     for (let done = 0; done < documents.length; ) {
-      const size = Math.min(this.#chunkDocuments, documents.length - done);
-      const from = this.#order.isDescending ? documents.length - done - size : done;
+      const size = this.#nextChunkSize(documents.length - done);
+      const from = this.#isDescending ? documents.length - done - size : done;
       done += size;
-      this.#chunkDocuments = Math.min(this.#chunkDocuments + size, 4 * STEP_ITEMS);
-      const contenders = yield* this.#contendersAmong(segment, part(documents, from, from + size));
+      const contenders = yield* this.#contendersAmong(segment, part(documents, from, from + size), measure);
       if (contenders.documents.length > 0) yield* this.#add(segment, contenders);
     }
   }
 
-  *#contendersAmong(segment: Segment, documents: Uint32Array): Work<Contenders> {
-    const { field, isDescending } = this.#order;
+  *#contendersAmong(segment: Segment, documents: Uint32Array, measure: ColumnMeasure | undefined): Work<Contenders> {
+    const isDescending = this.#isDescending;
     const last = this.#last;
-    const layout = field?.isNumeric === true ? FieldPart.numbers : FieldPart.texts;
-    const column = field && (yield* Column.open(segment, sectionOf(field.number, layout)));
+    const column = measure && (yield* columnOf(segment, measure));
     if (column === undefined) {
       const kept = last?.sortValue === undefined ? documents : NO_DOCUMENTS;
       return { documents: kept, values: [], hasBetterValue: last === undefined };
@@ -77,10 +108,10 @@ export class TopHits {
     const bound = last?.sortValue;
     const test: BlockTest = (min, max) => typeof bound !== "number" || (isDescending ? max >= bound : min <= bound);
     yield* column.visit(documents, test, (block, { firstDocument, from, to }) => {
-      const numbers = layout === FieldPart.numbers ? doublesIn(block) : undefined;
+      const numbers = measure?.isNumeric === true ? doublesIn(block) : undefined;
       for (let at = from; at < to; at += 1) {
         const offset = (documents[at] as number) - firstDocument;
-        const value = numbers === undefined ? textIn(block, offset) : numberIn(numbers, offset);
+        const value = valueIn(numbers ?? block, offset);
         const order = last === undefined ? -1 : compareSortValues(value, bound, isDescending);
         if (order > 0) continue;
         hasBetterValue ||= order < 0;
@@ -92,7 +123,7 @@ export class TopHits {
   }
 
   *#add(segment: Segment, { documents, values, hasBetterValue }: Contenders): Work {
-    const { isDescending } = this.#order;
+    const isDescending = this.#isDescending;
     // The last hit only improves, so a document that cannot beat it now never will.
     const bound = hasBetterValue ? undefined : this.#last?.version;
     const isTied = compareSortValues(values[0], this.#last?.sortValue, isDescending) === 0;
@@ -101,66 +132,59 @@ export class TopHits {
     const column = yield* requiredColumn(segment, Section.documents);
     yield* column.visit(documents, test, (block, { firstDocument, from, to }: ColumnPart) => {
       for (let at = from; at < to; at += 1) {
-        const offset = (documents[at] as number) - firstDocument;
-        this.#insert({ key: keyIn(block, offset), version: versionIn(block, offset), sortValue: values[at] });
+        const document = documents[at] as number;
+        const offset = document - firstDocument;
+        const hit = { key: keyIn(block, offset), version: versionIn(block, offset), sortValue: values[at] };
+        this.#insert(hit, segment, document);
       }
     });
   }
 
   /** The hit's bytes are copied, so that it keeps no block in memory. */
-  #insert({ key, version, sortValue }: Hit): void {
+  #insert({ key, version, sortValue }: Hit, segment: Segment, document: number): void {
     const heap = this.#heap;
     const last = this.#last;
     if (last !== undefined && !this.#isAfter(last, { key, version, sortValue })) return;
     const value = typeof sortValue === "object" ? smallCopy(sortValue) : sortValue;
-    const hit = { key: smallCopy(key), version, sortValue: value };
+    const hit = { key: smallCopy(key), version, sortValue: value, segment, document };
     this.#memory.reserve(bytesOf(hit));
     if (last !== undefined) {
       this.#memory.release(bytesOf(last));
       return this.#replaceRoot(hit);
     }
     let at = heap.length;
-    for (; at > 0 && this.#isAfter(hit, heap[(at - 1) >>> 1] as Hit); at = (at - 1) >>> 1)
-      heap[at] = heap[(at - 1) >>> 1] as Hit;
+    for (; at > 0 && this.#isAfter(hit, heap[(at - 1) >>> 1] as LocatedHit); at = (at - 1) >>> 1)
+      heap[at] = heap[(at - 1) >>> 1] as LocatedHit;
     heap[at] = hit;
   }
 
-  #replaceRoot(hit: Hit): void {
+  #replaceRoot(hit: LocatedHit): void {
     const heap = this.#heap;
     let at = 0;
     for (let child = 1; child < heap.length; child = 2 * at + 1) {
-      if (child + 1 < heap.length && this.#isAfter(heap[child + 1] as Hit, heap[child] as Hit)) child += 1;
-      if (!this.#isAfter(heap[child] as Hit, hit)) break;
-      heap[at] = heap[child] as Hit;
+      if (child + 1 < heap.length && this.#isAfter(heap[child + 1] as LocatedHit, heap[child] as LocatedHit))
+        child += 1;
+      if (!this.#isAfter(heap[child] as LocatedHit, hit)) break;
+      heap[at] = heap[child] as LocatedHit;
       at = child;
     }
     heap[at] = hit;
   }
 
   #isAfter(one: Hit, other: Hit): boolean {
-    return compareHits(one, other, this.#order.isDescending) > 0;
+    return compareHits(one, other, this.#isDescending) > 0;
   }
 
   /** Empties the heap, and returns the hits in order. */
-  *take(): Work<Hit[]> {
+  *take(): Work<LocatedHit[]> {
     const heap = this.#heap;
-    const hits: Hit[] = [];
+    const hits: LocatedHit[] = [];
     while (heap.length > 0) {
-      hits.push(heap[0] as Hit);
-      const moved = heap.pop() as Hit;
+      hits.push(heap[0] as LocatedHit);
+      const moved = heap.pop() as LocatedHit;
       if (heap.length > 0) this.#replaceRoot(moved);
       if (hits.length % (STEP_ITEMS / 8) === 0) yield STEP_COST;
     }
     return hits.reverse();
   }
-}
-
-function numberIn(numbers: Float64Array, offset: number): SortValue {
-  const value = numbers[offset];
-  return Number.isNaN(value) ? undefined : value;
-}
-
-function textIn(block: Uint8Array, offset: number): SortValue {
-  const [start, end] = [recordStart(block, offset), recordStart(block, offset + 1)];
-  return end > start ? block.subarray(start + 1, end) : undefined;
 }

@@ -25,6 +25,7 @@ export interface IndexingCounts {
 /** What all indexes of a node share. */
 export class IndexResources implements IndexingCounts {
   readonly limits: IndexLimits;
+  readonly readModule: (file: string) => Uint8Array;
   /** A merge on disk needs memory and free space for its output. With two, a small one need not wait for a large one. */
   readonly merges: Permits = new Permits(2);
   readonly searches: Permits = new Permits(RUNNING_SEARCHES_MAX);
@@ -37,7 +38,8 @@ export class IndexResources implements IndexingCounts {
   pausedMs = 0;
   discards = 0;
 
-  constructor(limits: IndexLimits = INDEX_LIMITS) {
+  constructor(readModule: (file: string) => Uint8Array, limits: IndexLimits = INDEX_LIMITS) {
+    this.readModule = readModule;
     this.limits = limits;
   }
 

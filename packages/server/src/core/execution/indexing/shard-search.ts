@@ -1,4 +1,4 @@
-import { coverageProbe, REPLY_BYTES_MAX, REPLY_OBJECT_BYTES, SLOT_COUNT } from "../../base/index.ts";
+import { coverageProbe, REPLY_BYTES_MAX, SLOT_COUNT } from "../../base/index.ts";
 import {
   type CompiledSearch,
   compileSearch,
@@ -27,10 +27,12 @@ import {
   withExpiredFields,
 } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
-import { array, bulk, noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
-import { encodeShardResult, type Moment, type SearchRequest, ttlOf } from "../state-machine/index.ts";
+import { noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
+import { encodeShardResult, fieldExpiryOf, type Moment, type SearchRequest, ttlOf } from "../state-machine/index.ts";
 import type { ApplyPause } from "./apply-pause.ts";
+import { planHits } from "./hit-plan.ts";
 import type { LocalIndex, ViewRequest } from "./local-index.ts";
+import { PageContents } from "./page-contents.ts";
 import { MISSED, readDocuments } from "./read-documents.ts";
 import { type ListedSegment, releaseAll, retainAll } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
@@ -81,6 +83,8 @@ export class ShardSearch implements SearchMemory {
   readonly #clockMs: number;
   readonly #argumentBytes: number;
   #bytes = 0;
+  /** What the last attempt has read. */
+  #earlier: PageContents | undefined;
   /** The last attempt has met too many expired fields. */
   #awaitsExpiry = false;
 
@@ -167,7 +171,7 @@ export class ShardSearch implements SearchMemory {
     } finally {
       shard.pause.leave(this);
       releaseAll(held.segments);
-      this.release(this.#bytes - this.#argumentBytes);
+      this.release(this.#bytes - this.#argumentBytes - (this.#earlier?.bytes ?? 0));
     }
   }
 
@@ -208,35 +212,52 @@ export class ShardSearch implements SearchMemory {
     if (moment.isBlockedByLock) return { reply: NO_SLOTS, isBlockedByLock: true };
     const { schema, options, schemaChecksum } = index;
     const slots = moment.slots.foreign.length === 0 ? undefined : ownedSlotsOf(moment);
-    const { sortField, query } = compiled;
+    const { query, nearest, scoring } = compiled;
     const states =
       schema.keyType === "hash" ? yield* this.#withCurrentHashes(index, query, moment, segments, slots) : segments;
     if (states === undefined) return undefined;
-    const { offset, count, isDescending, hasContent } = this.options;
-    const field =
-      sortField === undefined
-        ? undefined
-        : { number: sortField, isNumeric: schema.fields[sortField]?.type === "numeric" };
-    const [order, hitsMax] = [{ field, isDescending }, count === 0 ? 0 : offset + count];
-    const wanted = { query, order, hitsMax, slots, expiry: moment.expiry, memory: this };
+    const { sentValues, needsSorting, ...plan } = planHits(compiled, this.options, this.#request);
+    const wanted = { ...plan, query, nearest, scoring, slots, expiry: moment.expiry, memory: this };
     const { total, hits } = yield* search(states, wanted, options);
-    const page = hasContent ? hits.slice(this.#request.contentFrom, this.#request.contentTo) : [];
-    const contents: Reply[] = [];
-    const isCurrent = yield* this.#readHits(index, moment, page, compiled.hashFields, (document, at) => {
-      const items = compiled.project(document);
-      this.reserve(items.reduce((sum, { length }) => sum + length + REPLY_OBJECT_BYTES, 0));
-      contents[at] = array(items.map(bulk));
-    });
-    if (!isCurrent) return undefined;
+    const { contentFrom, contentTo } = this.#request;
+    const page = !this.options.hasContent ? [] : needsSorting ? hits : hits.slice(contentFrom, contentTo);
+    const contents = yield* this.#contentsOf(index, compiled, moment, page, sentValues);
+    if (contents === undefined) return undefined;
     const reply = encodeShardResult({
       total,
-      hits,
+      nearestCount: nearest?.count,
+      needsSorting,
+      hits:
+        sentValues === plan.values.length
+          ? hits
+          : hits.map((hit) => ({ ...hit, values: hit.values?.slice(0, sentValues) })),
       slots: moment.slots.owned,
       schemaChecksum,
       prefixes: schema.prefixes,
       contents,
     });
     return { reply, awaitsLogTime: moment.awaitsLogTime, isBlockedByLock: moment.isBlockedByLock };
+  }
+
+  /** Returns undefined if a hit has changed since the view. The next attempt then reads only what this one lacks. */
+  *#contentsOf(
+    index: LocalIndex,
+    compiled: CompiledSearch,
+    moment: Moment,
+    hits: readonly Hit[],
+    distancesFrom: number,
+  ): Work<Reply[] | undefined> {
+    const contents = new PageContents(hits, index, moment.slots);
+    yield* contents.takeFrom(this.#earlier);
+    const { unread } = contents;
+    const isCurrent = yield* this.#readHits(index, moment, unread, compiled.hashFields, (document, at, row) => {
+      const distances = (unread[at]?.values?.slice(distancesFrom) ?? []) as (number | undefined)[];
+      this.reserve(contents.set(at, compiled.project(document, distances), fieldExpiryOf(row) === 0));
+    });
+    if (isCurrent) return contents.replies;
+    // The contents that were taken over stay reserved. The others of the earlier attempt are released with this one.
+    this.#earlier = contents;
+    return undefined;
   }
 
   /**
@@ -282,7 +303,7 @@ export class ShardSearch implements SearchMemory {
     return header.documents === 0 ? states : [...states, { segment: new Segment(header, blocks), dead: DeadSet.EMPTY }];
   }
 
-  /** Passes the hits' values to `use`. Returns false if one has changed since the view. */
+  /** Passes the hits' values to `use`. Returns false if some have changed since the view, which are left out. */
   *#readHits(
     index: LocalIndex,
     moment: Moment,
@@ -296,11 +317,11 @@ export class ShardSearch implements SearchMemory {
       const { key, version } = hits[at] as Hit;
       const slot = slotOfKey(key);
       // A cleared or swapped database stops the index. The cleanup after a move deletes pages before their head row.
-      state.isCurrent &&= !index.isStopped && !source.ownership.excludes(slot);
-      const row = state.isCurrent ? source.rowOfType(slot, key, index.schema.keyType, true) : null;
+      const isOwned = !index.isStopped && !source.ownership.excludes(slot);
+      const row = isOwned ? source.rowOfType(slot, key, index.schema.keyType, true) : null;
       if (row === undefined) return MISSED;
       state.isCurrent &&= row?.version === version;
-      if (row === null || !state.isCurrent) return 0;
+      if (row?.version !== version) return 1_024;
       const outcome = source.read(slot, key, row, hashFields, moment.expiry, (document) => use(document, at, row));
       if (outcome.kind === "failed") throw new SearchError(`${outcome.error.kind} ${outcome.error.text}`);
       return outcome.kind === "missed" ? MISSED : 2_048 + row.payload.length + source.workBytes;

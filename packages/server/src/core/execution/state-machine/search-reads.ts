@@ -28,18 +28,26 @@ export interface SearchRequest {
   /** The positions [from, to) among the shard's hits whose fields are wanted. */
   readonly contentFrom: number;
   readonly contentTo: number;
+  /** The names of fields or distances whose values each hit gets from the index, without a read of its row. */
+  readonly measures?: readonly string[];
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo }) => {
+  (out, { id, contentFrom, contentTo, measures = [] }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
+    writeList(out, measures, writeText);
   },
-  (input) => ({ id: readText(input), contentFrom: input.u32(), contentTo: input.u32() }),
+  (input) => ({
+    id: readText(input),
+    contentFrom: input.u32(),
+    contentTo: input.u32(),
+    measures: readList(input, readText),
+  }),
 );
 
 export interface SearchProgress {
@@ -57,7 +65,14 @@ interface ResultHeader {
   /** The schema's prefixes, for the check of the user's permissions. */
   readonly prefixes: readonly string[];
   readonly total: number;
-  /** The first hits in the order of `compareHits`, up to the end of LIMIT. */
+  /** The K of KNN. The hits are then in the ascending order of their distances. */
+  readonly nearestCount?: number | undefined;
+  /** SORTBY orders the nearest hits otherwise. All of them follow, with their contents. */
+  readonly needsSorting?: boolean;
+  /**
+   * The first hits in the order of `compareHits`, up to the end of LIMIT. Their values are the score with WITHSCORES,
+   * the request's measures, and the value of SORTBY with `needsSorting`.
+   */
   readonly hits: readonly Hit[];
 }
 
@@ -68,9 +83,15 @@ export interface ShardResult extends ResultHeader {
 
 const SortKind = { missing: 0, number: 1, text: 2 } as const;
 
-function writeHit(out: ByteWriter, { key, version, sortValue }: Hit): void {
+function writeHit(out: ByteWriter, { key, version, sortValue, values }: Hit): void {
   out.block(key);
   out.u64(version);
+  writeSortValue(out, sortValue);
+  out.u16(values?.length ?? 0);
+  if (values !== undefined) for (const value of values) writeSortValue(out, value);
+}
+
+function writeSortValue(out: ByteWriter, sortValue: SortValue): void {
   if (sortValue === undefined) return out.u8(SortKind.missing);
   out.u8(typeof sortValue === "number" ? SortKind.number : SortKind.text);
   if (typeof sortValue === "number") out.f64(sortValue);
@@ -83,25 +104,30 @@ function readSortValue(input: ByteReader): SortValue {
   return kind === SortKind.number ? input.f64() : input.block();
 }
 
-const readHit = (input: ByteReader): Hit => ({
-  key: input.block(),
-  version: input.u64(),
-  sortValue: readSortValue(input),
-});
+function readHit(input: ByteReader): Hit {
+  const [key, version, sortValue, length] = [input.block(), input.u64(), readSortValue(input), input.u16()];
+  const values = length === 0 ? undefined : Array.from({ length }, () => readSortValue(input));
+  return { key, version, sortValue, values };
+}
 
 const readSummary = (input: ByteReader): Omit<ResultHeader, "hits"> => ({
   slots: readList(input, readRange),
   schemaChecksum: input.u32(),
   prefixes: readList(input, readText),
   total: input.u64(),
+  nearestCount: readFlag(input) ? input.u32() : undefined,
+  needsSorting: readFlag(input),
 });
 
 const HEADER_CODEC: Codec<ResultHeader> = codec(
-  (out, { slots, schemaChecksum, prefixes, total, hits }) => {
+  (out, { slots, schemaChecksum, prefixes, total, nearestCount, needsSorting = false, hits }) => {
     writeList(out, slots, writeRange);
     out.u32(schemaChecksum);
     writeList(out, prefixes, writeText);
     out.u64(total);
+    writeFlag(out, nearestCount !== undefined);
+    if (nearestCount !== undefined) out.u32(nearestCount);
+    writeFlag(out, needsSorting);
     writeList(out, hits, writeHit);
   },
   (input) => ({ ...readSummary(input), hits: readList(input, readHit) }),

@@ -64,6 +64,12 @@ export class RecordingSink implements DocumentSink {
     this.values.push([field, bytes.slice(from, to)]);
   }
 
+  word(): void {}
+
+  stem(): void {}
+
+  vector(): void {}
+
   number(field: number, value: number): void {
     this.values.push([field, value]);
   }

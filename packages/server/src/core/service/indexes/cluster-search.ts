@@ -23,7 +23,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { allShardsOf, coordinatorOf } from "../../replication/cluster/index.ts";
 import { MUST_WAIT, NO_MAP, ReplyReservation } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
-import { mergeHits, type Page, type Window } from "./merge.ts";
+import { mergePage, type Page, type Window } from "./merge.ts";
 import { Round } from "./round.ts";
 import type { ReplyBuilder } from "./search-reply.ts";
 
@@ -46,6 +46,8 @@ export interface SearchPlan extends Page {
   /** The arguments of FT.SEARCH. */
   readonly args: readonly Uint8Array[];
   readonly hasContent: boolean;
+  /** As in `SearchRequest`. */
+  readonly measures?: readonly string[];
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
   newReply(total: number): ReplyBuilder;
@@ -156,7 +158,8 @@ export class ClusterSearch {
 
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
-    const args = [SEARCH_REQUEST_CODEC.encode({ id: round.id, contentFrom: from, contentTo: to }), ...this.#plan.args];
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures: this.#plan.measures ?? [] };
+    const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;
       if (reply.type === "error") return this.#onError(round, shard, reply);
@@ -242,10 +245,10 @@ export class ClusterSearch {
 
   *#merge(round: Round): Task {
     const plan = this.#plan;
-    const reply = plan.newReply(round.sumOf("total"));
-    let isWhole = true;
     const cursors = [...round.results.values()];
-    const steps = mergeHits(cursors, plan, (hit, content) => {
+    const reply = plan.newReply(Math.min(round.sumOf("total"), cursors[0]?.result.nearestCount ?? Infinity));
+    let isWhole = true;
+    const steps = mergePage(cursors, plan, (hit, content) => {
       isWhole &&= content !== undefined || !plan.hasContent;
       if (isWhole) reply.add(hit, content);
     });

@@ -85,7 +85,7 @@ export class Indexes {
   search(args: Args, caller: IndexCaller, done: Done): void {
     const options = this.#parse(parseSearchOptions, args, "ft.search");
     if ("type" in options) return done(options);
-    const { offset, count, hasContent, isDescending, withSortKeys } = options;
+    const { offset, count, hasContent, isDescending } = options;
     const builder = caller.resp === 2 ? resp2Builder : resp3Builder;
     const plan: SearchPlan = {
       args,
@@ -95,7 +95,7 @@ export class Indexes {
       isDescending,
       timeoutMs: options.timeoutMs ?? SEARCH_MS_MAX,
       buildWaitMs: BUILD_WAIT_MS,
-      newReply: (total) => builder(total, withSortKeys),
+      newReply: (total) => builder(total, options),
     };
     if (!caller.isRestricted()) return this.#run(plan, caller, done);
     // Results name their prefixes. But a shard's error, or the time that it takes, would also show what matches.

@@ -1,3 +1,4 @@
+import { sortedInSteps } from "../../base/index.ts";
 import type { Task } from "../../execution/admission/index.ts";
 import type { Reply } from "../../execution/commands/index.ts";
 import type { ResultReader } from "../../execution/state-machine/index.ts";
@@ -32,7 +33,7 @@ export class HitCursor {
 
   constructor(result: ResultReader, contentFrom: number) {
     this.result = result;
-    this.#contentFrom = contentFrom;
+    this.#contentFrom = result.needsSorting === true ? 0 : contentFrom;
     this.hit = result.nextHit();
   }
 
@@ -61,15 +62,38 @@ function siftDown(heap: HitCursor[], compare: (one: HitCursor, other: HitCursor)
   heap[at] = moved;
 }
 
+type Visit = (hit: Hit, content: Reply | undefined) => void;
+type Merge = Task & Iterable<number, void>;
+
 /**
  * Calls `visit` for each hit of the page, in order. Afterwards each cursor's part of the page is from its `pageFrom` to
  * its `position`.
  */
-export function* mergeHits(
-  cursors: readonly HitCursor[],
-  { offset, count, isDescending }: Page,
-  visit: (hit: Hit, content: Reply | undefined) => void,
-): Task & Iterable<number, void> {
+export function mergePage(cursors: readonly HitCursor[], page: Page, visit: Visit): Merge {
+  const { nearestCount, needsSorting } = cursors[0]?.result ?? {};
+  if (nearestCount === undefined) return mergeHits(cursors, page, visit);
+  if (needsSorting === true) return sortNearest(cursors, nearestCount, page, visit);
+  const count = Math.min(page.count, nearestCount - page.offset);
+  return mergeHits(cursors, { offset: page.offset, count, isDescending: false }, visit);
+}
+
+/** SORTBY applies to the nearest documents of all shards together. */
+function* sortNearest(cursors: readonly HitCursor[], nearestCount: number, page: Page, visit: Visit): Merge {
+  const { offset, count, isDescending } = page;
+  const nearest: (Hit & { readonly content: Reply | undefined })[] = [];
+  yield* mergeHits(cursors, { offset: 0, count: nearestCount, isDescending: false }, (hit, content) => {
+    nearest.push({ ...hit, sortValue: hit.values?.at(-1), content });
+  });
+  const sorting = sortedInSteps(nearest, (one, other) => compareHits(one, other, isDescending));
+  let step = sorting.next();
+  for (; step.done !== true; step = sorting.next()) yield STEP_BYTES / 8;
+  for (const [at, hit] of step.value.slice(offset, offset + count).entries()) {
+    if (at > 0 && at % STEP_HITS === 0) yield STEP_BYTES;
+    visit(hit, hit.content);
+  }
+}
+
+function* mergeHits(cursors: readonly HitCursor[], { offset, count, isDescending }: Page, visit: Visit): Merge {
   const compare = (one: HitCursor, other: HitCursor): number =>
     compareHits(one.hit as Hit, other.hit as Hit, isDescending);
   const heap = cursors.filter(({ hit }) => hit !== undefined).sort(compare);

@@ -12,7 +12,7 @@ import {
   type Reply,
 } from "../../execution/commands/index.ts";
 import { ReplyWriter } from "../../execution/resp/index.ts";
-import type { Hit, SortValue } from "../../search/index.ts";
+import type { Hit, SearchOptions, SortValue } from "../../search/index.ts";
 
 /** Builds one reply. */
 export interface ReplyBuilder {
@@ -70,20 +70,26 @@ const [ID, SORT_KEY, FIELDS] = [simple("id"), simple("sortkey"), simple("extra_a
 const NO_VALUES: Entry = [simple("values"), array([])];
 const TEXT_MARK = latin1Bytes("$");
 
-function sortKeyOf(value: SortValue): Reply {
-  if (value === undefined) return NIL;
+type Options = Pick<SearchOptions, "withScores" | "withSortKeys" | "sortBy">;
+
+const SCORE = simple("score");
+const scoreOf = ({ values }: Hit): Reply => ({ type: "double", value: values?.[0] as number });
+
+function sortKeyOf(value: SortValue, { sortBy }: Options): Reply {
+  if (value === undefined || sortBy === undefined) return NIL;
   return typeof value === "number"
     ? bulkText(`#${doubleText(value, LEVEL_NEWEST)}`)
     : bulk(concatBytes([TEXT_MARK, value]));
 }
 
-export function resp2Builder(total: number, withSortKeys: boolean): ReplyBuilder {
+export function resp2Builder(total: number, options: Options): ReplyBuilder {
   const items = new Items(2);
   items.push(integer(total));
   return {
-    add({ key, sortValue }, content) {
-      items.push(bulk(key));
-      if (withSortKeys) items.push(sortKeyOf(sortValue));
+    add(hit, content) {
+      items.push(bulk(hit.key));
+      if (options.withScores) items.push(scoreOf(hit));
+      if (options.withSortKeys) items.push(sortKeyOf(hit.sortValue, options));
       if (content !== undefined) items.push(content);
     },
     finish: () => items.finish(),
@@ -97,12 +103,13 @@ function asMap(content: Reply): Reply {
   return { type: "map", entries };
 }
 
-export function resp3Builder(total: number, withSortKeys: boolean): ReplyBuilder {
+export function resp3Builder(total: number, options: Options): ReplyBuilder {
   const results = new Items(3);
   return {
-    add({ key, sortValue }, content) {
-      const entries: Entry[] = [[ID, bulk(key)]];
-      if (withSortKeys) entries.push([SORT_KEY, sortKeyOf(sortValue)]);
+    add(hit, content) {
+      const entries: Entry[] = [[ID, bulk(hit.key)]];
+      if (options.withScores) entries.push([SCORE, scoreOf(hit)]);
+      if (options.withSortKeys) entries.push([SORT_KEY, sortKeyOf(hit.sortValue, options)]);
       if (content !== undefined) entries.push([FIELDS, asMap(content)]);
       entries.push(NO_VALUES);
       results.push({ type: "map", entries });
