@@ -15,11 +15,11 @@ import {
   type SegmentOptions,
   type SegmentState,
   search,
-  type Work,
   withExpiredFields,
   withoutKeys,
   withoutSlots,
 } from "./index.ts";
+import { cold, run } from "./testing/work.ts";
 
 interface Model {
   readonly key: string;
@@ -36,26 +36,6 @@ const UNSCORED = {
   memory: { reserve: () => undefined, release: () => undefined },
   scoring: { scorer: "BM25STD", weights: [], documentScore: 1 },
 } as const;
-
-/** Runs work whose waits end at once. A loop that never ends fails the test. */
-function run<Result>(work: Work<Result>): Result {
-  for (let steps = 0; steps < 1_000_000; steps += 1) {
-    const step = work.next();
-    if (step.done === true) return step.value;
-    if (typeof step.value !== "number") step.value(() => undefined);
-  }
-  throw new RangeError("the work does not end");
-}
-
-/** A segment none of whose blocks is cached. `reads` collects the numbers of those that are read. */
-const cold = (header: Segment["header"], blocks: readonly Uint8Array[], reads: number[] = []): Segment =>
-  new Segment(header, {
-    cached: () => undefined,
-    read: (numbers, _, done) => {
-      reads.push(...numbers);
-      done(numbers.every((number) => blocks[number]) ? numbers.map((number) => blocks[number]!) : undefined);
-    },
-  });
 
 function addTo(builder: SegmentBuilder, { seed }: SegmentOptions, name: string, model: Model | undefined): void {
   const key = latin1Bytes(name);
@@ -182,14 +162,13 @@ const shown = ({ key, version, sortValue }: Hit): string =>
 
 function checkSearch(world: World): void {
   const [query, sortBy, cutoffMs] = [world.query(), world.pick([undefined, TAGS, NUMBERS]), world.below(20)];
-  const measure = sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
+  const measure =
+    sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
   const order = { measure, isDescending: measure !== undefined && world.below(2) === 0 };
   const [hitsMax, slots] = [world.pick([0, 1, 10, 5_000]), world.pick([undefined, Uint8Array.of(1, 0, 1, 1)])];
   const expired: string[] = [];
   const expiry = { cutoffMs, onExpired: () => undefined, onExpiredKey: (key: Uint8Array) => expired.push(latin1(key)) };
-  const found = run(
-    search(world.states, { query, order, hitsMax, slots, expiry, ...UNSCORED }, world.options),
-  );
+  const found = run(search(world.states, { query, order, hitsMax, slots, expiry, ...UNSCORED }, world.options));
 
   const all = [...world.models.values()].filter((model) => slots?.[model.slot] !== 0 && matches(query, model));
   const hasExpired = ({ expiresAtMs }: Model): boolean => expiresAtMs > 0 && expiresAtMs <= cutoffMs;
@@ -241,11 +220,10 @@ function threads(count: number, options = OPTIONS) {
 }
 
 function searchIn(segment: Segment, query: Query, sortBy?: number, options = OPTIONS) {
-  const measure = sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
+  const measure =
+    sortBy === undefined ? undefined : ({ kind: "column", field: sortBy, isNumeric: sortBy === NUMBERS } as const);
   const wanted = { query, order: { measure, isDescending: measure !== undefined }, hitsMax: 10, slots: undefined };
-  return run(
-    search([{ segment, dead: DeadSet.EMPTY }], { ...wanted, expiry: NEVER, ...UNSCORED }, options),
-  );
+  return run(search([{ segment, dead: DeadSet.EMPTY }], { ...wanted, expiry: NEVER, ...UNSCORED }, options));
 }
 
 test("a selective search, and the first page of a large one, read few of a segment's blocks", () => {
