@@ -30,7 +30,17 @@ const COMPRESSION_ROWS = [
 /** The names that each program's `--publish` takes. */
 export const REPORT_NAMES: Readonly<
   Record<
-    "large" | "backup" | "import" | "archive" | "standby" | "expiry" | "operate" | "proxy" | "queue" | "search",
+    | "text"
+    | "large"
+    | "backup"
+    | "import"
+    | "archive"
+    | "standby"
+    | "expiry"
+    | "operate"
+    | "proxy"
+    | "queue"
+    | "search",
     readonly string[]
   >
 > = {
@@ -44,6 +54,7 @@ export const REPORT_NAMES: Readonly<
   proxy: ["proxy"],
   queue: ["queue"],
   search: ["search"],
+  text: ["text"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];
