@@ -1,4 +1,4 @@
-// node wasm-record.mjs raft-core|leveldb|lua records the SHA-256 of a committed module and of its sources, next to the
+// node wasm-record.mjs raft-core|leveldb|lua|vectors records the SHA-256 of a committed module and of its sources, next to the
 // module. A unit test compares the record with the repository, and so detects a missing rebuild without a compiler.
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,6 +13,7 @@ const SOURCES = {
   "raft-core": ["Cargo.toml", "Cargo.lock", "src"],
   leveldb: ["build.sh", "source.sh", "patches", "src"],
   lua: ["build.sh", "patches", "src"],
+  vectors: ["build.sh", "src"],
 };
 
 export const modules = Object.keys(SOURCES);

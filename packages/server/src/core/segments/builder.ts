@@ -1,5 +1,5 @@
-import { assert, putU32BigEndian } from "../base/index.ts";
-import type { DocumentSink } from "../search/index.ts";
+import { putU32BigEndian } from "../base/index.ts";
+import type { DocumentSink, VectorSpec } from "../search/index.ts";
 import { BytesTable, hashOf } from "./bytes-table.ts";
 import { NumberColumnWriter, RecordColumnWriter } from "./column.ts";
 import { DictionaryWriter } from "./dictionary-writer.ts";
@@ -8,6 +8,7 @@ import { DoubleList, IntegerList } from "./lists.ts";
 import { type BlockSink, Section, type SegmentHeader, type SegmentOptions, SegmentWriter } from "./segment.ts";
 import { lengthOf } from "./text/lengths.ts";
 import { OCCURRENCE_BYTES, WordValues } from "./text/word-values.ts";
+import { VectorValues } from "./vectors/vector-values.ts";
 import type { Work } from "./work.ts";
 
 /** What a segment keeps of a key's row besides its fields. An expiry time of 0 means none. */
@@ -44,6 +45,7 @@ export class SegmentBuilder implements DocumentSink {
   readonly #fieldExpiries: DoubleList = new DoubleList();
   readonly #lengths: DoubleList = new DoubleList();
   readonly #fields: Map<number, FieldValues> = new Map();
+  readonly #vectors: Map<number, VectorValues> = new Map();
   #words: WordValues | undefined;
   #stems: WordValues | undefined;
   /** The current document's count of words, and that of its most frequent word. */
@@ -104,8 +106,10 @@ export class SegmentBuilder implements DocumentSink {
     this.#bytes += OCCURRENCE_BYTES;
   }
 
-  vector(): void {
-    assert(false, "no schema has a vector field");
+  vector(field: number, spec: VectorSpec, elements: Float64Array): void {
+    const values = this.#vectors.get(field) ?? new VectorValues(spec);
+    this.#vectors.set(field, values);
+    this.#bytes += VALUE_BYTES + values.add(this.size - 1, elements);
   }
 
   number(field: number, value: number): void {
@@ -165,6 +169,7 @@ export class SegmentBuilder implements DocumentSink {
     if (this.#words !== undefined) yield* this.#words.write(writer, Section.words, numbers);
     if (this.#stems !== undefined) yield* this.#stems.write(writer, Section.stems, numbers);
     for (const [field, values] of this.#fields) yield* values.write(writer, field, numbers);
+    for (const [field, values] of this.#vectors) yield* values.write(writer, field, numbers);
     return writer.header(kept.length);
   }
 

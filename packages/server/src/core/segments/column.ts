@@ -82,11 +82,15 @@ export class Column {
     return new Column(segment, segment.cached(number) ?? (yield* segment.block(number)));
   }
 
-  /** Calls `use` in order for the blocks that pass the test, and that have some of the ascending documents if those are given. */
+  /**
+   * Calls `use` in order for the blocks that pass the test, and that have some of the ascending documents if those are
+   * given. `byteCost` is its cost for each byte of the documents' items, if those may be large.
+   */
   *visit(
     documents: Uint32Array | undefined,
     test: BlockTest,
     use: (block: Uint8Array, part: ColumnPart) => void,
+    byteCost = 0,
   ): Work {
     const count = this.#segment.header.documents;
     let parts: ColumnPart[] = [];
@@ -100,19 +104,27 @@ export class Column {
     if (this.#directory.length % Entry.length !== 0) {
       const pages = parts;
       parts = [];
-      yield* this.#read(pages, 0, (page, part) => divide(doublesIn(page), part, documents, test, parts));
+      yield* this.#read(pages, 0, 0, (page, part) => divide(doublesIn(page), part, documents, test, parts));
     }
-    yield* this.#read(parts, ITEM_COST, use);
+    yield* this.#read(parts, ITEM_COST, byteCost, use);
   }
 
-  *#read(parts: readonly ColumnPart[], itemCost: number, use: (block: Uint8Array, part: ColumnPart) => void): Work {
+  *#read(
+    parts: readonly ColumnPart[],
+    itemCost: number,
+    byteCost: number,
+    use: (block: Uint8Array, part: ColumnPart) => void,
+  ): Work {
     for (let first = 0, cost = 0; first < parts.length; first += READ_BLOCKS_MAX) {
       const some = parts.length <= READ_BLOCKS_MAX ? parts : parts.slice(first, first + READ_BLOCKS_MAX);
       const blocks = yield* this.#segment.blocks(some.map(({ block }) => block));
       for (let at = 0; at < some.length; at += 1) {
         const part = some[at] as ColumnPart;
-        use(blocks[at] as Uint8Array, part);
+        const block = blocks[at] as Uint8Array;
+        use(block, part);
         cost += PART_COST + itemCost * (part.to - part.from);
+        if (byteCost > 0 && part.count > 0)
+          cost += Math.ceil((byteCost * block.length * (part.to - part.from)) / part.count);
         if (cost < STEP_COST / 16 && at + 1 < some.length) continue;
         yield cost;
         cost = 0;
@@ -230,10 +242,16 @@ export const TEXT_MARKER = 1;
 export class RecordColumnWriter extends ColumnWriter {
   /** Write the next document's record here, and then call `endRecord`. */
   readonly records: RecordList = new RecordList();
+  readonly #blockBytes: number;
+
+  constructor(writer: SegmentWriter, blockBytes: number = writer.options.blockBytes) {
+    super(writer);
+    this.#blockBytes = blockBytes;
+  }
 
   endRecord(): void {
     this.records.endRecord();
-    if (this.records.blockBytes >= this.writer.options.blockBytes) this.#endBlock();
+    if (this.records.blockBytes >= this.#blockBytes) this.#endBlock();
   }
 
   #endBlock(): void {

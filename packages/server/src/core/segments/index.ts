@@ -31,4 +31,5 @@ export {
   type SegmentState,
   writeHeader,
 } from "./segment.ts";
+export { VectorKernel } from "./vectors/kernel.ts";
 export type { Work } from "./work.ts";

@@ -17,6 +17,7 @@ import {
   SegmentWriter,
 } from "./segment.ts";
 import { PostingReader } from "./text/postings.ts";
+import { COPIED_BYTE_COST, codesColumnOf } from "./vectors/vector-values.ts";
 import { STEP_COST, STEP_ITEMS, type Work } from "./work.ts";
 
 export interface Merged {
@@ -46,7 +47,7 @@ export function* merge(states: readonly SegmentState[], sink: BlockSink, options
     if (layout === "terms") yield* mergeDictionaries(inputs, section, writer, renumberDocuments);
     else if (layout === "words") yield* mergeDictionaries(inputs, section, writer, renumberOccurrences);
     else if (layout === "numbers") yield* mergeNumbers(inputs, section, writer);
-    else yield* mergeRecords(inputs, section, writer, layout === "documents");
+    else yield* mergeRecords(inputs, section, writer, layout);
   }
   return { header: writer.header(count), numbers: inputs.map(({ numbers }) => numbers) };
 }
@@ -64,7 +65,7 @@ function* visitLive(
     for (const window of windowsOf(segment.header.documents, windowDocuments)) {
       const documents = dead.liveAmong(listOf(window));
       if (column === undefined) yield* inSteps(documents.length, skip);
-      else yield* column.visit(documents, EVERY_BLOCK, (block, part) => copy(block, part, documents));
+      else yield* column.visit(documents, EVERY_BLOCK, (block, part) => copy(block, part, documents), COPIED_BYTE_COST);
     }
   }
 }
@@ -84,8 +85,14 @@ function* mergeNumbers(inputs: readonly Input[], section: number, writer: Segmen
   column.finish(section);
 }
 
-function* mergeRecords(inputs: readonly Input[], section: number, writer: SegmentWriter, hasVersions: boolean): Work {
-  const column = new RecordColumnWriter(writer);
+function* mergeRecords(
+  inputs: readonly Input[],
+  section: number,
+  writer: SegmentWriter,
+  layout: ReturnType<typeof layoutOf>,
+): Work {
+  const column = layout === "codes" ? codesColumnOf(writer) : new RecordColumnWriter(writer);
+  const hasVersions = layout === "documents";
   const copy = (block: Uint8Array, { firstDocument, from, to }: ColumnPart, documents: Uint32Array): void => {
     for (let at = from; at < to; at += 1) {
       const offset = (documents[at] as number) - firstDocument;

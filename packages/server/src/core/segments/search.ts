@@ -1,4 +1,3 @@
-import { assert } from "../base/index.ts";
 import {
   type Hit,
   type Measure,
@@ -17,6 +16,7 @@ import { Section, type Segment, type SegmentOptions, type SegmentState } from ".
 import { columnValuesOf } from "./sort-values.ts";
 import { lengthsOf } from "./text/lengths.ts";
 import { type LocatedHit, TopHits } from "./top-hits.ts";
+import { NearestHits } from "./vectors/nearest-hits.ts";
 import { overlapped, STEP_COST, STEP_ITEMS, type Work } from "./work.ts";
 
 /** The memory of a hit's list of values, and of each of those. */
@@ -70,6 +70,8 @@ class Search {
   readonly #options: SegmentOptions;
   readonly #matchers: Matchers;
   readonly #top: TopHits;
+  /** It is set if the hits are those with the least distances. */
+  readonly #nearest: NearestHits | undefined;
   /** False if all documents have the same score. */
   #hasScores = false;
   #total = 0;
@@ -78,8 +80,16 @@ class Search {
     this.#states = states;
     this.#wanted = wanted;
     this.#options = options;
-    this.#matchers = new Matchers(options.seed);
+    this.#matchers = new Matchers(options);
     this.#top = new TopHits(wanted.hitsMax, wanted.order.isDescending, wanted.memory);
+    const { order, hitsMax, nearest, memory } = wanted;
+    if (order.measure?.kind !== "distance" || order.isDescending) return;
+    this.#nearest = new NearestHits(this.#matchers.comparisonWith(order.measure.target), this.#top, {
+      capacity: hitsMax,
+      contendersMax: options.windowDocuments,
+      keepsAll: nearest === undefined,
+      memory,
+    });
   }
 
   *run(): Work<Found> {
@@ -91,8 +101,10 @@ class Search {
       .filter(({ segment }) => !this.#matchers.excludes(query, segment))
       .map((state) => this.#searchSegment(state));
     yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
+    if (this.#nearest !== undefined) yield* this.#nearest.settle();
     const hits = yield* this.#top.take();
-    return { total: this.#total, hits: values.length === 0 ? hits : yield* this.#withValues(hits, values) };
+    const total = Math.min(this.#total, this.#wanted.nearest?.count ?? Infinity);
+    return { total, hits: values.length === 0 ? hits : yield* this.#withValues(hits, values) };
   }
 
   *#searchSegment(state: SegmentState): Work {
@@ -114,10 +126,15 @@ class Search {
   }
 
   *#offer(segment: Segment, matcher: Matcher, documents: Uint32Array): Work {
-    const { order, hitsMax } = this.#wanted;
+    const { order, hitsMax, nearest } = this.#wanted;
     const { measure } = order;
-    this.#total += documents.length;
-    if (hitsMax === 0) return;
+    if (nearest === undefined) this.#total += documents.length;
+    if (hitsMax === 0 && this.#total >= (nearest?.count ?? 0)) return;
+    if (this.#nearest !== undefined) {
+      const withVector = yield* this.#nearest.offer(segment, documents);
+      if (nearest !== undefined) this.#total += withVector;
+      return;
+    }
     if (measure === undefined || measure.kind === "column") return yield* this.#top.offer(segment, documents, measure);
     const numbers = yield* this.#compute(measure, segment, matcher, documents);
     if (measure.kind === "score")
@@ -127,7 +144,8 @@ class Search {
 
   /** Returns a number or NaN for each of some matches. */
   *#compute(measure: Measure, segment: Segment, { words }: Matcher, documents: Uint32Array): Work<Float64Array> {
-    assert(measure.kind === "score", "no schema has a vector field");
+    if (measure.kind === "distance")
+      return yield* this.#matchers.comparisonWith(measure.target).distancesOf(segment, documents);
     const { documentScore } = this.#wanted.scoring;
     if (!this.#hasScores) return new Float64Array(documents.length).fill(documentScore);
     if (words === undefined) return new Float64Array(documents.length);
@@ -194,12 +212,12 @@ export function* matchingAmong(
   state: SegmentState,
   documents: Uint32Array,
   query: Query,
-  seed: number,
+  options: SegmentOptions,
   memory: SearchMemory,
 ): Work<Uint32Array> {
   const { segment } = state;
   const candidates = { from: 0, to: segment.header.documents, list: documents };
-  const matcher = yield* new Matchers(seed).of(query, state, memory);
+  const matcher = yield* new Matchers(options).of(query, state, memory);
   const others = without(documents, yield* matcher.select(candidates));
   const expiries = yield* Column.open(segment, Section.expiries);
   if (expiries === undefined) return without(documents, others);

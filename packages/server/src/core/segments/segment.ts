@@ -1,5 +1,6 @@
 import type { ByteReader, ByteWriter } from "../base/index.ts";
 import type { DeadSet } from "./dead-set.ts";
+import type { VectorKernel } from "./vectors/kernel.ts";
 import type { Work } from "./work.ts";
 
 /** The parts of a segment. Each is a column or a dictionary, and is absent if no document has a value in it. */
@@ -20,8 +21,11 @@ export const Section = {
 } as const;
 
 const FIRST_FIELD_SECTION = 8;
-/** A field has a column of numbers, or a column of sort texts and a dictionary of terms. */
-export const FieldPart = { numbers: 0, texts: 1, terms: 2 } as const;
+/**
+ * A field has a column of numbers, or a column of sort texts and a dictionary of terms, or two columns of records with its
+ * vectors: quantized, and at full precision.
+ */
+export const FieldPart = { numbers: 0, texts: 1, terms: 2, codes: 3, vectors: 4 } as const;
 /** This leaves room for further parts. */
 const PARTS_PER_FIELD = 8;
 
@@ -33,6 +37,8 @@ export function layoutOf(section: number): "documents" | "words" | keyof typeof 
   if (section < FIRST_FIELD_SECTION) return section === Section.keys ? "terms" : "numbers";
   const part = section % PARTS_PER_FIELD;
   if (part === FieldPart.terms) return "terms";
+  if (part === FieldPart.codes) return "codes";
+  if (part === FieldPart.vectors) return "vectors";
   return part === FieldPart.texts ? "texts" : "numbers";
 }
 
@@ -156,6 +162,8 @@ export interface SegmentOptions {
   readonly blockBytes: number;
   /** Documents are matched and merged this many at a time, which bounds the memory and the time between two yields. */
   readonly windowDocuments: number;
+  /** It is called only by searches that compare vectors. */
+  readonly vectorKernel: () => VectorKernel;
 }
 
 /** Numbers the blocks of a new segment, and collects its header. */

@@ -19,6 +19,7 @@ import {
   withoutKeys,
   withoutSlots,
 } from "./index.ts";
+import { vectorKernel } from "./testing/kernel.ts";
 import { cold, run } from "./testing/work.ts";
 
 interface Model {
@@ -57,7 +58,12 @@ class World {
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
-    this.options = { seed, blockBytes: this.pick([16, 64, 512, 8_192]), windowDocuments: this.pick([3, 50, 4_096]) };
+    this.options = {
+      seed,
+      blockBytes: this.pick([16, 64, 512, 8_192]),
+      windowDocuments: this.pick([3, 50, 4_096]),
+      vectorKernel,
+    };
   }
 
   below(bound: number): number {
@@ -206,7 +212,7 @@ test.for(Array.from({ length: 12 }, (_, seed) => seed + 1))("searches agree with
   }
 });
 
-const OPTIONS: SegmentOptions = { seed: 1, blockBytes: 512, windowDocuments: 4_096 };
+const OPTIONS: SegmentOptions = { seed: 1, blockBytes: 512, windowDocuments: 4_096, vectorKernel };
 const NEVER = { cutoffMs: 0, onExpired: () => undefined };
 const tagged = (tag: string): Query => ({ kind: "terms", field: TAGS, terms: [latin1Bytes(tag)], patterns: [] });
 

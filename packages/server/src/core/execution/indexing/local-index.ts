@@ -108,13 +108,14 @@ export class LocalIndex {
   ) {
     const { node, source } = shard;
     const { blockBytes, windowDocuments } = node.indexing.limits;
+    const { vectorKernel } = node.indexing;
     this.#shard = shard;
     this.schema = schema;
     this.root = root;
     this.#onError = onError;
     this.schemaChecksum = node.env.checksum(latin1Bytes(schema.id));
     this.prefixes = schema.prefixes.map(latin1Bytes);
-    this.options = { seed: loaded?.seed ?? node.env.random32() >>> 0, blockBytes, windowDocuments };
+    this.options = { seed: loaded?.seed ?? node.env.random32() >>> 0, blockBytes, windowDocuments, vectorKernel };
     this.#failures = loaded?.failures ?? { count: 0, lastKey: "", lastReason: "" };
     this.#manifest = new Manifest(shard, root, schema.id, loaded);
     this.#segments = new SegmentList(

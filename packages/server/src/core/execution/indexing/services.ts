@@ -1,4 +1,5 @@
 import type { Env } from "../../env/index.ts";
+import { VectorKernel } from "../../segments/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
 import type { DocumentSource } from "../state-machine/index.ts";
@@ -37,11 +38,17 @@ export class IndexResources implements IndexingCounts {
   restarts = 0;
   pausedMs = 0;
   discards = 0;
+  #vectorKernel: VectorKernel | undefined;
 
   constructor(readModule: (file: string) => Uint8Array, limits: IndexLimits = INDEX_LIMITS) {
     this.readModule = readModule;
     this.limits = limits;
   }
+
+  readonly vectorKernel = (): VectorKernel => {
+    this.#vectorKernel ??= new VectorKernel(this.readModule);
+    return this.#vectorKernel;
+  };
 
   /** The size at which a tail is written to disk. */
   get tailBytes(): number {

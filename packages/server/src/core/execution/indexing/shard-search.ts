@@ -277,7 +277,7 @@ export class ShardSearch implements SearchMemory {
       const { segment, dead } = state;
       let expired = yield* withExpiredFields(state, moment.expiry.cutoffMs);
       if (expired.length > 0)
-        expired = yield* matchingAmong(state, expired, upperBoundOf(query, index.schema), index.options.seed, this);
+        expired = yield* matchingAmong(state, expired, upperBoundOf(query, index.schema), index.options, this);
       this.#awaitsExpiry = hits.length + expired.length > this.#shard.node.indexing.limits.expiredHashesMax;
       if (this.#awaitsExpiry) return undefined;
       states.push(expired.length === 0 ? state : { segment, dead: dead.with(expired) });

@@ -1,19 +1,21 @@
-import { assert } from "../../base/index.ts";
 import {
   type Area,
   type NumericRange,
   type Query,
   type Scoring,
   scoredWordsOf,
+  type VectorTarget,
   type WordsQuery,
 } from "../../search/index.ts";
 import { type BlockTest, Column, selectByNumber } from "../column.ts";
 import { Dictionary, type HashedTerms, withHashes } from "../dictionary.ts";
 import { listOf } from "../document-sets.ts";
 import { documentsOfKeys, type WantedKeys, wantedKeysOf } from "../documents.ts";
-import { FieldPart, type Segment, type SegmentState, sectionOf } from "../segment.ts";
+import { FieldPart, type Segment, type SegmentOptions, type SegmentState, sectionOf } from "../segment.ts";
 import { Scores } from "../text/scores.ts";
 import { WordFinder } from "../text/word-postings.ts";
+import { Comparison } from "../vectors/comparison.ts";
+import { Within } from "../vectors/within.ts";
 import type { Work } from "../work.ts";
 import { Known, type Matcher, NOTHING, type SearchMemory } from "./matcher.ts";
 import { Near } from "./near.ts";
@@ -55,10 +57,19 @@ export class Matchers {
   readonly #terms: Map<Query, HashedTerms> = new Map();
   readonly #keys: Map<Query, WantedKeys> = new Map();
   readonly #finders: Map<WordsQuery, WordFinder> = new Map();
+  readonly #vectorKernel: SegmentOptions["vectorKernel"];
+  readonly #comparisons: Map<VectorTarget, Comparison> = new Map();
   #scores: Scores | undefined;
 
-  constructor(seed: number) {
+  constructor({ seed, vectorKernel }: SegmentOptions) {
     this.#seed = seed;
+    this.#vectorKernel = vectorKernel;
+  }
+
+  comparisonWith(target: VectorTarget): Comparison {
+    const comparison = this.#comparisons.get(target) ?? new Comparison(target, this.#vectorKernel());
+    this.#comparisons.set(target, comparison);
+    return comparison;
   }
 
   #hashed(query: Query & { kind: "terms" }): HashedTerms {
@@ -117,8 +128,7 @@ export class Matchers {
       case "words":
         return new Words(query, yield* this.#finderOf(query).find(segment, memory), this.#scores);
       case "within":
-        assert(false, "no schema has a vector field");
-        return NOTHING;
+        return new Within(this.comparisonWith(query.target), segment, query.radius);
       default: {
         const section = sectionOf(query.field, FieldPart.terms);
         return yield* termsMatcher(state, section, this.#hashed(query), query.patterns, memory);

@@ -137,7 +137,8 @@ export class NoneOf implements Matcher {
 
   constructor(matcher: Matcher, documents: number) {
     this.#matcher = matcher;
-    this.countMax = documents;
+    // A condition that asks to come last does so also when it is negated.
+    this.countMax = Math.max(documents, matcher.countMax);
   }
 
   *select(candidates: Candidates): Work<Uint32Array> {

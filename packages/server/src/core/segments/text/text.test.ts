@@ -13,6 +13,7 @@ import {
   search,
   withoutKeys,
 } from "../index.ts";
+import { vectorKernel } from "../testing/kernel.ts";
 import { cold, run } from "../testing/work.ts";
 
 interface Word {
@@ -54,7 +55,12 @@ class World {
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
-    this.options = { seed, blockBytes: this.pick([16, 64, 512, 8_192]), windowDocuments: this.pick([7, 50, 4_096]) };
+    this.options = {
+      seed,
+      blockBytes: this.pick([16, 64, 512, 8_192]),
+      windowDocuments: this.pick([7, 50, 4_096]),
+      vectorKernel,
+    };
   }
 
   pick<Item>(items: readonly Item[]): Item {
@@ -244,7 +250,7 @@ test.for([1, 2, 3, 4, 5, 6])(
 );
 
 test("a rare word spares the blocks of a frequent one", () => {
-  const options = { seed: 1, blockBytes: 256, windowDocuments: 4_096 };
+  const options = { seed: 1, blockBytes: 256, windowDocuments: 4_096, vectorKernel };
   const models = Array.from({ length: 10_000 }, (_, at) => ({
     key: `k${at}`,
     version: at,
@@ -273,7 +279,7 @@ test("a rare word spares the blocks of a frequent one", () => {
 
 test("a malformed block of text ends a search or a merge in a result or in CorruptSegment", () => {
   const world = new World(9);
-  const options = { seed: 1, blockBytes: 128, windowDocuments: 50 };
+  const options = { seed: 1, blockBytes: 128, windowDocuments: 50, vectorKernel };
   const { header, blocks } = build(
     options,
     Array.from({ length: 40 }, () => world.model()),
