@@ -23,6 +23,7 @@ const HARMLESS = `acl|cat acl|genpass acl|whoami asking auth client|caching clie
   client|id client|info client|no-touch client|reply client|setinfo client|setname client|trackinginfo cluster|info
   cluster|keyslot cluster|links cluster|myid cluster|myshardid cluster|nodes cluster|shards cluster|slots command|count
   command|docs command|getkeys command|getkeysandflags command|info command|list discard echo exec hello info
+  ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.tagvals
   ft._list ft.create ft.drop ft.dropindex ft.info ft.search
   lolwut memory|doctor memory|malloc-stats memory|purge memory|stats multi ping psubscribe publish pubsub|numpat
   pubsub|numsub pubsub|shardnumsub punsubscribe quit readonly readwrite reset script|exists script|flush script|kill script|load
@@ -81,6 +82,9 @@ test("the guide's user runs BullMQ, and with the deny list it finds no other key
     "FT.CREATE mine SCHEMA t TAG",
     "FT.SEARCH all *",
     "FT.INFO all",
+    "FT.TAGVALS all t",
+    "FT.ALIASADD mine all",
+    "FT.ALTER all SCHEMA ADD u TAG",
     "FT.DROP all",
     "FT.DROPINDEX all DD",
   ])

@@ -20,6 +20,15 @@ test("a creation and a drop whose replies are lost run once, and get their own r
   expect([...client.take(1), ...client.ask("FT.DROPINDEX i")]).toEqual(["OK", "-Unknown Index name"]);
 });
 
+test("an alteration and changes of aliases whose replies are lost run once", () => {
+  const { site, client } = start();
+  client.ask(CREATE);
+  for (const line of ["FT.ALIASADD a i", "FT.ALTER a SCHEMA ADD u TAG", "FT.ALIASDEL a"]) {
+    site.loseReply("EXEC", () => client.send(line)).break();
+    expect([...client.take(1), ...client.ask(line)]).toEqual(["OK", expect.stringMatching(/^-(Alias|Duplicate)/)]);
+  }
+});
+
 test("a late attempt does not bring a dropped index back", () => {
   const { run, site, client } = start();
   const zombie = site.wires.at(-1)!;

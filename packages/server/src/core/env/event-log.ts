@@ -9,6 +9,7 @@ export const EVENT_LEVELS = {
   "function-load": "info",
   scripts: "info",
   "index-create": "info",
+  "index-change": "info",
   "index-drop": "info",
   "index-discarded": "warn",
   "index-failed": "error",

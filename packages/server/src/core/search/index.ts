@@ -18,4 +18,5 @@ export * from "./limits.ts";
 export * from "./model.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
 export { scoredWordsOf } from "./scored-words.ts";
+export { isMissingTerm } from "./terms.ts";
 export { upperBoundOf } from "./upper-bound.ts";

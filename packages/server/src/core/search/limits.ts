@@ -17,6 +17,7 @@ export const DOCUMENT_VALUES_MAX = 1_000_000;
 // Searches
 /** The sum of the offset and the count of LIMIT. */
 export const RESULTS_MAX = 1_000_000;
+export const TOO_MANY_TAGS: string = `ERR too many tags for FT.TAGVALS; the limit is ${RESULTS_MAX}`;
 export const RETURNED_FIELDS_MAX = 1_024;
 /** The length of a query, and that of its tags once parameters have been replaced. */
 export const QUERY_BYTES_MAX: number = 8 * KIB * KIB;

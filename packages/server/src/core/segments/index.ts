@@ -31,5 +31,6 @@ export {
   type SegmentState,
   writeHeader,
 } from "./segment.ts";
+export { tagsIn } from "./tags.ts";
 export { VectorKernel } from "./vectors/kernel.ts";
 export type { Work } from "./work.ts";

@@ -194,7 +194,7 @@ class Search {
   }
 }
 
-function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {
+export function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {
   const column = yield* Column.open(segment, Section.expiries);
   if (column === undefined) return documents;
   const { cutoffMs, onExpiredKey } = expiry;

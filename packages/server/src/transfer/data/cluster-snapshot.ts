@@ -67,7 +67,7 @@ export class ClusterSnapshot {
     this.cluster = textOf(cluster);
     this.suspended = listOf(suspended).map(Number);
     this.mismatches = listOf(mismatches).map((text) => textOf(text));
-    this.indexes = listOf(indexes).map((args) => bulksOf(args) as IndexArgs);
+    this.indexes = listOf(indexes).map((index) => bulksOf(listOf(index)[0]) as IndexArgs);
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();

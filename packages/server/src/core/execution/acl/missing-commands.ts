@@ -49,8 +49,8 @@ const WITHOUT_EQUIVALENT: readonly string[] = [
   ),
   ...names(
     "ft.",
-    `aggregate aliasadd aliasdel aliasupdate alter config cursor dictadd dictdel dictdump explain explaincli hybrid
-    profile spellcheck sugadd sugdel sugget suglen syndump synupdate tagvals`,
+    `aggregate config cursor dictadd dictdel dictdump explain explaincli hybrid
+    profile spellcheck sugadd sugdel sugget suglen syndump synupdate`,
   ),
 ];
 

@@ -68,8 +68,8 @@ export {
   parseOrError,
   searchError,
 } from "./families/search/catalog.ts";
-export { deletesDocuments, dropsIndex, searchCommands } from "./families/search/commands.ts";
-export { areSameIndexes, isSameIndex, StoredIndex } from "./families/search/stored-index.ts";
+export { changesIndex, deletesDocuments, dropsIndex, searchCommands } from "./families/search/commands.ts";
+export { areSameIndexes, indexCalled, isSameIndex, StoredIndex } from "./families/search/stored-index.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";
 export { encodeFence, readFence, SET_FENCE } from "./families/server/standby.ts";

@@ -36,6 +36,7 @@ import { PageContents } from "./page-contents.ts";
 import { MISSED, readDocuments } from "./read-documents.ts";
 import { type ListedSegment, releaseAll, retainAll } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
+import { tagValues } from "./tag-values.ts";
 
 /** After this many attempts whose results have changed, a search pauses applying. After the second number it fails. */
 const UNPAUSED_ATTEMPTS = 2;
@@ -146,7 +147,7 @@ export class ShardSearch implements SearchMemory {
       }
       coverageProbe("index: search restarts");
       shard.node.indexing.restarts += 1;
-      if (!index.isStopped) attempts += 1;
+      if (!index.isStopped && shard.indexNamed(this.options.index) === index) attempts += 1;
     }
     return { reply: KEPT_CHANGING };
   }
@@ -218,7 +219,10 @@ export class ShardSearch implements SearchMemory {
     if (states === undefined) return undefined;
     const { sentValues, needsSorting, ...plan } = planHits(compiled, this.options, this.#request);
     const wanted = { ...plan, query, nearest, scoring, slots, expiry: moment.expiry, memory: this };
-    const { total, hits } = yield* search(states, wanted, options);
+    const { tagsOf } = this.#request;
+    const { total, hits } = yield* tagsOf === undefined
+      ? search(states, wanted, options)
+      : tagValues(tagsOf, index, states, wanted);
     const { contentFrom, contentTo } = this.#request;
     const page = !this.options.hasContent ? [] : needsSorting ? hits : hits.slice(contentFrom, contentTo);
     const contents = yield* this.#contentsOf(index, compiled, moment, page, sentValues);

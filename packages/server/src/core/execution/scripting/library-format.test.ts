@@ -19,7 +19,14 @@ test("an update has the bytes of level 3 unless it has indexes, and leaves out t
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   expect(hex(encoded(Libraries.NONE, catalogOf("a x")))).toBe("02000000000000000000000000000000");
   expect(hex(encoded(catalogOf("a x", "b y"), catalogOf("a x")))).toBe(
-    ["0200000000000000", "00000080", "00000000", "010000000100000061", "010000000200000001000000620100000079"].join(""),
+    [
+      "0200000000000000",
+      "00000080",
+      "00000000",
+      "010000000100000061",
+      "010000000200000001000000620100000079",
+      "00000000",
+    ].join(""),
   );
 });
 

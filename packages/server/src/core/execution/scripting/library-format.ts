@@ -95,9 +95,11 @@ export const readLibrary = (input: ByteReader): Library => ({
 
 export function writeIndexes(out: ByteWriter, indexes: Indexes): void {
   out.u32(indexes.length);
-  for (const { args } of indexes) {
+  for (const { args, aliases } of indexes) {
     out.u32(args.length);
     for (const arg of args) out.block(arg);
+    out.u32(aliases.length);
+    for (const alias of aliases) out.block(latin1Bytes(alias));
   }
 }
 
@@ -106,7 +108,10 @@ export const readIndexes = (input: ByteReader): Indexes =>
   readEach(input, () => {
     const args = readEach(input, () => input.block());
     if (args.length === 0) throw new ShortInput("An index has no name.");
-    return new StoredIndex(args);
+    return new StoredIndex(
+      args,
+      readEach(input, () => latin1(input.block())),
+    );
   });
 
 export function writeLibraryUpdate(out: ByteWriter, { version, kept, added, indexes }: LibraryUpdate): void {

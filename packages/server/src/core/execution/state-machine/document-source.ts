@@ -1,8 +1,8 @@
 import { LEVEL_NEWEST, SLOT_COUNT, type Slot, withDatabaseNumber } from "../../base/index.ts";
-import type { Document, HashEntry, IndexDefinition, Schema } from "../../search/index.ts";
+import type { Document, HashEntry, Schema } from "../../search/index.ts";
 import { CommandAborted, idOf } from "../../storage/btree/index.ts";
 import { type Row, RowKind, type RowMetadata, type RowToFetch } from "../../storage/store/index.ts";
-import { type ErrorReply, Hash, ReplyError, StoredDocument, slotOfKey } from "../commands/index.ts";
+import { type ErrorReply, Hash, ReplyError, StoredDocument, type StoredIndex, slotOfKey } from "../commands/index.ts";
 import type { StoredLibraries } from "../scripting/index.ts";
 import { COMMAND_LIMITS } from "./command-limits.ts";
 import type { Databases } from "./databases.ts";
@@ -66,7 +66,7 @@ export class DocumentSource {
   }
 
   /** The array is replaced whenever the definitions change. */
-  get definitions(): readonly IndexDefinition[] {
+  get definitions(): readonly StoredIndex[] {
     return this.#state.libraries.current.libraries.indexes;
   }
 

@@ -30,23 +30,28 @@ export interface SearchRequest {
   readonly contentTo: number;
   /** The names of fields or distances whose values each hit gets from the index, without a read of its row. */
   readonly measures?: readonly string[];
+  /** The name of a field. The keys of the hits are then its distinct tags, and LIMIT does not apply. */
+  readonly tagsOf?: string | undefined;
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo, measures = [] }) => {
+  (out, { id, contentFrom, contentTo, measures = [], tagsOf }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
     writeList(out, measures, writeText);
+    writeFlag(out, tagsOf !== undefined);
+    if (tagsOf !== undefined) writeText(out, tagsOf);
   },
   (input) => ({
     id: readText(input),
     contentFrom: input.u32(),
     contentTo: input.u32(),
     measures: readList(input, readText),
+    tagsOf: readFlag(input) ? readText(input) : undefined,
   }),
 );
 

@@ -30,6 +30,9 @@ test.each([
   ["SCRIPT FLUSH", "allShards"],
   ["FT.SEARCH i *", "read"],
   ["FT.CREATE i SCHEMA f TAG", "createIndex"],
+  ["FT.TAGVALS i f", "read"],
+  ["FT.ALTER i SCHEMA ADD f TAG", "allShards"],
+  ["FT.ALIASUPDATE a i", "allShards"],
   ["FT.DROPINDEX i", "allShards"],
   ["FT.DROPINDEX i DD", "unrepeatable"],
   ["FT.DROP i", "unrepeatable"],
@@ -56,7 +59,7 @@ test("the local commands that are repeated are those without an effect that a re
     client|trackinginfo cluster|countkeysinslot cluster|getkeysinslot cluster|info cluster|keyslot cluster|links
     cluster|myid cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slot-stats
     cluster|slots clusterscan command|count command|docs command|getkeys command|getkeysandflags command|info
-    command|list commandlog|get commandlog|len config|get dbsize discard echo exec ft._list ft.info ft.search
+    command|list commandlog|get commandlog|len config|get dbsize discard echo exec ft._list ft.info ft.search ft.tagvals
     function|dump function|kill
     function|list function|stats info keys lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list ping

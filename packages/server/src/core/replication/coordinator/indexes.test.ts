@@ -162,3 +162,33 @@ test("a cluster has at most 256 indexes", () => {
   expect(create(cluster, "more")).toContain("a cluster may have 256 indexes");
   expect(namesOf(cluster)[0]?.split(",")).toHaveLength(256);
 });
+
+test("the coordinator checks the patterns against an alias's old and new index, and against an altered one", () => {
+  const cluster = new TestCluster(1);
+  create(cluster, "p");
+  create(cluster, "q", "q:");
+  expect(send(cluster, indexCatalog.aliasAdd, bytesOf("a p p:*"))).toBe("OK");
+  const { aliasAdd, aliasUpdate, aliasDelete, alter } = indexCatalog;
+  for (const [spec, line] of [
+    [aliasAdd, "b q p:*"],
+    [aliasUpdate, "a q p:*"],
+    [aliasUpdate, "a q q:*"],
+    [aliasDelete, "a q:*"],
+    [alter, "a 2 * TAG q:*"],
+  ] as const)
+    expect(send(cluster, spec, bytesOf(line)), line).toContain("NOPERM");
+  expect(send(cluster, aliasUpdate, bytesOf("a q p:* q:*"))).toBe("OK");
+  cluster.shards[0]!.restart();
+  expect(readAll(cluster, indexCatalog.describe, bytesOf("a"))[0]).toContain('"q:"');
+});
+
+test("a cluster has at most 1,024 aliases, which can still be moved", () => {
+  const cluster = new TestCluster(1);
+  create(cluster, "p");
+  create(cluster, "q");
+  for (let at = 0; at < 1_024; at += 1)
+    cluster.submit({ spec: indexCatalog.aliasAdd, slot: slot(0), args: bytesOf(`a${at} p *`) }, () => undefined);
+  cluster.runUntilIdle();
+  expect(send(cluster, indexCatalog.aliasUpdate, bytesOf("more q *"))).toContain("a cluster may have 1024 aliases");
+  expect(send(cluster, indexCatalog.aliasUpdate, bytesOf("a1023 q *"))).toBe("OK");
+});

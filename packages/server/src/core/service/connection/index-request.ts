@@ -7,7 +7,7 @@ import { InFlightRequest, SEVERAL_SHARDS } from "./requests/index.ts";
 import type { Client, SharedState } from "./state/index.ts";
 
 /**
- * FT.SEARCH, FT.INFO, FT._LIST or FT.CREATE in flight. Each is ordered like a read of all keys: it waits for the
+ * An FT command that reads, or FT.CREATE, in flight. Each is ordered like a read of all keys: it waits for the
  * connection's writes and they wait for it, but many can be in flight together.
  *
  * FT.CREATE is such a read because it usually finds that the index exists. Otherwise it is postponed until the earlier
@@ -37,6 +37,7 @@ export class IndexRequest extends InFlightRequest {
     const done = (reply: Reply): void => this.complete(reply);
     if (spec === searchCommands.search) indexes.search(args, this.#caller(), done);
     else if (spec === searchCommands.info) indexes.info(name, this.#caller(), done);
+    else if (spec === searchCommands.tagValues) indexes.tagValues(args, this.#caller(), done);
     else if (spec === searchCommands.list) indexes.list(done);
     else if (this.#isNameFree) this.#create();
     else indexes.checkName(name, (error) => (error === undefined ? this.#create() : done(error)));

@@ -48,6 +48,7 @@ export interface SearchPlan extends Page {
   readonly hasContent: boolean;
   /** As in `SearchRequest`. */
   readonly measures?: readonly string[];
+  readonly tagsOf?: string;
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
   newReply(total: number): ReplyBuilder;
@@ -158,7 +159,8 @@ export class ClusterSearch {
 
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
-    const request = { id: round.id, contentFrom: from, contentTo: to, measures: this.#plan.measures ?? [] };
+    const { measures = [], tagsOf } = this.#plan;
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf };
     const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;

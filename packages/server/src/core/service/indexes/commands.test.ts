@@ -11,6 +11,7 @@ const words = (line: string): string[] => line.split(" ");
 const ask = (client: FakeClient, line: string): Shown => client.ask(...words(line));
 const EXISTS = "-Index already exists";
 const DENIED = expect.stringMatching(/^-NOPERM User does not have the required permissions to query the index/);
+const AMENDING = "ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter";
 const ROW = newRow(RowKind.string, 0, 2 ** 40, latin1Bytes("1"));
 
 /** Answers the requests, the newest first, until the client has all its replies. */
@@ -65,6 +66,7 @@ test.each(["no", "slot", "yes"])("with ordered-pipelines %s, searches overlap an
 test("the commands are refused where they cannot run, each with its reason", () => {
   const { client, node } = indexedWorld(0);
   const lines = [CREATE.join(" "), "FT.SEARCH i *", "FT.INFO i", "FT._LIST", "FT.DROPINDEX i", "FT.DROP i KEEPDOCS"];
+  lines.push("FT.ALTER i SCHEMA ADD u TAG", "FT.ALIASADD a i", "FT.ALIASUPDATE a i", "FT.ALIASDEL a", "FT.TAGVALS i t");
   for (const line of lines) {
     ask(client, "MULTI");
     expect(ask(client, line)).toMatch(/^-ERR FT.\w+ is not allowed inside a transaction/);
@@ -92,7 +94,7 @@ test("the commands are refused where they cannot run, each with its reason", () 
 test("a read-only cluster is searched by all, and changed only by a standby's writer", () => {
   const { client, node } = indexedWorld(1);
   node.map = { ...node.map, settings: { readOnly: true } };
-  const changes = ["FT.CREATE a SCHEMA t TAG", "FT.DROPINDEX i DD"];
+  const changes = ["FT.CREATE a SCHEMA t TAG", "FT.ALIASADD b a", "FT.ALTER a SCHEMA ADD u TAG", "FT.DROPINDEX i DD"];
   for (const line of changes) expect(ask(client, line)).toMatch(/^-READONLY/);
   expect(ask(client, "FT.SEARCH i * NOCONTENT")).toEqual([1, "d:0"]);
   client.connection.isStandbyWriter = true;
@@ -129,10 +131,10 @@ test.each([
 });
 
 test.each([
-  ["+@read", "ft._list ft.info ft.search"],
-  ["+@write", "ft.create ft.drop ft.dropindex"],
-  ["+@all -@dangerous", "ft._list ft.create ft.info ft.search"],
-  ["+@all -ft.dropindex -ft.aggregate", "ft._list ft.create ft.info ft.search"],
+  ["+@read", "ft._list ft.info ft.search ft.tagvals"],
+  ["+@write", `${AMENDING} ft.create ft.drop ft.dropindex`],
+  ["+@all -@dangerous", `ft._list ${AMENDING} ft.create ft.info ft.search ft.tagvals`],
+  ["+@all -ft.dropindex -ft.aggregate", `ft._list ${AMENDING} ft.create ft.info ft.search ft.tagvals`],
   ["+@all -@search", ""],
 ])("the rules %s allow '%s'", (rules, expected) => {
   const { commands } = loginWith(indexedWorld(0), rules).connection.user!;
@@ -278,4 +280,44 @@ test("a user without the prefixes is refused before any shard searches", () => {
   run.node.executed.length = 0;
   expect(ask(user, "FT.SEARCH i *")).toEqual(DENIED);
   expect(run.node.executed).toEqual([indexCatalog.describe.name]);
+});
+
+test.each([
+  ["FT.ALIASADD a i", "-Alias already exists"],
+  ["FT.ALIASADD b a", "-Unknown index name (or name is an alias itself)"],
+  ["FT.ALIASUPDATE a none", "-Unknown index name (or name is an alias itself)"],
+  ["FT.ALIASUPDATE i i", "-Alias conflicts with an existing index name"],
+  [`FT.ALIASADD ${"x".repeat(1_025)} i`, "-ERR too many bytes in an alias"],
+  ["FT.ALIASDEL i", "-Alias does not exist"],
+  ["FT.CREATE a SCHEMA t TAG", EXISTS],
+  ["FT.ALTER none SCHEMA ADD u TAG", "-Unknown index name"],
+  ["FT.ALTER a SCHEMA ADD u TAG n TAG", "-Duplicate field in schema - n"],
+  ["FT.ALTER i SCHEMA ADD u TAG v", "-Field `v` does not have a type"],
+  ["FT.ALTER i SCHEMA ADD NOINDEX UNF", "-Invalid field type for field `NOINDEX`"],
+  ["FT.ALTER i SCHEMA ADD noindex TAG", "-ERR the first new field has the name of an option"],
+  ["FT.ALTER i SCHEMA DROP n NUMERIC", "-Unknown action"],
+  ["FT.ALTER i SKIPINITIALSCAN SCHEMA ADD u TAG", "-ERR the option SKIPINITIALSCAN"],
+  [`FT.ALTER i SCHEMA ADD ${Array.from({ length: 256 }, (_, at) => `f${at} TAG`).join(" ")}`, "-ERR too many fields"],
+])("refused change %# leaves the index and its aliases as they were", (line, error) => {
+  const { client } = indexedWorld(0);
+  expect(ask(client, "FT.ALIASUPDATE a i")).toBe("OK");
+  const before = ask(client, "FT.INFO a");
+  expect((ask(client, line) as string).slice(0, error.length)).toBe(error);
+  expect(ask(client, "FT.INFO a")).toEqual(before);
+});
+
+test("a user changes only the indexes and aliases whose prefixes it may read, and the changes are events", () => {
+  const run = indexedWorld(0);
+  ask(run.client, "FT.ALIASADD theirs i");
+  const user = loginWith(run, "+@all %R~mine:*");
+  ask(user, "FT.CREATE m PREFIX 1 mine: SCHEMA t TAG");
+  const denied = ["ALIASADD a i", "ALIASUPDATE theirs m", "ALIASDEL theirs", "ALTER theirs SCHEMA ADD u TAG"];
+  for (const line of [...denied, "TAGVALS theirs t", "SEARCH theirs *", "INFO theirs", "DROPINDEX theirs"])
+    expect(ask(user, `FT.${line}`), line).toEqual(DENIED);
+  expect(JSON.stringify(ask(run.client, "ACL LOG"))).toContain('"count",8');
+  run.node.recordedEvents.length = 0;
+  for (const line of ["ALIASADD a m", "ALTER a SCHEMA ADD u TAG", "ALIASDEL a"])
+    expect(ask(user, `FT.${line}`)).toBe("OK");
+  const done = run.node.recordedEvents.filter(({ outcome }) => outcome === "done");
+  expect(done.map(({ kind }) => kind)).toEqual(["index-change", "index-change", "index-change"]);
 });

@@ -13,5 +13,5 @@
  * order (`connection` does).
  */
 export type { IndexCaller } from "./caller.ts";
-export { dropCommand } from "./definitions.ts";
+export { amendCommand, dropCommand } from "./definitions.ts";
 export { Indexes } from "./indexes.ts";

@@ -1,7 +1,8 @@
-import { SherdError } from "../../base/index.ts";
+import { latin1, latin1Bytes, SherdError } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import { SlicedTasks } from "../../execution/admission/index.ts";
 import {
+  type CommandSpec,
   type ErrorReply,
   err,
   errorReply,
@@ -12,10 +13,11 @@ import {
   Outcome,
   parseOrError,
   type Reply,
+  searchCommands,
   searchError,
 } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import { parseDefinition, parseSearchOptions } from "../../search/index.ts";
+import { NAME_BYTES_MAX, parseDefinition, parseSearchOptions } from "../../search/index.ts";
 import type { Dispatcher, ShardCommand } from "../dispatch/index.ts";
 import type { KeyspaceClient } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
@@ -28,10 +30,11 @@ import {
   type SearchDependencies,
   type SearchPlan,
 } from "./cluster-search.ts";
-import { changeIndexes, dropCommand, findIndex, listIndexes } from "./definitions.ts";
+import { amendCommand, changeIndexes, dropCommand, findIndex, listIndexes } from "./definitions.ts";
 import { DocumentDeletion } from "./delete-documents.ts";
 import { collectInfo, UNKNOWN_INDEX } from "./info.ts";
 import { resp2Builder, resp3Builder } from "./search-reply.ts";
+import { tagValuesPlan } from "./tag-values.ts";
 
 type Args = readonly Uint8Array[];
 type Done = (reply: Reply) => void;
@@ -40,8 +43,8 @@ const NOT_UPGRADED = err(new SherdError("SHERD_LEVEL_NOT_YET", "Search needs for
 /** The first sentence is that of Redis. */
 const OTHER_DATABASE = searchError("Cannot create index on db != 0. The FT commands work only in database 0");
 
-/** The client of FT.DROPINDEX. Its user may change while documents are being deleted. */
-export interface DroppingCaller extends IndexCaller {
+/** The client of a command that changes an index. Its user may change while documents are being deleted. */
+export interface ChangingCaller extends IndexCaller {
   readonly client: KeyspaceClient & { readonly user: User | undefined };
   /** Returns an error if the client may no longer send the command. */
   recheck(): ErrorReply | undefined;
@@ -97,10 +100,20 @@ export class Indexes {
       buildWaitMs: BUILD_WAIT_MS,
       newReply: (total) => builder(total, options),
     };
+    this.#runIfAllowed(plan, caller, done);
+  }
+
+  tagValues([name, field]: Args, caller: IndexCaller, done: Done): void {
+    const plan = tagValuesPlan((name as Uint8Array).subarray(0, NAME_BYTES_MAX + 1), field as Uint8Array, caller.resp);
+    this.#runIfAllowed(plan, caller, (reply) => done(isNoSuchIndex(reply) ? NO_INDEX_TO_DROP : reply));
+  }
+
+  #runIfAllowed(plan: SearchPlan, caller: IndexCaller, done: Done): void {
     if (!caller.isRestricted()) return this.#run(plan, caller, done);
+    const name = plan.args[0] as Uint8Array;
     // Results name their prefixes. But a shard's error, or the time that it takes, would also show what matches.
-    findIndex(this.#node, args[0] as Uint8Array, (index) => {
-      if (index === undefined || "type" in index) return done(index ?? searchError(`${options.index}: no such index`));
+    findIndex(this.#node, name, (index) => {
+      if (index === undefined || "type" in index) return done(index ?? searchError(`${latin1(name)}: no such index`));
       const denied = caller.checkPrefixes(index.schema.prefixes, false);
       if (denied === undefined) this.#run(plan, caller, done);
       else done(denied);
@@ -112,7 +125,11 @@ export class Indexes {
       if (index === undefined || "type" in index) return done(index ?? UNKNOWN_INDEX);
       const denied = caller.checkPrefixes(index.schema.prefixes, false);
       if (denied !== undefined) return done(denied);
-      collectInfo(this.#node, index, caller, (plan, counted) => this.#run(plan, caller, counted), done);
+      // The alias may have been moved meanwhile, and its old index dropped.
+      const isAlias = index.name !== latin1(name);
+      const finish: Done = (reply) =>
+        isAlias && reply === UNKNOWN_INDEX ? this.info(name, caller, done) : done(reply);
+      collectInfo(this.#node, index, caller, (plan, counted) => this.#run(plan, caller, counted), finish);
     });
   }
 
@@ -132,18 +149,40 @@ export class Indexes {
     changeIndexes(this.#node, client, command, done);
   }
 
-  drop(name: Uint8Array, deletesDocuments: boolean, caller: DroppingCaller, done: Done): void {
-    const dropNow = (then: Done): void => this.change(dropCommand(name, caller.client.user), caller.client, then);
-    findIndex(this.#node, name, (index) => {
+  /** Runs FT.ALTER or a command for aliases. */
+  amend(spec: CommandSpec, args: Args, caller: ChangingCaller, done: Done): void {
+    // The coordinator decides, but only a check on this node leaves an entry in the ACL log.
+    const checkThenSend = ([name, ...others]: Args): void => {
+      if (name === undefined) {
+        const command = caller.recheck() ?? amendCommand(spec, args, caller.client.user);
+        return "type" in command ? done(command) : this.change(command, caller.client, done);
+      }
+      findIndex(this.#node, name, (index) => {
+        const error =
+          index === undefined || "type" in index ? index : caller.checkPrefixes(index.schema.prefixes, false);
+        if (error === undefined) checkThenSend(others);
+        else done(error);
+      });
+    };
+    const names = spec === searchCommands.alter ? args.slice(0, 1) : args;
+    checkThenSend(caller.isRestricted() ? names : []);
+  }
+
+  drop(nameOrAlias: Uint8Array, deletesDocuments: boolean, caller: ChangingCaller, done: Done): void {
+    const dropNow = (name: Uint8Array, then: Done): void =>
+      this.change(dropCommand(name, caller.client.user), caller.client, then);
+    findIndex(this.#node, nameOrAlias, (index) => {
       if (index === undefined || "type" in index) return done(index ?? NO_INDEX_TO_DROP);
       const denied = caller.isRestricted() ? caller.checkPrefixes(index.schema.prefixes, deletesDocuments) : undefined;
       if (denied !== undefined) return done(denied);
-      if (!deletesDocuments) return dropNow(done);
+      if (!deletesDocuments) return dropNow(nameOrAlias, done);
+      // An alias may move while the documents are being deleted.
+      const name = latin1Bytes(index.name);
       const outcome = new Outcome("write");
       const finish = (reply: Reply): void =>
         done(reply.type === "error" ? outcome.finalReply(reply, partlyDeleted(reply)) : reply);
       this.#deleteDocuments(name, index.schema.prefixes, caller, outcome, (error) => {
-        if (error === undefined) dropNow(finish);
+        if (error === undefined) dropNow(name, finish);
         else finish(isNoSuchIndex(error) ? NO_INDEX_TO_DROP : error);
       });
     });
@@ -152,7 +191,7 @@ export class Indexes {
   #deleteDocuments(
     name: Uint8Array,
     prefixes: readonly string[],
-    caller: DroppingCaller,
+    caller: ChangingCaller,
     outcome: Outcome,
     done: (error: ErrorReply | undefined) => void,
   ): void {

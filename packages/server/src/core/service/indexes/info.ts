@@ -2,16 +2,17 @@
 
 import { latin1Bytes } from "../../base/index.ts";
 import {
+  array,
   type ErrorReply,
   integer,
   mapOf,
   needsCoordinator,
   type Reply,
+  type StoredIndex,
   searchError,
 } from "../../execution/commands/index.ts";
 import { INDEX_STATUS, INDEX_STATUS_CODEC, type IndexStatus } from "../../execution/state-machine/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import type { IndexDefinition } from "../../search/index.ts";
 import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
 import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
@@ -53,7 +54,7 @@ const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) 
   statuses.reduce((sum, status) => sum + valueOf(status), 0);
 
 /** node-redis 4 reads the fields up to the stop words by position, so new ones must come after those. */
-function infoReply(index: IndexDefinition, { statuses, documents, indexedShare }: Report, resp: 2 | 3): Reply {
+function infoReply(index: StoredIndex, { statuses, documents, indexedShare }: Report, resp: 2 | 3): Reply {
   const failures = integer(sumOf(statuses, (status) => status.failures));
   const failed = statuses.find(({ lastFailure }) => lastFailure !== "");
   return mapOf([
@@ -78,6 +79,8 @@ function infoReply(index: IndexDefinition, { statuses, documents, indexedShare }
         ["background indexing status", text(statuses.find(({ error }) => error !== "")?.error ?? "OK")],
       ]),
     ],
+    // Redis does not show aliases. A copy between two clusters needs them.
+    ...(index.aliases.length === 0 ? [] : [["aliases", array(index.aliases.map(text))] as const]),
   ]);
 }
 
@@ -97,7 +100,7 @@ function collectStatuses(node: NodeApi, name: Uint8Array, done: (result: IndexSt
 
 export function collectInfo(
   node: NodeApi,
-  index: IndexDefinition,
+  index: StoredIndex,
   { resp, checkPrefixes }: IndexCaller,
   search: (plan: SearchPlan, done: SearchCompletion) => void,
   done: (reply: Reply) => void,

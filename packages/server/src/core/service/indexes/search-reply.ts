@@ -28,7 +28,7 @@ const UNENCODED_ITEMS_MAX = 1_024;
  * The items of an array. As objects, a million results would block the event loop each time that the connection
  * measures them. The encoded form suits only the client's protocol, so the reply must go nowhere else.
  */
-class Items {
+export class Items {
   readonly #resp: 2 | 3;
   readonly #unencoded: Reply[] = [];
   readonly #chunks: Uint8Array[] = [];
@@ -54,12 +54,12 @@ class Items {
     });
   }
 
-  finish(): Reply {
-    if (this.#encodedCount === 0) return array(this.#unencoded);
+  finish(type: "array" | "set" = "array"): Reply {
+    if (this.#encodedCount === 0) return { type, items: this.#unencoded };
     this.#encode();
     const chunks = this.#chunks;
     const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
-    return new PackedItems("array", this.#encodedCount, chunks.slice(0, -1), chunks.at(-1) as Uint8Array, false, bytes);
+    return new PackedItems(type, this.#encodedCount, chunks.slice(0, -1), chunks.at(-1) as Uint8Array, false, bytes);
   }
 }
 

@@ -15,7 +15,7 @@ const SAVED = "Nothing has to be saved: every acknowledged write is already on t
 const BACKUP = "For a backup, run `sherd backup DIRECTORY`; for an RDB file, `sherd export dump.rdb --format rdb`.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
-const SEARCH_COMMANDS = "Search has FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and FT.DROPINDEX.";
+const SEARCH_COMMANDS = "COMMAND LIST FILTERBY PATTERN ft.* lists the commands of search.";
 
 /**
  * Redis commands that operators and their scripts send, with advice on what to do instead. They are not in the command

@@ -2,7 +2,7 @@ import { assert } from "../../../base/index.ts";
 import {
   allCommands,
   type CommandSpec,
-  dropsIndex,
+  changesIndex,
   findSubcommand,
   isDivisible,
   type NodeHandler,
@@ -22,9 +22,9 @@ import type { Client, SharedState } from "../state/index.ts";
 import { AllNodes } from "./all-nodes.ts";
 import { authHandlers } from "./auth.ts";
 import { awaitCommand } from "./await.ts";
+import { changeIndexHandlers } from "./change-index.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
-import { dropIndexHandlers } from "./drop-index.ts";
 import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
 import { via } from "./proxied-client.ts";
@@ -73,7 +73,7 @@ export class LocalCommands {
       ...trackingHandlers(shared),
       ...authHandlers(shared),
       ...syncHandlers(shared),
-      ...dropIndexHandlers(shared),
+      ...changeIndexHandlers(shared),
       "sherd.await": (args, client) => awaitCommand(args, client, shared),
       "sherd.via": (args, client) => via(args, client, shared),
       "sherd.view": (args, client) => view.handle(args, client),
@@ -156,7 +156,7 @@ const STARTED_BY_INTAKE: ReadonlySet<CommandSpec> = new Set([
   proxyCommands.round,
   proxyCommands.openSlot,
   proxyCommands.closeSlot,
-  ...Object.values(searchCommands).filter((spec) => !dropsIndex(spec)),
+  ...Object.values(searchCommands).filter((spec) => !changesIndex(spec)),
 ]);
 
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */

@@ -1,5 +1,6 @@
 import {
   type CommandSpec,
+  changesIndex,
   deletesDocuments,
   dropsIndex,
   type ErrorReply,
@@ -12,7 +13,7 @@ import {
   wholeKeyspaceCommandOf,
 } from "../../../execution/commands/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
-import { dropCommand } from "../../indexes/index.ts";
+import { amendCommand, dropCommand } from "../../indexes/index.ts";
 import { checkScriptFlush, functionArguments } from "../../keyspace/index.ts";
 import { checkPrefixes } from "../checks/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
@@ -28,11 +29,14 @@ export function queuedSearchCommand(
   shared: SharedState,
 ): ShardCommand | ErrorReply {
   const isDrop = dropsIndex(spec) && deletesDocuments(spec, args) === false;
-  if (client.transaction?.isInRound !== true || client.redirect || !(isDrop || spec === searchCommands.create)) {
+  const amends = changesIndex(spec) && !dropsIndex(spec);
+  const isOneStep = isDrop || amends || spec === searchCommands.create;
+  if (client.transaction?.isInRound !== true || client.redirect || !isOneStep) {
     const name = spec.name.toUpperCase();
     return err(`${name} is not allowed inside a transaction. Send it outside MULTI, or in a pipeline without one`);
   }
   if (isDrop) return dropCommand(args[0] as Uint8Array, client.user);
+  if (amends) return amendCommand(spec, args, client.user);
   return shared.indexes.createCommand(args, {
     checkPrefixes: (prefixes, writes) => checkPrefixes(client, shared, prefixes, writes),
   });

@@ -1,6 +1,5 @@
 import type { Slot } from "../../../../base/index.ts";
-import type { IndexDefinition } from "../../../../search/index.ts";
-import { areSameIndexes } from "../search/stored-index.ts";
+import { areSameIndexes, type StoredIndex } from "../search/stored-index.ts";
 
 /** Bit N of a function's flags is the flag at index N. `packages/lua/src/library.c` has the same list. */
 export const FUNCTION_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
@@ -50,7 +49,7 @@ export const sizeOfLibrary = ({ code, functions }: Library): number =>
     LIBRARY_OVERHEAD_BYTES + code.length,
   );
 
-const NO_INDEXES: readonly IndexDefinition[] = [];
+const NO_INDEXES: readonly StoredIndex[] = [];
 
 const byName = (left: { name: string }, right: { name: string }): number => (left.name < right.name ? -1 : 1);
 
@@ -65,11 +64,11 @@ export class Libraries {
   /** The size that LIBRARY_IMAGES_BYTES_MAX limits. */
   readonly imageBytes: number;
   /** Sorted by name. A shard keeps this array, and each definition in it, for as long as it does not change. */
-  readonly indexes: readonly IndexDefinition[];
+  readonly indexes: readonly StoredIndex[];
   #byName: Map<string, Library> | undefined;
   #byFunction: Map<string, FoundFunction> | undefined;
 
-  constructor(all: readonly Library[], indexes: readonly IndexDefinition[] = NO_INDEXES) {
+  constructor(all: readonly Library[], indexes: readonly StoredIndex[] = NO_INDEXES) {
     this.indexes = indexes;
     this.all = all.toSorted(byName);
     this.imageBytes = all.reduce((bytes, { imageBytes }) => bytes + imageBytes, 0);
@@ -80,11 +79,11 @@ export class Libraries {
     return hasSameLibraries && areSameIndexes(indexes, this.indexes);
   }
 
-  withIndexes(indexes: readonly IndexDefinition[]): Libraries {
+  withIndexes(indexes: readonly StoredIndex[]): Libraries {
     return new Libraries(this.all, indexes.toSorted(byName));
   }
 
-  indexNamed(name: string): IndexDefinition | undefined {
+  indexNamed(name: string): StoredIndex | undefined {
     return this.indexes.find((index) => index.name === name);
   }
 

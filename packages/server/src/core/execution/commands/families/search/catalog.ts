@@ -1,7 +1,7 @@
 /** The internal commands that read and change the definitions of indexes. */
 
 import { Glob, latin1, latin1Bytes } from "../../../../base/index.ts";
-import { type IndexDefinition, SearchError } from "../../../../search/index.ts";
+import { NAME_BYTES_MAX, SearchError } from "../../../../search/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { type ErrorReply, err, errorReply } from "../../machinery/replies/errors.ts";
 import { array, bulk } from "../../machinery/replies/replies.ts";
@@ -9,11 +9,15 @@ import { orAbort } from "../../machinery/runtime/abort.ts";
 import { defineInternalCommand, type InternalCommand } from "../../machinery/spec/define.ts";
 import { type CommandSpec, type Handler, NIL, NO_KEYS, OK, type Reply } from "../../types.ts";
 import type { Libraries } from "../scripting/libraries.ts";
-import { StoredIndex } from "./stored-index.ts";
+import { withFields } from "./alteration.ts";
+import { indexCalled, StoredIndex } from "./stored-index.ts";
 
 type Args = readonly Uint8Array[];
+type Indexes = readonly StoredIndex[];
+type Change = (indexes: Indexes, args: Args) => Indexes | ErrorReply;
 
 const INDEXES_MAX = 256;
+const ALIASES_MAX = 1_024;
 /** The maximum total size of the definitions. Every replica holds them in memory, and in one system row. */
 const DEFINITIONS_BYTES_MAX: number = 16 * 1024 * 1024;
 /** What an argument counts in addition to its bytes. */
@@ -47,47 +51,110 @@ const TOO_LARGE = err(
   `the definitions of the indexes would exceed ${DEFINITIONS_BYTES_MAX} bytes. Remove unused ones with FT.DROPINDEX`,
 );
 
-const sizeOf = ({ args }: IndexDefinition): number =>
-  args.reduce((bytes, { length }) => bytes + length + ARGUMENT_OVERHEAD_BYTES, 0);
+const UNKNOWN_INDEX_TO_ALTER = searchError("Unknown index name");
+const NO_INDEX_FOR_ALIAS = searchError("Unknown index name (or name is an alias itself)");
+const ALIAS_EXISTS = searchError("Alias already exists");
+const NO_SUCH_ALIAS = searchError("Alias does not exist");
+const ALIAS_IS_INDEX = searchError("Alias conflicts with an existing index name");
+const LONG_ALIAS = err(`too many bytes in an alias; the limit is ${NAME_BYTES_MAX}`);
+const TOO_MANY_ALIASES = err(`a cluster may have ${ALIASES_MAX} aliases. Remove unused ones with FT.ALIASDEL`);
+
+const sizeOf = ({ args, aliases }: StoredIndex): number =>
+  [...args, ...aliases].reduce((bytes, { length }) => bytes + length + ARGUMENT_OVERHEAD_BYTES, 0);
+
+function exceededLimit(indexes: Indexes): ErrorReply | undefined {
+  if (indexes.length > INDEXES_MAX) return TOO_MANY;
+  if (indexes.reduce((count, { aliases }) => count + aliases.length, 0) > ALIASES_MAX) return TOO_MANY_ALIASES;
+  return indexes.reduce((bytes, one) => bytes + sizeOf(one), 0) > DEFINITIONS_BYTES_MAX ? TOO_LARGE : undefined;
+}
 
 /** `change` returns the new definitions, or an error. */
 const changing =
-  (change: (libraries: Libraries, args: Args) => readonly IndexDefinition[] | ErrorReply): Handler =>
+  (change: Change): Handler =>
   (context, _, args) => {
     const store = context.scripts.libraries;
     const libraries = orAbort(store.readToReplace());
-    const result = change(libraries, args);
+    const result = change(libraries.indexes, args);
     if ("type" in result) return result;
-    return store.replace(libraries.withIndexes(result)) ? OK : abortCommand();
+    return exceededLimit(result) ?? (store.replace(libraries.withIndexes(result)) ? OK : abortCommand());
   };
 
-function create(libraries: Libraries, args: Args): readonly IndexDefinition[] | ErrorReply {
-  const index = new StoredIndex(args);
-  if (libraries.indexNamed(index.name) !== undefined) return INDEX_EXISTS;
-  if (libraries.indexes.length >= INDEXES_MAX) return TOO_MANY;
-  const indexes = [...libraries.indexes, index];
-  return indexes.reduce((bytes, one) => bytes + sizeOf(one), 0) > DEFINITIONS_BYTES_MAX ? TOO_LARGE : indexes;
-}
-
-function drop(libraries: Libraries, [name, ...patterns]: Args): readonly IndexDefinition[] | ErrorReply {
-  const index = libraries.indexNamed(latin1(name as Uint8Array));
-  if (index === undefined) return NO_INDEX_TO_DROP;
+function isCoveredBy(patterns: Args, index: StoredIndex): boolean {
   const globs = patterns.map((pattern) => new Glob(latin1(pattern)));
   const isCovered = (prefix: string): boolean => globs.some((glob) => glob.coversPrefix(prefix));
   // An administrator can drop even an index whose schema cannot be parsed.
-  if (!isCovered("") && !index.schema.prefixes.every(isCovered)) return INDEX_DENIED;
-  return libraries.indexes.filter((other) => other !== index);
+  return isCovered("") || index.schema.prefixes.every(isCovered);
 }
+
+/** A longer name is cut to a length that no index or alias has. */
+const nameIn = (arg: Uint8Array | undefined): string => latin1((arg as Uint8Array).subarray(0, NAME_BYTES_MAX + 1));
+
+const create: Change = (indexes, args) =>
+  indexCalled(indexes, nameIn(args[0])) === undefined ? [...indexes, new StoredIndex(args)] : INDEX_EXISTS;
+
+const drop: Change = (indexes, [name, ...patterns]) => {
+  const index = indexCalled(indexes, nameIn(name));
+  if (index === undefined) return NO_INDEX_TO_DROP;
+  return isCoveredBy(patterns, index) ? indexes.filter((other) => other !== index) : INDEX_DENIED;
+};
+
+const alter: Change = (indexes, [name, count, ...rest]) => {
+  const index = indexCalled(indexes, nameIn(name));
+  if (index === undefined) return UNKNOWN_INDEX_TO_ALTER;
+  const fieldsEnd = Number(nameIn(count));
+  if (!isCoveredBy(rest.slice(fieldsEnd), index)) return INDEX_DENIED;
+  const altered = parseOrError((fields) => withFields(index, fields), rest.slice(0, fieldsEnd));
+  if ("type" in altered) return altered;
+  return indexes.map((other) => (other === index ? new StoredIndex(altered.args, index.aliases) : other));
+};
+
+const ownerOf = (indexes: Indexes, alias: string): StoredIndex | undefined =>
+  indexes.find(({ aliases }) => aliases.includes(alias));
+
+/** Gives the alias to `target`, or to no index. The user must be allowed to use both its old and its new index. */
+function moveAlias(
+  indexes: Indexes,
+  alias: string,
+  target: StoredIndex | undefined,
+  patterns: Args,
+): Indexes | ErrorReply {
+  const changed = [ownerOf(indexes, alias), target];
+  if (changed.some((index) => index !== undefined && !isCoveredBy(patterns, index))) return INDEX_DENIED;
+  return indexes.map((index) => {
+    if (!changed.includes(index)) return index;
+    const others = index.aliases.filter((other) => other !== alias);
+    return new StoredIndex(index.args, index === target ? [...others, alias] : others);
+  });
+}
+
+const updateAlias: Change = (indexes, [given, targetName, ...patterns]) => {
+  const [alias, wanted] = [nameIn(given), nameIn(targetName)];
+  const target = indexes.find(({ name }) => name === wanted);
+  if (target === undefined) return NO_INDEX_FOR_ALIAS;
+  if (alias.length > NAME_BYTES_MAX) return LONG_ALIAS;
+  return indexes.some(({ name }) => name === alias) ? ALIAS_IS_INDEX : moveAlias(indexes, alias, target, patterns);
+};
+
+const addAlias: Change = (indexes, args) =>
+  ownerOf(indexes, nameIn(args[0])) === undefined ? updateAlias(indexes, args) : ALIAS_EXISTS;
+
+const deleteAlias: Change = (indexes, [alias, ...patterns]) =>
+  ownerOf(indexes, nameIn(alias)) === undefined
+    ? NO_SUCH_ALIAS
+    : moveAlias(indexes, nameIn(alias), undefined, patterns);
 
 const reading =
   (read: (libraries: Libraries, args: Args) => Reply): Handler =>
   (context, slot, args) =>
     read(orAbort(context.scripts.libraries.read(slot)), args);
 
-function describe(libraries: Libraries, [name]: Args): Reply {
-  if (name === undefined) return array(libraries.indexes.map(({ args }) => array(args.map(bulk))));
-  const index = libraries.indexNamed(latin1(name));
-  return index === undefined ? NIL : array(index.args.map(bulk));
+const described = ({ args, aliases }: StoredIndex): Reply =>
+  array([array(args.map(bulk)), array(aliases.map((alias) => bulk(latin1Bytes(alias))))]);
+
+function describe({ indexes }: Libraries, [name]: Args): Reply {
+  if (name === undefined) return array(indexes.map(described));
+  const index = indexCalled(indexes, nameIn(name));
+  return index === undefined ? NIL : described(index);
 }
 
 const list = ({ indexes }: Libraries): Reply => ({
@@ -98,17 +165,28 @@ const list = ({ indexes }: Libraries): Reply => ({
 const define = (fields: Omit<InternalCommand, "level" | "keys">): CommandSpec =>
   defineInternalCommand({ ...fields, level: 8, keys: NO_KEYS, keysIn: () => [] });
 
+const defineChange = (name: string, opcode: number, arity: number, change: Change): CommandSpec =>
+  define({ name, opcode, arity, flags: ["write", "denyoom"], run: changing(change) });
+
+type CatalogChange = "create" | "drop" | "dropAll" | "alter" | "aliasAdd" | "aliasUpdate" | "aliasDelete";
+
 /**
  * The writes run on the coordinator, and any shard with slots can answer the reads.
  * - `create` has the canonical arguments of FT.CREATE.
  * - `drop` has the index's name, and then the patterns of the keys that the user may read.
+ * - `alter` has the name, the number of arguments after SCHEMA ADD, those arguments, and the patterns.
+ * - The commands for aliases have the client's arguments, and the patterns.
  * - `dropAll` completes a flush on the cluster port.
- * - `describe` returns the arguments of the named index, or nil. Without a name, it returns those of all indexes.
+ * - `describe` returns the arguments and the aliases of the named index, or nil. Without a name, it lists all indexes.
  */
-export const indexCatalog: Readonly<Record<"create" | "drop" | "dropAll" | "list" | "describe", CommandSpec>> = {
-  create: define({ name: "ft.create", opcode: 695, arity: -2, flags: ["write", "denyoom"], run: changing(create) }),
+export const indexCatalog: Readonly<Record<CatalogChange | "list" | "describe", CommandSpec>> = {
+  create: defineChange("ft.create", 695, -2, create),
   drop: define({ name: "ft.dropindex", opcode: 696, arity: -2, flags: ["write"], run: changing(drop) }),
   dropAll: define({ name: "index.dropall", opcode: 697, arity: 1, flags: ["write"], run: changing(() => []) }),
   list: define({ name: "index.list", opcode: 698, arity: 1, flags: ["readonly"], run: reading(list) }),
   describe: define({ name: "index.describe", opcode: 699, arity: -1, flags: ["readonly"], run: reading(describe) }),
+  alter: defineChange("ft.alter", 700, -3, alter),
+  aliasAdd: defineChange("ft.aliasadd", 701, -3, addAlias),
+  aliasUpdate: defineChange("ft.aliasupdate", 702, -3, updateAlias),
+  aliasDelete: define({ name: "ft.aliasdel", opcode: 703, arity: -2, flags: ["write"], run: changing(deleteAlias) }),
 };

@@ -6,9 +6,11 @@ import type { CommandSpec } from "../../types.ts";
 const define = (fields: Omit<NodeCommand, "repliesAsync">): CommandSpec =>
   defineCommand("search", { ...fields, flags: [...fields.flags, "noscript"], repliesAsync: true });
 
+type Amendment = "alter" | "aliasAdd" | "aliasUpdate" | "aliasDelete";
+
 /** The commands of search, which cover all shards on both ports. `service/indexes` runs them. */
 export const searchCommands: Readonly<
-  Record<"create" | "search" | "info" | "list" | "dropIndex" | "drop", CommandSpec>
+  Record<"create" | "search" | "info" | "list" | "dropIndex" | "drop" | "tagValues" | Amendment, CommandSpec>
 > = {
   create: define({
     name: "ft.create",
@@ -48,6 +50,51 @@ export const searchCommands: Readonly<
     arity: 1,
     flags: ["readonly"],
   }),
+  tagValues: define({
+    name: "ft.tagvals",
+    syntax: "FT.TAGVALS index field",
+    summary: "Returns the distinct tags of a field.",
+    since: "8.0.0",
+    complexity: "O(N) for N documents and tags",
+    arity: 3,
+    flags: ["readonly"],
+  }),
+  alter: define({
+    name: "ft.alter",
+    syntax: "FT.ALTER index SCHEMA ADD field [AS name] type [option ...] [field ...]",
+    summary: "Adds fields to an index. The shards build it again, and searches wait for that.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards",
+    arity: -6,
+    flags: ["write", "denyoom"],
+  }),
+  aliasAdd: define({
+    name: "ft.aliasadd",
+    syntax: "FT.ALIASADD alias index",
+    summary: "Gives an index another name.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards",
+    arity: 3,
+    flags: ["write", "denyoom"],
+  }),
+  aliasUpdate: define({
+    name: "ft.aliasupdate",
+    syntax: "FT.ALIASUPDATE alias index",
+    summary: "Adds an alias, or moves it to another index atomically.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards",
+    arity: 3,
+    flags: ["write", "denyoom"],
+  }),
+  aliasDelete: define({
+    name: "ft.aliasdel",
+    syntax: "FT.ALIASDEL alias",
+    summary: "Removes an alias.",
+    since: "8.0.0",
+    complexity: "O(S) for S shards",
+    arity: 2,
+    flags: ["write"],
+  }),
   dropIndex: define({
     name: "ft.dropindex",
     syntax: "FT.DROPINDEX index [DD]",
@@ -82,3 +129,7 @@ export function deletesDocuments(spec: CommandSpec, [, option, ...rest]: readonl
 
 export const dropsIndex = (spec: CommandSpec): boolean =>
   spec === searchCommands.dropIndex || spec === searchCommands.drop;
+
+/** Whether the command changes an existing index or an alias. Such a command runs like any other local command. */
+export const changesIndex = (spec: CommandSpec): boolean =>
+  spec.family === "search" && spec.flags.includes("write") && spec !== searchCommands.create;

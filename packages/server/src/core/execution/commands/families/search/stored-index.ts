@@ -8,10 +8,13 @@ import { type IndexDefinition, parseDefinition, type Schema } from "../../../../
 export class StoredIndex implements IndexDefinition {
   readonly name: string;
   readonly args: readonly Uint8Array[];
+  /** The other names of the index, in ascending order. */
+  readonly aliases: readonly string[];
   #schema: Schema | undefined;
 
   /** `args` are the canonical arguments of FT.CREATE, which are copied. */
-  constructor(args: readonly Uint8Array[]) {
+  constructor(args: readonly Uint8Array[], aliases: readonly string[] = []) {
+    this.aliases = aliases.toSorted();
     this.args = args.map((arg) => new Uint8Array(arg));
     this.name = latin1(args[0] as Uint8Array);
   }
@@ -22,10 +25,16 @@ export class StoredIndex implements IndexDefinition {
   }
 }
 
-export const isSameIndex = ({ args }: IndexDefinition, other: IndexDefinition | undefined): boolean =>
+/** Finds an index by its name or an alias. No alias is the name of an index. */
+export const indexCalled = (indexes: readonly StoredIndex[], name: string): StoredIndex | undefined =>
+  indexes.find((index) => index.name === name) ?? indexes.find(({ aliases }) => aliases.includes(name));
+
+export const isSameIndex = ({ args, aliases }: StoredIndex, other: StoredIndex | undefined): boolean =>
   args === other?.args ||
   (args.length === other?.args.length &&
-    args.every((arg, at) => compareBytes(arg, other.args[at] as Uint8Array) === 0));
+    args.every((arg, at) => compareBytes(arg, other.args[at] as Uint8Array) === 0) &&
+    aliases.length === other.aliases.length &&
+    aliases.every((alias, at) => alias === other.aliases[at]));
 
-export const areSameIndexes = (some: readonly IndexDefinition[], others: readonly IndexDefinition[]): boolean =>
+export const areSameIndexes = (some: readonly StoredIndex[], others: readonly StoredIndex[]): boolean =>
   some.length === others.length && some.every((index, at) => isSameIndex(index, others[at]));
