@@ -45,12 +45,15 @@ export function layoutOf(section: number): "documents" | "words" | keyof typeof 
 /** One read fetches at most this many blocks. */
 export const READ_BLOCKS_MAX = 32;
 
+/** Whether the blocks that are read should be kept. A *scan* reads many, and may be repeated. */
+type Caching = "never" | "normal" | "scan";
+
 /** Has the blocks of a segment. A block never changes, and starts at the beginning of its buffer. */
 export interface BlockSource {
   /** Returns undefined if the block is not in memory. */
   cached(number: number): Uint8Array | undefined;
-  /** `done` gets undefined if a block is missing or corrupt. Without `mayCache`, the blocks are not kept. */
-  read(numbers: readonly number[], mayCache: boolean, done: (blocks: readonly Uint8Array[] | undefined) => void): void;
+  /** `done` gets undefined if a block is missing or corrupt. */
+  read(numbers: readonly number[], caching: Caching, done: (blocks: readonly Uint8Array[] | undefined) => void): void;
 }
 
 /** Receives the blocks of a new segment, and numbers them from 0. It may keep them without a copy. */
@@ -70,7 +73,7 @@ export class MemoryBlocks implements BlockSource, BlockSink {
     return this.all[number];
   }
 
-  read(_numbers: readonly number[], _mayCache: boolean, done: (blocks: undefined) => void): void {
+  read(_numbers: readonly number[], _caching: Caching, done: (blocks: undefined) => void): void {
     done(undefined);
   }
 }
@@ -108,17 +111,22 @@ export function readHeader(input: ByteReader): SegmentHeader {
 export class Segment {
   readonly header: SegmentHeader;
   readonly #source: BlockSource;
-  readonly #mayCache: boolean;
+  readonly #caching: Caching;
 
-  constructor(header: SegmentHeader, source: BlockSource, mayCache = true) {
+  constructor(header: SegmentHeader, source: BlockSource, caching: Caching = "normal") {
     this.header = header;
     this.#source = source;
-    this.#mayCache = mayCache;
+    this.#caching = caching;
   }
 
   /** Returns the same segment for a reader that passes all of it once, and so should not fill the cache. */
   withoutCaching(): Segment {
-    return new Segment(this.header, this.#source, false);
+    return new Segment(this.header, this.#source, "never");
+  }
+
+  /** Returns the same segment for a scan, which may be larger than the cache. */
+  forScan(): Segment {
+    return new Segment(this.header, this.#source, "scan");
   }
 
   cached(number: number): Uint8Array | undefined {
@@ -135,7 +143,7 @@ export class Segment {
     const missing = numbers.filter((_, at) => blocks[at] === undefined);
     const result: { blocks?: readonly Uint8Array[] | undefined } = {};
     yield (resume) =>
-      this.#source.read(missing, this.#mayCache, (read) => {
+      this.#source.read(missing, this.#caching, (read) => {
         result.blocks = read;
         resume();
       });

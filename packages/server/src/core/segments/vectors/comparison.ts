@@ -40,7 +40,7 @@ export class Comparison {
 
   /** Finds bounds of the distances of ascending documents. Returns how many of them have a vector. */
   *scan(segment: Segment, documents: Uint32Array, sink: BoundsSink): Work<number> {
-    const column = yield* Column.open(segment, sectionOf(this.#target.field, FieldPart.codes));
+    const column = yield* Column.open(segment.forScan(), sectionOf(this.#target.field, FieldPart.codes));
     if (column === undefined) {
       if (sink.addWithoutVector !== undefined) for (const document of documents) sink.addWithoutVector(document);
       return 0;

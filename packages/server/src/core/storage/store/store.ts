@@ -116,6 +116,7 @@ class NodeStore implements Store {
     if (this.#closed) return;
     const { env, rows, keyspaces, gc, incomingSnapshots, keyIndexLoader, pausedCompactions, flusher, writes } =
       this.#parts;
+    this.#parts.indexFiles.cache.nowSeconds = Math.floor(env.monotonicMs() / 1_000);
     gc.tick(flusher.flushedRows);
     incomingSnapshots.tick(isDiskNearlyFull);
     keyIndexLoader.tick();

@@ -36,8 +36,8 @@ class Node {
     this.world.done((done) => this.store.flush(done));
   }
 
-  read(file: SegmentFile, numbers: readonly number[]): string[] | undefined {
-    const blocks = this.world.get<readonly Uint8Array[] | undefined>((done) => file.read(numbers, true, done));
+  read(file: SegmentFile, numbers: readonly number[], caching: "normal" | "scan" = "normal"): string[] | undefined {
+    const blocks = this.world.get<readonly Uint8Array[] | undefined>((done) => file.read(numbers, caching, done));
     return blocks?.map((block) => latin1(block).trim());
   }
 
@@ -126,6 +126,27 @@ test("blocks stay within the cache's limit, one that is in use stays longest, an
   expect([file.cached(1), file.cached(199)?.length]).toEqual([undefined, 500]);
   file.release();
   expect(node.store.cacheBytes).toBe(0);
+});
+
+test("a scan of blocks is cached at once as far as it fits, keeps that part, and displaces only idle blocks", () => {
+  const node = new Node(new World(), 20_000);
+  const [other, scanned] = [node.segment(10), node.segment(100)];
+  const cachedOf = (file: SegmentFile): number[] =>
+    Array.from({ length: 100 }, (_, number) => number).filter((number) => file.cached(number) !== undefined);
+  const scan = (): number[] => {
+    for (let number = 0; number < 100; number += 1)
+      if (scanned.cached(number) === undefined) node.read(scanned, [number], "scan");
+    return cachedOf(scanned);
+  };
+  node.read(other, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  const first = scan();
+  expect([first.length, scan(), scan(), cachedOf(other).length]).toEqual([16, first, first, 10]);
+  for (let left = 2; left > 0; left -= 1) {
+    node.world.elapse(16_000);
+    expect(other.cached(0)).toBeDefined();
+    scan();
+  }
+  expect([cachedOf(scanned).length, cachedOf(other)]).toEqual([25, [0]]);
 });
 
 test("a scan with a key prefix returns only such keys, flushed or not", () => {

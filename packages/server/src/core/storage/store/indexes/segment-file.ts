@@ -3,7 +3,7 @@ import type { Engine, Env } from "../../../env/index.ts";
 import { NO_SLOT, PREFIX_BYTES, prefixStart, RowClass, type RowCodec, rowKey } from "../engine-format.ts";
 import type { PrefixGc } from "../prefix-gc.ts";
 import type { WriteQueue } from "../write-queue.ts";
-import type { BlockCache, CachedBlock } from "./block-cache.ts";
+import type { BlockCache, CachedBlock, Caching } from "./block-cache.ts";
 import type { BlockReader } from "./block-reader.ts";
 
 export interface SegmentFileDependencies {
@@ -66,18 +66,20 @@ export class SegmentFile {
 
   cached(number: number): Uint8Array | undefined {
     const block = this.#cached.get(number);
-    if (block !== undefined) block.isUsed = true;
-    return block?.bytes;
+    if (block === undefined) return undefined;
+    block.isUsed = true;
+    block.usedSeconds = this.#deps.cache.nowSeconds;
+    return block.bytes;
   }
 
   /** `done` gets undefined if a block is missing or corrupt. The list must not be empty. */
-  read(numbers: readonly number[], mayCache: boolean, done: (blocks: readonly Uint8Array[] | undefined) => void): void {
+  read(numbers: readonly number[], caching: Caching, done: (blocks: readonly Uint8Array[] | undefined) => void): void {
     const blocks: (Uint8Array | undefined)[] = numbers.map(() => undefined);
     let left = numbers.length;
     for (const [at, number] of numbers.entries()) {
       this.#readBlock(number, (block) => {
-        if (block !== undefined && mayCache && this.#references > 0)
-          this.#deps.cache.add(this.#cached, this.prefix, number, block);
+        if (block !== undefined && this.#references > 0)
+          this.#deps.cache.add(this.#cached, this.prefix, number, block, caching);
         blocks[at] = block;
         left -= 1;
         if (left === 0) done(blocks.includes(undefined) ? undefined : (blocks as Uint8Array[]));
