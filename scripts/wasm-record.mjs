@@ -13,6 +13,7 @@ const SOURCES = {
   "raft-core": ["Cargo.toml", "Cargo.lock", "src"],
   leveldb: ["build.sh", "source.sh", "patches", "src"],
   lua: ["build.sh", "patches", "src"],
+  stemmers: ["build.sh", "src"],
   vectors: ["build.sh", "src"],
 };
 

@@ -11,38 +11,41 @@ import {
 import type { SearchOptions } from "./options.ts";
 import { type Projection, projectionOf } from "./projection.ts";
 import { parseQuery } from "./query/parser.ts";
+import type { Stemmers } from "./text/stemmers.ts";
 
 /** It holds no view of the command's arguments. */
 export interface CompiledSearch extends Projection {
-  /** It includes FILTER and INKEYS. */
+  /** It includes FILTER, GEOFILTER and INKEYS. */
   readonly query: Query;
   readonly nearest: Nearest | undefined;
   readonly scoring: Scoring;
   /** For the distance of KNN, this has the same target object as `nearest`. */
   readonly sortBy: Measure | undefined;
-  /** The targets whose distances `project` needs, in its order. */
-  readonly projectedTargets: readonly VectorTarget[];
+  /** The distances that the query names, in its order. */
+  readonly distances: ReadonlyMap<string, VectorTarget>;
   /** Returns the measure of a field, or of a distance that the query names. Throws a `SearchError` if there is none. */
   measureNamed(name: string): Measure;
 }
 
-export function compileSearch(options: SearchOptions, schema: Schema): CompiledSearch {
-  const query = parseQuery(options, schema);
-  const sortField = options.sortBy === undefined ? undefined : fieldNamed(options.sortBy, schema);
-  const projection = projectionOf(options, schema, sortField === undefined ? undefined : schema.fields[sortField]);
+export function compileSearch(options: SearchOptions, schema: Schema, stemmers: Stemmers): CompiledSearch {
+  const { query, nearest, distances } = parseQuery(options, schema, stemmers);
   const measureNamed = (name: string): Measure => {
+    const target = distances.get(name) ?? distances.get(name.replace(/^@/, ""));
+    if (target !== undefined) return { kind: "distance", target };
     const field = fieldNamed(name, schema);
     return { kind: "column", field, isNumeric: schema.fields[field]?.type === "numeric" };
   };
+  const sortBy = options.sortBy === undefined ? undefined : measureNamed(options.sortBy);
+  const sortField = sortBy?.kind === "column" ? schema.fields[sortBy.field] : undefined;
   const weights = schema.fields.map(({ weight = 1 }) => weight);
   return {
     query,
-    nearest: undefined,
-    scoring: { scorer: "BM25STD", weights, documentScore: schema.score ?? 1 },
-    sortBy: options.sortBy === undefined ? undefined : measureNamed(options.sortBy),
-    projectedTargets: [],
+    nearest,
+    scoring: { scorer: options.scorer, weights, documentScore: schema.score ?? 1 },
+    sortBy,
+    distances,
     measureNamed,
-    ...projection,
+    ...projectionOf(options, schema, sortField, distances),
   };
 }
 

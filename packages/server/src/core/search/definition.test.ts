@@ -39,6 +39,14 @@ test.each([
     "i SCHEMA n NUMERIC separator NUMERIC weight NUMERIC",
     "i ON HASH PREFIX 1  SCHEMA n NUMERIC separator NUMERIC weight NUMERIC",
   ],
+  [
+    "i SCHEMA a text weight 1.0 sortable nostem b TEXT WEIGHT 2.50 g GEO SORTABLE",
+    "i ON HASH PREFIX 1  SCHEMA a TEXT NOSTEM SORTABLE b TEXT WEIGHT 2.5 g GEO SORTABLE UNF",
+  ],
+  [
+    "i SCHEMA v vector hnsw 12 epsilon .5 dim 3 M 16 distance_metric ip EF_RUNTIME 20 type float16 INDEXMISSING",
+    "i ON HASH PREFIX 1  SCHEMA v VECTOR HNSW 10 TYPE FLOAT16 DIM 3 DISTANCE_METRIC IP EF_RUNTIME 20 EPSILON 0.5 INDEXMISSING",
+  ],
 ])("the canonical form of %s", (line, expected) => expect(canonical(line)).toBe(expected));
 
 test("a schema's id ignores the index's name and the spelling, but nothing else", () => {
@@ -75,10 +83,17 @@ test.each<[string, unknown]>([
   ["SCORE 2 SCHEMA t TAG", "Invalid score"],
   ["fast\r\n SCHEMA t TAG", "Unknown argument `fast  `"],
   ["ON JSON SCHEMA $.a[ TAG", expect.stringMatching(/^Invalid JSONPath '\$\.a\[': /)],
-  ...["TEXT", "VECTOR", "GEO", "GEOSHAPE"].map((type): [string, string] => [
-    `SCHEMA t TAG f ${type}`,
-    `ERR the type ${type} of the field \`f\` is not supported`,
-  ]),
+  ["SCHEMA f GEOSHAPE", "ERR the type GEOSHAPE of the field `f` is not supported"],
+  ["SCHEMA f TEXT PHONETIC dm:en", "ERR the option PHONETIC of a text field is not supported"],
+  ["SCHEMA f TEXT WEIGHT -1", "Bad arguments for WEIGHT: Expected a number from 0 to 1000000"],
+  ["SCHEMA v VECTOR SVS-VAMANA 0", "ERR the vector algorithm SVS-VAMANA is not supported"],
+  ["SCHEMA v VECTOR TREE 0", "Bad arguments for vector similarity algorithm: Expected FLAT or HNSW"],
+  ["SCHEMA v VECTOR FLAT 2 M 4", "Bad arguments for algorithm FLAT: M"],
+  ["SCHEMA v VECTOR FLAT 2 TYPE INT16", expect.stringMatching(/FLAT index TYPE: Expected one of FLOAT32, /)],
+  ["SCHEMA v VECTOR FLAT 2 DIM 0", expect.stringMatching(/DIM: Value is outside/)],
+  ["SCHEMA v VECTOR FLAT 2 DIM 32769", "ERR too many dimensions in a vector; the limit is 32768"],
+  ["SCHEMA v VECTOR HNSW 2 M 1.5", expect.stringMatching(/M: Could not convert/)],
+  ["SCHEMA v VECTOR HNSW 4 DIM 2 TYPE INT8", expect.stringMatching(/without specifying DISTANCE_METRIC/)],
   ...["FILTER", "TEMPORARY", "SKIPINITIALSCAN", "SCORE_FIELD", "PAYLOAD_FIELD"].map((option): [string, string] => [
     `${option} 1 SCHEMA t TAG`,
     `ERR the option ${option} of FT.CREATE is not supported`,

@@ -4,15 +4,15 @@ import { latin1, latin1Bytes } from "../base/index.ts";
 import { Arguments, badArguments, nameOf, wordOf } from "./arguments.ts";
 import { foldedText } from "./case-folding.ts";
 import { checkLimit, shown, unsupported } from "./errors.ts";
-import { readLanguage } from "./languages.ts";
-import { DEFINITION_BYTES_MAX, FIELDS_MAX, PREFIXES_MAX } from "./limits.ts";
+import { DEFINITION_BYTES_MAX, FIELDS_MAX, PREFIXES_MAX, WEIGHT_MAX } from "./limits.ts";
 import { type Field, type FieldFlag, type IndexDefinition, type Schema, SearchError } from "./model.ts";
 import { parseNumber } from "./numbers.ts";
 import { parsePaths } from "./paths.ts";
+import { readLanguage } from "./text/languages.ts";
+import { readVectorOptions, wordsOfVector } from "./vector-definition.ts";
 
 const INDEX_FLAGS = ["MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"];
 const UNSUPPORTED_OPTIONS = ["FILTER", "TEMPORARY", "SKIPINITIALSCAN", "SCORE_FIELD", "PAYLOAD_FIELD"];
-const UNSUPPORTED_TYPES = ["TEXT", "VECTOR", "GEO", "GEOSHAPE"];
 /** The flags of each type, in their canonical order. */
 const FIELD_FLAGS: Record<Field["type"], readonly FieldFlag[]> = {
   tag: ["CASESENSITIVE", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"],
@@ -31,6 +31,7 @@ export function parseDefinition(args: readonly Uint8Array[]): IndexDefinition {
   const name = input.name("FT.CREATE");
   const options = readOptions(input);
   const fields = readFields(input, options.keyType);
+  if (options.keyType === "json" && options.languageField !== undefined) parsePaths([options.languageField]);
   const words = [...wordsOfOptions(options), "SCHEMA", ...fields.flatMap(wordsOfField)];
   const canonical = [name, ...words].map(latin1Bytes);
   checkSize(canonical);
@@ -108,24 +109,35 @@ function readField(input: Arguments, keyType: Schema["keyType"]): Field {
   const name = input.take("AS") ? input.name("AS") : identifier;
   const type = readFieldType(input, name);
   let separator = type === "tag" && keyType === "hash" ? "," : undefined;
+  let weight: number | undefined;
+  const vectorOptions = type === "vector" ? readVectorOptions(input) : undefined;
   const given = new Set<FieldFlag>();
   for (;;) {
     const flag = FIELD_FLAGS[type].find((keyword) => input.take(keyword));
     if (flag !== undefined) given.add(flag);
     else if (type === "tag" && input.take("SEPARATOR")) separator = readSeparator(input, keyType);
+    else if (type === "text" && input.take("WEIGHT")) weight = readWeight(input);
+    else if (type === "text" && input.take("PHONETIC")) throw unsupported("the option PHONETIC of a text field");
     else break;
   }
-  if (type === "numeric" || keyType === "json" || given.has("CASESENSITIVE")) given.add("UNF");
+  if (type === "numeric" || type === "geo" || keyType === "json" || given.has("CASESENSITIVE")) given.add("UNF");
   if (!given.has("SORTABLE")) given.delete("UNF");
-  return { type, identifier, name, separator, flags: FIELD_FLAGS[type].filter((flag) => given.has(flag)) };
+  const flags = FIELD_FLAGS[type].filter((flag) => given.has(flag));
+  return { type, identifier, name, separator, weight, ...vectorOptions, flags };
+}
+
+/** Returns undefined for the default. */
+function readWeight(input: Arguments): number | undefined {
+  const weight = parseNumber(wordOf(input.next("WEIGHT")));
+  if (!(weight >= 0 && weight <= WEIGHT_MAX)) throw badArguments("WEIGHT", `Expected a number from 0 to ${WEIGHT_MAX}`);
+  return weight === 1 ? undefined : weight;
 }
 
 function readFieldType(input: Arguments, name: string): Field["type"] {
   if (input.isDone) throw new SearchError(`Field \`${shown(name)}\` does not have a type`);
   const type = input.keyword("SCHEMA");
-  if (type === "TAG") return "tag";
-  if (type === "NUMERIC") return "numeric";
-  if (UNSUPPORTED_TYPES.includes(type)) throw unsupported(`the type ${type} of the field \`${shown(name)}\``);
+  if (Object.hasOwn(FIELD_FLAGS, type.toLowerCase())) return type.toLowerCase() as Field["type"];
+  if (type === "GEOSHAPE") throw unsupported(`the type ${type} of the field \`${shown(name)}\``);
   throw new SearchError(`Invalid field type for field \`${shown(name)}\``);
 }
 
@@ -152,12 +164,14 @@ function wordsOfOptions(options: IndexOptions): string[] {
   ];
 }
 
-const wordsOfField = ({ identifier, name, type, separator, flags = [] }: Field): string[] => [
-  identifier,
-  ...valueOption("AS", name === identifier ? undefined : name),
-  type.toUpperCase(),
-  ...valueOption("SEPARATOR", separator),
-  ...flags,
+const wordsOfField = (field: Field): string[] => [
+  field.identifier,
+  ...valueOption("AS", field.name === field.identifier ? undefined : field.name),
+  field.type.toUpperCase(),
+  ...valueOption("SEPARATOR", field.separator),
+  ...valueOption("WEIGHT", field.weight),
+  ...wordsOfVector(field),
+  ...(field.flags ?? []),
 ];
 
 const valueOption = (option: string, value: string | number | undefined): string[] =>

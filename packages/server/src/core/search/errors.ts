@@ -17,3 +17,6 @@ export const unsupported = (feature: string): SearchError => new SearchError(`ER
 export function checkLimit(count: number, max: number, what: string): void {
   if (count > max) throw new SearchError(`ERR too many ${what}; the limit is ${max}`);
 }
+
+export const needsIndexEmpty = (): SearchError =>
+  new SearchError("Use `INDEXEMPTY` in field creation in order to index and query for empty strings");

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { utf8 } from "../base/index.ts";
 import { FlatText } from "../json/index.ts";
-import { DOCUMENT_VALUES_MAX, type Document, Extractor, TERM_BYTES_MAX } from "./index.ts";
-import { chunkedJson, hash, json, RecordingSink, schemaOf, termText } from "./testing/helpers.ts";
+import { DOCUMENT_VALUES_MAX, type Document, TERM_BYTES_MAX } from "./index.ts";
+import { chunkedJson, extractorOf, hash, json, RecordingSink, schemaOf, termText } from "./testing/helpers.ts";
 
 type Values = (string | number)[] | string;
 
 function extract(line: string, document: Document): { values: Values; sortTexts: string[] } {
   const sink = new RecordingSink();
-  const failure = new Extractor(schemaOf(line)).extract(document, sink);
+  const failure = extractorOf(schemaOf(line)).extract(document, sink);
   const values = sink.values.map(([, value]) => (typeof value === "number" ? value : termText(value)));
   return { values: failure ?? values, sortTexts: sink.sortTexts.map(([, text]) => text) };
 }
@@ -83,14 +83,14 @@ test("only a hash's SORTABLE field is sorted without its case", () => {
 
 test("a hash's field is listed once, also if several fields index it", () => {
   const line = "SCHEMA a TAG a AS n NUMERIC b TAG";
-  expect(new Extractor(schemaOf(line)).hashFields.map(utf8)).toEqual(["a", "b"]);
+  expect(extractorOf(schemaOf(line)).hashFields.map(utf8)).toEqual(["a", "b"]);
   expect(extract(line, hash({ b: "x", a: "1" })).values).toEqual(["1", 1, "x"]);
 });
 
 function termLengthsOf(f: string): number[] {
   const lengths: number[] = [];
   const term = (_field: number, _bytes: Uint8Array, from: number, to: number): void => void lengths.push(to - from);
-  new Extractor(schemaOf("SCHEMA f TAG")).extract(hash({ f }), { term, number: () => {}, sortText: () => {} });
+  extractorOf(schemaOf("SCHEMA f TAG")).extract(hash({ f }), Object.assign(new RecordingSink(), { term }));
   return lengths;
 }
 
@@ -104,10 +104,10 @@ test("a tag that is too long is cut, and its document keeps its other tags", () 
 });
 
 test("a document has a limited number of values", () => {
-  const extractor = new Extractor(schemaOf("SCHEMA t TAG n NUMERIC"));
-  const sink = { term: () => {}, number: () => {}, sortText: () => {} };
+  const extractor = extractorOf(schemaOf("SCHEMA t TAG n NUMERIC"));
+  const sink = Object.assign(new RecordingSink(), { term: () => {} });
   const t = "a,".repeat(DOCUMENT_VALUES_MAX);
-  expect(extractor.extract(hash({ t, n: "1" }), sink)).toMatch("more than 1000000 tags and numbers");
+  expect(extractor.extract(hash({ t, n: "1" }), sink)).toMatch("more than 1000000 values and words");
   expect(extractor.extract(hash({ t }), sink)).toBeUndefined();
 });
 
@@ -119,7 +119,7 @@ test("members of the root are found in one pass, which ends at the last of them"
 });
 
 test("an exception from the text passes through, and does not affect the next document", () => {
-  const extractor = new Extractor(schemaOf("ON JSON SCHEMA $.a[*] TAG $.b NUMERIC"));
+  const extractor = extractorOf(schemaOf("ON JSON SCHEMA $.a[*] TAG $.b NUMERIC"));
   const text = '{"a":["first tag","second tag"],"b":1}';
   const expected = new RecordingSink();
   extractor.extract(json(text), expected);

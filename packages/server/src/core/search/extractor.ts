@@ -10,28 +10,42 @@ import {
   stringAt,
   typeAt,
 } from "../json/index.ts";
+import { geohashIn } from "./areas.ts";
 import { foldCase, mayNeedFolding } from "./case-folding.ts";
 import { DOCUMENT_VALUES_MAX, TERM_BYTES_MAX } from "./limits.ts";
-import { type Document, type DocumentSink, type Field, type HashEntry, hasFlag, type Schema } from "./model.ts";
+import {
+  type Document,
+  type DocumentSink,
+  type Field,
+  type HashEntry,
+  hasFlag,
+  type Schema,
+  type VectorSpec,
+} from "./model.ts";
 import { type NameTable, tableOf } from "./name-table.ts";
 import { numberIn } from "./numbers.ts";
 import { parsePaths, RootMembers } from "./paths.ts";
 import { MISSING_TERM } from "./terms.ts";
+import type { Stemmers } from "./text/stemmers.ts";
+import { WordExtractor } from "./text/word-extractor.ts";
+import { readArray, readBlob } from "./vector-elements.ts";
 
 const NO_SEPARATOR = -1;
 /** A longer tag is cut to a length that no tag of a query has, by which patterns recognize it. */
 const CUT_TAG_BYTES: number = TERM_BYTES_MAX + 1;
-const TOO_MANY_VALUES = `the document has more than ${DOCUMENT_VALUES_MAX} tags and numbers`;
+const TOO_MANY_VALUES = `the document has more than ${DOCUMENT_VALUES_MAX} values and words`;
 
 /** A field's options, in the form that the hot path reads. */
 interface FieldPlan {
   readonly number: number;
   readonly name: string;
-  readonly isNumeric: boolean;
+  readonly type: Field["type"];
+  readonly vector: VectorSpec | undefined;
+  readonly hasStems: boolean;
   readonly separator: number;
   readonly foldsTags: boolean;
   readonly foldsSortText: boolean;
-  readonly hasTags: boolean;
+  readonly isIndexed: boolean;
   readonly keepsEmptyTags: boolean;
   readonly marksMissing: boolean;
   /** False for NOINDEX without SORTABLE. Redis does not look at such a field, so no value of it omits a document. */
@@ -41,11 +55,13 @@ interface FieldPlan {
 const planOf = (field: Field, number: number): FieldPlan => ({
   number,
   name: field.name,
-  isNumeric: field.type === "numeric",
+  type: field.type,
+  vector: field.vector,
+  hasStems: !hasFlag(field, "NOSTEM"),
   separator: field.separator?.charCodeAt(0) ?? NO_SEPARATOR,
   foldsTags: !hasFlag(field, "CASESENSITIVE"),
   foldsSortText: hasFlag(field, "SORTABLE") && !hasFlag(field, "UNF"),
-  hasTags: !hasFlag(field, "NOINDEX"),
+  isIndexed: !hasFlag(field, "NOINDEX"),
   keepsEmptyTags: hasFlag(field, "INDEXEMPTY"),
   marksMissing: hasFlag(field, "INDEXMISSING"),
   isChecked: !hasFlag(field, "NOINDEX") || hasFlag(field, "SORTABLE"),
@@ -66,13 +82,23 @@ export class Extractor {
   readonly #paths: readonly JsonPath[];
   readonly #members: RootMembers;
   readonly #folded: ByteWriter = new ByteWriter();
-  /** The tags and numbers of the current document. */
+  /** It is undefined if the index has no text field. */
+  readonly #words: WordExtractor | undefined;
+  /** LANGUAGE_FIELD follows the index's fields in the lists of names and paths. */
+  readonly #hasLanguageField: boolean;
+  /** By the number of the field. */
+  readonly #elements: (Float64Array | undefined)[] = [];
+  /** The values and words of the current document. */
   #values = 0;
   /** The last field of the current document that has got its sort text. */
   #sorted: FieldPlan | undefined;
 
-  constructor(schema: Schema) {
+  constructor(schema: Schema, stemmers: Stemmers) {
     const identifiers = schema.fields.map(({ identifier }) => identifier);
+    this.#words = schema.fields.some(({ type }) => type === "text") ? new WordExtractor(schema, stemmers) : undefined;
+    const languageField = this.#words === undefined ? undefined : schema.languageField;
+    if (languageField !== undefined) identifiers.push(languageField);
+    this.#hasLanguageField = languageField !== undefined;
     this.#fields = schema.fields.map(planOf);
     this.#hashNames = tableOf(schema.keyType === "hash" ? identifiers : []);
     this.hashFields = this.#hashNames.names;
@@ -92,11 +118,13 @@ export class Extractor {
 
   #hash(entries: readonly HashEntry[], sink: DocumentSink): string | undefined {
     const values = this.#hashNames.valuesIn(entries);
+    this.#words?.beginDocument(values[this.#fields.length]);
     for (const field of this.#fields) {
       const value = values[field.number];
       let problem: Problem;
       if (value === undefined) markMissing(field, sink);
-      else if (field.isNumeric) problem = this.#number(field, value, 0, value.length, sink);
+      else if (field.type === "numeric") problem = this.#number(field, value, 0, value.length, sink);
+      else if (field.vector !== undefined) problem = this.#blob(field, field.vector, value, sink);
       else problem = this.#text(field, value, 0, value.length, sink);
       if (this.#omits(field, problem)) return reasonOf(field, problem);
     }
@@ -107,6 +135,7 @@ export class Extractor {
     const flat = text instanceof FlatText ? text.bytes : undefined;
     const members = this.#members;
     if (flat !== undefined) members.search(flat);
+    this.#words?.beginDocument(this.#hasLanguageField ? this.#languageIn(text) : undefined);
     for (const field of this.#fields) {
       const { number } = field;
       let problem: Problem;
@@ -116,6 +145,17 @@ export class Extractor {
       if (this.#omits(field, problem)) return reasonOf(field, problem);
     }
     return undefined;
+  }
+
+  #languageIn(text: JsonText): Uint8Array | undefined {
+    try {
+      const [match] = text.select(this.#paths[this.#fields.length] as JsonPath, 1);
+      return match !== undefined && text.byteAt(match.start) === Char.quote ? stringAt(text.view(match), 0) : undefined;
+    } catch (error) {
+      // A path that cannot be evaluated names no language.
+      if (error instanceof JsonError) return undefined;
+      throw error;
+    }
   }
 
   #omits(field: FieldPlan, problem: Problem): problem is string {
@@ -142,9 +182,9 @@ export class Extractor {
     return undefined;
   }
 
-  /** An array stands for its elements if the path matches nothing else. */
+  /** An array stands for its elements if the path matches nothing else, unless it is a vector. */
   #onlyMatch(field: FieldPlan, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
-    if (json[from] !== Char.openBracket) return this.#scalar(field, json, from, to, sink);
+    if (json[from] !== Char.openBracket || field.type === "vector") return this.#scalar(field, json, from, to, sink);
     for (let at = from + 1; at < to - 1; ) {
       const end = endOf(json, at);
       const problem = this.#scalar(field, json, at, end, sink);
@@ -157,30 +197,72 @@ export class Extractor {
   #scalar(field: FieldPlan, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     const first = json[from] as number;
     if (first === Char.n) return undefined;
-    if (field.isNumeric) {
+    if (field.vector !== undefined) {
+      if (first === Char.openBracket) return this.#array(field, field.vector, json, from, to, sink);
+    } else if (field.type === "numeric") {
       if (first === Char.minus || (first >= Char.zero && first <= Char.nine))
         return this.#number(field, json, from, to, sink);
     } else if (first === Char.quote) {
       if (indexIn(json, from, to, Char.backslash) === to) return this.#text(field, json, from + 1, to - 1, sink);
       const unescaped = stringAt(json, from);
       return this.#text(field, unescaped, 0, unescaped.length, sink);
-    } else if (first === Char.t || first === Char.f) return this.#text(field, json, from, to, sink);
+    } else if (field.type === "tag" && (first === Char.t || first === Char.f))
+      return this.#text(field, json, from, to, sink);
     return wrongType(field, typeAt(json, from));
   }
 
   #number(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     const value = numberIn(bytes, from, to);
-    if (Number.isNaN(value)) return "Invalid numeric value";
+    return Number.isNaN(value) ? "Invalid numeric value" : this.#addNumber(field, value, sink);
+  }
+
+  #addNumber(field: FieldPlan, value: number, sink: DocumentSink): Problem {
     this.#values += 1;
     if (this.#values > DOCUMENT_VALUES_MAX) return TOO_MANY_VALUES;
     sink.number(field.number, value);
     return undefined;
   }
 
-  /** As in Redis, tags are trimmed only if the field has a separator. */
+  #blob(field: FieldPlan, spec: VectorSpec, blob: Uint8Array, sink: DocumentSink): Problem {
+    const elements = (this.#elements[field.number] ??= new Float64Array(spec.dimensions));
+    return readBlob(spec, blob, elements) ?? this.#addVector(field, spec, elements, sink);
+  }
+
+  #array(field: FieldPlan, spec: VectorSpec, json: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
+    const elements = (this.#elements[field.number] ??= new Float64Array(spec.dimensions));
+    return readArray(spec, json, from, to, elements) ?? this.#addVector(field, spec, elements, sink);
+  }
+
+  #addVector(field: FieldPlan, spec: VectorSpec, elements: Float64Array, sink: DocumentSink): Problem {
+    this.#values += 1;
+    if (this.#values > DOCUMENT_VALUES_MAX) return TOO_MANY_VALUES;
+    sink.vector(field.number, spec, elements);
+    return undefined;
+  }
+
   #text(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     if (this.#sorted !== field) this.#sortText(field, bytes, from, to, sink);
-    if (!field.hasTags) return undefined;
+    if (field.type === "geo") {
+      const geohash = geohashIn(bytes, from, to);
+      return Number.isNaN(geohash) ? "Invalid geo string" : this.#addNumber(field, geohash, sink);
+    }
+    if (!field.isIndexed) return undefined;
+    if (field.type === "tag") return this.#tags(field, bytes, from, to, sink);
+    // An empty text is indexed like an empty tag.
+    if (from === to) return this.#tag(field, bytes, from, to, sink);
+    this.#values += (this.#words as WordExtractor).add(
+      field,
+      bytes,
+      from,
+      to,
+      DOCUMENT_VALUES_MAX - this.#values,
+      sink,
+    );
+    return this.#values > DOCUMENT_VALUES_MAX ? TOO_MANY_VALUES : undefined;
+  }
+
+  /** As in Redis, tags are trimmed only if the field has a separator. */
+  #tags(field: FieldPlan, bytes: Uint8Array, from: number, to: number, sink: DocumentSink): Problem {
     if (field.separator === NO_SEPARATOR) return this.#tag(field, bytes, from, to, sink);
     for (let next = from; next <= to; ) {
       let start = next;
@@ -232,6 +314,6 @@ function markMissing(field: FieldPlan, sink: DocumentSink): void {
 }
 
 const wrongType = (field: FieldPlan, type: string): string =>
-  `Invalid JSON type: a ${field.isNumeric ? "NUMERIC" : "TAG"} field cannot index a value of type ${type}`;
+  `Invalid JSON type: a ${field.type.toUpperCase()} field cannot index a value of type ${type}`;
 
 const reasonOf = (field: FieldPlan, problem: string): string => `${problem} (field \`${field.name}\`)`;

@@ -3,7 +3,7 @@ import { latin1Bytes, SeededRandom, utf8Bytes } from "../base/index.ts";
 import { scaled } from "../base/testing/scale.ts";
 import { compileSearch, type IndexDefinition, parseDefinition, parseSearchOptions } from "./index.ts";
 import { numberIn, parseNumber } from "./numbers.ts";
-import { argsOf, compile, errorOf, finds, hash, json, schemaOf } from "./testing/helpers.ts";
+import { argsOf, compile, errorOf, finds, hash, json, schemaOf, stemmers } from "./testing/helpers.ts";
 
 class Random extends SeededRandom {
   pick<Item>(items: readonly Item[]): Item {
@@ -59,8 +59,8 @@ test("mutated options are compiled or refused", () => {
   const words = [...valid, ...ODD_WORDS, "NOCONTENT", "SLOP", "LANGUAGE", "INFIELDS"];
   fuzz(1_500, () => {
     const options = parseSearchOptions(["idx", "*", ...random.mutated(valid, words)].map(latin1Bytes));
-    compileSearch(options, HASHES).project(hash({ t: "a", n: "1" }));
-    compileSearch(options, DOCUMENTS).project(json('{"t":"a","n":[1]}'));
+    compileSearch(options, HASHES, stemmers).project(hash({ t: "a", n: "1" }), []);
+    compileSearch(options, DOCUMENTS, stemmers).project(json('{"t":"a","n":[1]}'), []);
   });
 });
 
@@ -85,7 +85,7 @@ test("a tag is found however a client writes it, and no other is", () => {
     const escaped = value.replace(/[\s!-/:-@[-^`{-~]/g, "\\$&");
     for (const tag of [escaped, `"${value.replace(/["\\]/g, "\\$&")}"`, "$p", `w'${escaped}'`]) {
       const args = [utf8Bytes("idx"), utf8Bytes(`@t:{${tag}}`), ...argsOf("DIALECT 2 PARAMS 2 p"), utf8Bytes(value)];
-      const { query } = compileSearch(parseSearchOptions(args), DOCUMENTS);
+      const { query } = compileSearch(parseSearchOptions(args), DOCUMENTS, stemmers);
       const found = [value, `${value} `].map((t) => finds(DOCUMENTS, query, json(JSON.stringify({ t }))));
       expect(found, tag).toEqual([true, false]);
     }

@@ -19,4 +19,6 @@ export * from "./model.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
 export { scoredWordsOf } from "./scored-words.ts";
 export { isMissingTerm } from "./terms.ts";
+export { Stemmers } from "./text/stemmers.ts";
 export { upperBoundOf } from "./upper-bound.ts";
+export { TUNING_DEFAULTS } from "./vector-definition.ts";

@@ -19,6 +19,13 @@ export interface VectorSpec {
   readonly metric: "L2" | "IP" | "COSINE";
 }
 
+/** What FT.CREATE says about the index of a vector field. It has no effect, because each search is exact. */
+export interface VectorAlgorithm {
+  readonly name: "FLAT" | "HNSW";
+  /** The attributes that differ from their defaults, such as M. */
+  readonly tuning: readonly (readonly [attribute: string, value: number])[];
+}
+
 export interface Field {
   readonly type: "tag" | "numeric" | "text" | "geo" | "vector";
   /** The name of a hash's field, or a JSONPath. */
@@ -30,6 +37,7 @@ export interface Field {
   /** How much an occurrence of a word in a text field counts. The default is 1. */
   readonly weight?: number | undefined;
   readonly vector?: VectorSpec | undefined;
+  readonly algorithm?: VectorAlgorithm | undefined;
   /** In an order that Redis accepts. UNF is listed also where SORTABLE implies it. */
   readonly flags?: readonly FieldFlag[];
 }
@@ -76,7 +84,7 @@ export type Document =
 export interface DocumentSink {
   /** A field may have any number of terms, also repeated or empty ones. A missing field of any type may have one. */
   term(field: number, bytes: Uint8Array, from: number, to: number): void;
-  /** A word of a text field. The positions rise through all fields of a document, and stay below 2^30. */
+  /** A word of a text field. The positions never fall through all fields of a document, and stay below 2^30. */
   word(field: number, position: number, bytes: Uint8Array, from: number, to: number): void;
   /** The stem of the last word, if it differs from that. */
   stem(field: number, position: number, bytes: Uint8Array, from: number, to: number): void;

@@ -4,7 +4,7 @@ import type { HashEntry } from "./model.ts";
 export const NO_NAME = -1;
 
 /** FNV-1a. */
-function hashOf(bytes: Uint8Array, from: number, to: number): number {
+export function hashOf(bytes: Uint8Array, from: number, to: number): number {
   let hash = 0x811c_9dc5 | 0;
   for (let at = from; at < to; at += 1) hash = Math.imul(hash ^ (bytes[at] as number), 0x0100_0193);
   return hash ^ (hash >>> 16);

@@ -5,7 +5,7 @@ const NUMBER_BYTES_MAX = 1_024;
 const DECIMAL = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i;
 const INFINITY = /^[-+]?inf(?:inity)?$/i;
 /** Doubles hold these powers exactly, so a safe integer that is divided by one of them is rounded correctly. */
-const POWERS_OF_TEN = Float64Array.from({ length: 23 }, (_, exponent) => Number(`1e${exponent}`));
+export const POWERS_OF_TEN: Float64Array = Float64Array.from({ length: 23 }, (_, exponent) => Number(`1e${exponent}`));
 
 /** Parses a decimal number or an infinity. Returns NaN for any other text, or if the number overflows. Never returns -0. */
 export function parseNumber(text: string): number {
@@ -33,4 +33,13 @@ export function numberIn(bytes: Uint8Array, from: number, to: number): number {
     return parseNumber(latin1(bytes.subarray(from, to)));
   const magnitude = digits / (POWERS_OF_TEN[decimals] as number);
   return first === from ? magnitude : 0 - magnitude;
+}
+
+/** Formats a number as C's `%.12g` does, which Redis uses for distances. */
+export function numberText(value: number): string {
+  if (!Number.isFinite(value)) return Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
+  const [digits, power] = value.toExponential(11).split("e") as [string, string];
+  const exponent = Number(power);
+  if (exponent >= -4 && exponent < 12) return String(Number(`${digits}e${power}`));
+  return `${Number(digits)}e${power.charAt(0)}${power.slice(1).padStart(2, "0")}`;
 }

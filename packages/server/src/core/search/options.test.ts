@@ -20,13 +20,12 @@ test.each<[string, Partial<SearchOptions>]>([
   ],
   ["SORTBY desc", { sortBy: "desc", isDescending: false }],
   ["SORTBY n desc WITHCOUNT", { sortBy: "n", isDescending: true }],
+  ["VERBATIM INORDER SLOP 2 WITHOUTCOUNT", { isVerbatim: true, isOrdered: true, slop: 2, scorer: "BM25STD" }],
+  ["LANGUAGE French INFIELDS 2 a b SCORER tfidf", { language: "french", inFields: ["a", "b"], scorer: "TFIDF" }],
+  ["SCORER BM25 SLOP -1 INFIELDS 0", { scorer: "BM25STD", slop: Infinity, inFields: undefined }],
   ["TIMEOUT 50", { timeoutMs: 50 }],
   ["TIMEOUT 0", { timeoutMs: undefined }],
 ])("the options %j", (options, expected) => expect(parse(options)).toMatchObject(expected));
-
-test("options that concern only text change nothing", () => {
-  expect(parse("VERBATIM INORDER SLOP 2 LANGUAGE french INFIELDS 2 a b WITHOUTCOUNT")).toEqual(parse(""));
-});
 
 test.each([
   ["LIMIT 1 1000000", "LIMIT exceeds maximum of 1000000"],
@@ -40,8 +39,12 @@ test.each([
   ["SORTBY a ASC b DESC", "Unknown argument `b`"],
   ["PARAMS 1 a", "Parameters must be specified in PARAM VALUE pairs"],
   ["PARAMS 4 a 1 a 2", "Duplicate parameter `a`"],
+  ["SCORER HAMMING", "ERR the scorer HAMMING is not supported"],
+  ["GEOFILTER g 1 2 3 yards", "Invalid GeoFilter unit"],
+  ["GEOFILTER g 1 89 3 km", "Invalid GeoFilter lat/lon"],
+  ["GEOFILTER g 1 2 x km", "Invalid GeoFilter radius"],
   ["FILTER n 1 (x", "Bad upper range: (x"],
-  ...["WITHSCORES", "SCORER", "GEOFILTER", "HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS"].map((option) => [
+  ...["HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS"].map((option) => [
     option,
     `ERR the option ${option} of FT.SEARCH is not supported`,
   ]),

@@ -1,11 +1,12 @@
 /** The arguments of FT.SEARCH, as far as they can be understood without the schema. */
 
+import { areaAround } from "./areas.ts";
 import { Arguments, badArguments, nameOf, wordOf } from "./arguments.ts";
 import { checkLimit, shown, unsupported } from "./errors.ts";
-import { readLanguage } from "./languages.ts";
 import { CLAUSES_MAX, QUERY_BYTES_MAX, QUERY_VALUES_MAX, RESULTS_MAX, RETURNED_FIELDS_MAX } from "./limits.ts";
-import { type NumericRange, SearchError } from "./model.ts";
-import { numberIn } from "./numbers.ts";
+import { type Area, type NumericRange, type Scoring, SearchError } from "./model.ts";
+import { numberIn, parseNumber } from "./numbers.ts";
+import { readLanguage } from "./text/languages.ts";
 
 export interface ReturnedField {
   /** The name of a field of the index or of a hash, or a JSONPath. */
@@ -18,6 +19,11 @@ export interface NumericFilter extends NumericRange {
   readonly field: string;
 }
 
+export interface GeoFilter {
+  readonly field: string;
+  readonly area: Area;
+}
+
 /** Its byte arrays are the command's own arguments. */
 export interface SearchOptions {
   readonly index: string;
@@ -25,7 +31,16 @@ export interface SearchOptions {
   readonly dialect: 1 | 2;
   readonly params: ReadonlyMap<string, Uint8Array>;
   readonly usesStopWords: boolean;
-  readonly filters: readonly NumericFilter[];
+  /** Words are not expanded to their stems. */
+  readonly isVerbatim: boolean;
+  readonly language: string | undefined;
+  /** The names of the text fields to which words are restricted. */
+  readonly inFields: readonly string[] | undefined;
+  /** It is infinite without SLOP. */
+  readonly slop: number;
+  readonly isOrdered: boolean;
+  readonly scorer: Scoring["scorer"];
+  readonly filters: readonly (NumericFilter | GeoFilter)[];
   /** The keys of INKEYS. */
   readonly keys: readonly Uint8Array[] | undefined;
   readonly sortBy: string | undefined;
@@ -42,21 +57,14 @@ export interface SearchOptions {
   readonly timeoutMs: number | undefined;
 }
 
-type Draft = { -readonly [key in keyof SearchOptions]: SearchOptions[key] } & { filters: NumericFilter[] };
+type Draft = { -readonly [key in keyof SearchOptions]: SearchOptions[key] } & {
+  filters: (NumericFilter | GeoFilter)[];
+};
 
 const DEFAULT_COUNT = 10;
 const NO_PARAMS: ReadonlyMap<string, Uint8Array> = new Map();
-const UNSUPPORTED_OPTIONS = [
-  "EXPLAINSCORE",
-  "SCORER",
-  "WITHPAYLOADS",
-  "PAYLOAD",
-  "EXPANDER",
-  "GEOFILTER",
-  "SUMMARIZE",
-  "HIGHLIGHT",
-  "FORMAT",
-];
+const SCORERS: readonly Scoring["scorer"][] = ["BM25STD", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE"];
+const UNSUPPORTED_OPTIONS = ["EXPLAINSCORE", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "SUMMARIZE", "HIGHLIGHT", "FORMAT"];
 
 /** `args` starts with the index's name. */
 export function parseSearchOptions(args: readonly Uint8Array[]): SearchOptions {
@@ -67,6 +75,12 @@ export function parseSearchOptions(args: readonly Uint8Array[]): SearchOptions {
     dialect: 1,
     params: NO_PARAMS,
     usesStopWords: true,
+    isVerbatim: false,
+    language: undefined,
+    inFields: undefined,
+    slop: Infinity,
+    isOrdered: false,
+    scorer: "BM25STD",
     filters: [],
     keys: undefined,
     sortBy: undefined,
@@ -94,21 +108,35 @@ function readOption(input: Arguments, options: Draft): void {
   else if (option === "NOCONTENT") options.hasContent = false;
   else if (option === "WITHSORTKEYS") options.withSortKeys = true;
   else if (option === "WITHSCORES") options.withScores = true;
-  else if (option === "NOSTOPWORDS") options.usesStopWords = false;
   else if (option === "TIMEOUT") options.timeoutMs = input.count(option) || undefined;
   else if (option === "PARAMS") readParams(input, options);
   else if (option === "INKEYS") options.keys = input.list(option, QUERY_VALUES_MAX);
-  else if (option === "FILTER") checkLimit(options.filters.push(readFilter(input)), CLAUSES_MAX, "FILTER options");
-  else skipOption(input, option);
+  else if (option === "FILTER" || option === "GEOFILTER") {
+    const filter = option === "FILTER" ? readFilter(input) : readGeoFilter(input);
+    checkLimit(options.filters.push(filter), CLAUSES_MAX, "FILTER options");
+  } else readTextOption(input, option, options);
 }
 
-/** These options concern only text, or allow an inexact total. */
-function skipOption(input: Arguments, option: string): void {
-  if (option === "LANGUAGE") readLanguage(input);
-  else if (option === "INFIELDS") input.list(option, Infinity);
-  else if (option === "SLOP") input.count(option);
+function readTextOption(input: Arguments, option: string, options: Draft): void {
+  if (option === "NOSTOPWORDS") options.usesStopWords = false;
+  else if (option === "VERBATIM") options.isVerbatim = true;
+  else if (option === "LANGUAGE") options.language = readLanguage(input);
+  else if (option === "INFIELDS") {
+    const names = input.list(option, RETURNED_FIELDS_MAX).map(nameOf);
+    options.inFields = names.length === 0 ? undefined : names;
+  } else if (option === "SLOP") options.slop = input.take("-1") ? Infinity : input.count(option);
+  else if (option === "INORDER") options.isOrdered = true;
+  else if (option === "SCORER") options.scorer = readScorer(input);
   else if (UNSUPPORTED_OPTIONS.includes(option)) throw unsupported(`the option ${option} of FT.SEARCH`);
-  else if (!["VERBATIM", "INORDER", "WITHCOUNT", "WITHOUTCOUNT"].includes(option)) throw input.unknown();
+  // These two allow an inexact total.
+  else if (option !== "WITHCOUNT" && option !== "WITHOUTCOUNT") throw input.unknown();
+}
+
+function readScorer(input: Arguments): Scoring["scorer"] {
+  const name = input.keyword("SCORER");
+  const scorer = name === "BM25" ? "BM25STD" : SCORERS.find((known) => known === name);
+  if (scorer === undefined) throw unsupported(`the scorer ${shown(name)}`);
+  return scorer;
 }
 
 function readLimit(input: Arguments, options: Draft): void {
@@ -162,6 +190,13 @@ function readFilter(input: Arguments): NumericFilter {
   const [min, excludesMin] = readBound(input, "lower");
   const [max, excludesMax] = readBound(input, "upper");
   return { field, min, max, excludesMin, excludesMax };
+}
+
+function readGeoFilter(input: Arguments): GeoFilter {
+  const field = input.name("GEOFILTER");
+  const number = (): number => parseNumber(wordOf(input.next("GEOFILTER")));
+  const center = { longitude: number(), latitude: number() };
+  return { field, area: areaAround(center, number(), input.keyword("GEOFILTER")) };
 }
 
 function readBound(input: Arguments, side: string): [value: number, isExcluded: boolean] {

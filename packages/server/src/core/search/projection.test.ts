@@ -18,7 +18,7 @@ test.each([
   const search = compile(HASHES, "*", options);
   expect(
     search
-      .project(hash({ t: "A", n: "1.50", raw: "r" }))
+      .project(hash({ t: "A", n: "1.50", raw: "r" }), [])
       .map(utf8)
       .join(" "),
   ).toBe(expected);
@@ -35,22 +35,22 @@ test.each([
 ])("the fields of a JSON document with %j", (options, expected) => {
   const search = compile(DOCUMENTS, "*", options);
   for (const document of [json(TEXT), chunkedJson(TEXT)])
-    expect(search.project(document).map(utf8).join(" ")).toBe(expected);
+    expect(search.project(document, []).map(utf8).join(" ")).toBe(expected);
 });
 
 test("a result holds no view of a hash", () => {
   const entry = [utf8Bytes("t"), utf8Bytes("a")] as const;
   const results = ["", "RETURN 1 t"].map((options) =>
-    compile(HASHES, "*", options).project({ type: "hash", entries: [entry] }),
+    compile(HASHES, "*", options).project({ type: "hash", entries: [entry] }, []),
   );
   for (const bytes of entry) bytes.fill(0);
   expect(results.flat().map(utf8)).toEqual(["t", "a", "t", "a"]);
 });
 
 test("an unknown sort field or a bad path is an error", () => {
-  expect(compile(HASHES, "*", "SORTBY n").sortField).toBe(1);
+  expect(compile(HASHES, "*", "SORTBY n").sortBy).toEqual({ kind: "column", field: 1, isNumeric: true });
   expect(errorOf(() => compile(HASHES, "*", "SORTBY raw"))).toBe("Property `raw` not loaded nor in schema");
   expect(errorOf(() => compile(DOCUMENTS, "*", "RETURN 1 $.["))).toMatch("Invalid JSONPath");
   const search = compile(DOCUMENTS, "*", "RETURN 1 $[?(@.*==1)]");
-  expect(errorOf(() => search.project(json(TEXT)))).toMatch("matches several values");
+  expect(errorOf(() => search.project(json(TEXT), []))).toMatch("matches several values");
 });

@@ -2,12 +2,15 @@
 
 import { latin1Bytes, smallCopy } from "../base/index.ts";
 import { Char, FlatText, JsonError, type JsonPath, type JsonText, type Range, stringAt } from "../json/index.ts";
-import { type Document, type Field, type HashEntry, type Schema, SearchError } from "./model.ts";
+import { type Document, type Field, type HashEntry, type Schema, SearchError, type VectorTarget } from "./model.ts";
 import { NO_NAME, tableOf } from "./name-table.ts";
+import { numberText } from "./numbers.ts";
 import type { ReturnedField, SearchOptions } from "./options.ts";
 import { parsePaths, RootMembers } from "./paths.ts";
 
 export interface Projection {
+  /** The targets whose distances `project` needs, in its order. */
+  readonly projectedTargets: readonly VectorTarget[];
   /** The fields of a hash that `project` needs, or undefined if it needs all. */
   readonly hashFields: readonly Uint8Array[] | undefined;
   /**
@@ -18,19 +21,55 @@ export interface Projection {
   project(document: Document, distances: readonly (number | undefined)[]): Uint8Array[];
 }
 
-const NO_CONTENT: Projection = { hashFields: [], project: () => [] };
+const NO_CONTENT: Projection = { projectedTargets: [], hashFields: [], project: () => [] };
 const WHOLE_DOCUMENT: ReturnedField = { source: "$", name: "$" };
+const NO_NAMES = tableOf([]);
 const TRUE = latin1Bytes("1");
 const FALSE = latin1Bytes("0");
 
-/** Without RETURN, Redis puts the field of SORTBY before the key's own fields. */
-export function projectionOf(options: SearchOptions, schema: Schema, sortField: Field | undefined): Projection {
+/** Distances come first. Without RETURN, Redis puts the field of SORTBY before the key's own fields. */
+export function projectionOf(
+  options: SearchOptions,
+  schema: Schema,
+  sortField: Field | undefined,
+  distances: ReadonlyMap<string, VectorTarget>,
+): Projection {
   if (!options.hasContent) return NO_CONTENT;
   const { returned } = options;
+  const isDistance = ({ source }: ReturnedField): boolean => distances.has(source);
+  const named = distinct(
+    returned?.filter(isDistance) ?? Array.from(distances.keys(), (name) => ({ source: name, name })),
+  );
+  const names = named.map(({ name }) => name);
   const sorted = sortField === undefined ? [] : [{ source: sortField.identifier, name: sortField.name }];
-  const fields = returned === undefined ? sorted : resolve(returned, schema);
-  if (schema.keyType === "hash") return hashProjection(distinct(fields), returned === undefined);
-  return jsonProjection(distinct(returned === undefined ? [...fields, WHOLE_DOCUMENT] : fields));
+  const stored = returned?.filter((field) => !isDistance(field) && !names.includes(field.name));
+  const fields = stored === undefined ? sorted : resolve(stored, schema);
+  const own =
+    schema.keyType === "hash"
+      ? hashProjection(distinct(fields), returned === undefined, names)
+      : jsonProjection(distinct(returned === undefined ? [...fields, WHOLE_DOCUMENT] : fields));
+  return named.length === 0 ? own : withDistances(own, named, distances);
+}
+
+function withDistances(
+  own: Projection,
+  named: readonly ReturnedField[],
+  targets: ReadonlyMap<string, VectorTarget>,
+): Projection {
+  const names = named.map(({ name }) => latin1Bytes(name));
+  const sources = [...new Set(named.map(({ source }) => source))];
+  const places = named.map(({ source }) => sources.indexOf(source));
+  return {
+    projectedTargets: sources.map((source) => targets.get(source) as VectorTarget),
+    hashFields: own.hashFields,
+    project: (document, distances) =>
+      names
+        .flatMap((name, at): Uint8Array[] => {
+          const distance = distances[places[at] as number];
+          return distance === undefined ? [] : [name, latin1Bytes(numberText(distance))];
+        })
+        .concat(own.project(document, distances)),
+  };
 }
 
 /** Replaces the names of the index's fields by their identifiers. In JSON, any other source must start with `$`. */
@@ -47,7 +86,13 @@ function distinct(fields: readonly ReturnedField[]): ReturnedField[] {
   return fields.filter(({ name }) => !names.has(name) && names.add(name));
 }
 
-function hashProjection(fields: readonly ReturnedField[], hasAllFields: boolean): Projection {
+/** `hidden` has the names of the distances, which replace the hash's own fields. */
+function hashProjection(
+  fields: readonly ReturnedField[],
+  hasAllFields: boolean,
+  hidden: readonly string[],
+): Projection {
+  const hiddenNames = hidden.length === 0 ? NO_NAMES : tableOf(hidden);
   const sources = tableOf(fields.map(({ source }) => source));
   const names = tableOf(fields.map(({ name }) => name));
   const project = (entries: readonly HashEntry[]): Uint8Array[] => {
@@ -56,12 +101,15 @@ function hashProjection(fields: readonly ReturnedField[], hasAllFields: boolean)
       if (value !== undefined) content.push(names.names[at] as Uint8Array, smallCopy(value));
     if (!hasAllFields) return content;
     const hasSortField = content.length > 0;
-    for (const [name, value] of entries)
-      if (!hasSortField || names.find(name, 0, name.length) === NO_NAME)
+    for (const [name, value] of entries) {
+      const isReplaced = hasSortField && names.find(name, 0, name.length) !== NO_NAME;
+      if (!isReplaced && hiddenNames.find(name, 0, name.length) === NO_NAME)
         content.push(smallCopy(name), smallCopy(value));
+    }
     return content;
   };
   return {
+    projectedTargets: [],
     hashFields: hasAllFields ? undefined : sources.names,
     project: (document) => (document.type === "hash" ? project(document.entries) : []),
   };
@@ -87,7 +135,11 @@ function jsonProjection(fields: readonly ReturnedField[]): Projection {
     }
     return content;
   };
-  return { hashFields: [], project: (document) => (document.type === "json" ? project(document.text) : []) };
+  return {
+    projectedTargets: [],
+    hashFields: [],
+    project: (document) => (document.type === "json" ? project(document.text) : []),
+  };
 }
 
 function firstMatch(text: JsonText, path: JsonPath): Range | undefined {

@@ -1,5 +1,5 @@
 import { coverageProbe, type Slot } from "../../base/index.ts";
-import { type Document, Extractor, type Schema } from "../../search/index.ts";
+import { type Document, Extractor, type Schema, type Stemmers } from "../../search/index.ts";
 import { SegmentBuilder, type SegmentOptions } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { type DocumentSource, fieldExpiryOf, hasPages, isOfType, ttlOf } from "../state-machine/index.ts";
@@ -32,10 +32,10 @@ export class Batch {
   readonly #options: SegmentOptions;
   readonly #owner: BatchOwner;
 
-  constructor(source: DocumentSource, schema: Schema, options: SegmentOptions, owner: BatchOwner) {
+  constructor(source: DocumentSource, schema: Schema, options: SegmentOptions, stemmers: Stemmers, owner: BatchOwner) {
     this.#source = source;
     this.#schema = schema;
-    this.#extractor = new Extractor(schema);
+    this.#extractor = new Extractor(schema, stemmers);
     this.#options = options;
     this.#owner = owner;
     this.builder = new SegmentBuilder(options);

@@ -124,7 +124,7 @@ export class LocalIndex {
       { onMerged: () => this.wake(), onError },
       loaded?.segments ?? [],
     );
-    this.#batch = new Batch(source, schema, this.options, {
+    this.#batch = new Batch(source, schema, this.options, node.indexing.stemmers, {
       onFailure: (key, lastReason) => {
         this.#failures = { count: this.#failures.count + 1, lastKey: latin1(key), lastReason };
       },

@@ -1,4 +1,5 @@
 import type { Env } from "../../env/index.ts";
+import { Stemmers } from "../../search/index.ts";
 import { VectorKernel } from "../../segments/index.ts";
 import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { ExceptionHandler } from "../commands/index.ts";
@@ -27,6 +28,7 @@ export interface IndexingCounts {
 export class IndexResources implements IndexingCounts {
   readonly limits: IndexLimits;
   readonly readModule: (file: string) => Uint8Array;
+  readonly stemmers: Stemmers;
   /** A merge on disk needs memory and free space for its output. With two, a small one need not wait for a large one. */
   readonly merges: Permits = new Permits(2);
   readonly searches: Permits = new Permits(RUNNING_SEARCHES_MAX);
@@ -42,6 +44,7 @@ export class IndexResources implements IndexingCounts {
 
   constructor(readModule: (file: string) => Uint8Array, limits: IndexLimits = INDEX_LIMITS) {
     this.readModule = readModule;
+    this.stemmers = new Stemmers(readModule);
     this.limits = limits;
   }
 

@@ -135,7 +135,7 @@ export class ShardSearch implements SearchMemory {
       if ("type" in index) return { reply: index };
       // A build can take long, so it is awaited without a permit. An error in a short query is reported before that.
       if (index.isBuilding) {
-        if (this.#argumentBytes <= SHORT_QUERY_BYTES) compileSearch(this.options, index.schema);
+        if (this.#argumentBytes <= SHORT_QUERY_BYTES) this.#compile(index);
         yield* this.#awaitView(index, releaseAll);
       }
       this.#awaitsExpiry = false;
@@ -152,13 +152,17 @@ export class ShardSearch implements SearchMemory {
     return { reply: KEPT_CHANGING };
   }
 
+  #compile({ schema }: LocalIndex): CompiledSearch {
+    return compileSearch(this.options, schema, this.#shard.node.indexing.stemmers);
+  }
+
   /** Returns undefined if the search must begin again. */
   *#attempt(index: LocalIndex, pauses: boolean): Work<SearchOutcome | undefined> {
     const shard = this.#shard;
     const held: { segments: readonly ListedSegment[] } = { segments: [] };
     try {
       this.reserve(COMPILED_BYTES_FACTOR * this.#argumentBytes);
-      const compiled = compileSearch(this.options, index.schema);
+      const compiled = this.#compile(index);
       yield COMPILING_COST_FACTOR * this.#argumentBytes;
       while (pauses && !shard.pause.join(this)) yield (resume) => shard.nextTick(resume);
       const view = yield* this.#awaitView(index, (segments) => {
@@ -291,7 +295,8 @@ export class ShardSearch implements SearchMemory {
     }
     if (hits.length === 0) return states;
     coverageProbe("index: search meets expired fields");
-    const [builder, extractor] = [new SegmentBuilder(index.options), new Extractor(index.schema)];
+    const builder = new SegmentBuilder(index.options);
+    const extractor = new Extractor(index.schema, this.#shard.node.indexing.stemmers);
     const isCurrent = yield* this.#readHits(index, moment, hits, extractor.hashFields, (document, at, row) => {
       const { key, version } = hits[at] as Hit;
       const { bytes } = builder;

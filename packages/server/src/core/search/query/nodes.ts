@@ -2,15 +2,18 @@
 
 import type { NumericRange, Query } from "../model.ts";
 
+/** A part of a query. It is undefined if it has only stop words. */
+export type Part = Query | undefined;
+
 export const ALL: Query = { kind: "and", children: [] };
 export const NONE: Query = { kind: "or", children: [] };
 
 /** An undefined part is a stop word, which counts as if it were not there. So does a list of nothing else. */
-export function joined(kind: "and" | "or", parts: readonly (Query | undefined)[]): Query | undefined {
+export function joined(kind: "and" | "or", parts: readonly Part[]): Part {
   if (parts.length === 1) return parts[0];
   if (parts.every((part) => part === undefined)) return undefined;
   const [neutral, decisive] = kind === "and" ? [ALL, NONE] : [NONE, ALL];
-  if (parts.includes(decisive)) return decisive;
+  if (parts.includes(decisive) && (kind === "and" || !parts.some(hasScore))) return decisive;
   const children: Query[] = [];
   for (const part of parts) {
     if (part?.kind === kind) for (const child of part.children) children.push(child);
@@ -22,7 +25,39 @@ export function joined(kind: "and" | "or", parts: readonly (Query | undefined)[]
 export function negated(child: Query): Query {
   if (child === ALL) return NONE;
   if (child === NONE) return ALL;
-  return child.kind === "not" ? child.child : { kind: "not", child };
+  return child.kind === "not" && !hasScore(child.child) ? child.child : { kind: "not", child };
+}
+
+function hasScore(query: Part): boolean {
+  if (query === undefined || query.kind === "not") return false;
+  if ("children" in query) return query.children.some(hasScore);
+  return query.kind === "words" || query.kind === "optional" || query.kind === "weighted";
+}
+
+export function optional(child: Query): Query {
+  if (child.kind === "optional") return child;
+  return hasScore(child) ? { kind: "optional", child } : ALL;
+}
+
+export const weighted = (child: Query, weight: number): Query =>
+  weight === 1 || !hasScore(child) ? child : { kind: "weighted", child, weight };
+
+/** Sets the proximity of an intersection or a phrase. What is undefined stays as it is. */
+export function withProximity(query: Query, slop: number | undefined, isOrdered: boolean | undefined): Query {
+  if (query.kind === "weighted" || query.kind === "optional")
+    return { ...query, child: withProximity(query.child, slop, isOrdered) };
+  if (query.kind === "near") return { ...query, slop: slop ?? query.slop, isOrdered: isOrdered ?? query.isOrdered };
+  if (query.kind !== "and" || query.children.filter(hasScore).length <= 1) return query;
+  return { kind: "near", children: query.children, slop: slop ?? Infinity, isOrdered: isOrdered ?? false };
+}
+
+/** Applies SLOP and INORDER to each intersection that has no proximity of its own. */
+export function withDefaultProximity(query: Query, slop: number, isOrdered: boolean): Query {
+  if (slop === Infinity && !isOrdered) return query;
+  if ("child" in query) return { ...query, child: withDefaultProximity(query.child, slop, isOrdered) };
+  if (!("children" in query) || query.children.length === 0) return query;
+  const changed = { ...query, children: query.children.map((child) => withDefaultProximity(child, slop, isOrdered)) };
+  return query.kind === "and" ? withProximity(changed, slop, isOrdered) : changed;
 }
 
 export function inRange(field: number, { min, max, excludesMin, excludesMax }: NumericRange): Query {
@@ -31,9 +66,17 @@ export function inRange(field: number, { min, max, excludesMin, excludesMax }: N
 }
 
 export function depthOf(query: Query): number {
-  if (query.kind === "not") return 1 + depthOf(query.child);
-  if (query.kind !== "and" && query.kind !== "or") return 1;
+  if ("child" in query) return 1 + depthOf(query.child);
+  if (!("children" in query)) return 1;
   let deepest = 0;
   for (const child of query.children) deepest = Math.max(deepest, depthOf(child));
   return 1 + deepest;
+}
+
+/** Returns the greatest product of nested weights, leaving out those below 1. */
+export function totalWeightOf(query: Query): number {
+  if ("child" in query) return (query.kind === "weighted" ? Math.max(1, query.weight) : 1) * totalWeightOf(query.child);
+  let greatest = 1;
+  if ("children" in query) for (const child of query.children) greatest = Math.max(greatest, totalWeightOf(child));
+  return greatest;
 }

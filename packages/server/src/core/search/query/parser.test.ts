@@ -65,32 +65,12 @@ describe.each(["DIALECT 1", V2])("with %s", (options) => {
     "@n:[1 x]",
     "@n:[nan 1]",
     "@n:[1 2",
-    "!@t:{a}",
   ])("%s is a syntax error", (query) =>
     expect(errorOf(() => parse(query, options))).toMatch(/^Syntax error at offset \d+ near /),
   );
 
-  test.each([
-    ["hello", "full-text search (the word `hello`)"],
-    ["@t:{a} the*", "full-text search"],
-    ["@t:a", "full-text search"],
-    ["@t:(a|b)", "full-text search"],
-    ["@t|c:a", "full-text search"],
-    ['"the"', "full-text search"],
-    ["*ing", "full-text search"],
-    ["%a%", "full-text search"],
-    ["~@t:{a}", "optional clause"],
-    ["*=>[KNN 3 @v $p]", "KNN"],
-    ["(@t:{a}) => [KNN 3 @v $p]", "KNN"],
-    ["@t:{a}=>{$weight:2}", "query attributes"],
-    ["@v:[VECTOR_RANGE 1 $p]", "VECTOR_RANGE"],
-    ["@g:[WITHIN $p]", "WITHIN"],
-    ["@g:[1 2 3 km]", "GEO"],
-  ])("%s is refused by name", (query, name) => {
-    const message = errorOf(() => parse(query, options));
-    expect(message).toMatch(/^ERR .* is not supported$/);
-    expect(message).toContain(name);
-  });
+  test("a search of shapes is refused by name", () =>
+    expect(errorOf(() => parse("@g:[WITHIN $p]", options))).toBe("ERR a search of shapes (WITHIN) is not supported"));
 });
 
 test.each([
@@ -140,8 +120,8 @@ test.each([
 test("stop words are those of the index", () => {
   const schema = schemaOf("STOPWORDS 1 Über SCHEMA t TAG");
   expect(queryText(compile(schema, "@t:{a} ÜBER").query, schema)).toBe("t=a");
-  expect(errorOf(() => compile(schema, "@t:{a} AND"))).toMatch("full-text search");
-  expect(errorOf(() => parse("@t:{a} AND", "NOSTOPWORDS"))).toMatch("full-text search");
+  expect(queryText(compile(schema, "@t:{a} AND").query, schema)).toBe("or()");
+  expect(parse("@t:{a} AND", "NOSTOPWORDS")).toBe("or()");
 });
 
 test("FILTER and INKEYS narrow the query", () => {
@@ -177,11 +157,11 @@ test.each([
   ["levels", `${"-(@t:{a} ".repeat(65)}${")".repeat(65)}`, ""],
   ["tags in a query", `@t:{a${"|a".repeat(QUERY_VALUES_MAX)}}`, ""],
   ["bytes in a tag", `@t:{${"a".repeat(32 * 1024 + 1)}}`, ""],
-  ["tags with wildcards", "@t:{a*} ".repeat(PATTERNS_MAX + 1), ""],
-  ["bytes from a tag's first wildcard", `@t:{*${"a".repeat(255)}}`, ""],
-  ["bytes from a tag's first wildcard", `@t:{w'${"?".repeat(256)}'}`, ""],
+  ["patterns", "@t:{a*} ".repeat(PATTERNS_MAX + 1), ""],
+  ["bytes from a pattern's first wildcard", `@t:{*${"a".repeat(255)}}`, ""],
+  ["bytes from a pattern's first wildcard", `@t:{w'${"?".repeat(256)}'}`, ""],
   ["bytes in the tags", `@c:{$p${"|$p".repeat(256)}}`, `DIALECT 2 PARAMS 2 p ${"a".repeat(32_768)}`],
-  ["bytes in a word", "a".repeat(2_049), ""],
+  ["bytes in a word", "a".repeat(32 * 1024 + 1), ""],
   ["bytes in a query", " ".repeat(QUERY_BYTES_MAX + 1), ""],
 ])("a query with too many %s is refused", (what, query, options) => {
   expect(errorOf(() => compile(SCHEMA, query, options))).toMatch(`ERR too many ${what}`);

@@ -1,3 +1,7 @@
+import { ByteWriter, EMPTY_BYTES } from "../../base/index.ts";
+import { Char } from "../../json/index.ts";
+import { checkLimit } from "../errors.ts";
+import { PATTERN_TAIL_BYTES_MAX } from "../limits.ts";
 import type { TermPattern } from "../model.ts";
 import { startsWith } from "../name-table.ts";
 import { isMissingTerm } from "../terms.ts";
@@ -5,6 +9,33 @@ import { isMissingTerm } from "../terms.ts";
 /** The tokens of a pattern are bytes and these two wildcards. */
 export const ANY_TEXT = -1;
 export const ANY_CHARACTER = -2;
+
+const STAR = 0x2a;
+const QUESTION_MARK = 0x3f;
+
+const checkTail = (length: number): void =>
+  checkLimit(length, PATTERN_TAIL_BYTES_MAX, "bytes from a pattern's first wildcard on");
+
+/** The pattern for `text*`, `*text` or `*text*`. */
+export function affixPattern(text: Uint8Array, isSuffix: boolean, isPrefix: boolean): TermPattern {
+  if (!isSuffix) return patternOf(text, [ANY_TEXT]);
+  checkTail(1 + text.length + Number(isPrefix));
+  return patternOf(EMPTY_BYTES, [ANY_TEXT, ...text, ...(isPrefix ? [ANY_TEXT] : [])]);
+}
+
+/** Splits the text of `w'...'` at its first wildcard, and removes its escapes. */
+export function parseWildcards(source: Uint8Array): { readonly prefix: Uint8Array; readonly tail: readonly number[] } {
+  const prefix = new ByteWriter(source.length + 1);
+  const tail: number[] = [];
+  for (let at = 0; at < source.length; at += 1) {
+    const byte = source[at];
+    if (byte === Char.backslash && at + 1 < source.length) at += 1;
+    const token = byte === STAR ? ANY_TEXT : byte === QUESTION_MARK ? ANY_CHARACTER : (source[at] as number);
+    if (token >= 0 && tail.length === 0) prefix.u8(token);
+    else checkTail(tail.push(token));
+  }
+  return { prefix: prefix.copy(), tail };
+}
 
 const isContinuation = (byte: number): boolean => (byte & 0xc0) === 0x80;
 

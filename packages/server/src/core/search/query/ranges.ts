@@ -1,26 +1,23 @@
-/** Parses the conditions on a numeric field. */
+/** Parses the conditions on numeric and geo fields. */
 
+import { areaAround } from "../areas.ts";
 import { wordOf } from "../arguments.ts";
 import { shown, unsupported } from "../errors.ts";
-import { type NumericRange, SearchError } from "../model.ts";
+import { type Area, type NumericRange, SearchError } from "../model.ts";
 import { numberIn } from "../numbers.ts";
-import { BLANK, byteSetOf, IN_WORD, type Scanner } from "./scanner.ts";
+import { readValue } from "./attributes.ts";
+import { BLANK, byteSetOf, type Scanner } from "./scanner.ts";
 
 export const COMPARISONS = ["==", "!=", "<=", ">=", "<", ">"] as const;
 
 const IN_NUMBER = byteSetOf(/[\w.+-]/);
-const IN_BRACKETS = byteSetOf(/[^\]]/);
+const SHAPE_RELATIONS = ["WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT"];
 const GAP = byteSetOf(/[\t-\r ,]/);
 
 /** Reads what follows `[`, up to and including `]`. */
-export function readRange(scanner: Scanner): NumericRange {
-  scanner.skip(BLANK);
-  const start = scanner.at;
-  const keyword = scanner.takeAll(IN_WORD).toUpperCase();
-  if (keyword === "VECTOR_RANGE") throw unsupported("vector search (VECTOR_RANGE)");
-  if (["WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT"].includes(keyword))
-    throw unsupported(`a search of shapes (${keyword})`);
-  scanner.at = start;
+export function readRangeOrArea(scanner: Scanner): NumericRange | { readonly area: Area } {
+  const relation = SHAPE_RELATIONS.find((keyword) => scanner.takeKeyword(keyword));
+  if (relation !== undefined) throw unsupported(`a search of shapes (${relation})`);
   const excludesMin = scanner.take("(");
   const min = readNumber(scanner);
   if (scanner.isAt("]") && !excludesMin) {
@@ -30,15 +27,17 @@ export function readRange(scanner: Scanner): NumericRange {
   }
   const excludesMax = scanner.take("(");
   const max = readNumber(scanner);
-  if (!scanner.take("]")) throw errorAfterRange(scanner);
-  return { min, max, excludesMin, excludesMax };
+  if (scanner.take("]")) return { min, max, excludesMin, excludesMax };
+  if (excludesMin || excludesMax) throw scanner.syntaxError();
+  return { area: readArea(scanner, min, max) };
 }
 
-/** A radius and its unit may follow. */
-function errorAfterRange(scanner: Scanner): SearchError {
-  const error = scanner.syntaxError();
-  const rest = scanner.takeAll(IN_BRACKETS);
-  return /[ ,](?:m|km|mi|ft|\$\w+) ?$/i.test(rest.slice(-64)) ? unsupported("a search by radius (GEO)") : error;
+/** Reads the radius and the unit that follow a center, up to and including `]`. */
+function readArea(scanner: Scanner, longitude: number, latitude: number): Area {
+  const radius = readNumber(scanner);
+  const unit = readValue(scanner);
+  scanner.expect("]");
+  return areaAround({ longitude, latitude }, radius, unit);
 }
 
 /** Reads the number after the comparison. For `!=`, this returns the range that is excluded. */
@@ -53,7 +52,7 @@ export function readComparison(scanner: Scanner, comparison: (typeof COMPARISONS
 }
 
 /** Also consumes the gap after the number. */
-function readNumber(scanner: Scanner): number {
+export function readNumber(scanner: Scanner): number {
   scanner.skip(BLANK);
   const value = ["$", "-$", "+$"].some((token) => scanner.isAt(token)) ? readParameter(scanner) : readLiteral(scanner);
   scanner.skip(GAP);

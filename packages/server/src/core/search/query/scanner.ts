@@ -1,7 +1,7 @@
 import { latin1 } from "../../base/index.ts";
 import { Char } from "../../json/index.ts";
 import { checkLimit, shown } from "../errors.ts";
-import { NAME_BYTES_MAX } from "../limits.ts";
+import { CLAUSES_MAX, NAME_BYTES_MAX, PATTERNS_MAX, QUERY_BYTES_MAX } from "../limits.ts";
 import { SearchError } from "../model.ts";
 import type { SearchOptions } from "../options.ts";
 
@@ -13,14 +13,20 @@ export const byteSetOf = (characterClass: RegExp): ByteSet =>
 
 export const IN_WORD: ByteSet = byteSetOf(/[\w\x80-\xff]/);
 export const BLANK: ByteSet = byteSetOf(/[\t-\r ]/);
+export const IN_DOUBLE_QUOTES: ByteSet = byteSetOf(/[^"]/);
+export const IN_SINGLE_QUOTES: ByteSet = byteSetOf(/[^']/);
 
+const APOSTROPHE = 0x27;
 const NEAR_BYTES_MAX = 32;
 
-/** A position in the text of a query. Its strings have one character for each byte. */
+/** A position in the text of a query, and the counts of what it has read. Its strings have one character for each byte. */
 export class Scanner {
   at = 0;
   readonly bytes: Uint8Array;
   readonly #options: SearchOptions;
+  #clauses = 0;
+  #patterns = 0;
+  #textBytes = 0;
 
   constructor(options: SearchOptions) {
     this.bytes = options.query;
@@ -42,6 +48,35 @@ export class Scanner {
     if (!this.isAt(token)) return false;
     this.at += token.length;
     return true;
+  }
+
+  /** Consumes a whole word in any case, if it comes next. The keyword is in upper case. */
+  takeKeyword(keyword: string): boolean {
+    const end = this.at + keyword.length;
+    if (IN_WORD[this.bytes[end] ?? 0] === 1 || ((this.bytes[this.at] ?? 0) & ~0x20) !== keyword.charCodeAt(0))
+      return false;
+    if (latin1(this.bytes.subarray(this.at, end)).toUpperCase() !== keyword) return false;
+    this.at = end;
+    return true;
+  }
+
+  /** Consumes `=>` and the bracket after it, if they come next. */
+  takeArrow(bracket: string): boolean {
+    this.skip(BLANK);
+    const start = this.at;
+    if (!this.take("=>")) return false;
+    this.skip(BLANK);
+    if (this.take(bracket)) return true;
+    this.at = start;
+    return false;
+  }
+
+  /** Whether another single quote follows the one at this offset. */
+  isClosedQuote(start: number): boolean {
+    const { bytes } = this;
+    for (let at = start + 1; at < bytes.length; at += bytes[at] === Char.backslash ? 2 : 1)
+      if (bytes[at] === APOSTROPHE) return true;
+    return false;
   }
 
   /** Consumes blanks, and then the token, which must follow. */
@@ -72,18 +107,11 @@ export class Scanner {
     return at - start;
   }
 
-  /** Consumes and returns the bytes of the set that come next. */
-  takeAll(set: ByteSet): string {
-    const start = this.at;
-    this.skip(set);
-    return latin1(this.bytes.subarray(start, this.at));
-  }
-
-  /** Consumes a word, which must follow, and returns it without its escapes. */
+  /** Consumes a name, which must follow, and returns it without its escapes. */
   word(): string {
     const length = this.skipEscaped(IN_WORD);
     if (length === 0) throw this.syntaxError();
-    checkLimit(length, 2 * NAME_BYTES_MAX, "bytes in a word of a query");
+    checkLimit(length, 2 * NAME_BYTES_MAX, "bytes in a name");
     return latin1(this.bytes.subarray(this.at - length, this.at)).replace(/\\(.)/gs, "$1");
   }
 
@@ -95,6 +123,29 @@ export class Scanner {
     const value = this.#options.params.get(name);
     if (value === undefined) throw new SearchError(`No such parameter \`${shown(name)}\``);
     return value;
+  }
+
+  /** Consumes `w'pattern'`, and returns the pattern with its escapes. */
+  wildcards(): Uint8Array {
+    this.expect("w'");
+    const start = this.at;
+    const source = this.isAt("$")
+      ? this.parameter()
+      : this.bytes.subarray(start, start + this.skipEscaped(IN_SINGLE_QUOTES));
+    this.expect("'");
+    return source;
+  }
+
+  countClause(): void {
+    checkLimit((this.#clauses += 1), CLAUSES_MAX, "clauses in a query");
+  }
+
+  countPattern(): void {
+    checkLimit((this.#patterns += 1), PATTERNS_MAX, "patterns in a query");
+  }
+
+  countBytes(length: number): void {
+    checkLimit((this.#textBytes += length), QUERY_BYTES_MAX, "bytes in the tags and words of a query");
   }
 
   needDialect2(feature: string): void {

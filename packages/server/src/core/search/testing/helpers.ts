@@ -1,6 +1,7 @@
 /** Calls the search language with strings, and shows its results as strings. */
 
-import { utf8, utf8Bytes } from "../../base/index.ts";
+import { readFileSync } from "node:fs";
+import { compareBytes, utf8, utf8Bytes } from "../../base/index.ts";
 import { ChunkedText, canonicalJson, FlatText, KeyBudget, splitIntoChunks } from "../../json/index.ts";
 import {
   type CompiledSearch,
@@ -13,10 +14,18 @@ import {
   type Query,
   type Schema,
   SearchError,
+  Stemmers,
+  type VectorSpec,
 } from "../index.ts";
 import { isMissingTerm } from "../terms.ts";
 
 const free = (): void => {};
+
+export const stemmers: Stemmers = new Stemmers((file) =>
+  readFileSync(new URL(`../../../../wasm/${file}`, import.meta.url)),
+);
+
+export const extractorOf = (schema: Schema): Extractor => new Extractor(schema, stemmers);
 
 /** Splits at spaces. Two spaces in a row enclose an empty argument. */
 export const argsOf = (line: string): Uint8Array[] => (line === "" ? [] : line.split(" ").map(utf8Bytes));
@@ -24,8 +33,13 @@ export const argsOf = (line: string): Uint8Array[] => (line === "" ? [] : line.s
 /** `line` has the arguments of FT.CREATE after the name. */
 export const schemaOf = (line: string): Schema => parseDefinition(argsOf(`idx ${line}`)).schema;
 
-export const compile = (schema: Schema, query: string | Uint8Array, options = ""): CompiledSearch =>
-  compileSearch(parseSearchOptions([utf8Bytes("idx"), bytesOf(query), ...argsOf(options)]), schema);
+export const compile = (
+  schema: Schema,
+  query: string | Uint8Array,
+  options = "",
+  ...more: Uint8Array[]
+): CompiledSearch =>
+  compileSearch(parseSearchOptions([utf8Bytes("idx"), bytesOf(query), ...argsOf(options), ...more]), schema, stemmers);
 
 const bytesOf = (text: string | Uint8Array): Uint8Array => (typeof text === "string" ? utf8Bytes(text) : text);
 
@@ -59,16 +73,24 @@ export function errorOf(run: () => unknown): string | undefined {
 export class RecordingSink implements DocumentSink {
   readonly values: (readonly [field: number, value: Uint8Array | number])[] = [];
   readonly sortTexts: (readonly [field: number, text: string])[] = [];
+  readonly words: { field: number; position: number; word: Uint8Array; stem?: Uint8Array }[] = [];
+  readonly vectors: number[][] = [];
 
   term(field: number, bytes: Uint8Array, from: number, to: number): void {
     this.values.push([field, bytes.slice(from, to)]);
   }
 
-  word(): void {}
+  word(field: number, position: number, bytes: Uint8Array, from: number, to: number): void {
+    this.words.push({ field, position, word: bytes.slice(from, to) });
+  }
 
-  stem(): void {}
+  stem(_field: number, _position: number, bytes: Uint8Array, from: number, to: number): void {
+    this.words.at(-1)!.stem = bytes.slice(from, to);
+  }
 
-  vector(): void {}
+  vector(_field: number, _spec: VectorSpec, elements: Float64Array): void {
+    this.vectors.push([...elements]);
+  }
 
   number(field: number, value: number): void {
     this.values.push([field, value]);
@@ -90,6 +112,23 @@ export function queryText(query: Query, schema: Schema): string {
       return `${query.kind}(${query.children.map((child) => queryText(child, schema)).join(" ")})`;
     case "not":
       return `not(${queryText(query.child, schema)})`;
+    case "near": {
+      const children = query.children.map((child) => queryText(child, schema)).join(" ");
+      return `${query.isOrdered ? "ordered" : "near"}${query.slop}(${children})`;
+    }
+    case "optional":
+      return `~${queryText(query.child, schema)}`;
+    case "weighted":
+      return `${queryText(query.child, schema)}^${query.weight}`;
+    case "area":
+      return `area(${nameOf(query.field)})`;
+    case "within":
+      return `within(${nameOf(query.target.field)} ${query.radius})`;
+    case "words": {
+      const patterns = query.patterns.map(({ prefix }) => `${utf8(prefix)}…`);
+      const all = [...query.words.map(utf8), ...query.stems.map((stem) => `+${utf8(stem)}`), ...patterns].join(";");
+      return query.fields === undefined ? all : `${query.fields.map(nameOf).join(",")}:${all}`;
+    }
     case "keys":
       return `keys(${query.keys.map(utf8).join(" ")})`;
     case "range":
@@ -101,10 +140,25 @@ export function queryText(query: Query, schema: Schema): string {
   }
 }
 
-/** Whether a search finds the document, whose key INKEYS never lists. */
+/** Whether a search finds the document, whose key INKEYS never lists. Any proximity counts as a phrase. */
 export function finds(schema: Schema, query: Query, document: Document): boolean {
   const sink = new RecordingSink();
-  return new Extractor(schema).extract(document, sink) === undefined && holds(query, sink);
+  return extractorOf(schema).extract(document, sink) === undefined && holds(query, sink);
+}
+
+function positionsOf(query: Query, sink: RecordingSink): number[] {
+  if (query.kind !== "words") return [];
+  const isAmong = (list: readonly Uint8Array[], bytes: Uint8Array | undefined): boolean =>
+    bytes !== undefined && list.some((item) => compareBytes(item, bytes) === 0);
+  return sink.words
+    .filter(({ field }) => query.fields?.includes(field) ?? true)
+    .filter(
+      ({ word, stem }) =>
+        isAmong(query.words, word) ||
+        isAmong(query.stems, stem) ||
+        query.patterns.some((pattern) => pattern.matches(word, 0, word.length)),
+    )
+    .map(({ position }) => position);
 }
 
 function holds(query: Query, sink: RecordingSink): boolean {
@@ -118,7 +172,20 @@ function holds(query: Query, sink: RecordingSink): boolean {
     case "not":
       return !holds(query.child, sink);
     case "keys":
+    case "within":
       return false;
+    case "optional":
+      return true;
+    case "weighted":
+      return holds(query.child, sink);
+    case "area":
+      return has(query.field, (value) => typeof value === "number" && query.area.contains(value));
+    case "words":
+      return positionsOf(query, sink).length > 0;
+    case "near": {
+      const [first = [], ...others] = query.children.map((child) => positionsOf(child, sink));
+      return first.some((start) => others.every((positions, at) => positions.includes(start + at + 1)));
+    }
     case "range":
       return has(
         query.field,

@@ -1,5 +1,6 @@
 /** Positions and distances in arguments and replies. */
 
+import { LATITUDE_MAX, LONGITUDE_MAX, METERS_PER_UNIT, type Position } from "../../../../geo/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { array, bulkText } from "../../machinery/replies/replies.ts";
@@ -7,15 +8,8 @@ import { ReplyError } from "../../machinery/runtime/abort.ts";
 import type { Reply } from "../../types.ts";
 import { arg } from "../collections/arguments.ts";
 import { parseScore } from "../sorted-sets/score.ts";
-import { LATITUDE_MAX, LONGITUDE_MAX, type Position } from "./geohash.ts";
 
 const UNKNOWN_UNIT = err("unsupported unit provided. please use M, KM, FT, MI");
-const METERS_PER_UNIT: ReadonlyMap<string, number> = new Map([
-  ["m", 1],
-  ["km", 1000],
-  ["ft", 0.3048],
-  ["mi", 1609.34],
-]);
 
 /** Returns the length of the unit in meters. */
 export function parseUnit(text: Uint8Array): number {

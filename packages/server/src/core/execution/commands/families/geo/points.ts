@@ -1,4 +1,5 @@
 import { latin1Bytes, type Slot } from "../../../../base/index.ts";
+import { distanceBetween, geohashOf, type Position, positionOfScore, scoreOfPosition } from "../../../../geo/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { emits } from "../../machinery/events/rules.ts";
 import { array, bulkText } from "../../machinery/replies/replies.ts";
@@ -19,9 +20,7 @@ import { forEachWithPrefetch } from "../collections/for-each-with-prefetch.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { addToSortedSet, addToSortedSetInSteps } from "../sorted-sets/sorted-set-basic.ts";
 import { fastPath } from "../sorted-sets/sorted-set-editor.ts";
-import { geohashOf, type Position, positionOfScore, scoreOfPosition } from "./geohash.ts";
 import { distanceReply, parsePosition, parseUnit, positionReply } from "./notation.ts";
-import { distanceBetween } from "./shapes.ts";
 
 type Args = readonly Uint8Array[];
 

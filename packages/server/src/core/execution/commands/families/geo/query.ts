@@ -1,12 +1,12 @@
 /** Parses the arguments of GEOSEARCH, GEOSEARCHSTORE and the GEORADIUS commands. */
 
+import type { Position } from "../../../../geo/index.ts";
 import { word } from "../../machinery/arguments/keywords.ts";
 import { err } from "../../machinery/replies/errors.ts";
 import { ReplyError } from "../../machinery/runtime/abort.ts";
 import { arg, throwSyntaxError } from "../collections/arguments.ts";
 import { parseInteger, parseIntegerAtLeast } from "../collections/members.ts";
 import { parseScore } from "../sorted-sets/score.ts";
-import type { Position } from "./geohash.ts";
 import { parsePosition, parseUnit } from "./notation.ts";
 
 type Args = readonly Uint8Array[];

@@ -1,4 +1,13 @@
 import { EMPTY_BYTES, inRanges, repeat, type Slot, type Steps } from "../../../../base/index.ts";
+import {
+  box,
+  circle,
+  type Position,
+  polygon,
+  positionOfScore,
+  rangesCovering,
+  type Shape,
+} from "../../../../geo/index.ts";
 import { ElementBatch, type Tree } from "../../../../storage/btree/index.ts";
 import { err, quoted } from "../../machinery/replies/errors.ts";
 import { array, bulk, integer } from "../../machinery/replies/replies.ts";
@@ -10,11 +19,8 @@ import { storeByScore } from "../collections/large/store.ts";
 import { ReplyItems } from "../collections/reply-items.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "../sorted-sets/score.ts";
 import { SortedSet } from "../sorted-sets/sorted-set.ts";
-import { rangesCovering } from "./cover.ts";
-import { type Position, positionOfScore } from "./geohash.ts";
 import { distanceReply, positionReply } from "./notation.ts";
 import type { Area, Query } from "./query.ts";
-import { box, circle, polygon, type Shape } from "./shapes.ts";
 
 /** The work of computing a shape's cells, and of adding one vertex to a polygon's centroid. */
 const SHAPE_WORK_BYTES = 4_096;

@@ -8,6 +8,13 @@ const EARTH_RADIUS = 6_372_797.560_856;
 const DEGREE = Math.PI / 180;
 const POLE = 90;
 
+export const METERS_PER_UNIT: ReadonlyMap<string, number> = new Map([
+  ["m", 1],
+  ["km", 1000],
+  ["ft", 0.3048],
+  ["mi", 1609.34],
+]);
+
 /** In degrees. The bounds of a shape that crosses the antimeridian lie beyond it. */
 export interface Bounds {
   readonly west: number;
