@@ -16,6 +16,7 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
   queue: ["./queue/main.js", "lost and doubled jobs under kills: Valkey and sherd with Sentinel, and the proxy"],
   "busy-day": ["./busy-day/main.js", "a quiet client beside large backlogs, large collections and many connections"],
   text: ["./text/main.js", "indexing and searching text, beside SQLite's FTS5"],
+  vectors: ["./vectors/main.js", "the nearest vectors, beside faiss and pgvector"],
   search: ["./search/main.js", "writes and searches of indexed checkpoints, and the first search after a crash"],
   idle: ["./idle.js", "CPU usage of idle nodes"],
   client: ["./client/main.js", "client libraries on one cluster: @sherd/client, ioredis and node-redis"],

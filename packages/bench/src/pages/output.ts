@@ -4,7 +4,7 @@ import { ROOT, store } from "./files.ts";
 import { render } from "./render.ts";
 import { REPORT_NAMES, type Report } from "./reports.ts";
 
-const PATH_OPTION = /^--(beside|cli|data|out|profile|record)(?==|$)/;
+const PATH_OPTION = /^--(beside|cli|data|out|postgres|profile|python|record)(?==|$)/;
 
 /** Returns the command line, without the paths of this host. */
 export function commandOf(program: string, args: readonly string[]): string {

@@ -31,6 +31,7 @@ const COMPRESSION_ROWS = [
 export const REPORT_NAMES: Readonly<
   Record<
     | "text"
+    | "vectors"
     | "large"
     | "backup"
     | "import"
@@ -55,6 +56,7 @@ export const REPORT_NAMES: Readonly<
   queue: ["queue"],
   search: ["search"],
   text: ["text"],
+  vectors: ["vectors"],
 };
 /** No benchmark stores these reports. */
 const TRANSCRIBED = ["real-nodes", "simulated-nodes"];

@@ -53,9 +53,9 @@ export const historyOf = (index: string, thread: number): string[] => [
   ..."SORTBY checkpoint_ts DESC LIMIT 0 10 DIALECT 2".split(" "),
 ];
 
-export async function must(connection: RespConnection, command: readonly string[]): Promise<RespValue> {
+export async function must(connection: RespConnection, command: readonly (string | Uint8Array)[]): Promise<RespValue> {
   const reply = await connection.call(command);
-  if (reply instanceof RespError) throw new Error(`${command[0]} has failed: ${reply.message}`);
+  if (reply instanceof RespError) throw new Error(`${command[0] as string} has failed: ${reply.message}`);
   return reply;
 }
 

@@ -1,11 +1,11 @@
 /** Indexes and searches text on one node, beside SQLite's FTS5. docs/run/performance.md describes the method. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { RespConnection, type RespValue } from "@sherd/client";
-import { afterSeconds, closedLoop, type ProcessCluster, summarizeLatencies } from "@sherd/testkit";
+import { afterSeconds, closedLoop, type ProcessCluster } from "@sherd/testkit";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
+import { besideReader } from "../search/beside-reader.ts";
 import { expectTotal, must } from "../search/checkpoints.ts";
 import { withCluster } from "../with-cluster.ts";
 import { textOf, wordsIn } from "./corpus.ts";
@@ -26,7 +26,6 @@ const args = ["--memory-mib", `${wholeNumber("memory-mib", values["memory-mib"],
 
 const WRITES_IN_FLIGHT = 256;
 const SEARCHES_IN_FLIGHT = 4;
-const PROBE_INTERVAL_MS = 5;
 const QUERIES = 500;
 
 const queriesOf = (queryOf: (document: number) => string): string[] =>
@@ -51,20 +50,6 @@ async function rateOf(queries: readonly string[], inFlight: number, find: (query
   };
   await closedLoop(inFlight, () => next >= queries.length, search);
   return `${Math.round((await closedLoop(inFlight, afterSeconds(seconds), search)).perSecond)}/s`;
-}
-
-async function besideReader(reader: RespConnection, work: () => Promise<string>): Promise<Row> {
-  const latenciesMs: number[] = [];
-  const state = { isDone: false };
-  const probe = async (): Promise<void> => {
-    for (; !state.isDone; await sleep(PROBE_INTERVAL_MS)) {
-      const sentMs = performance.now();
-      await must(reader, ["GET", "other"]);
-      latenciesMs.push(performance.now() - sentMs);
-    }
-  };
-  const [figure] = await Promise.all([work().finally(() => Object.assign(state, { isDone: true })), probe()]);
-  return [figure, `${summarizeLatencies(latenciesMs).p99Ms.toFixed(1)} ms`];
 }
 
 async function measureSherd({ firstNode: { host, respPort: port } }: ProcessCluster): Promise<Row[]> {
