@@ -244,6 +244,28 @@ export class TermCursor extends TermRecord {
     return true;
   }
 
+  /** Passes the further terms that begin with this many bytes of the current one, as far as that saves work. */
+  skipAlike(length: number): void {
+    const { block, termFrom: from } = this;
+    let [low, high] = [this.#position, this.#count];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      this.moveTo(block, middle);
+      const end = Math.min(this.termTo, this.termFrom + length);
+      if (compareParts(block, this.termFrom, end, block, from, from + length) === 0) low = middle + 1;
+      else high = middle;
+    }
+    this.#position = low;
+    if (low < this.#count) return;
+    const last = new Uint8Array(length + 1).fill(0xff);
+    last.set(block.subarray(from, from + length));
+    const skipped = this.dictionary.indexOf(last) - (this.#nextIndex - this.#ahead.length);
+    if (skipped <= 0) return;
+    this.#readAhead = 1;
+    this.#nextIndex += Math.max(0, skipped - this.#ahead.length);
+    this.#ahead.length = Math.max(0, this.#ahead.length - skipped);
+  }
+
   /** Moves to the first term of the next block. Returns false at the end of the dictionary. */
   *nextBlock(): Work<boolean> {
     const { dictionary } = this;
@@ -263,8 +285,8 @@ export class TermCursor extends TermRecord {
   }
 }
 
-/** Calls `visit` in order for each term that starts with the prefix. */
-export function* scanTerms(dictionary: Dictionary, prefix: Uint8Array, visit: (record: TermRecord) => void): Work {
+/** Calls `visit` in order for each term that starts with the prefix. `visit` may let the cursor skip some. */
+export function* scanTerms(dictionary: Dictionary, prefix: Uint8Array, visit: (cursor: TermCursor) => void): Work {
   const cursor = new TermCursor(dictionary, prefix);
   while (cursor.next() || (yield* cursor.nextBlock())) {
     const { block, termFrom, termTo } = cursor;

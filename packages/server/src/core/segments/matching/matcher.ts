@@ -36,19 +36,19 @@ export interface SearchMemory {
 /** The memory of one part of a search, which is released at once. */
 export class PartMemory implements SearchMemory {
   readonly #whole: SearchMemory;
-  #bytes = 0;
+  bytes = 0;
 
   constructor(whole: SearchMemory) {
     this.#whole = whole;
   }
 
   reserve(bytes: number): void {
-    this.#bytes += bytes;
+    this.bytes += bytes;
     this.#whole.reserve(bytes);
   }
 
-  release(bytes: number = this.#bytes): void {
-    this.#bytes -= bytes;
+  release(bytes: number = this.bytes): void {
+    this.bytes -= bytes;
     this.#whole.release(bytes);
   }
 }

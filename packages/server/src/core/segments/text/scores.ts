@@ -13,6 +13,8 @@ const LENGTH_SHARE = 0.75;
 const OVERLAPPED_SEGMENTS = 8;
 /** The memory of one word's count. */
 const COUNT_BYTES = 96;
+/** The postings that have been found for the counts are kept for the matchers, up to this size. */
+const KEPT_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /** Returns the score of one word, from its weighted count in a document and the length of that. */
 export type WordScore = (frequency: number, length: number) => number;
@@ -21,6 +23,7 @@ export class Scores {
   readonly scoring: Scoring;
   #documents = 0;
   #words = 0;
+  #keptBytes = 0;
   /** The number of documents with each word of each condition. */
   readonly #counts: Map<WordsQuery, Map<WordPostings["id"], number>> = new Map();
 
@@ -41,17 +44,20 @@ export class Scores {
     const words = yield* liveWordCountOf(state);
     this.#words += words;
     this.#documents += liveCountOf(state);
-    const own = new PartMemory(memory);
     for (const [query, finder] of finders) {
+      const own = new PartMemory(memory);
+      const found = yield* finder.find(state.segment, own);
       const counts = this.#counts.get(query) as Map<WordPostings["id"], number>;
-      for (const postings of yield* finder.find(state.segment, own)) {
+      for (const postings of found) {
         const live = state.dead.size === 0 ? postings.count : yield* liveCountIn(postings, state);
         const known = counts.get(postings.id);
         if (known === undefined) memory.reserve(COUNT_BYTES);
         counts.set(postings.id, (known ?? 0) + live);
       }
+      this.#keptBytes += own.bytes;
+      if (this.#keptBytes <= KEPT_BYTES_MAX) finder.keep(state.segment, found);
+      else own.release();
     }
-    own.release();
   }
 
   of(query: WordsQuery, { id }: WordPostings): WordScore {

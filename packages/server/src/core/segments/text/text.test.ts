@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { latin1, latin1Bytes, SeededRandom } from "../../base/index.ts";
 import { type Query, type Scoring, scoredWordsOf, type WordsQuery } from "../../search/index.ts";
+import { compile, schemaOf } from "../../search/testing/helpers.ts";
 import {
   CorruptSegment,
   DeadSet,
@@ -275,6 +276,29 @@ test("a rare word spares the blocks of a frequent one", () => {
   reads.length = 0;
   expect(ranked(index, phrase("all", "w7777"), "BM25STD").total).toBe(1);
   expect(new Set(reads).size).toBeLessThan(15);
+});
+
+test("a fuzzy word finds what a test of every word finds, and skips blocks", () => {
+  const options = { seed: 1, blockBytes: 64, windowDocuments: 4_096 };
+  const random = new SeededRandom(3);
+  const letters = [..."bcdefghjk", "\xc3\xa9", "\xd0\xb6", "\xc3", "\xff"];
+  const wordOf = (): string =>
+    Array.from({ length: 1 + random.below(6) }, () => letters[random.below(letters.length)]).join("");
+  const texts = [...new Set(Array.from({ length: 12_000 }, wordOf))];
+  const models = texts.map((text, at) => ({ key: text, version: at, words: [{ text, position: 0, field: 0 }] }));
+  const { header, blocks } = build(options, models);
+  const reads: number[] = [];
+  const index = { options, states: [{ segment: cold(header, blocks, reads), dead: DeadSet.EMPTY }] };
+  const readsOf = (text: string): number => {
+    const query = compile(schemaOf("SCHEMA t TEXT NOSTEM"), text).query as WordsQuery;
+    const expected = texts.filter((word) => query.patterns[0]!.matches(latin1Bytes(word), 0, word.length));
+    reads.length = 0;
+    expect(expected.length).toBeGreaterThan(0);
+    expect(ranked(index, query, "DOCSCORE", 0).total).toBe(expected.length);
+    return reads.length;
+  };
+  for (const text of ["%b%", "%%жéb%%", "%éжc%", "%%%kkkkk%%%"]) readsOf(text);
+  expect(readsOf("%bcde%")).toBeLessThan(readsOf("*bc"));
 });
 
 test("a malformed block of text ends a search or a merge in a result or in CorruptSegment", () => {

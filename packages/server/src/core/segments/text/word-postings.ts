@@ -88,6 +88,7 @@ export class WordFinder {
   readonly #query: WordsQuery;
   readonly #words: HashedTerms;
   readonly #stems: HashedTerms;
+  readonly #kept: Map<Segment, readonly WordPostings[]> = new Map();
 
   constructor(query: WordsQuery, seed: number) {
     this.#query = query;
@@ -95,8 +96,15 @@ export class WordFinder {
     this.#stems = withHashes(seed, query.stems);
   }
 
+  /** Makes `find` return this result again. Its memory must stay reserved. */
+  keep(segment: Segment, found: readonly WordPostings[]): void {
+    this.#kept.set(segment, found);
+  }
+
   /** The order is the same in all segments. */
-  *find(segment: Segment, memory: SearchMemory): Work<WordPostings[]> {
+  *find(segment: Segment, memory: SearchMemory): Work<readonly WordPostings[]> {
+    const kept = this.#kept.get(segment);
+    if (kept !== undefined) return kept;
     const found: WordPostings[] = [];
     const add = (id: number | string, record: TermRecord): void => {
       memory.reserve(POSTINGS_BYTES + record.end - record.termFrom);
@@ -112,6 +120,7 @@ export class WordFinder {
       yield* scanTerms(words, pattern.prefix, (record) => {
         const { block, termFrom, termTo } = record;
         if (pattern.matches(block, termFrom, termTo)) add(`${at} ${latin1(block.subarray(termFrom, termTo))}`, record);
+        else if ((pattern.rejectedBytes ?? 0) > 0) record.skipAlike(pattern.rejectedBytes as number);
       });
     }
     return found;
