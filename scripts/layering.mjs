@@ -28,6 +28,7 @@ const mayImport = {
   geo: [],
   search: ["json", "geo"],
   segments: ["search"],
+  aggregation: ["geo", "search"],
   rdb: ["json", "bloom"],
   commands: ["env", "store", "btree", "json", "bloom", "geo", "rdb", "search"],
   acl: ["commands"],
@@ -98,6 +99,7 @@ const mayImport = {
   indexes: [
     "admission",
     "search",
+    "aggregation",
     "commands",
     "resp",
     "acl",

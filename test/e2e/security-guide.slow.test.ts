@@ -24,7 +24,7 @@ const HARMLESS = `acl|cat acl|genpass acl|whoami asking auth client|caching clie
   cluster|keyslot cluster|links cluster|myid cluster|myshardid cluster|nodes cluster|shards cluster|slots command|count
   command|docs command|getkeys command|getkeysandflags command|info command|list discard echo exec hello info
   ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.tagvals
-  ft._list ft.create ft.drop ft.dropindex ft.info ft.search
+  ft._list ft.aggregate ft.create ft.cursor ft.drop ft.dropindex ft.info ft.search
   lolwut memory|doctor memory|malloc-stats memory|purge memory|stats multi ping psubscribe publish pubsub|numpat
   pubsub|numsub pubsub|shardnumsub punsubscribe quit readonly readwrite reset script|exists script|flush script|kill script|load
   select sentinel sherd.await sherd.closeslot sherd.forward sherd.once sherd.openslot sherd.option sherd.round sherd.via

@@ -10,12 +10,15 @@
  *
  * It does not store or match documents (`segments` does), and knows nothing about shards or replies.
  */
+export { Arguments, badArguments } from "./arguments.ts";
 export { type CompiledSearch, compileSearch } from "./compile.ts";
 export { parseDefinition } from "./definition.ts";
+export { checkLimit, shown, unsupported } from "./errors.ts";
 export { Extractor } from "./extractor.ts";
 export { compareHits, compareSortValues, type Hit, type SortValue } from "./hits.ts";
 export * from "./limits.ts";
 export * from "./model.ts";
+export { numberText, parseNumber } from "./numbers.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
 export { scoredWordsOf } from "./scored-words.ts";
 export { isMissingTerm } from "./terms.ts";

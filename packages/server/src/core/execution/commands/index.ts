@@ -68,7 +68,13 @@ export {
   parseOrError,
   searchError,
 } from "./families/search/catalog.ts";
-export { changesIndex, deletesDocuments, dropsIndex, searchCommands } from "./families/search/commands.ts";
+export {
+  changesIndex,
+  deletesDocuments,
+  dropsIndex,
+  hasIndexHandler,
+  searchCommands,
+} from "./families/search/commands.ts";
 export { areSameIndexes, indexCalled, isSameIndex, StoredIndex } from "./families/search/stored-index.ts";
 export { type MigrateOptions, migrateSteps, parseMigrate } from "./families/serialization/migrate.ts";
 export * as smallValue from "./families/serialization/small-value.ts";

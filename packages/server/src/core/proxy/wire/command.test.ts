@@ -40,6 +40,7 @@ test.each([
   ["MIGRATE host 1 k 0 0", "unrepeatable"],
   ["CLIENT KILL ID 1", "unrepeatable"],
   ["CLIENT UNKNOWN", "unrepeatable"],
+  ["FT.CURSOR READ i 1", "unrepeatable"],
 ])("%s is of the kind %s", (line, kind) => {
   expect(parsed(line.split(" ")).kind).toBe(kind);
 });
@@ -59,7 +60,8 @@ test("the local commands that are repeated are those without an effect that a re
     client|trackinginfo cluster|countkeysinslot cluster|getkeysinslot cluster|info cluster|keyslot cluster|links
     cluster|myid cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slot-stats
     cluster|slots clusterscan command|count command|docs command|getkeys command|getkeysandflags command|info
-    command|list commandlog|get commandlog|len config|get dbsize discard echo exec ft._list ft.info ft.search ft.tagvals
+    command|list commandlog|get commandlog|len config|get dbsize discard echo exec ft._list ft.aggregate
+    ft.info ft.search ft.tagvals
     function|dump function|kill
     function|list function|stats info keys lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list ping

@@ -144,6 +144,8 @@ function kindOf(spec: CommandSpec): CommandKind {
   if (SETTINGS.has(name)) return "setting";
   if (family === "pubsub" && name.endsWith("subscribe")) return "subscription";
   if (channels !== undefined) return "publish";
+  // The rows of a lost reply are gone from the cursor, so a repeated READ would skip them.
+  if (spec === searchCommands.cursor) return "unrepeatable";
   if (spec === searchCommands.create) return "createIndex";
   if (name === "script|flush" || (flags.includes("write") && name !== "migrate")) return "allShards";
   return flags.includes("write") || (flags.includes("admin") && !REPORTS.test(name)) ? "unrepeatable" : "read";

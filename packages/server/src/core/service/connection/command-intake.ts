@@ -3,10 +3,10 @@ import type { User } from "../../execution/acl/index.ts";
 import type { ScheduledWork } from "../../execution/admission/index.ts";
 import {
   type CommandSpec,
-  changesIndex,
   type ErrorReply,
   err,
   findCommand,
+  hasIndexHandler,
   isWrite,
   once,
   type Reply,
@@ -376,7 +376,7 @@ export class CommandIntake {
   #startLocal(spec: CommandSpec, args: readonly Uint8Array[], sessionHeader: SessionHeader | undefined): boolean {
     if (startsInTransactions(spec)) return this.#startTransactionCommand(spec, args, sessionHeader);
     if (isSessionCommand(spec)) return this.#startSessionCommand(spec, args);
-    if (spec.family === "search" && !changesIndex(spec)) return this.#startIndexRequest(spec, args);
+    if (spec.family === "search" && !hasIndexHandler(spec)) return this.#startIndexRequest(spec, args);
     // CLIENT CACHING need not wait, because it affects only the next command. Clients send it before each read, so
     // waiting would defeat pipelining. The same holds for the repeated SHERD.FORWARD before each write of an import.
     if (spec.name === "client" && isCachingSubcommand(args)) return this.#runLocal(spec, args);

@@ -18,6 +18,7 @@ export class IndexRequest extends InFlightRequest {
   readonly #shared: SharedState;
   #isNameFree = false;
   #hasWritten = false;
+  #aggregate: { discard(): void } | undefined;
 
   constructor(client: Client, shared: SharedState, spec: CommandSpec, args: readonly Uint8Array[]) {
     super(client, spec, args, slot(0), SEVERAL_SHARDS, false, shared.timer.arrivalUs());
@@ -36,11 +37,17 @@ export class IndexRequest extends InFlightRequest {
     const name = args[0] as Uint8Array;
     const done = (reply: Reply): void => this.complete(reply);
     if (spec === searchCommands.search) indexes.search(args, this.#caller(), done);
+    else if (spec === searchCommands.aggregate) this.#startAggregate(done);
     else if (spec === searchCommands.info) indexes.info(name, this.#caller(), done);
     else if (spec === searchCommands.tagValues) indexes.tagValues(args, this.#caller(), done);
     else if (spec === searchCommands.list) indexes.list(done);
     else if (this.#isNameFree) this.#create();
     else indexes.checkName(name, (error) => (error === undefined ? this.#create() : done(error)));
+  }
+
+  #startAggregate(done: (reply: Reply) => void): void {
+    this.#aggregate?.discard();
+    this.#aggregate = this.#shared.indexes.aggregate(this.args, this.#caller(), done);
   }
 
   #caller(): IndexCaller {

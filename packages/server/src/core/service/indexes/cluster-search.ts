@@ -51,7 +51,9 @@ export interface SearchPlan extends Page {
   readonly tagsOf?: string;
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
-  newReply(total: number): ReplyBuilder;
+  /** When the timeout began, if that was before the search. */
+  readonly startMs?: number;
+  newReply(total: number, schemaChecksum: number): ReplyBuilder;
 }
 
 export interface SearchDependencies {
@@ -101,7 +103,7 @@ export class ClusterSearch {
     this.#plan = plan;
     this.#caller = caller;
     this.#done = done;
-    this.#startMs = deps.node.nowMs;
+    this.#startMs = plan.startMs ?? deps.node.nowMs;
     this.#reservation = new ReplyReservation(deps.node.admission.replies);
     if (plan.offset > SHALLOW_OFFSET_MAX) this.#windows = new Map();
   }
@@ -248,7 +250,8 @@ export class ClusterSearch {
   *#merge(round: Round): Task {
     const plan = this.#plan;
     const cursors = [...round.results.values()];
-    const reply = plan.newReply(Math.min(round.sumOf("total"), cursors[0]?.result.nearestCount ?? Infinity));
+    const { nearestCount = Infinity, schemaChecksum = 0 } = cursors[0]?.result ?? {};
+    const reply = plan.newReply(Math.min(round.sumOf("total"), nearestCount), schemaChecksum);
     let isWhole = true;
     const steps = mergePage(cursors, plan, (hit, content) => {
       isWhole &&= content !== undefined || !plan.hasContent;
@@ -256,9 +259,9 @@ export class ClusterSearch {
     });
     for (const bytes of steps) {
       yield bytes;
-      if (round !== this.#round) return;
+      if (round !== this.#round || !(yield* this.#process(round, reply, false))) return;
     }
-    if (isWhole) return this.#end(reply.finish());
+    if (isWhole) return (yield* this.#process(round, reply, true)) ? this.#end(reply.finish()) : undefined;
     const margin = this.#margin;
     this.#margin *= 2;
     const windows = new Map<GroupId, Window>();
@@ -268,6 +271,19 @@ export class ClusterSearch {
         to: Math.min(position + margin, plan.offset + plan.count),
       });
     this.#repeatWith(windows);
+  }
+
+  /** Returns false if the search has ended meanwhile. */
+  *#process(round: Round, reply: ReplyBuilder, hasAllHits: boolean): Generator<number, boolean, void> {
+    const steps = reply.process?.(hasAllHits);
+    if (steps === undefined) return true;
+    while (round === this.#round) {
+      const step = steps.next();
+      if (step.done !== true) yield step.value;
+      else if (step.value === undefined) return true;
+      else this.#end(step.value);
+    }
+    return false;
   }
 
   #repeatWith(windows: ReadonlyMap<GroupId, Window>): void {

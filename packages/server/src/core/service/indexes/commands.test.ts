@@ -66,6 +66,7 @@ test.each(["no", "slot", "yes"])("with ordered-pipelines %s, searches overlap an
 test("the commands are refused where they cannot run, each with its reason", () => {
   const { client, node } = indexedWorld(0);
   const lines = [CREATE.join(" "), "FT.SEARCH i *", "FT.INFO i", "FT._LIST", "FT.DROPINDEX i", "FT.DROP i KEEPDOCS"];
+  lines.push("FT.AGGREGATE i *", "FT.CURSOR READ i 1");
   lines.push("FT.ALTER i SCHEMA ADD u TAG", "FT.ALIASADD a i", "FT.ALIASUPDATE a i", "FT.ALIASDEL a", "FT.TAGVALS i t");
   for (const line of lines) {
     ask(client, "MULTI");
@@ -78,7 +79,7 @@ test("the commands are refused where they cannot run, each with its reason", () 
     expect(ask(client, line)).toMatch(/only in database 0/);
     ask(client, "SELECT 0");
   }
-  expect(ask(client, "FT.AGGREGATE i *")).toMatch(/^-ERR unknown command 'FT.AGGREGATE': sherd does not support it/);
+  expect(ask(client, "FT.EXPLAIN i *")).toMatch(/^-ERR unknown command 'FT.EXPLAIN': sherd does not support it/);
   expect(ask(client, "FT.SEARCH i")).toMatch(/wrong number of arguments/);
   expect(ask(client, "FT.DROPINDEX i KEEPDOCS")).toBe("-Unknown argument");
   expect([ask(client, "FT.DROPINDEX j"), ask(client, "FT.INFO j")]).toEqual([
@@ -131,10 +132,10 @@ test.each([
 });
 
 test.each([
-  ["+@read", "ft._list ft.info ft.search ft.tagvals"],
+  ["+@read", "ft._list ft.aggregate ft.cursor ft.info ft.search ft.tagvals"],
   ["+@write", `${AMENDING} ft.create ft.drop ft.dropindex`],
-  ["+@all -@dangerous", `ft._list ${AMENDING} ft.create ft.info ft.search ft.tagvals`],
-  ["+@all -ft.dropindex -ft.aggregate", `ft._list ${AMENDING} ft.create ft.info ft.search ft.tagvals`],
+  ["+@all -@dangerous", `ft._list ft.aggregate ${AMENDING} ft.create ft.cursor ft.info ft.search ft.tagvals`],
+  ["+@all -ft.dropindex -ft.aggregate", `ft._list ${AMENDING} ft.create ft.cursor ft.info ft.search ft.tagvals`],
   ["+@all -@search", ""],
 ])("the rules %s allow '%s'", (rules, expected) => {
   const { commands } = loginWith(indexedWorld(0), rules).connection.user!;

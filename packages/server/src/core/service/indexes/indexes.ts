@@ -1,4 +1,5 @@
-import { latin1, latin1Bytes, SherdError } from "../../base/index.ts";
+import { parseAggregateOptions } from "../../aggregation/index.ts";
+import { latin1, latin1Bytes, REPLY_BYTES_MAX, SherdError, u32At } from "../../base/index.ts";
 import type { User } from "../../execution/acl/index.ts";
 import { SlicedTasks } from "../../execution/admission/index.ts";
 import {
@@ -20,6 +21,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { NAME_BYTES_MAX, parseDefinition, parseSearchOptions } from "../../search/index.ts";
 import type { Dispatcher, ShardCommand } from "../dispatch/index.ts";
 import type { KeyspaceClient } from "../keyspace/index.ts";
+import { Aggregate, type AggregateDependencies } from "./aggregate.ts";
 import type { IndexCaller } from "./caller.ts";
 import {
   BUILD_WAIT_MS,
@@ -30,6 +32,7 @@ import {
   type SearchDependencies,
   type SearchPlan,
 } from "./cluster-search.ts";
+import { Cursors } from "./cursors.ts";
 import { amendCommand, changeIndexes, dropCommand, findIndex, listIndexes } from "./definitions.ts";
 import { DocumentDeletion } from "./delete-documents.ts";
 import { collectInfo, UNKNOWN_INDEX } from "./info.ts";
@@ -52,9 +55,11 @@ export interface ChangingCaller extends IndexCaller {
 
 /** The FT commands of one node. Each method calls `done` once, possibly before it returns. */
 export class Indexes {
+  readonly cursors: Cursors;
   readonly #node: NodeApi;
   readonly #dispatcher: Dispatcher;
   readonly #searches: SearchDependencies;
+  readonly #aggregates: AggregateDependencies;
 
   constructor(node: NodeApi, dispatcher: Dispatcher, randomBytes: (count: number) => Uint8Array) {
     this.#node = node;
@@ -68,6 +73,10 @@ export class Indexes {
       return prefix + rounds.toString(36);
     };
     this.#searches = { node, running, newId, merges: new SlicedTasks(node.admission, () => node.nowMs) };
+    const pool = { bytes: 0, bytesMax: Math.min(REPLY_BYTES_MAX, node.admission.replies.limits.readBytesMax) };
+    this.cursors = new Cursors(node, pool, randomBytes);
+    const newSeed = (): number => u32At(randomBytes(4), 0);
+    this.#aggregates = { searches: this.#searches, pool, cursors: this.cursors, newSeed };
     node.onTick((nowMs) => {
       if (running.size === 0) return undefined;
       for (const search of Array.from(running)) if (running.has(search)) search.tick(nowMs);
@@ -120,6 +129,14 @@ export class Indexes {
     });
   }
 
+  aggregate(args: Args, caller: IndexCaller, done: Done): Aggregate | undefined {
+    const options = this.#parse(parseAggregateOptions, args, "ft.aggregate");
+    if ("type" in options) return void done(options);
+    const aggregate = new Aggregate(this.#aggregates, options, caller, done);
+    aggregate.start();
+    return aggregate;
+  }
+
   info(name: Uint8Array, caller: IndexCaller, done: Done): void {
     findIndex(this.#node, name, (index) => {
       if (index === undefined || "type" in index) return done(index ?? UNKNOWN_INDEX);
@@ -129,7 +146,8 @@ export class Indexes {
       const isAlias = index.name !== latin1(name);
       const finish: Done = (reply) =>
         isAlias && reply === UNKNOWN_INDEX ? this.info(name, caller, done) : done(reply);
-      collectInfo(this.#node, index, caller, (plan, counted) => this.#run(plan, caller, counted), finish);
+      const asker = { ...caller, cursors: this.cursors.countsOf(index.name) };
+      collectInfo(this.#node, index, asker, (plan, counted) => this.#run(plan, caller, counted), finish);
     });
   }
 

@@ -16,6 +16,7 @@ import type { NodeApi } from "../../node/index.ts";
 import { oneSlotPerShard, sendToShards, slotsInScope } from "../keyspace/index.ts";
 import type { IndexCaller } from "./caller.ts";
 import { isNoSuchIndex, SEARCH_MS_MAX, type SearchCompletion, type SearchPlan } from "./cluster-search.ts";
+import { CURSORS_MAX, type CursorCounts } from "./cursors.ts";
 import { definitionFields, double, type InfoField, stopWordFields, text } from "./info-definition.ts";
 
 export const UNKNOWN_INDEX: ErrorReply = searchError("Unknown index name");
@@ -40,10 +41,18 @@ const GC_STATS = zeros(
   `bytes_collected total_ms_run total_cycles average_cycle_time_ms last_run_time_ms gc_numeric_trees_missed
   gc_blocks_denied`,
 );
-const CURSOR_STATS = zeros(integer(0), "global_idle global_total index_capacity index_total");
+
+/** A cursor's result is complete when it is opened, so every cursor is idle. */
+const cursorStats = ({ ofNode, ofIndex }: CursorCounts): InfoField[] => [
+  ["global_idle", integer(ofNode)],
+  ["global_total", integer(ofNode)],
+  ["index_capacity", integer(CURSORS_MAX)],
+  ["index_total", integer(ofIndex)],
+];
 
 /** What the shards report about an index. */
 interface Report {
+  readonly cursors: CursorCounts;
   readonly statuses: readonly IndexStatus[];
   readonly documents: number;
   /** Undefined unless a shard is building the index. */
@@ -54,7 +63,7 @@ const sumOf = (statuses: readonly IndexStatus[], valueOf: (status: IndexStatus) 
   statuses.reduce((sum, status) => sum + valueOf(status), 0);
 
 /** node-redis 4 reads the fields up to the stop words by position, so new ones must come after those. */
-function infoReply(index: StoredIndex, { statuses, documents, indexedShare }: Report, resp: 2 | 3): Reply {
+function infoReply(index: StoredIndex, { statuses, documents, indexedShare, cursors }: Report, resp: 2 | 3): Reply {
   const failures = integer(sumOf(statuses, (status) => status.failures));
   const failed = statuses.find(({ lastFailure }) => lastFailure !== "");
   return mapOf([
@@ -68,7 +77,7 @@ function infoReply(index: StoredIndex, { statuses, documents, indexedShare }: Re
     // Clients wait for the value 1, so a build never reports it.
     ["percent_indexed", double(indexedShare === undefined ? 1 : Math.min(indexedShare, 0.99))],
     ["gc_stats", mapOf(GC_STATS)],
-    ["cursor_stats", mapOf(CURSOR_STATS)],
+    ["cursor_stats", mapOf(cursorStats(cursors))],
     ...stopWordFields(index),
     [
       "Index Errors",
@@ -101,7 +110,7 @@ function collectStatuses(node: NodeApi, name: Uint8Array, done: (result: IndexSt
 export function collectInfo(
   node: NodeApi,
   index: StoredIndex,
-  { resp, checkPrefixes }: IndexCaller,
+  { resp, checkPrefixes, cursors }: IndexCaller & { readonly cursors: CursorCounts },
   search: (plan: SearchPlan, done: SearchCompletion) => void,
   done: (reply: Reply) => void,
 ): void {
@@ -112,7 +121,7 @@ export function collectInfo(
     const finish = (documents: number, indexedShare?: number): void => {
       // The index may have been replaced since its definition was read, so the failed keys need their own check.
       const keys = statuses.filter(({ lastFailure }) => lastFailure !== "").map(({ lastFailedKey }) => lastFailedKey);
-      done(checkPrefixes(keys, false) ?? infoReply(index, { statuses, documents, indexedShare }, resp));
+      done(checkPrefixes(keys, false) ?? infoReply(index, { statuses, documents, indexedShare, cursors }, resp));
     };
     if (statuses.some(({ isBuilding }) => isBuilding))
       return finish(estimate, sumOf(statuses, (one) => (one.isBuilding ? one.indexedShare : 1)) / statuses.length);

@@ -18,11 +18,17 @@ import type { Hit, SearchOptions, SortValue } from "../../search/index.ts";
 export interface ReplyBuilder {
   /** `content` is the array of the document's fields and values. It is undefined with NOCONTENT. */
   add(hit: Hit, content: Reply | undefined): void;
+  /**
+   * Long work on the hits that have been added, which yields its cost like a `Task`. It runs after each step of the
+   * merge, and may return an error that ends the search.
+   */
+  process?(hasAllHits: boolean): Generator<number, Reply | undefined, void>;
   finish(): Reply;
 }
 
 /** An array with more items than this is encoded while it grows. */
 const UNENCODED_ITEMS_MAX = 1_024;
+const UNENCODED_BYTES_MAX: number = 1024 * 1024;
 
 /**
  * The items of an array. As objects, a million results would block the event loop each time that the connection
@@ -33,19 +39,33 @@ export class Items {
   readonly #unencoded: Reply[] = [];
   readonly #chunks: Uint8Array[] = [];
   #encodedCount = 0;
+  #unencodedBytes = 0;
 
   constructor(resp: 2 | 3) {
     this.#resp = resp;
   }
 
-  push(item: Reply): void {
-    if (this.#unencoded.length === UNENCODED_ITEMS_MAX) this.#encode();
+  /** With `bytes`, the item's size, large items are encoded sooner. */
+  push(item: Reply, bytes = 0): void {
+    if (this.#unencoded.length === UNENCODED_ITEMS_MAX || this.#unencodedBytes > UNENCODED_BYTES_MAX) this.#encode();
+    this.#unencodedBytes += bytes;
     this.#unencoded.push(item);
+  }
+
+  /** Puts an item before all others. */
+  unshift(item: Reply): void {
+    if (this.#encodedCount === 0) return void this.#unencoded.unshift(item);
+    this.#encode();
+    const later = this.#chunks.splice(0);
+    this.#unencoded.push(item);
+    this.#encode();
+    for (const chunk of later) this.#chunks.push(chunk);
   }
 
   #encode(): void {
     const out = new ReplyWriter();
     out.resp = this.#resp;
+    this.#unencodedBytes = 0;
     this.#encodedCount += this.#unencoded.length;
     for (const item of this.#unencoded.splice(0)) out.reply(item);
     out.sendTo((chunk) => {
@@ -103,6 +123,19 @@ function asMap(content: Reply): Reply {
   return { type: "map", entries };
 }
 
+export const resp3Row = (content: Reply): Reply => ({ type: "map", entries: [[FIELDS, asMap(content)], NO_VALUES] });
+
+export const resp3Envelope = (results: Reply, total: number): Reply => ({
+  type: "map",
+  entries: [
+    [simple("attributes"), array([])],
+    [simple("format"), simple("STRING")],
+    [simple("results"), results],
+    [simple("total_results"), integer(total)],
+    [simple("warning"), array([])],
+  ],
+});
+
 export function resp3Builder(total: number, options: Options): ReplyBuilder {
   const results = new Items(3);
   return {
@@ -114,15 +147,6 @@ export function resp3Builder(total: number, options: Options): ReplyBuilder {
       entries.push(NO_VALUES);
       results.push({ type: "map", entries });
     },
-    finish: () => ({
-      type: "map",
-      entries: [
-        [simple("attributes"), array([])],
-        [simple("format"), simple("STRING")],
-        [simple("results"), results.finish()],
-        [simple("total_results"), integer(total)],
-        [simple("warning"), array([])],
-      ],
-    }),
+    finish: () => resp3Envelope(results.finish(), total),
   };
 }

@@ -34,7 +34,7 @@ const handlerOf =
     return asyncReply;
   };
 
-/** Returns the handlers of the commands that change an index or an alias. The others are requests (`IndexRequest`). */
+/** Returns the handlers of the commands that change an index or an alias. Most others are requests (`IndexRequest`). */
 export const changeIndexHandlers = (shared: SharedState): NodeHandlers<Client> =>
   Object.fromEntries(
     Object.values(searchCommands)

@@ -2,8 +2,8 @@ import { assert } from "../../../base/index.ts";
 import {
   allCommands,
   type CommandSpec,
-  changesIndex,
   findSubcommand,
+  hasIndexHandler,
   isDivisible,
   type NodeHandler,
   type NodeHandlers,
@@ -25,6 +25,7 @@ import { awaitCommand } from "./await.ts";
 import { changeIndexHandlers } from "./change-index.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
+import { cursorHandlers } from "./cursor.ts";
 import { hidingCluster } from "./hidden-cluster.ts";
 import { migrate } from "./migrate.ts";
 import { via } from "./proxied-client.ts";
@@ -74,6 +75,7 @@ export class LocalCommands {
       ...authHandlers(shared),
       ...syncHandlers(shared),
       ...changeIndexHandlers(shared),
+      ...cursorHandlers(shared),
       "sherd.await": (args, client) => awaitCommand(args, client, shared),
       "sherd.via": (args, client) => via(args, client, shared),
       "sherd.view": (args, client) => view.handle(args, client),
@@ -156,7 +158,7 @@ const STARTED_BY_INTAKE: ReadonlySet<CommandSpec> = new Set([
   proxyCommands.round,
   proxyCommands.openSlot,
   proxyCommands.closeSlot,
-  ...Object.values(searchCommands).filter((spec) => !changesIndex(spec)),
+  ...Object.values(searchCommands).filter((spec) => !hasIndexHandler(spec)),
 ]);
 
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */

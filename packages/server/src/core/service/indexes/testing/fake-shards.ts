@@ -63,7 +63,10 @@ export class FakeShards {
       if (name.startsWith("d:") && slots.some(({ from, to }) => from <= slot && slot <= to))
         all.push({ key, version, payload, sortValue: sorts ? Number.parseFloat(latin1(payload)) : undefined });
     }
-    const hits = all.sort((one, other) => compareHits(one, other, isDescending)).slice(0, offset + count);
+    const hits = all
+      .sort((one, other) => compareHits(one, other, isDescending))
+      .slice(0, offset + count)
+      .map((hit) => ({ ...hit, values: request.measures?.map(() => Number.parseFloat(latin1(hit.payload))) }));
     const wanted = hasContent ? hits.slice(request.contentFrom, request.contentTo) : [];
     return encodeShardResult({
       slots,

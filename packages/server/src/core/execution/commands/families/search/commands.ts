@@ -10,7 +10,10 @@ type Amendment = "alter" | "aliasAdd" | "aliasUpdate" | "aliasDelete";
 
 /** The commands of search, which cover all shards on both ports. `service/indexes` runs them. */
 export const searchCommands: Readonly<
-  Record<"create" | "search" | "info" | "list" | "dropIndex" | "drop" | "tagValues" | Amendment, CommandSpec>
+  Record<
+    "create" | "search" | "aggregate" | "cursor" | "info" | "list" | "dropIndex" | "drop" | "tagValues" | Amendment,
+    CommandSpec
+  >
 > = {
   create: define({
     name: "ft.create",
@@ -31,6 +34,25 @@ export const searchCommands: Readonly<
     complexity: "O(N) for N matching documents",
     arity: -3,
     flags: ["readonly"],
+  }),
+  aggregate: define({
+    name: "ft.aggregate",
+    syntax:
+      "FT.AGGREGATE index query [LOAD <* | count field [field ...]>] [ADDSCORES] [<APPLY expression AS name | FILTER expression | GROUPBY count [property ...] [REDUCE function count [argument ...] [AS name] ...] | SORTBY count property [ASC | DESC] [property ...] [MAX count] | LIMIT offset count> ...] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [TIMEOUT milliseconds] [PARAMS count name value [name value ...]] [DIALECT dialect]",
+    summary: "Transforms, groups and sorts the documents that match a query. It is complete or fails.",
+    since: "8.0.0",
+    complexity: "O(N) for N matching documents, and O(N log N) with SORTBY",
+    arity: -3,
+    flags: ["readonly"],
+  }),
+  cursor: defineCommand("search", {
+    name: "ft.cursor",
+    syntax: "FT.CURSOR <READ | DEL> index cursor [COUNT count]",
+    summary: "Returns the next rows of a cursor that FT.AGGREGATE has opened on this node, or closes it.",
+    since: "8.0.0",
+    complexity: "O(N) for N returned rows",
+    arity: -4,
+    flags: ["readonly", "noscript"],
   }),
   info: define({
     name: "ft.info",
@@ -126,6 +148,9 @@ export function deletesDocuments(spec: CommandSpec, [, option, ...rest]: readonl
   if (option === undefined || option.length === 0) return byDefault;
   return word(option) === (byDefault ? "keepdocs" : "dd") ? !byDefault : UNKNOWN_ARGUMENT;
 }
+
+/** Whether a handler runs this FT command, after the connection's earlier commands. The others are requests. */
+export const hasIndexHandler = (spec: CommandSpec): boolean => changesIndex(spec) || spec === searchCommands.cursor;
 
 export const dropsIndex = (spec: CommandSpec): boolean =>
   spec === searchCommands.dropIndex || spec === searchCommands.drop;
