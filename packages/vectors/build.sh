@@ -13,7 +13,7 @@ trap 'rm -rf "$scratch"' EXIT
 clang-16 --target=wasm32 -O2 -Wall -Wextra -ffreestanding -msimd128 -ffp-contract=off \
   -c "$here/src/bounds.c" -o "$scratch/bounds.o"
 wasm-ld-16 --no-entry --gc-sections --strip-all --stack-first -z stack-size=4096 \
-  --initial-memory=$((192 << 10)) --max-memory=$((192 << 10)) "$scratch/bounds.o" -o "$scratch/vectors.wasm"
+  --initial-memory=$((256 << 10)) --max-memory=$((256 << 10)) "$scratch/bounds.o" -o "$scratch/vectors.wasm"
 
 if [ "${1:-}" = "--check" ]; then
   if ! cmp "$scratch/vectors.wasm" "$shipped/vectors.wasm"; then

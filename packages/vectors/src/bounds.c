@@ -36,7 +36,7 @@ static _Alignas(64) struct {
 } query;
 static _Alignas(64) uint8_t input[INPUT_BYTES + STEP];
 static struct {
-  double lower, upper;
+  double offset, lower, upper;
 } output[VECTORS_MAX];
 
 EXPORT("query") void *query_address(void) { return &query; }
@@ -61,11 +61,13 @@ static inline int32_t dot(const uint8_t *codes, uint32_t dimensions) {
   return wasm_i32x4_extract_lane(sum, 0);
 }
 
-// Writes the bounds of the first `count` vectors of the input. They are never NaN.
-EXPORT("bound") void bound(uint32_t count, uint32_t dimensions, uint32_t is_l2) {
+// Selects among the first `count` vectors of the input those whose lower bounds are at most the limit. Writes their offsets
+// and their bounds, which are never NaN, and returns their number.
+EXPORT("select") uint32_t select(uint32_t count, uint32_t dimensions, uint32_t is_l2, double limit) {
   const double query_scale = query.header.scale;
   const double query_norm = query_scale * query.header.norm, query_error = query_scale * query.header.error;
   const uint8_t *vector = input;
+  uint32_t selected = 0;
   for (uint32_t at = 0; at < count; at++, vector += sizeof(Header) + dimensions) {
     const Header *header = (const Header *)vector;
     const double norm = header->scale * header->norm, error = header->scale * header->error;
@@ -75,7 +77,11 @@ EXPORT("bound") void bound(uint32_t count, uint32_t dimensions, uint32_t is_l2) 
     const double estimate = is_l2 ? squares - 2 * product : 1 - product;
     const double margin = is_l2 ? 2 * deviation + 0x1p-20 * squares : deviation + 0x1p-20 * norm * query_norm + 0x1p-50;
     const double lower = estimate - margin, upper = estimate + margin;
-    output[at].lower = lower <= upper ? lower : -__builtin_inf();
-    output[at].upper = lower <= upper ? upper : __builtin_inf();
+    const int is_finite = upper - lower < __builtin_inf();
+    if (is_finite && lower > limit) continue;
+    output[selected].offset = vector - input;
+    output[selected].lower = is_finite ? lower : -__builtin_inf();
+    output[selected++].upper = is_finite ? upper : __builtin_inf();
   }
+  return selected;
 }

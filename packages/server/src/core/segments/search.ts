@@ -129,10 +129,11 @@ class Search {
     const { order, hitsMax, nearest } = this.#wanted;
     const { measure } = order;
     if (nearest === undefined) this.#total += documents.length;
-    if (hitsMax === 0 && this.#total >= (nearest?.count ?? 0)) return;
+    const counts = this.#total < (nearest?.count ?? 0);
+    if (hitsMax === 0 && !counts) return;
     if (this.#nearest !== undefined) {
-      const withVector = yield* this.#nearest.offer(segment, documents);
-      if (nearest !== undefined) this.#total += withVector;
+      const withVector = yield* this.#nearest.offer(segment, documents, counts);
+      this.#total += withVector;
       return;
     }
     if (measure === undefined || measure.kind === "column") return yield* this.#top.offer(segment, documents, measure);

@@ -1,11 +1,11 @@
 import type { VectorSpec, VectorTarget } from "../../search/index.ts";
 import { Column, type ColumnPart, EVERY_BLOCK } from "../column.ts";
-import { recordStart } from "../lists.ts";
+import { type IntegerList, recordStart } from "../lists.ts";
 import { FieldPart, type Segment, sectionOf } from "../segment.ts";
 import type { Work } from "../work.ts";
 import { DISTANCES } from "./distance.ts";
 import { ElementCodec } from "./elements.ts";
-import type { VectorKernel } from "./kernel.ts";
+import { runBytesOf, Selected, type VectorKernel } from "./kernel.ts";
 import { quantizedBytesOf, quantizedQuery } from "./quantization.ts";
 
 /** The costs of a byte of quantized vectors, and of an element at full precision. */
@@ -16,10 +16,9 @@ const GAP_BYTES_MAX = 512;
 
 /** Receives the results of a scan, in the order of the documents. */
 export interface BoundsSink {
-  /** Documents whose lower bounds are above this are left out. It may fall during a scan. */
+  /** Documents whose lower bounds are above this may be left out. It may fall during a scan. */
   readonly limit: number;
   add(document: number, lower: number, upper: number): void;
-  addWithoutVector?(document: number): void;
 }
 
 /** Compares the vectors of documents with one target. A document's distance is that of its nearest vector. */
@@ -28,6 +27,7 @@ export class Comparison {
   readonly #spec: VectorSpec;
   readonly #kernel: VectorKernel;
   readonly #query: Uint8Array;
+  readonly #runBytes: number;
   readonly #codec: ElementCodec;
 
   constructor(target: VectorTarget, kernel: VectorKernel) {
@@ -35,55 +35,53 @@ export class Comparison {
     this.#spec = target.spec;
     this.#kernel = kernel;
     this.#query = quantizedQuery(target.spec, target.elements);
+    this.#runBytes = runBytesOf(target.spec);
     this.#codec = new ElementCodec(target.spec);
   }
 
-  /** Finds bounds of the distances of ascending documents. Returns how many of them have a vector. */
-  *scan(segment: Segment, documents: Uint32Array, sink: BoundsSink): Work<number> {
+  /** Finds bounds of the distances of ascending documents. `withoutVector` gets the documents that have none. */
+  *scan(segment: Segment, documents: Uint32Array, sink: BoundsSink, withoutVector?: IntegerList): Work {
     const column = yield* Column.open(segment.forScan(), sectionOf(this.#target.field, FieldPart.codes));
     if (column === undefined) {
-      if (sink.addWithoutVector !== undefined) for (const document of documents) sink.addWithoutVector(document);
-      return 0;
+      if (withoutVector !== undefined) for (const document of documents) withoutVector.push(document);
+      return;
     }
-    let count = 0;
+    const stepMax = 1 + Math.floor(GAP_BYTES_MAX / quantizedBytesOf(this.#spec));
     const use = (block: Uint8Array, part: ColumnPart): void => {
-      count += this.#scanBlock(block, part, documents, sink);
+      if (withoutVector !== undefined) addEmpty(block, part, documents, withoutVector);
+      for (let from = part.from; from < part.to; ) {
+        const to = endOfRun(documents, from, part.to, stepMax);
+        this.#scanRun(block, part.firstDocument, documents, from, to, sink);
+        from = to;
+      }
     };
     yield* column.visit(documents, EVERY_BLOCK, use, CODE_BYTE_COST);
-    return count;
   }
 
-  #scanBlock(block: Uint8Array, part: ColumnPart, documents: Uint32Array, sink: BoundsSink): number {
-    const { bounds } = this.#kernel;
-    const size = quantizedBytesOf(this.#spec);
-    let count = 0;
-    // The kernel has the bounds of the vectors in this part of the block.
-    let boundFrom = 0;
-    let boundTo = 0;
-    for (let at = part.from; at < part.to; at += 1) {
-      const document = documents[at] as number;
-      const end = recordStart(block, document - part.firstDocument + 1);
-      let lower = Number.POSITIVE_INFINITY;
-      let upper = Number.POSITIVE_INFINITY;
-      let start = recordStart(block, document - part.firstDocument);
-      if (start + size > end) {
-        sink.addWithoutVector?.(document);
-        continue;
-      }
-      for (; start + size <= end; start += size) {
-        if (start >= boundTo || start < boundFrom) {
-          const runEnd = Math.max(end, endOfRun(block, part, documents, at, size));
-          boundFrom = start;
-          boundTo = this.#kernel.bound(this.#spec, this.#query, block, start, runEnd);
+  /** Passes all vectors from the document at `from` to that before `to` to the kernel, also those of other documents. */
+  #scanRun(block: Uint8Array, first: number, documents: Uint32Array, from: number, to: number, sink: BoundsSink): void {
+    const { selected } = this.#kernel;
+    const end = recordStart(block, (documents[to - 1] as number) - first + 1);
+    // These are the least bounds so far of the document at `at`. The lower one is infinite if none has been selected.
+    let at = from;
+    let lower = Number.POSITIVE_INFINITY;
+    let upper = Number.POSITIVE_INFINITY;
+    for (let start = recordStart(block, (documents[from] as number) - first); start < end; start += this.#runBytes) {
+      const vectors = block.subarray(start, Math.min(end, start + this.#runBytes));
+      const count = this.#kernel.select(this.#spec, this.#query, vectors, sink.limit);
+      for (let place = 0; place < count * Selected.length; place += Selected.length) {
+        const position = start + (selected[place + Selected.offset] as number);
+        for (; position >= recordStart(block, (documents[at] as number) - first + 1); at += 1) {
+          if (lower < Number.POSITIVE_INFINITY) sink.add(documents[at] as number, lower, upper);
+          lower = Number.POSITIVE_INFINITY;
+          upper = Number.POSITIVE_INFINITY;
         }
-        const place = 2 * (((start - boundFrom) / size) | 0);
-        if ((bounds[place] as number) < lower) lower = bounds[place] as number;
-        if ((bounds[place + 1] as number) < upper) upper = bounds[place + 1] as number;
+        if (position < recordStart(block, (documents[at] as number) - first)) continue;
+        lower = Math.min(lower, selected[place + Selected.lower] as number);
+        upper = Math.min(upper, selected[place + Selected.upper] as number);
       }
-      count += 1;
-      if (lower <= sink.limit) sink.add(document, lower, upper);
     }
-    return count;
+    if (lower < Number.POSITIVE_INFINITY) sink.add(documents[at] as number, lower, upper);
   }
 
   /** Returns the exact distance of each of the ascending documents, or NaN if it has no vector. */
@@ -108,13 +106,22 @@ export class Comparison {
   }
 }
 
-/** Returns where the records end of those documents from the position `at` on that lie close together. */
-function endOfRun(block: Uint8Array, part: ColumnPart, documents: Uint32Array, at: number, size: number): number {
-  const stepMax = 1 + Math.floor(GAP_BYTES_MAX / size);
-  let last = part.to - 1;
-  if ((documents[last] as number) - (documents[at] as number) > last - at) {
-    last = at;
-    while (last + 1 < part.to && (documents[last + 1] as number) - (documents[last] as number) <= stepMax) last += 1;
+/** Returns the end of the documents from `from` on whose numbers rise by at most `stepMax`. */
+function endOfRun(documents: Uint32Array, from: number, to: number, stepMax: number): number {
+  if ((documents[to - 1] as number) - (documents[from] as number) < to - from) return to;
+  let end = from + 1;
+  while (end < to && (documents[end] as number) - (documents[end - 1] as number) <= stepMax) end += 1;
+  return end;
+}
+
+function addEmpty(
+  block: Uint8Array,
+  { firstDocument, from, to }: ColumnPart,
+  documents: Uint32Array,
+  out: IntegerList,
+): void {
+  for (let at = from; at < to; at += 1) {
+    const offset = (documents[at] as number) - firstDocument;
+    if (recordStart(block, offset) >= recordStart(block, offset + 1)) out.push(documents[at] as number);
   }
-  return recordStart(block, (documents[last] as number) - part.firstDocument + 1);
 }

@@ -5,19 +5,25 @@ import { quantizedBytesOf } from "./quantization.ts";
 const INPUT_BYTES = 65_536;
 const VECTORS_MAX = 2_048;
 const STEP_BYTES = 64;
+/** The doubles of a selected vector: its offset from the first vector, and the bounds of its distance. */
+export const Selected = { offset: 0, lower: 1, upper: 2, length: 3 } as const;
+
+/** The vectors that the kernel takes at once have at most this size. */
+export const runBytesOf = (spec: VectorSpec): number =>
+  quantizedBytesOf(spec) * Math.min(VECTORS_MAX, Math.floor(INPUT_BYTES / quantizedBytesOf(spec)));
 
 interface Exports {
   readonly memory: WebAssembly.Memory;
   query(): number;
   input(): number;
   output(): number;
-  bound(count: number, dimensions: number, isL2: number): void;
+  select(count: number, dimensions: number, isL2: number, limit: number): number;
 }
 
 /** Computes bounds of the distances of quantized vectors. Searches take turns, so it keeps nothing that they rely on. */
 export class VectorKernel {
-  /** The lower and the upper bound of each vector of the last call of `bound`. */
-  readonly bounds: Float64Array;
+  /** The result of the last call of `select`. */
+  readonly selected: Float64Array;
   readonly #exports: Exports;
   readonly #memory: Uint8Array;
   readonly #inputAt: number;
@@ -29,17 +35,15 @@ export class VectorKernel {
     const { buffer } = this.#exports.memory;
     this.#memory = new Uint8Array(buffer);
     this.#inputAt = this.#exports.input();
-    this.bounds = new Float64Array(buffer, this.#exports.output(), 2 * VECTORS_MAX);
+    this.selected = new Float64Array(buffer, this.#exports.output(), Selected.length * VECTORS_MAX);
   }
 
-  /** Compares a `quantizedQuery` with the vectors in [from, to), or with as many as fit. Returns where those end. */
-  bound(spec: VectorSpec, query: Uint8Array, block: Uint8Array, from: number, to: number): number {
+  /** Compares vectors with a `quantizedQuery`. Returns the number of those whose lower bounds are at most the limit. */
+  select(spec: VectorSpec, query: Uint8Array, vectors: Uint8Array, limit: number): number {
     if (query !== this.#query) this.#setQuery(query);
-    const size = quantizedBytesOf(spec);
-    const count = Math.min(VECTORS_MAX, Math.floor(Math.min(to - from, INPUT_BYTES) / size));
-    this.#memory.set(block.subarray(from, from + count * size), this.#inputAt);
-    this.#exports.bound(count, spec.dimensions, Number(spec.metric === "L2"));
-    return from + count * size;
+    this.#memory.set(vectors, this.#inputAt);
+    const count = Math.floor(vectors.length / quantizedBytesOf(spec));
+    return this.#exports.select(count, spec.dimensions, Number(spec.metric === "L2"), limit);
   }
 
   #setQuery(query: Uint8Array): void {

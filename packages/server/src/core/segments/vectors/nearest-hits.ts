@@ -51,8 +51,6 @@ class Contenders implements BoundsSink {
   readonly documents: IntegerList = new IntegerList();
   readonly lowers: DoubleList = new DoubleList();
   readonly uppers: DoubleList = new DoubleList();
-  /** It is undefined if those documents are not needed. */
-  withoutVector: IntegerList | undefined;
   limit: number;
   readonly #least: LeastNumbers;
 
@@ -63,15 +61,12 @@ class Contenders implements BoundsSink {
   }
 
   add(document: number, lower: number, upper: number): void {
+    if (lower > this.limit) return;
     this.documents.push(document);
     this.lowers.push(lower);
     this.uppers.push(upper);
     this.#least.add(upper);
     this.limit = Math.min(this.limit, this.#least.limit);
-  }
-
-  addWithoutVector(document: number): void {
-    this.withoutVector?.push(document);
   }
 }
 
@@ -109,24 +104,23 @@ export class NearestHits {
     return typeof bound === "number" ? Math.min(bound, this.#uppers.limit) : this.#uppers.limit;
   }
 
-  /** Returns how many of the ascending documents have a vector. */
-  *offer(segment: Segment, documents: Uint32Array): Work<number> {
+  /** Returns how many of the ascending documents have a vector, or 0 unless it `counts` them. */
+  *offer(segment: Segment, documents: Uint32Array, counts: boolean): Work<number> {
     const { contendersMax, keepsAll, memory } = this.#options;
     const contenders = new Contenders(segment, this.#uppers, this.#limit);
-    if (keepsAll) contenders.withoutVector = new IntegerList();
-    const count = yield* this.#comparison.scan(segment, documents, contenders);
-    const others = contenders.withoutVector?.copy();
-    contenders.withoutVector = undefined;
-    if (others !== undefined)
-      yield* this.#top.offerComputed(segment, others, new Float64Array(others.length).fill(Number.NaN));
+    const others = new IntegerList();
+    yield* this.#comparison.scan(segment, documents, contenders, keepsAll || counts ? others : undefined);
+    if (keepsAll)
+      yield* this.#top.offerComputed(segment, others.copy(), new Float64Array(others.length).fill(Number.NaN));
     const { length } = contenders.documents;
-    if (length === 0) return count;
-    memory.reserve(CONTENDER_BYTES * length);
-    this.#waiting.push(contenders);
-    this.#waitingCount += length;
-    yield CONTENDER_COST * length;
+    if (length > 0) {
+      memory.reserve(CONTENDER_BYTES * length);
+      this.#waiting.push(contenders);
+      this.#waitingCount += length;
+      yield CONTENDER_COST * length;
+    }
     if (this.#waitingCount >= contendersMax) yield* this.settle();
-    return count;
+    return counts ? documents.length - others.length : 0;
   }
 
   /** Computes the distances that are needed. Those of the best contenders come first, because they lower the limit. */

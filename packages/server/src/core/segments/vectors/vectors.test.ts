@@ -18,6 +18,7 @@ import {
 import { vectorKernel } from "../testing/kernel.ts";
 import { cold, run } from "../testing/work.ts";
 import { DISTANCES } from "./distance.ts";
+import { Selected } from "./kernel.ts";
 import { putQuantized, quantizedBytesOf, quantizedQuery } from "./quantization.ts";
 
 const [VECTORS, GROUP] = [1, 2];
@@ -226,8 +227,8 @@ test.each(TYPES)("searches among %s vectors find what a plain scan finds", (elem
 function boundsOf(spec: VectorSpec, vector: Float64Array, query: Float64Array): [number, number] {
   const block = new Uint8Array(quantizedBytesOf(spec));
   putQuantized(block, 0, spec, vector);
-  vectorKernel().bound(spec, quantizedQuery(spec, query), block, 0, block.length);
-  return [vectorKernel().bounds[0]!, vectorKernel().bounds[1]!];
+  vectorKernel().select(spec, quantizedQuery(spec, query), block, Infinity);
+  return [vectorKernel().selected[Selected.lower]!, vectorKernel().selected[Selected.upper]!];
 }
 
 test.each(METRICS)("the bounds of %s enclose the computed distance", (metric) => {
