@@ -11,6 +11,7 @@ import { Data } from "./data/data.tsx";
 import { Events } from "./events/events.tsx";
 import { NoStatus } from "./no-status.tsx";
 import { healthOf, Overview } from "./overview/overview.tsx";
+import { Indexes } from "./search/indexes.tsx";
 import { Terminal } from "./terminal/terminal.tsx";
 
 const STATUS_POLL_MS = 1_000;
@@ -20,8 +21,10 @@ const VIEWS: ReadonlyMap<string, string> = new Map([
   ["activity", "Activity"],
   ["events", "Events"],
   ["data", "Data"],
+  ["search", "Search"],
   ["commands", "Command line"],
 ]);
+const COMMAND_VIEWS = ["data", "search", "commands"];
 
 /** A new leader takes a few seconds to measure its shard. Until then the previous size is shown. */
 function withKnownSizes(view: ClusterView, previous: ClusterView | undefined): ClusterView {
@@ -49,8 +52,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
   }, [view]);
   const health =
     error === undefined ? cluster && healthOf(cluster) : ({ tone: "critical", word: "No status" } as const);
-  const refusal =
-    session.refusals[view === "data" || view === "commands" ? "commands" : view === "events" ? view : "status"];
+  const refusal = session.refusals[COMMAND_VIEWS.includes(view) ? "commands" : view === "events" ? view : "status"];
   return (
     <>
       <header class="top">
@@ -86,6 +88,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
         {view === "data" && refusal === undefined && (
           <Data cluster={cluster} parameters={route.parameters} isDown={error !== undefined || cluster?.ok === false} />
         )}
+        {view === "search" && refusal === undefined && <Indexes parameters={route.parameters} />}
         {session.refusals.commands === undefined && <Terminal isShown={view === "commands"} />}
       </main>
     </>

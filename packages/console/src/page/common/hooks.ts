@@ -124,3 +124,7 @@ export function useRoute(): { readonly view: string; readonly parameters: URLSea
 /** `key` is in escaped form. */
 export const linkToKey = (database: number, key?: string): string =>
   `#/data?${new URLSearchParams({ db: `${database}`, ...(key !== undefined && { key }) })}`;
+
+/** `index` is in escaped form. */
+export const linkToIndex = (index: string, query = ""): string =>
+  `#/search?${new URLSearchParams({ index, ...(query !== "" && { query }) })}`;
