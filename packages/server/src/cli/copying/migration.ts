@@ -125,15 +125,22 @@ async function verify(sides: Sides, options: MigrationOptions): Promise<ExitCode
   if (hasOtherFunctions)
     report += "different: the target lacks a function library of the source, or has another version of it\n";
   if (functionsRefusal !== undefined) report += `not compared: the function libraries: ${functionsRefusal}\n`;
-  const { differing, uncompared, refusal } = found.indexes;
+  const { differing, onlyInTarget, uncompared, refusal } = found.indexes;
   if (differing.length > 0)
-    report += `different: ${countOfIndexes(differing.length)} (missing from the target, or another schema): ${namesOfIndexes(differing)}\n`;
+    report += `different: ${countOfIndexes(differing.length)} (missing from the target, or another schema or other aliases): ${namesOfIndexes(differing)}\n`;
+  if (onlyInTarget.length > 0)
+    report += `different: ${countOfIndexes(onlyInTarget.length)} (only in the target): ${namesOfIndexes(onlyInTarget)}\n`;
   for (const { name, reason } of uncompared)
     report += `not compared: the index ${describeBytes(name)}: ${sentence(reason)}\n`;
   if (refusal !== undefined) report += `not compared: the indexes: ${sentence(refusal)}\n`;
   if (isUnfinished)
     report += "The target is not ready for clients: its keys do not expire until --finish, or its import, has ended.\n";
-  const indexes = { differing: differing.map(encodeBytes), uncompared: leftOutIndexFields(uncompared), refusal };
+  const indexes = {
+    differing: differing.map(encodeBytes),
+    onlyInTarget: onlyInTarget.map(encodeBytes),
+    uncompared: leftOutIndexFields(uncompared),
+    refusal,
+  };
   const fields = {
     keys,
     differences: reasonFields(differences),

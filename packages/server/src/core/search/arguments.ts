@@ -31,8 +31,8 @@ export class Arguments {
   }
 
   /** Returns the next argument in upper case without consuming it, or "" at the end. */
-  peek(): string {
-    const arg = this.#args[this.#at];
+  peek(skipped = 0): string {
+    const arg = this.#args[this.#at + skipped];
     return arg === undefined ? "" : wordOf(arg).toUpperCase();
   }
 

@@ -115,8 +115,8 @@ function readField(input: Arguments, keyType: Schema["keyType"]): Field {
   for (;;) {
     const flag = FIELD_FLAGS[type].find((keyword) => input.take(keyword));
     if (flag !== undefined) given.add(flag);
-    else if (type === "tag" && input.take("SEPARATOR")) separator = readSeparator(input, keyType);
-    else if (type === "text" && input.take("WEIGHT")) weight = readWeight(input);
+    else if (type === "tag" && takeOption(input, "SEPARATOR")) separator = readSeparator(input, keyType);
+    else if (type === "text" && takeOption(input, "WEIGHT")) weight = readWeight(input);
     else if (type === "text" && input.take("PHONETIC")) throw unsupported("the option PHONETIC of a text field");
     else break;
   }
@@ -124,6 +124,12 @@ function readField(input: Arguments, keyType: Schema["keyType"]): Field {
   if (!given.has("SORTABLE")) given.delete("UNF");
   const flags = FIELD_FLAGS[type].filter((flag) => given.has(flag));
   return { type, identifier, name, separator, weight, ...vectorOptions, flags };
+}
+
+/** Before a type or AS, the word is the next field. FT.ALTER can add a field `weight` after a text field, also in Redis. */
+function takeOption(input: Arguments, option: string): boolean {
+  const next = input.peek(1);
+  return next !== "AS" && !Object.hasOwn(FIELD_FLAGS, next.toLowerCase()) && input.take(option);
 }
 
 /** Returns undefined for the default. */

@@ -22,6 +22,7 @@ export { numberText, parseNumber } from "./numbers.ts";
 export { parseSearchOptions, type SearchOptions } from "./options.ts";
 export { scoredWordsOf } from "./scored-words.ts";
 export { isMissingTerm } from "./terms.ts";
+export { DEFAULT_STOP_WORDS } from "./text/languages.ts";
 export { Stemmers } from "./text/stemmers.ts";
 export { upperBoundOf } from "./upper-bound.ts";
 export { TUNING_DEFAULTS } from "./vector-definition.ts";

@@ -11,7 +11,7 @@ import type { KeyedRows } from "../../core/storage/store/index.ts";
 import { sentence } from "../../remote/types.ts";
 import { type Coverage, covering, EVERY_DATABASE } from "./coverage.ts";
 import type { DeliveredKeys } from "./delivered-keys.ts";
-import type { IndexArgs } from "./index-definition.ts";
+import type { IndexArgs, IndexEntry } from "./index-definition.ts";
 import { SHARDS_AT_ONCE_MAX, SNAPSHOT_CLOSE_MS, SNAPSHOT_RENEWAL_MS } from "./limits.ts";
 import { PageLoader, type PageRef } from "./page-loader.ts";
 import { readRows } from "./read-rows.ts";
@@ -49,7 +49,7 @@ export class ClusterSnapshot {
   /** Describes the differences between replicas that no operator has acknowledged. */
   readonly mismatches: readonly string[];
   /** The definitions just before the snapshot's moment. */
-  readonly indexes: readonly IndexArgs[];
+  readonly indexes: readonly IndexEntry[];
   /** Includes keys that have expired and were not deleted yet. */
   readonly keys: number;
   readonly #store: Store;
@@ -67,7 +67,9 @@ export class ClusterSnapshot {
     this.cluster = textOf(cluster);
     this.suspended = listOf(suspended).map(Number);
     this.mismatches = listOf(mismatches).map((text) => textOf(text));
-    this.indexes = listOf(indexes).map((index) => bulksOf(listOf(index)[0]) as IndexArgs);
+    this.indexes = listOf(indexes)
+      .map(listOf)
+      .map(([args, aliases]) => ({ args: bulksOf(args) as IndexArgs, aliases: bulksOf(aliases) }));
     this.#shards = listOf(shards).map((shard) => shardOf(store, listOf(shard)));
     this.keys = this.#shards.flatMap(({ keyCounts }) => keyCounts).reduce((sum, count) => sum + count, 0);
     this.#renewal = setInterval(() => this.#renew(), SNAPSHOT_RENEWAL_MS).unref();

@@ -1,5 +1,5 @@
 import { databaseSetOf, describeDatabases, type Level } from "../../core/base/index.ts";
-import type { IndexArgs } from "./index-definition.ts";
+import type { IndexEntry } from "./index-definition.ts";
 
 /** What an export holds besides keys. */
 export interface Extras {
@@ -8,7 +8,7 @@ export interface Extras {
   /** The sources of function libraries. */
   readonly functions: readonly Uint8Array[];
   /** The definitions of search indexes, which belong to database 0. */
-  readonly indexes: readonly IndexArgs[];
+  readonly indexes: readonly IndexEntry[];
   /** Lines of ACL LIST, with one character for each byte. */
   readonly users: readonly string[];
   /** The Unix time of the cluster snapshot, if the keys come from one. */

@@ -1,10 +1,12 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { expect, test } from "vitest";
+import { DEFAULT_STOP_WORDS } from "../../core/search/index.ts";
 import { NO_EXTRAS } from "./extras.ts";
-import { definitionFromInfo, type IndexArgs, isSameDefinition } from "./index-definition.ts";
-import { readIndexes } from "./read-indexes.ts";
+import { definitionFromInfo, type IndexArgs, type IndexEntry, isSameDefinition } from "./index-definition.ts";
+import { type Ask, readIndexes } from "./read-indexes.ts";
 import { textOf } from "./replies.ts";
 import type { Store } from "./store.ts";
+import { createIndex } from "./write-indexes.ts";
 import { writeLines } from "./write-lines.ts";
 
 const words = (line: string): Buffer[] => line.split(" ").map((word) => Buffer.from(word === '""' ? "" : word));
@@ -44,6 +46,51 @@ test("the flags of valkey-search have values", () => {
   );
 });
 
+test("text, geo and vector fields come from Redis, valkey-search and Kvrocks", () => {
+  const redis = [
+    "identifier b attribute b type TEXT WEIGHT 2.5 SORTABLE NOSTEM",
+    "identifier weight attribute weight type GEO",
+    "identifier v attribute v type VECTOR algorithm HNSW data_type FLOAT16 dim 3 distance_metric IP M 4 ef_construction 200",
+  ];
+  expect(rebuilt("key_type HASH", redis)).toContain(
+    "SCHEMA b TEXT WEIGHT 2.5 NOSTEM SORTABLE weight GEO v VECTOR HNSW 8 TYPE FLOAT16 DIM 3 DISTANCE_METRIC IP M 4",
+  );
+  expect(rebuilt("key_type HASH", ["identifier v attribute v type VECTOR"])).toContain("does not show the attributes");
+
+  const index = [
+    ...words("capacity 9 dimensions 3 distance_metric L2 size 0 data_type FLOAT32 algorithm"),
+    words("name FLAT block_size 1024"),
+  ];
+  const properties = words(
+    "algorithm HNSW vector_type FLOAT64 dim 3 distance_metric L2 m 16 ef_runtime 20 epsilon 0.01",
+  );
+  const fields = [
+    [...words("identifier v attribute v type VECTOR index"), index],
+    [...words("identifier k type vector properties"), properties],
+    words("identifier b attribute b type TEXT WITH_SUFFIX_TRIE 0 NO_STEM 1 WEIGHT 1"),
+  ];
+  const withItems = (...items: RespValue[]): string => rebuilt("key_type HASH", [], "attributes", fields, ...items);
+  expect(withItems("stop_words", DEFAULT_STOP_WORDS.toReversed(), "with_offsets", "1", "min_stem_size", 4)).toBe(
+    "i ON HASH PREFIX 2 a: b: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2 " +
+      "k VECTOR HNSW 8 TYPE FLOAT64 DIM 3 DISTANCE_METRIC L2 EF_RUNTIME 20 b TEXT NOSTEM",
+  );
+  expect(withItems("stop_words", ["x"], "with_offsets", "0")).toContain("NOOFFSETS STOPWORDS 1 x SCHEMA");
+  expect(withItems("stop_words", [], "punctuation", ".")).toBe('the option "PUNCTUATION" is not supported');
+  expect(withItems("stop_words", [], "min_stem_size", 2)).toBe('the option "MINSTEMSIZE" is not supported');
+});
+
+test("an index that FT.INFO fails to show is not replaced", async () => {
+  for (const info of [new RespError("TRYAGAIN later"), ["novel"]]) {
+    const sent: string[] = [];
+    const ask: Ask = async ([name]) => {
+      sent.push(textOf(name));
+      return name === "FT.INFO" ? info : name === "FT.CREATE" ? new RespError("Index already exists") : [];
+    };
+    expect(await createIndex(ask, argsOf("i SCHEMA t TAG"), true)).toBeInstanceOf(RespError);
+    expect(sent).toEqual(["FT._LIST", "FT.CREATE", "FT.INFO"]);
+  }
+});
+
 test("simple strings keep their bytes, unless those are not UTF-8", () => {
   const withPrefix = (prefix: RespValue): IndexArgs | string => {
     const attribute = "identifier 名 attribute größe type TAG SEPARATOR , CASESENSITIVE 0 size 0".split(" ");
@@ -75,8 +122,12 @@ test("Kvrocks has other names", () => {
 });
 
 test.each([
-  ["key_type HASH", "identifier b attribute b type TEXT WEIGHT 1", "the type TEXT of the field `b`"],
-  ["key_type HASH", "identifier v attribute v type VECTOR algorithm FLAT dim 3", "the type VECTOR of the field `v`"],
+  ["key_type HASH", "identifier s attribute s type GEOSHAPE coord_system FLAT", "the type GEOSHAPE of the field `s`"],
+  [
+    "key_type HASH",
+    "identifier v attribute v type VECTOR algorithm SVS-VAMANA dim 3",
+    "the vector algorithm SVS-VAMANA",
+  ],
   ["key_type HASH filter @n>1", "identifier n attribute n type NUMERIC", "the option FILTER of FT.CREATE"],
   ["key_type HASH score_field rank", "identifier n attribute n type NUMERIC", "the option SCORE_FIELD of FT.CREATE"],
   ["key_type HASH novelty 1", "identifier n attribute n type NUMERIC", 'the option "novelty"'],
@@ -93,13 +144,16 @@ test("a reply without prefixes does not become an index of all keys", () => {
 test("definitions are compared by their meaning", () => {
   const same = (line: string): boolean => isSameDefinition(argsOf("i SCHEMA t TAG"), argsOf(line));
   expect(isSameDefinition(argsOf("i SCHEMA t TAG u TAG"), argsOf("i SCHEMA u TAG t TAG"))).toBe(true);
+  const vector = (more: string): IndexArgs =>
+    argsOf(`i SCHEMA v VECTOR HNSW 8 TYPE INT8 DIM 2 DISTANCE_METRIC L2 ${more}`);
+  expect(isSameDefinition(vector("EF_RUNTIME 50"), vector("M 16"))).toBe(true);
   expect(same("i ON HASH LANGUAGE english SCORE 1.0 SCHEMA t AS t tag SEPARATOR ,")).toBe(true);
   for (const line of ["j SCHEMA t TAG", "i SCHEMA t TAG CASESENSITIVE", "i PREFIX 1 a SCHEMA t TAG", "i SCHEMA t TEXT"])
     expect(same(line), line).toBe(false);
 });
 
 test("only an export with indexes has a section of version 6, which precedes the keys and has none of them", async () => {
-  const linesWith = async (indexes: readonly IndexArgs[]): Promise<unknown[]> => {
+  const linesWith = async (indexes: readonly IndexEntry[]): Promise<unknown[]> => {
     let text = "";
     const write = async (bytes: string | Uint8Array): Promise<void> => {
       text += Buffer.from(bytes).toString();
@@ -113,6 +167,15 @@ test("only an export with indexes has a section of version 6, which precedes the
   };
   const keys = [{ version: 1 }, { key: "k" }, { keys: 1 }];
   expect(await linesWith([])).toMatchObject(keys);
-  const section = [{ version: 6 }, { index: ["i", "SCHEMA", "t", "TAG"] }, { keys: 0, continues: true }];
-  expect(await linesWith([argsOf("i SCHEMA t TAG")])).toMatchObject([{ version: 1 }, { keys: 0 }, ...section, ...keys]);
+  const section = [
+    { version: 6 },
+    { index: ["i", "SCHEMA", "t", "TAG"], aliases: ["a"] },
+    { keys: 0, continues: true },
+  ];
+  expect(await linesWith([{ args: argsOf("i SCHEMA t TAG"), aliases: words("a") }])).toMatchObject([
+    { version: 1 },
+    { keys: 0 },
+    ...section,
+    ...keys,
+  ]);
 });

@@ -3,12 +3,20 @@
 import { isDeepStrictEqual } from "node:util";
 import type { RespValue } from "@sherd/client";
 import { latin1Bytes } from "../../core/base/index.ts";
-import { type IndexDefinition, parseDefinition, SearchError } from "../../core/search/index.ts";
+import { DEFAULT_STOP_WORDS, type IndexDefinition, parseDefinition, SearchError } from "../../core/search/index.ts";
 import { describeBytes, escapeUnprintable } from "../../remote/types.ts";
 import { type Fields, fieldsOf, listOf, textOf } from "./replies.ts";
 
 /** The arguments of FT.CREATE, starting with the index's name. */
 export type IndexArgs = readonly [name: Uint8Array, ...rest: Uint8Array[]];
+
+/** All that is transferred of an index. */
+export interface IndexEntry {
+  readonly args: IndexArgs;
+  readonly aliases: readonly Uint8Array[];
+}
+
+export const nameOfIndex = ({ args: [name] }: IndexEntry): Uint8Array => name;
 
 /** Returns the reason if sherd would refuse the definition. */
 function parse(args: readonly Uint8Array[]): IndexDefinition | string {
@@ -31,18 +39,32 @@ export function coveredKeyOf(args: IndexArgs): Uint8Array | undefined {
   return typeof parsed === "string" ? undefined : latin1Bytes(parsed.schema.prefixes[0] ?? "");
 }
 
-/** Some servers do not show the default language, or list the fields in another order. */
+/** Some servers do not show the default language or the tuning of vectors, or have another order in their lists. */
 function comparable(args: IndexArgs): unknown {
   const parsed = parse(args);
   if (typeof parsed === "string") return args.map(textOf);
-  const { language = "english", fields } = parsed.schema;
-  return { ...parsed.schema, id: parsed.name, language, fields: new Map(fields.map((field) => [field.name, field])) };
+  const { language = "english", stopWords = DEFAULT_STOP_WORDS, fields } = parsed.schema;
+  const byName = new Map(fields.map((field) => [field.name, { ...field, algorithm: field.algorithm?.name }]));
+  return { ...parsed.schema, id: parsed.name, language, stopWords: new Set(stopWords), fields: byName };
 }
 
 export const isSameDefinition = (one: IndexArgs, other: IndexArgs): boolean =>
   isDeepStrictEqual(comparable(one), comparable(other));
 
-const UNKNOWN_FORM = "the reply of FT.INFO has an unknown form";
+/** Returns the arguments with which FT.ALTER turns the old definition into the new one, if it can. */
+export function addedFields(old: IndexArgs, args: IndexArgs): Uint8Array[] | undefined {
+  const [before, after] = [parse(old), parse(args)];
+  if (typeof before === "string" || typeof after === "string") return undefined;
+  const { length } = before.args;
+  const { fields } = before.schema;
+  const isExtended =
+    after.schema.fields.length > fields.length &&
+    isDeepStrictEqual(after.schema.fields.slice(0, fields.length), fields) &&
+    isDeepStrictEqual(after.args.slice(0, length), before.args);
+  return isExtended ? after.args.slice(length) : undefined;
+}
+
+export const UNKNOWN_FORM = "the reply of FT.INFO has an unknown form";
 
 /** The search modules send names, prefixes and paths as simple strings, which the client has decoded as UTF-8. */
 export const withBulkStrings = (reply: RespValue): RespValue =>
@@ -62,8 +84,52 @@ const INDEX_OPTIONS: ReadonlyMap<string, readonly [option: string, ...defaults: 
 ]);
 /** The last one only tunes Redis' own data structures. */
 const OTHER_ITEMS = ["key_type", "prefixes", "indexes_all"];
-const FIELD_FLAGS = ["CASESENSITIVE", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", "SORTABLE", "UNF", "NOINDEX"];
-const FIELD_VALUES = ["IDENTIFIER", "ATTRIBUTE", "TYPE", "SEPARATOR", "SIZE", "USER_INDEXED_MEMORY"];
+const FIELD_FLAGS = [
+  "NOSTEM",
+  "CASESENSITIVE",
+  "WITHSUFFIXTRIE",
+  "INDEXEMPTY",
+  "INDEXMISSING",
+  "SORTABLE",
+  "UNF",
+  "NOINDEX",
+];
+const VECTOR_ATTRIBUTES = [
+  "DATA_TYPE",
+  "DIM",
+  "DISTANCE_METRIC",
+  "M",
+  "EF_CONSTRUCTION",
+  "EF_RUNTIME",
+  "EPSILON",
+  "INITIAL_CAP",
+  "BLOCK_SIZE",
+];
+/** The last three are statistics. */
+const FIELD_VALUES = [
+  "IDENTIFIER",
+  "ATTRIBUTE",
+  "TYPE",
+  "SEPARATOR",
+  "WEIGHT",
+  "PHONETIC",
+  "ALGORITHM",
+  ...VECTOR_ATTRIBUTES,
+  "SIZE",
+  "CAPACITY",
+  "USER_INDEXED_MEMORY",
+];
+/** The names that valkey-search and Kvrocks have in place of Redis'. */
+const FIELD_SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ["CASE_SENSITIVE", "CASESENSITIVE"],
+  ["NO_STEM", "NOSTEM"],
+  ["WITH_SUFFIX_TRIE", "WITHSUFFIXTRIE"],
+  ["DIMENSIONS", "DIM"],
+  ["VECTOR_TYPE", "DATA_TYPE"],
+]);
+/** What valkey-search shows unless FT.CREATE has changed how it finds words and stems. */
+const VALKEY_PUNCTUATION = ",.<>{}[]\"':;!@#$%^&*()-+=~/\\|?";
+const VALKEY_MIN_STEM_SIZE = "4";
 
 const counted = (option: string, values: readonly RespValue[]): string[] => [
   option,
@@ -83,34 +149,66 @@ function optionWords(info: Fields, definition: Fields, unknown: string[]): strin
   const language = textOf(info.get("language"));
   if (language !== "" && language !== "english") words.push("LANGUAGE", language);
   if (info.has("stopwords_list")) words.push(...counted("STOPWORDS", listOf(info.get("stopwords_list"))));
-  return [...words, ...listOf(info.get("index_options")).map(textOf)];
+  return [...words, ...valkeyTextWords(info, unknown), ...listOf(info.get("index_options")).map(textOf)];
+}
+
+/** valkey-search has these items if the index has a text field. */
+function valkeyTextWords(info: Fields, unknown: string[]): string[] {
+  if (!info.has("stop_words")) return [];
+  const isSameSet = (one: Iterable<string>, other: Iterable<string>): boolean =>
+    isDeepStrictEqual(new Set(one), new Set(other));
+  // Other languages have other defaults.
+  const punctuation = textOf(info.get("language") ?? "english") === "english" ? info.get("punctuation") : undefined;
+  if (punctuation !== undefined && !isSameSet(textOf(punctuation), VALKEY_PUNCTUATION)) unknown.push("PUNCTUATION");
+  if (textOf(info.get("min_stem_size") ?? VALKEY_MIN_STEM_SIZE) !== VALKEY_MIN_STEM_SIZE) unknown.push("MINSTEMSIZE");
+  const stopWords = listOf(info.get("stop_words"));
+  return [
+    ...(isSameSet(stopWords.map(textOf), DEFAULT_STOP_WORDS) ? [] : counted("STOPWORDS", stopWords)),
+    ...(textOf(info.get("with_offsets")) === "0" ? ["NOOFFSETS"] : []),
+  ];
+}
+
+function vectorWords(values: ReadonlyMap<string, string>): string[] {
+  const attributes = VECTOR_ATTRIBUTES.flatMap((name) => {
+    const value = values.get(name);
+    return value === undefined ? [] : [name === "DATA_TYPE" ? "TYPE" : name, value];
+  });
+  return counted(values.get("ALGORITHM") ?? "", attributes);
 }
 
 /**
  * Redis lists the flags that are set, and valkey-search lists each flag with 0 or 1. So does Kvrocks, in lower case and
- * in a nested list.
+ * in a nested list. valkey-search nests the attributes of a vector in `index`, and those of its algorithm once more.
  */
 function fieldWords(attribute: RespValue, unknown: string[]): string[] {
-  const items = listOf(attribute).flat().map(textOf);
+  const items = listOf(attribute).flat().flat().map(textOf);
   const [values, flags] = [new Map<string, string>(), [] as string[]];
   for (let item = items.shift(); item !== undefined; item = items.shift()) {
-    const name = item.toUpperCase().replace("CASE_", "CASE");
+    const name = FIELD_SYNONYMS.get(item.toUpperCase()) ?? item.toUpperCase();
+    if (name === "ALGORITHM" && items[0] === "name") items.shift();
     if (FIELD_VALUES.includes(name)) values.set(name, items.shift() ?? "");
     else if (FIELD_FLAGS.includes(name)) {
       const isSet = /^[01]$/.test(items[0] ?? "") ? items.shift() === "1" : true;
       if (isSet) flags.push(name);
-    } else if (name !== "PROPERTIES") unknown.push(item);
+    } else if (name !== "PROPERTIES" && name !== "INDEX") unknown.push(item);
   }
-  const [identifier, separator] = [values.get("IDENTIFIER") ?? "", values.get("SEPARATOR")];
+  const identifier = values.get("IDENTIFIER") ?? "";
   return [
     identifier,
     "AS",
     values.get("ATTRIBUTE") ?? identifier,
     values.get("TYPE") ?? "",
-    ...(separator === undefined ? [] : ["SEPARATOR", separator]),
+    ...(values.has("ALGORITHM") ? vectorWords(values) : []),
+    ...["SEPARATOR", "WEIGHT", "PHONETIC"].flatMap((name) =>
+      values.has(name) ? [name, values.get(name) as string] : [],
+    ),
     ...flags,
   ];
 }
+
+/** Old versions of Redis Stack show nothing after the type. */
+const isBareVector = (attribute: RespValue): boolean =>
+  listOf(attribute).slice(-2).map(textOf).join(" ") === "type VECTOR";
 
 /**
  * Returns the canonical definition, or the reason why sherd cannot create the index. An unknown option is such a reason,
@@ -126,6 +224,7 @@ export function definitionFromInfo(name: Uint8Array, reply: RespValue): IndexArg
     info.get("attributes") ?? info.get("fields"),
   ];
   if (!Array.isArray(definition.get("prefixes")) || !Array.isArray(attributes)) return UNKNOWN_FORM;
+  if (listOf(attributes).some(isBareVector)) return "FT.INFO does not show the attributes of a vector field";
   const unknown: string[] = [];
   const words = [
     ...optionWords(info, definition, unknown),

@@ -21,7 +21,9 @@ export function warningsOfIndexes({ refused }: StoredIndexes, unread: UnreadInde
       `if the source has indexes, they are left out, because FT._LIST has failed: ${sentence(unread.refusal)}`,
     );
   if (unread.mayHaveAliases === true)
-    lines.push("if the source's indexes have aliases or synonyms, those are left out, because it does not list them.");
+    lines.push(
+      "if the source's indexes have aliases or synonyms, those are left out, because it does not list them. Add aliases with FT.ALIASADD.",
+    );
   return lines.map((line) => `warning: ${line}\n`).join("");
 }
 

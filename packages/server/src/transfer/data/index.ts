@@ -50,7 +50,8 @@ export { describeSuspension, type Extras, NO_EXTRAS, type Origin } from "./extra
 export { fileError, namingFile, STANDARD } from "./file-errors.ts";
 export { filesAt, openReadStream } from "./files/index.ts";
 export { describeFunctions, readFunctions, type StoredFunctions, storeFunctions } from "./functions.ts";
-export { type IndexArgs, isSameDefinition, whyIndexRefused } from "./index-definition.ts";
+export { deleteAlias, indexBehind, updateAlias } from "./index-aliases.ts";
+export { type IndexArgs, type IndexEntry, isSameDefinition, nameOfIndex, whyIndexRefused } from "./index-definition.ts";
 export {
   countOfIndexes,
   describeIndexes,
@@ -70,11 +71,14 @@ export { type ExportHandlers, type ExportSummary, originOf, readInput } from "./
 export {
   type Ask,
   type FoundIndexes,
+  isUnknownIndex,
   type LeftOutIndex,
   listIndexes,
   NO_INDEXES,
   ONLY_DATABASE_0,
+  readIndex,
   readIndexes,
+  serversOf,
   type UnreadIndexes,
 } from "./read-indexes.ts";
 export { readRows, type StoredKey } from "./read-rows.ts";
@@ -138,6 +142,7 @@ export {
   createIndex,
   describeIndexRefusal,
   dropIndex,
+  hasField,
   IndexWriter,
   NO_STORED_INDEXES,
   type StoredIndexes,

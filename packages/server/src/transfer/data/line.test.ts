@@ -103,6 +103,7 @@ test.each([
   ['{"name":"x"}', 'it has none of "format", "key"'],
   ['{"format":"rdb","version":1}', 'the format is "rdb", not "sherd-export"'],
   ['{"format":"sherd-export","version":7}', "the format's version is 7; this sherd reads versions 1 to 6"],
+  ['{"index":["orders"],"aliases":"a"}', '"aliases" must be an array of names'],
   ['{"index":"orders"}', '"index" must be an array with the arguments of FT.CREATE'],
   ['{"index":["orders",1]}', 'an element of "index" is 1'],
   ['{"format":"sherd-export","version":2,"database":16}', '"database" is 16, but must be 0 to 15'],

@@ -1,8 +1,9 @@
 import { DATABASES, ELEMENT_BYTES_MAX, KEY_BYTES_MAX } from "../../core/base/index.ts";
 import type { ValueType } from "../../core/rdb/index.ts";
+import { NAME_BYTES_MAX } from "../../core/search/index.ts";
 import { escapeUnprintable } from "../../remote/types.ts";
 import type { Origin } from "./extras.ts";
-import type { IndexArgs } from "./index-definition.ts";
+import type { IndexEntry } from "./index-definition.ts";
 import { type Decode, decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
 import type { LeftOut, LeftOutKey } from "./record.ts";
@@ -66,7 +67,7 @@ export type Line =
     }
   | { readonly kind: "left-out"; readonly key: LeftOutKey }
   | { readonly kind: "script" | "function"; readonly text: Uint8Array }
-  | { readonly kind: "index"; readonly args: IndexArgs }
+  | { readonly kind: "index"; readonly index: IndexEntry }
   | { readonly kind: "user"; readonly text: string }
   | {
       readonly kind: "footer";
@@ -105,7 +106,8 @@ export function footerLine(keys: number, leftOut: LeftOut, continues = false): s
 
 export const scriptLine = (text: Uint8Array): string => lineOf({ script: encodeBytes(text) });
 export const functionLine = (code: Uint8Array): string => lineOf({ function: encodeBytes(code) });
-export const indexLine = (args: IndexArgs): string => lineOf({ index: args.map(encodeBytes) });
+export const indexLine = ({ args, aliases }: IndexEntry): string =>
+  lineOf({ index: args.map(encodeBytes), ...(aliases.length > 0 && { aliases: aliases.map(encodeBytes) }) });
 export const userLine = (rules: string): string => lineOf({ user: encodeBytes(Buffer.from(rules, "latin1")) });
 
 /** A key that is too long is named by its beginning. */
@@ -180,11 +182,13 @@ function parseChunk(fields: Fields, decode: Decode): Line {
   };
 }
 
-function parseIndex({ index }: Fields): Line {
+function parseIndex({ index, aliases = [] }: Fields): Line {
   const words: readonly unknown[] = Array.isArray(index) ? index : [];
   const [name, ...rest] = words.map((word) => decodeBytes(word, UNSPLIT_STRING_BYTES_MAX, 'an element of "index"'));
   if (name === undefined) throw new InvalidLine('"index" must be an array with the arguments of FT.CREATE');
-  return { kind: "index", args: [name, ...rest] };
+  if (!Array.isArray(aliases)) throw new InvalidLine('"aliases" must be an array of names');
+  const names = aliases.map((alias: unknown) => decodeBytes(alias, NAME_BYTES_MAX, 'an element of "aliases"'));
+  return { kind: "index", index: { args: [name, ...rest], aliases: names } };
 }
 
 function parseUser({ user }: Fields): Line {

@@ -1,7 +1,7 @@
 import { SherdError, STRING_BYTES_MAX } from "../../core/base/index.ts";
 import type { Extras, Origin } from "./extras.ts";
 import { holesOf } from "./holes.ts";
-import type { IndexArgs } from "./index-definition.ts";
+import type { IndexEntry } from "./index-definition.ts";
 import { type Input, openInput } from "./input.ts";
 import { checkBytes, type Decode, decodeBytes, InvalidLine } from "./json-bytes.ts";
 import { UNSPLIT_STRING_BYTES_MAX } from "./limits.ts";
@@ -135,7 +135,7 @@ class SectionParser {
   readonly leftOut: LeftOut = new LeftOut();
   /** What has been assembled and not taken yet. */
   readonly records: DataRecord[] = [];
-  #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; indexes: IndexArgs[]; users: string[] } | undefined;
+  #extras: { scripts: Uint8Array[]; functions: Uint8Array[]; indexes: IndexEntry[]; users: string[] } | undefined;
   readonly #assembles: boolean;
   readonly #checks: LineChecks | undefined;
   #keysBeforeSection = 0;
@@ -174,8 +174,8 @@ class SectionParser {
   #addExtra(line: Extract<Line, { kind: "script" | "function" | "index" | "user" }>): void {
     this.#extras ??= { scripts: [], functions: [], indexes: [], users: [] };
     if (line.kind === "index") {
-      this.#checks?.index(line.args);
-      this.#extras.indexes.push(line.args);
+      this.#checks?.index(line.index.args);
+      this.#extras.indexes.push(line.index);
     } else if (line.kind === "user") {
       this.#checks?.user(line.text);
       this.#extras.users.push(line.text);

@@ -1,7 +1,7 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { databasesToRead } from "./databases.ts";
-import { definitionFromInfo, type IndexArgs, withBulkStrings } from "./index-definition.ts";
-import { type Command, confirmingRefusal, isUnknownCommand, textOf } from "./replies.ts";
+import { definitionFromInfo, type IndexEntry, UNKNOWN_FORM, withBulkStrings } from "./index-definition.ts";
+import { bulksOf, type Command, confirmingRefusal, fieldsOf, isUnknownCommand, textOf } from "./replies.ts";
 import { keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
@@ -11,6 +11,8 @@ export type Ask = (command: Command) => Promise<RespValue>;
 export interface LeftOutIndex {
   readonly name: Uint8Array;
   readonly reason: string;
+  /** FT.INFO has failed, so nothing is known about the definition. */
+  readonly isUnread?: true;
 }
 
 /** What is known about a source's indexes, apart from the definitions that can be transferred. */
@@ -23,7 +25,7 @@ export interface UnreadIndexes {
 }
 
 export interface FoundIndexes extends UnreadIndexes {
-  readonly definitions: readonly IndexArgs[];
+  readonly definitions: readonly IndexEntry[];
   /** The server has no search, or its upgrade is not finished. */
   readonly lacksSearch?: boolean;
 }
@@ -50,11 +52,23 @@ export async function listIndexes(ask: Ask): Promise<Uint8Array[] | RespError> {
   return reply instanceof RespError ? reply : new RespError("ERR the reply of FT._LIST is not a list");
 }
 
-/** Returns undefined if there is no such index, and a reason if its definition is unreadable or unsupported. */
-export async function readIndex(ask: Ask, name: Uint8Array): Promise<IndexArgs | string | undefined> {
+/** Returns undefined if a reply of FT.INFO has no name, or has lost some of its bytes. */
+export function indexNameIn(reply: RespValue): string | undefined {
+  const name = fieldsOf(reply).get("index_name");
+  if (name === undefined || (typeof name === "string" && name.includes("\uFFFD"))) return undefined;
+  return textOf(withBulkStrings(name));
+}
+
+/**
+ * Returns undefined if there is no such index, the reason if its definition is unsupported, and an error if the server
+ * does not show it. For an alias, the result has the name of the index.
+ */
+export async function readIndex(ask: Ask, name: Uint8Array): Promise<IndexEntry | string | RespError | undefined> {
   const reply = await ask(["FT.INFO", name]);
-  if (!(reply instanceof RespError)) return definitionFromInfo(name, reply);
-  return isUnknownIndex(reply) ? undefined : reply.message;
+  if (reply instanceof RespError) return isUnknownIndex(reply) ? undefined : reply;
+  const args = definitionFromInfo(Buffer.from(indexNameIn(reply) ?? textOf(name), "latin1"), reply);
+  if (typeof args === "string") return args === UNKNOWN_FORM ? new RespError(args) : args;
+  return { args, aliases: bulksOf(fieldsOf(reply).get("aliases") ?? []) };
 }
 
 /**
@@ -65,7 +79,7 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
   const { isValkey, kind } = store.topology;
   // Only valkey-search has indexes in other databases. Redis would list those of database 0 there.
   if (store.database !== 0 && !isValkey) return NO_INDEXES;
-  const [definitions, leftOut, seen]: [IndexArgs[], LeftOutIndex[], Set<string>] = [[], [], new Set()];
+  const [definitions, leftOut, seen]: [IndexEntry[], LeftOutIndex[], Set<string>] = [[], [], new Set()];
   for (const ask of servers) {
     const names = await listIndexes(ask);
     if (names instanceof RespError)
@@ -73,7 +87,8 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
     for (const name of names.filter((one) => !seen.has(textOf(one)))) {
       seen.add(textOf(name));
       const found = store.database === 0 ? ((await readIndex(ask, name)) ?? NOT_FOUND) : ONLY_DATABASE_0;
-      if (typeof found === "string") leftOut.push({ name, reason: found });
+      if (found instanceof RespError) leftOut.push({ name, reason: found.message, isUnread: true });
+      else if (typeof found === "string") leftOut.push({ name, reason: found });
       else definitions.push(found);
     }
   }

@@ -109,7 +109,7 @@ class SectionWriter implements Sink {
   #newIndexLines(): string {
     const added = this.#extras.indexes.slice(this.#writtenIndexes);
     this.#writtenIndexes += added.length;
-    return added.map((args) => this.#enter(VERSION.indexes, 0) + indexLine(args)).join("");
+    return added.map((index) => this.#enter(VERSION.indexes, 0) + indexLine(index)).join("");
   }
 
   async end(): Promise<void> {

@@ -8,7 +8,7 @@ import type { SourceSummary, TransferSource } from "./types.ts";
 export type SnapshotUse = "always" | "if-possible" | "never";
 
 /** Gives the sink the indexes, once and before any key. Without those of a snapshot, it asks the store. */
-type SendIndexes = (definitions?: readonly data.IndexArgs[]) => Promise<void>;
+type SendIndexes = (definitions?: readonly data.IndexEntry[]) => Promise<void>;
 
 /**
  * The contents of a store, or of the database that its address names, for a sink that cannot start again. It reads a

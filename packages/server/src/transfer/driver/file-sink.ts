@@ -20,7 +20,7 @@ export const fileSink =
         );
     };
     const { keys, leftOut, ...names } = await data.writeExport(path, fillCompletely, { ...options, extras });
-    const indexes = extras.indexes.map(([name]) => name);
+    const indexes = extras.indexes.map(data.nameOfIndex);
     const refused = indexes.map((name) => ({ name, reason: "an RDB file cannot hold its definition" }));
     return {
       ...names,

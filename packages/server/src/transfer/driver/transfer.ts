@@ -1,7 +1,7 @@
 import type { Progress } from "../../terminal/progress.ts";
 import {
   type Extras,
-  type IndexArgs,
+  type IndexEntry,
   LeftOut,
   type LineChecks,
   NO_INDEXES,
@@ -36,13 +36,13 @@ export async function transfer(
 ): Promise<TransferReport> {
   const filter = new KeyFilter(selection);
   const [scripts, functions, users]: [Uint8Array[], Uint8Array[], string[]] = [[], [], []];
-  const indexes: IndexArgs[] = [];
+  const indexes: IndexEntry[] = [];
   let [done, foundUsers, foundIndexes] = [0, 0, 0];
   const addExtras = (more: Partial<Extras>): void => {
     foundUsers += more.users?.length ?? 0;
     if (selection.users === true) for (const user of more.users ?? []) users.push(user);
     foundIndexes += more.indexes?.length ?? 0;
-    if (hasIndexes(selection)) for (const args of more.indexes ?? []) indexes.push(args);
+    if (hasIndexes(selection)) for (const index of more.indexes ?? []) indexes.push(index);
     if (isPartial(selection)) return;
     for (const text of more.scripts ?? []) scripts.push(text);
     for (const text of more.functions ?? []) functions.push(text);

@@ -3,16 +3,22 @@
  * for its current ones. The stream repeats all changes since the snapshot, which leads to the same definitions.
  */
 
-import { ClientError } from "@sherd/client";
+import { isDeepStrictEqual } from "node:util";
+import { ClientError, RespError } from "@sherd/client";
 import {
   type FoundIndexes,
+  type IndexEntry,
   IndexWriter,
+  indexBehind,
   isSameDefinition,
   type LeftOutIndex,
   NO_INDEXES,
+  nameOfIndex,
+  ONLY_DATABASE_0,
   readIndexes,
   type Store,
   type StoredIndexes,
+  serversOf,
   textOf,
 } from "../data/index.ts";
 
@@ -40,26 +46,61 @@ export async function copyIndexes(source: Store, target: Store, when: "load" | "
 }
 
 export interface ComparedIndexes {
-  /** The source's indexes that the target lacks, or has with another schema. */
+  /** The source's indexes that the target lacks, or has with another schema or other aliases. */
   readonly differing: readonly Uint8Array[];
+  readonly onlyInTarget: readonly Uint8Array[];
   readonly uncompared: readonly LeftOutIndex[];
   /** Why the source has not listed its indexes, if it has not. */
   readonly refusal: string | undefined;
 }
 
+/** Only sherd lists its aliases, so another target is asked for each, and another source may have more. */
+async function hasSameAliases(
+  source: Store,
+  target: Store,
+  wanted: IndexEntry,
+  found: IndexEntry,
+): Promise<boolean | RespError> {
+  if (source.topology.kind !== "sherd") return true;
+  if (target.topology.kind === "sherd") return isDeepStrictEqual(wanted.aliases.map(textOf), found.aliases.map(textOf));
+  for (const ask of serversOf(target)) {
+    for (const alias of wanted.aliases) {
+      const name = await indexBehind(ask, alias);
+      if (name !== textOf(nameOfIndex(wanted))) return name instanceof RespError && name;
+    }
+  }
+  return true;
+}
+
+const namesIn = ({ definitions, leftOut }: FoundIndexes): Uint8Array[] => [
+  ...definitions.map(nameOfIndex),
+  ...leftOut.filter(({ reason }) => reason !== ONLY_DATABASE_0).map(({ name }) => name),
+];
+
 export async function compareIndexes(source: Store, target: Store): Promise<ComparedIndexes> {
-  const { definitions, leftOut, refusal } = await readIndexes(source);
-  const found = definitions.length === 0 ? NO_INDEXES : await readIndexes(target);
+  const [wanted, found] = [await readIndexes(source), await readIndexes(target)];
+  const { definitions, leftOut, refusal } = wanted;
+  const known = new Set(namesIn(wanted).map(textOf));
+  const onlyInTarget = refusal === undefined ? namesIn(found).filter((name) => !known.has(textOf(name))) : [];
   const hasNoSearch = found.lacksSearch === true || target.database !== 0;
   // Another server's keys may well be copied to a target without search, so only sherd's indexes count as missing there.
-  const reason =
+  const whyUnlisted =
     hasNoSearch && source.topology.kind !== "sherd" ? "the target has no search in this database" : found.refusal;
-  if (reason !== undefined)
-    return { differing: [], uncompared: [...leftOut, ...definitions.map(([name]) => ({ name, reason }))], refusal };
-  const byName = new Map(found.definitions.map((args) => [textOf(args[0]), args]));
-  const differing = definitions.filter((args) => {
-    const other = byName.get(textOf(args[0]));
-    return other === undefined || !isSameDefinition(args, other);
-  });
-  return { differing: differing.map(([name]) => name), uncompared: leftOut, refusal };
+  const byName = new Map(found.definitions.map((index) => [textOf(nameOfIndex(index)), index]));
+  const unread = new Map(
+    found.leftOut.filter(({ isUnread }) => isUnread).map(({ name, reason }) => [textOf(name), reason]),
+  );
+  const [differing, uncompared]: [Uint8Array[], LeftOutIndex[]] = [[], [...leftOut]];
+  for (const index of definitions) {
+    const name = nameOfIndex(index);
+    const other = byName.get(textOf(name));
+    const isSame =
+      other !== undefined &&
+      isSameDefinition(index.args, other.args) &&
+      (await hasSameAliases(source, target, index, other));
+    const reason = isSame instanceof RespError ? isSame.message : (whyUnlisted ?? unread.get(textOf(name)));
+    if (reason !== undefined) uncompared.push({ name, reason });
+    else if (isSame === false) differing.push(name);
+  }
+  return { differing, onlyInTarget, uncompared, refusal };
 }

@@ -3,20 +3,12 @@ import { SherdError } from "../../core/base/index.ts";
 import type { RdbTarget } from "../../core/rdb/index.ts";
 import { describeBytes, sentence } from "../../remote/types.ts";
 import { countOf } from "../../terminal/output.ts";
-import {
-  type Ask,
-  createIndex,
-  describeIndexRefusal,
-  dropIndex,
-  firstError,
-  INDEXES_BUILDING,
-  listOf,
-  type Store,
-} from "../data/index.ts";
+import { type Ask, describeIndexRefusal, firstError, INDEXES_BUILDING, listOf, type Store } from "../data/index.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import type { Checkpoint, CheckpointKey } from "./checkpoint.ts";
 import { editCostsOf } from "./edit-costs.ts";
 import { TtlHolder } from "./held-ttls.ts";
+import { changeIndex, type IndexChange } from "./index-commands.ts";
 import { allowsJsonScripts, documentOfScript, WITHOUT_JSON_SCRIPTS } from "./json-dialect.ts";
 import { COPY_AGAIN } from "./last-resorts.ts";
 import { keyword } from "./rewrite.ts";
@@ -201,9 +193,8 @@ export class Replayer {
     if (action.kind === "clear") return deleteKeys(store, action.scope);
     if (action.kind === "index") return this.#changeIndex(step, action);
     if (action.kind === "unsupported") {
-      if (action.outdates === undefined || !this.#options.skipsUnsupported) return this.#refuse(step, action.reason);
-      await this.#changeIndex(step, { name: action.outdates });
-      return this.#omit(step, `was skipped, and the index was dropped: ${action.reason}.`);
+      const { reason, outdates } = action;
+      return outdates === undefined ? this.#refuse(step, reason) : this.#refuseAlteration(step, outdates, reason);
     }
     if (action.kind !== "code") return;
     const reply = await store.call(Buffer.alloc(0), action.command);
@@ -212,13 +203,19 @@ export class Replayer {
     if (reply instanceof RespError && !isRepeatedDelete) this.#refuse(step, reply.message);
   }
 
-  async #changeIndex(step: Step, { name, definition }: Omit<Action & { kind: "index" }, "kind">): Promise<void> {
-    const result = await (definition === undefined
-      ? dropIndex(this.#ask, name)
-      : createIndex(this.#ask, definition, true));
-    if (result instanceof RespError) return this.#refuse(step, describeIndexRefusal(result));
-    if (result === "differs") return this.#refuse(step, "the target shows another schema for the index");
-    if (result !== "stored" || this.#hasCreatedIndex) return;
+  /** The index would lack fields, so it is dropped if the replay goes on. */
+  async #refuseAlteration(step: Step, name: Uint8Array, reason: string): Promise<void> {
+    if (!this.#options.skipsUnsupported) return this.#refuse(step, reason);
+    await this.#changeIndex(step, { kind: "index", verb: "drop", name });
+    this.#omit(step, `was skipped, and the index was dropped: ${sentence(reason)}`);
+  }
+
+  async #changeIndex(step: Step, change: IndexChange): Promise<void> {
+    const refusal = await changeIndex(this.#ask, change);
+    if (refusal !== undefined && change.verb === "alter")
+      return this.#refuseAlteration(step, change.name, refusal.message);
+    if (refusal !== undefined) return this.#refuse(step, describeIndexRefusal(refusal));
+    if (change.verb !== "create" || this.#hasCreatedIndex) return;
     this.#hasCreatedIndex = true;
     this.#options.notify(`${this.#describe(step)} has created an index. ${INDEXES_BUILDING}`);
   }

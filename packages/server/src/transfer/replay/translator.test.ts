@@ -19,7 +19,9 @@ async function translated(lines: string, scope: Scope = { only: undefined }): Pr
   for (const line of lines.split("; ")) {
     const action = await translator.next({ words: line.split(" ").map(bytesOf), end: 0 });
     if (action.kind === "command") shown = `${action.database}: ${action.command.map(textOf).join(" ")}`;
-    else if (action.kind === "index") shown = action.definition?.map(textOf).join(" ") ?? `drop ${textOf(action.name)}`;
+    else if (action.kind === "index")
+      shown =
+        action.verb === "create" ? action.definition.map(textOf).join(" ") : `${action.verb} ${textOf(action.name)}`;
     else shown = action.kind === "unsupported" ? action.reason : action.kind;
   }
   return shown;
@@ -44,7 +46,7 @@ test.each([
   ["swapdb 0 16", "sherd refuses SWAPDB: DB index is out of range"],
   ["FT.CREATE i SCHEMA t TAG", "i SCHEMA t TAG"],
   ["FT._CREATEIFNX i SCHEMA t TAG", "i SCHEMA t TAG"],
-  ["_FT.CREATE i SCHEMA t TAG n TEXT", "the type TEXT of the field `n` is not supported"],
+  ["_FT.CREATE i SCHEMA t TAG n GEOSHAPE", "the type GEOSHAPE of the field `n` is not supported"],
   ["select 1; FT.CREATE i SCHEMA t TAG", "indexes work only in database 0"],
   ["FT.DROPINDEX i", "drop i"],
   ["FT._DROPINDEXIFX i _FORCEKEEPDOCS", "drop i"],
@@ -52,8 +54,13 @@ test.each([
   ["select 1; FT.DROPINDEX i", "nothing"],
   ["FT.DROPINDEX i DD", "the command deletes the documents of an index without naming them"],
   ["FT.DROP i", "the command deletes the documents of an index without naming them"],
-  ["FT._ALTERIFNX i SCHEMA ADD n TAG", "sherd cannot add fields to an index"],
-  ["FT._ALIASADDIFNX a i", "sherd has no command FT._ALIASADDIFNX"],
+  ["FT._ALTERIFNX i SCHEMA ADD n TAG", "alter i"],
+  ["FT.ALTER i SCHEMA ADD s GEOSHAPE", "the type GEOSHAPE of the field `s` is not supported"],
+  ["FT.ALTER i SKIPINITIALSCAN SCHEMA ADD n TAG", "only SCHEMA ADD may follow the name in FT.ALTER"],
+  ["FT._ALIASADDIFNX a i", "alias a"],
+  ["FT.ALIASUPDATE a i", "alias a"],
+  ["FT._ALIASDELIFX a", "unalias a"],
+  ["FT.SYNUPDATE i 1 a b", "sherd has no command FT.SYNUPDATE"],
   ["FT.CREATE", "FT.CREATE has a wrong number of arguments"],
   ["select 16; incr k", "only databases 0 to 15 are supported"],
 ])("%s", async (lines, expected) => {

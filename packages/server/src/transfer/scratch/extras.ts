@@ -25,7 +25,11 @@ export function extrasOf(shards: readonly { readonly keyspace: Keyspace }[], use
     .map(({ keyspace }) => new StoredLibraries(keyspace).current)
     .sort((one, other) => other.version - one.version);
   const functions = newest?.libraries.all.map(({ code }) => code) ?? [];
-  return { scripts, functions, indexes: newest?.libraries.indexes.map(({ args }) => args as IndexArgs) ?? [], users };
+  const indexes = (newest?.libraries.indexes ?? []).map(({ args, aliases }) => ({
+    args: args as IndexArgs,
+    aliases: aliases.map((alias) => Buffer.from(alias, "latin1")),
+  }));
+  return { scripts, functions, indexes, users };
 }
 
 /** Lines for the report. */

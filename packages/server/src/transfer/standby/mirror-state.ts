@@ -65,7 +65,10 @@ export function roundOf(changes: RoundChanges, previous: MirrorState, position: 
   const hasNewFunctions = differ(previous.functions, after.functions);
   const hasNewIndexes =
     previous.indexes.length !== after.indexes.length ||
-    previous.indexes.some((args, at) => differ(args, after.indexes[at] ?? []));
+    previous.indexes.some(
+      ({ args, aliases }, at) =>
+        differ(args, after.indexes[at]?.args ?? []) || differ(aliases, after.indexes[at]?.aliases ?? []),
+    );
   return {
     position,
     hasChanges: !changes.isEmpty || hasNewScripts || hasNewFunctions || hasNewIndexes,

@@ -1,6 +1,6 @@
 import type { ClusterIdentity, MirrorPoint, RoundLimits } from "../../core/archive/index.ts";
 import type { Slot } from "../../core/base/index.ts";
-import type { IndexArgs, PageLoader, StoredKey } from "../data/index.ts";
+import type { IndexEntry, PageLoader, StoredKey } from "../data/index.ts";
 
 /** A state of the source that has only whole transactions. It is plain JSON, for the checkpoint. */
 export interface MirrorPosition extends MirrorPoint {
@@ -33,7 +33,7 @@ export interface MirrorState {
   pages(database: number): PageLoader;
   readonly scripts: readonly Uint8Array[];
   readonly functions: readonly Uint8Array[];
-  readonly indexes: readonly IndexArgs[];
+  readonly indexes: readonly IndexEntry[];
   /** The source is itself a standby. */
   readonly isStandby: boolean;
 }

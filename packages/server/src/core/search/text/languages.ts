@@ -31,7 +31,8 @@ export function readLanguage(input: Arguments): string {
   return language;
 }
 
-const DEFAULT_STOP_WORDS = `a an and are as at be but by for if in into is it no not of on or such that the their then
+export const DEFAULT_STOP_WORDS: readonly string[] =
+  `a an and are as at be but by for if in into is it no not of on or such that the their then
 there these they this to was will with`.split(/\s/);
 
 const stopWordTables: WeakMap<readonly string[], NameTable> = new WeakMap();

@@ -322,3 +322,11 @@ test("a user changes only the indexes and aliases whose prefixes it may read, an
   const done = run.node.recordedEvents.filter(({ outcome }) => outcome === "done");
   expect(done.map(({ kind }) => kind)).toEqual(["index-change", "index-change", "index-change"]);
 });
+
+test("a new field may have the name of an option that takes a value", () => {
+  const { client } = indexedWorld(0);
+  for (const field of ["title TEXT", "weight TAG", "separator AS s NUMERIC"])
+    expect(ask(client, `FT.ALTER i SCHEMA ADD ${field}`)).toBe("OK");
+  const attributes = (ask(client, "FT.INFO i") as Shown[])[7] as Shown[][];
+  expect(attributes.map((attribute) => attribute[3])).toEqual(["n", "title", "weight", "s"]);
+});
