@@ -137,7 +137,7 @@ function Schema({ info }: { readonly info: IndexInfo }) {
       {error !== undefined && <p class="failure">The index has failed: {error}</p>}
       {lastFailure && (
         <p class="failure">
-          A document with an invalid value was left out {counted(failures, "time")}, such as{" "}
+          Invalid documents are left out ({counted(failures, "failure")}), such as{" "}
           <a href={linkToKey(0, lastFailure.key)}>{lastFailure.key}</a>: {lastFailure.reason}
         </p>
       )}
