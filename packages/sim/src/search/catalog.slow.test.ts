@@ -6,24 +6,26 @@ import { expect, test } from "vitest";
 import { showReply } from "../checkers/model/index.ts";
 import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
 
+/** Both kinds of keys have the field, but only one of the two indexes has. */
+const SUM = "FT.AGGREGATE a * LOAD 1 @n GROUPBY 0 REDUCE SUM 1 @n AS s";
 const COUNT = "FT.SEARCH a * LIMIT 0 0";
 
 test("a search through a moving alias sees one index whole, also while the old one is dropped", () => {
   const run = new SearchScenario({ cluster: { nodes: 3, shards: 3 } });
   const OTHER = "FT.CREATE j PREFIX 1 e: SCHEMA t TAG";
   run.fill(30);
-  run.ask(...Array.from({ length: 7 }, (_, at) => `HSET e:${at} t b`), CREATE, OTHER, "FT.ALIASADD a i");
+  run.ask(...Array.from({ length: 7 }, (_, at) => `HSET e:${at} t b n 1`), CREATE, OTHER, "FT.ALIASADD a i");
   const moves = ["FT.ALIASUPDATE a j", "FT.ALIASUPDATE a i", "FT.DROPINDEX j", OTHER];
   const changes = Array.from({ length: 8 }, () => moves).flat();
   const mover = run.post(changes);
   const readers: ReturnType<typeof run.post>[] = [];
   while (mover.replies.length < changes.length) {
-    readers.push(run.post([COUNT, "FT.TAGVALS a t", "FT.INFO a"], run.cluster.hosts[readers.length % 3]));
+    readers.push(run.post([COUNT, "FT.TAGVALS a t", "FT.INFO a", SUM], run.cluster.hosts[readers.length % 3]));
     run.runFor(5);
   }
   const replies = readers.flatMap(({ wait }) => wait().map((reply) => showReply(reply)));
   const seen = new Set(replies.filter((reply) => !reply.startsWith("[index_name")));
-  expect([...seen].sort()).toEqual(["[30]", "[7]", "[a]", "[b]"]);
+  expect([...seen].sort()).toEqual(["[1 [s 435]]", "[1 [s 7]]", "[30]", "[7]", "[a]", "[b]"]);
   expect(new Set(mover.wait().map((reply) => showReply(reply)))).toEqual(new Set(["OK"]));
 });
 

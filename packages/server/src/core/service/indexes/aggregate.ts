@@ -13,7 +13,13 @@ import { type ErrorReply, NIL, noEffectError, type Reply, searchError } from "..
 import { type IndexDefinition, SearchError } from "../../search/index.ts";
 import { RowsReply } from "./aggregate-reply.ts";
 import type { IndexCaller } from "./caller.ts";
-import { BUILD_WAIT_MS, ClusterSearch, SEARCH_MS_MAX, type SearchDependencies } from "./cluster-search.ts";
+import {
+  BUILD_WAIT_MS,
+  ClusterSearch,
+  isNoSuchIndex,
+  SEARCH_MS_MAX,
+  type SearchDependencies,
+} from "./cluster-search.ts";
 import type { Cursors } from "./cursors.ts";
 import { findIndex } from "./definitions.ts";
 import { PipelineRun } from "./pipeline-run.ts";
@@ -94,7 +100,8 @@ export class Aggregate {
     const { args, page, source } = aggregation;
     const plan = {
       ...page,
-      args,
+      // The plan suits only this index, to which an alias may no longer lead.
+      args: [latin1Bytes(index.name), ...args.slice(1)],
       hasContent: source.hasContent,
       measures: source.measures,
       startMs: this.#startMs,
@@ -109,7 +116,8 @@ export class Aggregate {
     const merges = new SlicedTasks(node.admission, () => node.nowMs);
     new ClusterSearch({ ...searches, merges }, plan, this.#caller, (reply) => {
       this.#budget.release();
-      if (reply === OUTDATED_PLAN && this.#plans < PLANS_MAX) this.start();
+      const isOutdated = reply === OUTDATED_PLAN || (isNoSuchIndex(reply) && index.name !== this.#options.search.index);
+      if (isOutdated && this.#plans < PLANS_MAX) this.start();
       else this.#done(reply);
     }).start();
   }
