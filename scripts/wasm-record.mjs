@@ -1,4 +1,4 @@
-// node wasm-record.mjs raft-core|leveldb|lua|vectors records the SHA-256 of a committed module and of its sources, next to the
+// node wasm-record.mjs MODULE records the SHA-256 of a committed module and of its sources, next to the
 // module. A unit test compares the record with the repository, and so detects a missing rebuild without a compiler.
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

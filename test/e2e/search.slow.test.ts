@@ -79,3 +79,25 @@ test("node-redis and ioredis search on both ports and through the proxy, also af
   await redis.flushall();
   await expect(redis.call("FT.SEARCH", "secrets", "*")).rejects.toThrow("secrets: no such index");
 });
+
+test("words, places and vectors are found together on several shards", async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 3, preset: "redis" });
+  const redis = ioredis(cluster.firstNode.respPort);
+  const fields = "$.text AS text TEXT $.at AS at GEO $.v AS v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2";
+  await redis.call("FT.CREATE", `notes ON JSON LANGUAGE_FIELD $.language SCHEMA ${fields}`.split(" "));
+  const notes = {
+    a: { text: "Running to the “Café” 🎉", at: "13.36,38.11", v: [1, 0] },
+    b: { text: "She runs a café", at: "15.08,37.5", v: [3, 0] },
+    c: { text: "我在北京跑步", language: "chinese", at: "116.4,39.9", v: [2, 0] },
+  };
+  for (const [key, note] of Object.entries(notes)) await redis.call("JSON.SET", key, "$", JSON.stringify(note));
+  const search = (query: string, options: string) =>
+    redis.call("FT.SEARCH", "notes", query, ...`DIALECT 2 PARAMS 2 v \0\0 ${options}`.split(" "));
+  expect(await search("run CAFÉ", "NOCONTENT SORTBY text")).toEqual([2, "a", "b"]);
+  expect(await search('"running café" 🎉 %runing%', "NOCONTENT")).toEqual([1, "a"]);
+  expect(await search("北京 | 跑北", "NOCONTENT LANGUAGE chinese")).toEqual([1, "c"]);
+  expect(await search("@at:[15 37 100 km]", "NOCONTENT")).toEqual([1, "b"]);
+  expect(await search("(caf*)=>[KNN 2 @v $v AS d]", "RETURN 1 d")).toEqual([2, "a", ["d", "1"], "b", ["d", "9"]]);
+  const inRange = await search("@v:[VECTOR_RANGE 4 $v]=>{$YIELD_DISTANCE_AS: d}", "RETURN 1 d SORTBY d DESC");
+  expect(inRange).toEqual([2, "c", ["d", "4"], "a", ["d", "1"]]);
+});

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { latin1Bytes, SeededRandom, utf8Bytes } from "../base/index.ts";
+import { latin1, latin1Bytes, SeededRandom, utf8Bytes } from "../base/index.ts";
 import { scaled } from "../base/testing/scale.ts";
 import { compileSearch, type IndexDefinition, parseDefinition, parseSearchOptions } from "./index.ts";
 import { numberIn, parseNumber } from "./numbers.ts";
-import { argsOf, compile, errorOf, finds, hash, json, schemaOf, stemmers } from "./testing/helpers.ts";
+import { argsOf, compile, errorOf, finds, hash, json, schemaOf, stemmers, vectorType } from "./testing/helpers.ts";
 
 class Random extends SeededRandom {
   pick<Item>(items: readonly Item[]): Item {
@@ -41,6 +41,7 @@ test("a mutated definition is refused, or its canonical arguments give the same 
   const valid = [
     "ON JSON PREFIX 2 a b SCORE 0.25 NOHL SCHEMA $.a AS a TAG SEPARATOR ; SORTABLE INDEXEMPTY $.b[*] NUMERIC NOINDEX",
     "LANGUAGE Dutch LANGUAGE_FIELD l STOPWORDS 2 X y SCHEMA a TAG SORTABLE UNF CASESENSITIVE n NUMERIC INDEXMISSING b TAG",
+    "SCHEMA a TEXT WEIGHT 2.5 NOSTEM g GEO v VECTOR HNSW 10 TYPE INT8 DIM 3 DISTANCE_METRIC IP M 8 EPSILON 0.5 INDEXMISSING",
   ].map((line) => line.split(" "));
   const words = [...valid.flat(), ...ODD_WORDS];
   const definitions: IndexDefinition[] = [];
@@ -75,6 +76,43 @@ test("a mutated query is compiled or refused", () => {
     const text = latin1Bytes(random.mutated(Array.from(random.pick(valid)), tokens).join(""));
     finds(HASHES, compile(HASHES, text, `PARAMS 2 p 1 DIALECT ${1 + random.below(2)}`).query, hash({ t: "a", n: "1" }));
   });
+});
+
+test("a mutated query for text, places and vectors is compiled or refused", () => {
+  const random = new Random(7);
+  const schema = schemaOf(`SCHEMA a TEXT INDEXEMPTY b TEXT NOSTEM g GEO v ${vectorType("INT8", 1)}`);
+  const valid = [
+    String.raw`@a|b:(runs | %%fuzy%% | *in*) ~"a phrase" -w'x?*' it\'s`,
+    "(cats dogs)=>{$weight:2;$slop:$p;$inorder:true} @a:'' $p* @g:[1 2 $p km]",
+    "(@v:[VECTOR_RANGE 1 $p]=>{$yield_distance_as:r} x)=>[KNN $p @v $p EF_RUNTIME 3 AS d]",
+  ];
+  const tokens = [...Array.from(`@:{}[]()|-~*?$%"'\\ ;=.1aw`), "=>", "=>{", "=>[", "@a:", "\xe4\xb8\xad", ...ODD_WORDS];
+  const options = ["DIALECT 1", "DIALECT 2", "DIALECT 2 LANGUAGE chinese", "DIALECT 2 SLOP 1 INFIELDS 1 b"];
+  const document = hash({ a: "running in", b: "x", g: "1,2", v: "1" });
+  fuzz(3_000, () => {
+    const text = latin1Bytes(random.mutated(Array.from(random.pick(valid)), tokens).join(""));
+    finds(schema, compile(schema, text, `PARAMS 2 p 1 ${random.pick(options)}`).query, document);
+  });
+});
+
+test("any text is found by itself as a phrase, and by each run of it that a client escapes", () => {
+  const random = new Random(8);
+  const characters = Array.from("xyY1_éÉ\u0301 -\\'’\u00a0\u00ad中文か\u3099😀🇩🇪€", (one) => latin1(utf8Bytes(one)));
+  for (const language of ["english", "chinese"]) {
+    const schema = schemaOf(`LANGUAGE ${language} SCHEMA t TEXT`);
+    for (let round = 0; round < scaled(300); round += 1) {
+      const text = `${random.some(8, () => random.pick([...characters, "\xff", "\xc3", "\x80"])).join("")}x`;
+      const escaped = text.replace(/[ \\'-]/g, "\\$&");
+      for (const [query, value] of [
+        [`"${text}"`, text],
+        [escaped, escaped],
+        [`${escaped}*`, `${escaped}z`],
+      ] as const)
+        expect(finds(schema, compile(schema, latin1Bytes(query)).query, hash({ t: latin1Bytes(value) })), query).toBe(
+          true,
+        );
+    }
+  }
 });
 
 test("a tag is found however a client writes it, and no other is", () => {

@@ -27,6 +27,9 @@ export class Scanner {
   #clauses = 0;
   #patterns = 0;
   #textBytes = 0;
+  /** Each level of a nested query looks ahead, so these two keep that from passing the same bytes again. */
+  #arrow: { readonly start: number; readonly end: number } | undefined;
+  #lastQuote: number | undefined;
 
   constructor(options: SearchOptions) {
     this.bytes = options.query;
@@ -65,7 +68,9 @@ export class Scanner {
     this.skip(BLANK);
     const start = this.at;
     if (!this.take("=>")) return false;
+    if (this.#arrow?.start === start) this.at = this.#arrow.end;
     this.skip(BLANK);
+    this.#arrow = { start, end: this.at };
     if (this.take(bracket)) return true;
     this.at = start;
     return false;
@@ -73,10 +78,7 @@ export class Scanner {
 
   /** Whether another single quote follows the one at this offset. */
   isClosedQuote(start: number): boolean {
-    const { bytes } = this;
-    for (let at = start + 1; at < bytes.length; at += bytes[at] === Char.backslash ? 2 : 1)
-      if (bytes[at] === APOSTROPHE) return true;
-    return false;
+    return start < (this.#lastQuote ??= lastQuoteIn(this.bytes));
   }
 
   /** Consumes blanks, and then the token, which must follow. */
@@ -160,4 +162,11 @@ export class Scanner {
     const near = latin1(this.bytes.subarray(at, at + NEAR_BYTES_MAX)).replace(/ .*/s, "");
     return new SearchError(`${problem} at offset ${at} near ${shown(near)}`);
   }
+}
+
+function lastQuoteIn(bytes: Uint8Array): number {
+  let last = -1;
+  for (let at = 0; at < bytes.length; at += bytes[at] === Char.backslash ? 2 : 1)
+    if (bytes[at] === APOSTROPHE) last = at;
+  return last;
 }

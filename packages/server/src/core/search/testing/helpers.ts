@@ -33,6 +33,9 @@ export const argsOf = (line: string): Uint8Array[] => (line === "" ? [] : line.s
 /** `line` has the arguments of FT.CREATE after the name. */
 export const schemaOf = (line: string): Schema => parseDefinition(argsOf(`idx ${line}`)).schema;
 
+export const vectorType = (elementType: string, dimensions: number): string =>
+  `VECTOR FLAT 6 TYPE ${elementType} DIM ${dimensions} DISTANCE_METRIC L2`;
+
 export const compile = (
   schema: Schema,
   query: string | Uint8Array,

@@ -124,7 +124,8 @@ export class Tokenizer {
       } else word.rewind(lastAt);
       if (isValid) {
         last = composed ?? (byte < 0x80 ? (LOWER_CASE[byte] as number) : foldedOf(codePoint));
-        writeCodePoint(word, last);
+        if (last < 0x80) word.u8(last);
+        else writeCodePoint(word, last);
       } else {
         last = NO_LETTER;
         word.u8(byte);

@@ -259,6 +259,21 @@ test("FT.INFO has the definition in the positions that clients read", () => {
   });
 });
 
+test("FT.INFO has the attributes of text, geo and vector fields", () => {
+  const { client } = indexedWorld(0);
+  const vector = "VECTOR HNSW 8 TYPE FLOAT32 DIM 3 DISTANCE_METRIC IP EF_RUNTIME 20 INDEXMISSING";
+  ask(client, `FT.CREATE a SCHEMA t TEXT WEIGHT 2.5 NOSTEM g GEO v ${vector}`);
+  expect(((ask(client, "FT.INFO a") as Shown[])[7] as string[][]).map((words) => words.slice(5).join(" "))).toEqual([
+    "TEXT WEIGHT 2.5 NOSTEM",
+    "GEO",
+    "VECTOR algorithm HNSW data_type FLOAT32 dim 3 distance_metric IP M 16 ef_construction 200 ef_runtime 20 INDEXMISSING",
+  ]);
+  ask(client, "HELLO 3");
+  expect(ask(client, "FT.INFO a")).toMatchObject({
+    attributes: [{ WEIGHT: 2.5, flags: ["NOSTEM"] }, { type: "GEO" }, { dim: 3, flags: ["INDEXMISSING"] }],
+  });
+});
+
 test("a search shows in MONITOR, the slow log and the statistics, and is not tracked", () => {
   const { client, another, node, after } = indexedWorld(1);
   const [monitor, writer] = [another(), another()];
