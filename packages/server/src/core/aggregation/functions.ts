@@ -5,7 +5,7 @@ import { distanceBetween, type Position } from "../geo/index.ts";
 import { checkLimit, SearchError } from "../search/index.ts";
 import type { Budget } from "./budget.ts";
 import { TEXT_BYTES_MAX } from "./limits.ts";
-import { dateOf, dayOfYear, formatTime, ISO_FORMAT, parseTime } from "./time.ts";
+import { type CalendarTime, dateOf, formatTime, ISO_FORMAT, parseTime, startOfMonth } from "./time.ts";
 import { detached, isList, numberOf, numberText, type Value } from "./values.ts";
 
 interface Builtin {
@@ -117,7 +117,7 @@ function split([text, separators = ",", stripped = " "]: [string, ...string[]], 
 }
 
 /** A function of a Unix time, whose result is null for a time before 1970. */
-const ofDate = (compute: (date: Date) => number): Builtin => ({
+const ofDate = (compute: (date: CalendarTime) => number): Builtin => ({
   min: 1,
   max: 1,
   run([value]) {
@@ -127,8 +127,7 @@ const ofDate = (compute: (date: Date) => number): Builtin => ({
   },
 });
 
-const roundedTo = (seconds: number): Builtin =>
-  ofDate((date) => Math.floor(date.getTime() / 1_000 / seconds) * seconds);
+const roundedTo = (seconds: number): Builtin => ofDate((date) => Math.floor(date.unix / seconds) * seconds);
 
 function timeText([value, template = ISO_FORMAT]: readonly Value[], budget: Budget): Value {
   const [date, text] = [dateOf(numberOf(value) ?? Number.NaN), textOf(template)];
@@ -184,11 +183,11 @@ export const FUNCTIONS: ReadonlyMap<string, Builtin> = new Map<string, Builtin>(
   ["minute", roundedTo(60)],
   ["hour", roundedTo(3_600)],
   ["day", roundedTo(86_400)],
-  ["month", ofDate((date) => Date.UTC(date.getUTCFullYear(), date.getUTCMonth()) / 1_000)],
-  ["year", ofDate((date) => date.getUTCFullYear())],
-  ["monthofyear", ofDate((date) => date.getUTCMonth())],
-  ["dayofmonth", ofDate((date) => date.getUTCDate())],
-  ["dayofweek", ofDate((date) => date.getUTCDay())],
-  ["dayofyear", ofDate(dayOfYear)],
+  ["month", ofDate(startOfMonth)],
+  ["year", ofDate((date) => date.year)],
+  ["monthofyear", ofDate((date) => date.month)],
+  ["dayofmonth", ofDate((date) => date.day)],
+  ["dayofweek", ofDate((date) => date.weekday)],
+  ["dayofyear", ofDate((date) => date.dayOfYear)],
   ["geodistance", { min: 2, max: 4, run: geoDistance }],
 ]);

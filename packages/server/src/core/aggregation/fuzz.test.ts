@@ -114,3 +114,11 @@ test("a sort that keeps the first rows agrees with a plain stable sort", () => {
     expect(aggregate(`LOAD 2 n m FILTER 1 SORTBY 2 @n DESC LIMIT ${offset} ${count}`, hashes).rows).toEqual(expected);
   }
 });
+
+test("the calendar agrees with that of JavaScript", () => {
+  const random = new SeededRandom(1);
+  const hashes = Array.from({ length: 3_000 }, () => ({ n: `${Math.floor(random.unit() * 4e10) - 2e10}` }));
+  const { rows } = aggregate("APPLY timefmt(@n,'%FT%T.000Z%w') AS text APPLY parsetime(@text,'%FT%T') AS back", hashes);
+  const dates = hashes.map(({ n }) => ({ n, date: new Date(1_000 * Number(n)) }));
+  expect(rows).toEqual(dates.map(({ n, date }) => ({ n, text: date.toISOString() + date.getUTCDay(), back: n })));
+});

@@ -10,18 +10,21 @@ export interface Layout {
 
 type Text = string | null;
 /** A name and its value, in latin1. */
-export type OutputField = readonly [name: string, value: Text | readonly Text[]];
+export type OutputField = readonly [name: string, value: Text | Iterable<Text>];
 
 const textOf = (value: Scalar, isExact: boolean): Text =>
   typeof value === "number" ? numberText(value, isExact) : value;
+
+function* textsOf(list: readonly Scalar[], isExact: boolean): Iterable<Text> {
+  for (const item of list) yield textOf(item, isExact);
+}
 
 /** Returns the fields that a client gets for a row. */
 export function outputOf(row: Row, { columns, names, hashPosition }: Layout): OutputField[] {
   const fields: OutputField[] = [];
   for (const { name, position, isExact } of columns) {
     const value = row[position];
-    if (value !== undefined)
-      fields.push([name, isList(value) ? value.map((item) => textOf(item, isExact)) : textOf(value, isExact)]);
+    if (value !== undefined) fields.push([name, isList(value) ? textsOf(value, isExact) : textOf(value, isExact)]);
   }
   const hash = (hashPosition === undefined ? [] : (row[hashPosition] ?? [])) as readonly string[];
   for (let at = 0; at < hash.length; at += 2)

@@ -2,7 +2,8 @@
 
 export const ISO_FORMAT = "%FT%TZ";
 
-const DAY_MS = 86_400_000;
+const DAY_SECONDS = 86_400;
+const MONTH_STARTS = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334];
 const MONTHS = "January February March April May June July August September October November December".split(" ");
 const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
 
@@ -24,58 +25,92 @@ const ABBREVIATIONS: Readonly<Record<string, string>> = {
 const expanded = (format: string): string =>
   format.replace(DIRECTIVE, (_, letter: string) => ABBREVIATIONS[letter] ?? `%${letter}`);
 
-/** Returns undefined for a time that a Date cannot hold. */
-export function dateOf(seconds: number): Date | undefined {
-  const date = new Date(Math.trunc(seconds) * 1_000);
-  return Number.isNaN(date.getTime()) ? undefined : date;
+/** A time in the Gregorian calendar. The month and the day of the year count from 0, and Sunday is the weekday 0. */
+export interface CalendarTime {
+  readonly unix: number;
+  readonly year: number;
+  readonly month: number;
+  readonly day: number;
+  readonly dayOfYear: number;
+  readonly weekday: number;
+  readonly hour: number;
+  readonly minute: number;
+  readonly second: number;
 }
 
-/** Unlike `Date.UTC`, this does not move the years up to 99 to the 20th century. */
-const midnightMs = (year: number, month: number, day: number): number => new Date(0).setUTCFullYear(year, month, day);
+const leapYearsUpTo = (year: number): number => Math.floor(year / 4) - Math.floor(year / 100) + Math.floor(year / 400);
 
-/** The first day is 0. */
-export const dayOfYear = (date: Date): number =>
-  Math.floor((date.getTime() - midnightMs(date.getUTCFullYear(), 0, 1)) / DAY_MS);
+/** The days from 1970 to the start of a month. */
+function daysBefore(year: number, month: number): number {
+  const leapDays = leapYearsUpTo(month < 2 ? year - 1 : year) - leapYearsUpTo(1969);
+  return 365 * (year - 1970) + leapDays + (MONTH_STARTS[month] as number);
+}
+
+function calendarTimeAt(unix: number): CalendarTime {
+  const days = Math.floor(unix / DAY_SECONDS);
+  let year = 1971 + Math.floor(days / 365.2425);
+  while (daysBefore(year, 0) > days) year -= 1;
+  const month = MONTH_STARTS.findLastIndex((_, at) => daysBefore(year, at) <= days);
+  const seconds = unix - days * DAY_SECONDS;
+  return {
+    unix,
+    year,
+    month,
+    day: days - daysBefore(year, month) + 1,
+    dayOfYear: days - daysBefore(year, 0),
+    weekday: ((days % 7) + 11) % 7,
+    hour: Math.floor(seconds / 3_600),
+    minute: Math.floor(seconds / 60) % 60,
+    second: seconds % 60,
+  };
+}
+
+/** Returns undefined for NaN, and for a time that is millions of years away. */
+export const dateOf = (seconds: number): CalendarTime | undefined =>
+  Math.abs(seconds) < 1e15 ? calendarTimeAt(Math.trunc(seconds)) : undefined;
+
+export const startOfMonth = ({ year, month }: CalendarTime): number => DAY_SECONDS * daysBefore(year, month);
 
 const padded = (value: number, digits = 2, fill = "0"): string => String(value).padStart(digits, fill);
-const daysSinceMonday = (date: Date): number => (date.getUTCDay() + 6) % 7;
+const daysSinceMonday = (date: CalendarTime): number => (date.weekday + 6) % 7;
 /** A week of ISO 8601 belongs to the year of its Thursday. */
-const thursdayOf = (date: Date): Date => new Date(date.getTime() + (3 - daysSinceMonday(date)) * DAY_MS);
+const thursdayOf = (date: CalendarTime): CalendarTime =>
+  calendarTimeAt(date.unix + (3 - daysSinceMonday(date)) * DAY_SECONDS);
 
-const FORMATTERS: Readonly<Record<string, (date: Date) => string | number | undefined>> = {
-  a: (date) => WEEKDAYS[date.getUTCDay()]?.slice(0, 3),
-  A: (date) => WEEKDAYS[date.getUTCDay()],
-  b: (date) => MONTHS[date.getUTCMonth()]?.slice(0, 3),
-  B: (date) => MONTHS[date.getUTCMonth()],
-  C: (date) => padded(Math.floor(date.getUTCFullYear() / 100)),
-  d: (date) => padded(date.getUTCDate()),
-  e: (date) => padded(date.getUTCDate(), 2, " "),
-  g: (date) => padded(thursdayOf(date).getUTCFullYear() % 100),
-  G: (date) => thursdayOf(date).getUTCFullYear(),
-  H: (date) => padded(date.getUTCHours()),
-  I: (date) => padded(date.getUTCHours() % 12 || 12),
-  j: (date) => padded(dayOfYear(date) + 1, 3),
-  k: (date) => padded(date.getUTCHours(), 2, " "),
-  l: (date) => padded(date.getUTCHours() % 12 || 12, 2, " "),
-  m: (date) => padded(date.getUTCMonth() + 1),
-  M: (date) => padded(date.getUTCMinutes()),
-  p: (date) => (date.getUTCHours() < 12 ? "AM" : "PM"),
-  s: (date) => date.getTime() / 1_000,
-  S: (date) => padded(date.getUTCSeconds()),
+const FORMATTERS: Readonly<Record<string, (date: CalendarTime) => string | number | undefined>> = {
+  a: (date) => WEEKDAYS[date.weekday]?.slice(0, 3),
+  A: (date) => WEEKDAYS[date.weekday],
+  b: (date) => MONTHS[date.month]?.slice(0, 3),
+  B: (date) => MONTHS[date.month],
+  C: (date) => padded(Math.floor(date.year / 100)),
+  d: (date) => padded(date.day),
+  e: (date) => padded(date.day, 2, " "),
+  g: (date) => padded(thursdayOf(date).year % 100),
+  G: (date) => thursdayOf(date).year,
+  H: (date) => padded(date.hour),
+  I: (date) => padded(date.hour % 12 || 12),
+  j: (date) => padded(date.dayOfYear + 1, 3),
+  k: (date) => padded(date.hour, 2, " "),
+  l: (date) => padded(date.hour % 12 || 12, 2, " "),
+  m: (date) => padded(date.month + 1),
+  M: (date) => padded(date.minute),
+  p: (date) => (date.hour < 12 ? "AM" : "PM"),
+  s: (date) => date.unix,
+  S: (date) => padded(date.second),
   u: (date) => daysSinceMonday(date) + 1,
-  U: (date) => padded(Math.floor((dayOfYear(date) + 7 - date.getUTCDay()) / 7)),
-  V: (date) => padded(Math.floor(dayOfYear(thursdayOf(date)) / 7) + 1),
-  w: (date) => date.getUTCDay(),
-  W: (date) => padded(Math.floor((dayOfYear(date) + 7 - daysSinceMonday(date)) / 7)),
-  y: (date) => padded(date.getUTCFullYear() % 100),
-  Y: (date) => date.getUTCFullYear(),
+  U: (date) => padded(Math.floor((date.dayOfYear + 7 - date.weekday) / 7)),
+  V: (date) => padded(Math.floor(thursdayOf(date).dayOfYear / 7) + 1),
+  w: (date) => date.weekday,
+  W: (date) => padded(Math.floor((date.dayOfYear + 7 - daysSinceMonday(date)) / 7)),
+  y: (date) => padded(date.year % 100),
+  Y: (date) => date.year,
   z: () => "+0000",
   Z: () => "GMT",
   "%": () => "%",
 };
 
 /** An unknown directive stands for itself. */
-export const formatTime = (date: Date, format: string): string =>
+export const formatTime = (date: CalendarTime, format: string): string =>
   expanded(format).replace(DIRECTIVE, (directive, letter: string) => String(FORMATTERS[letter]?.(date) ?? directive));
 
 type Part = "year" | "month" | "day" | "hour" | "halfDay" | "minute" | "second" | "offset" | "unix" | "ignored";
@@ -151,6 +186,6 @@ export function parseTime(text: string, format: string): number | undefined {
 /** As in C, a time without any date is on the day before 1900 began. */
 function secondsOf(parts: Partial<Record<Part, number>>): number {
   const { year, month, day, hour = 0, halfDay = 0, minute = 0, second = 0, offset = 0 } = parts;
-  const dateMs = midnightMs(year ?? 1900, month ?? 0, day ?? Number(year !== undefined || month !== undefined));
-  return dateMs / 1_000 + 3_600 * (hour < 12 ? hour + 12 * halfDay : hour) + 60 * minute + second - offset;
+  const days = daysBefore(year ?? 1900, month ?? 0) + (day ?? Number(year !== undefined || month !== undefined)) - 1;
+  return DAY_SECONDS * days + 3_600 * (hour < 12 ? hour + 12 * halfDay : hour) + 60 * minute + second - offset;
 }

@@ -1,6 +1,14 @@
 import { latin1, latin1Bytes, SeededRandom } from "../../base/index.ts";
 import { compareHits, type Hit, parseDefinition, parseSearchOptions } from "../../search/index.ts";
-import { type Aggregation, Budget, outputOf, parseAggregateOptions, planAggregation, type Rows } from "../index.ts";
+import {
+  type Aggregation,
+  Budget,
+  type OutputField,
+  outputOf,
+  parseAggregateOptions,
+  planAggregation,
+  type Rows,
+} from "../index.ts";
 
 export type Hash = Readonly<Record<string, string>>;
 
@@ -36,6 +44,11 @@ function* search({ args, source }: Aggregation, hashes: readonly Hash[]): Rows {
   }
 }
 
+const withArray = ([name, value]: OutputField): [string, unknown] => [
+  name,
+  value === null || typeof value === "string" ? value : [...value],
+];
+
 export interface Outcome {
   readonly rows: Record<string, unknown>[];
   readonly total: number;
@@ -51,7 +64,7 @@ export function aggregate(command: string | readonly string[], hashes: readonly 
   let stepWorkMax = 0;
   for (const row of plan.start(search(plan, hashes), run)) {
     if (row === undefined) stepWorkMax = Math.max(stepWorkMax, budget.takeWork());
-    else rows.push(Object.fromEntries(outputOf(row, plan.layout)));
+    else rows.push(Object.fromEntries(outputOf(row, plan.layout).map(withArray)));
   }
   return { rows, total: run.total, stepWorkMax: Math.max(stepWorkMax, budget.takeWork()) };
 }

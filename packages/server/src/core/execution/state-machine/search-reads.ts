@@ -111,7 +111,8 @@ function readSortValue(input: ByteReader): SortValue {
 
 function readHit(input: ByteReader): Hit {
   const [key, version, sortValue, length] = [input.block(), input.u64(), readSortValue(input), input.u16()];
-  const values = length === 0 ? undefined : Array.from({ length }, () => readSortValue(input));
+  const values = length === 0 ? undefined : new Array<SortValue>(length);
+  if (values !== undefined) for (let at = 0; at < length; at += 1) values[at] = readSortValue(input);
   return { key, version, sortValue, values };
 }
 

@@ -1,19 +1,26 @@
 /** The replies of FT.AGGREGATE and FT.CURSOR READ, in the forms of Redis Stack. */
 
 import type { OutputField } from "../../aggregation/index.ts";
-import { smallBytes } from "../../base/index.ts";
+import { type Steps, smallBytes } from "../../base/index.ts";
 import { array, bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
 import { Items, resp3Envelope, resp3Row } from "./search-reply.ts";
 
-function replyOf(value: OutputField[1]): Reply {
-  if (typeof value !== "string") return value === null ? NIL : array(value.map((item) => replyOf(item)));
-  const bytes = smallBytes(value.length);
-  for (let at = 0; at < value.length; at += 1) bytes[at] = value.charCodeAt(at);
+/** A long list is encoded in steps of about this size. */
+const STEP_BYTES: number = 32 * 1024;
+
+const sizeOf = (text: string | null): number => 16 + (text?.length ?? 0);
+
+function replyOf(text: string | null): Reply {
+  if (text === null) return NIL;
+  const bytes = smallBytes(text.length);
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
   return bulk(bytes);
 }
 
 /** Encodes rows as they arrive. */
 export class RowsReply {
+  /** About the size of what has been added. */
+  bytes = 0;
   readonly #resp: 2 | 3;
   readonly #rows: Items;
 
@@ -22,18 +29,29 @@ export class RowsReply {
     this.#rows = new Items(resp);
   }
 
-  /** Returns about the size of the encoded row. */
-  add(fields: readonly OutputField[]): number {
+  *add(fields: readonly OutputField[]): Steps {
     const items: Reply[] = [];
-    let bytes = 48;
+    const bytesBefore = this.bytes;
+    this.bytes += 48;
     for (const [name, value] of fields) {
-      items.push(replyOf(name), replyOf(value));
-      bytes += 16 + name.length;
-      if (typeof value === "string") bytes += value.length;
-      else for (const item of value ?? []) bytes += 16 + (item?.length ?? 0);
+      const isText = typeof value === "string" || value === null;
+      items.push(replyOf(name), isText ? replyOf(value) : yield* this.#listOf(value));
+      this.bytes += name.length + sizeOf(isText ? value : null);
     }
-    this.#rows.push(this.#resp === 2 ? array(items) : resp3Row(array(items)), bytes);
-    return bytes;
+    this.#rows.push(this.#resp === 2 ? array(items) : resp3Row(array(items)), this.bytes - bytesBefore);
+  }
+
+  *#listOf(texts: Iterable<string | null>): Steps<Reply> {
+    const items = new Items(this.#resp);
+    let pausedAt = this.bytes;
+    for (const text of texts) {
+      items.push(replyOf(text));
+      this.bytes += sizeOf(text);
+      if (this.bytes - pausedAt < STEP_BYTES) continue;
+      pausedAt = this.bytes;
+      yield;
+    }
+    return items.finish();
   }
 
   finish(total: number): Reply {

@@ -40,7 +40,10 @@ test("hits of another schema than the planned one are never used", () => {
   useChecksum(1);
   expect(ask("FT.AGGREGATE i * LOAD 1 n")).toMatch(/^-TRYAGAIN The definition of the index kept changing/);
   const { rounds } = shards;
-  shards.before = () => void useChecksum(shards.rounds > rounds + 1 ? CHECKSUM : 1);
+  shards.before = () => {
+    useChecksum(shards.rounds > rounds + 1 ? CHECKSUM : 1);
+    return undefined;
+  };
   expect(ask("FT.AGGREGATE i * LOAD 1 n")).toEqual([2, ["n", "0"], ["n", "1"]]);
   expect(shards.rounds).toBe(rounds + 2);
 });
@@ -93,4 +96,53 @@ test("an aggregation and each read of its cursor need the index's prefixes", () 
   const { rounds } = shards;
   for (const line of [read, read.replace("READ", "DEL"), "FT.AGGREGATE i *"]) expect(ask(line, user)).toMatch(denied);
   expect(shards.rounds).toBe(rounds);
+});
+
+test("a long list keeps its order when it is encoded in steps", () => {
+  const items = Array.from({ length: 3_000 }, (_, at) => `${at}`);
+  expect(aggregatingWorld(3_000).ask("FT.AGGREGATE i * GROUPBY 0 REDUCE TOLIST 1 @n AS l")).toEqual([1, ["l", items]]);
+});
+
+test("memory is limited, and is released however an aggregation or a cursor ends", () => {
+  const { ask, node } = aggregatingWorld(100);
+  node.replyLimits.readBytesMax = 1_000_000;
+  const wide = (bytes: number, rest: string): Shown =>
+    ask(`FT.AGGREGATE i * APPLY '${"x".repeat(bytes)}' AS x ${rest}`);
+  for (let round = 0; round < 3; round += 1) {
+    expect(wide(20_000, "LIMIT 0 100")).toMatch(/^-ERR the aggregation needs too much/);
+    expect(wide(8_000, "LIMIT 0 100")).toHaveLength(101);
+    const [, id] = wide(3_000, "WITHCURSOR COUNT 1") as [Shown, number];
+    expect(wide(3_000, "WITHCURSOR COUNT 1")).toMatch(/^-ERR the node's memory for cursors is full/);
+    expect(wide(8_000, "LIMIT 0 100")).toMatch(/memory|too much/);
+    if (round === 0) node.tick(node.nowMs + 300_000);
+    else ask(round === 1 ? `FT.CURSOR DEL i ${id}` : `FT.CURSOR READ i ${id} COUNT 100`);
+  }
+  expect(wide(9_000, "LIMIT 0 100")).toHaveLength(101);
+});
+
+test("a long pipeline runs in time slices, and ends at its timeout", () => {
+  const { client, node, ask, another } = aggregatingWorld(1_000);
+  const other = another();
+  let clockMs = node.nowMs;
+  node.clockMs = () => (clockMs += 5);
+  client.pipeline(["FT.AGGREGATE", "i", "*", "FILTER", `${"@n+".repeat(20_000)}1`, "TIMEOUT", "50"]);
+  for (let slices = 0; slices < 3; slices += 1) node.iterate();
+  expect(ask("FT.AGGREGATE i * GROUPBY 0 REDUCE MAX 1 @n AS n", other)).toEqual([1, ["n", "999"]]);
+  expect(client.take()).toEqual([]);
+  node.tick(node.nowMs + 50);
+  expect(client.take()).toEqual([expect.stringMatching(/^-Timeout limit was reached/)]);
+});
+
+test("an aggregation that its connection repeats leaves only one cursor", () => {
+  const { client, node, ask, shards } = aggregatingWorld(4);
+  node.manual = true;
+  client.pipeline("FT.CREATE j SCHEMA t TAG".split(" "), "FT.AGGREGATE i * WITHCURSOR COUNT 1".split(" "));
+  for (let steps = 0; client.connection.hasPendingCommands && steps < 1_000; steps += 1) {
+    if (node.waiting.length > 0) node.answer(node.waiting.length - 1);
+    if (node.waiting.length <= 1) node.iterate();
+  }
+  expect(client.take()).toEqual(["OK", [[4, []], expect.any(Number)]]);
+  expect(shards.rounds).toBe(2);
+  node.manual = false;
+  expect(JSON.stringify(ask("FT.INFO i"))).toContain('"global_total",1,');
 });

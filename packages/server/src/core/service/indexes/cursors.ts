@@ -8,6 +8,7 @@ import {
   parseCursorCommand,
   type Row,
 } from "../../aggregation/index.ts";
+import { runToEnd } from "../../base/index.ts";
 import { array, err, integer, OK, parseOrError, type Reply, searchError } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { IndexDefinition } from "../../search/index.ts";
@@ -116,11 +117,11 @@ export class Cursors {
     const { rows, layout, budget, options } = cursor;
     const page = new RowsReply(resp);
     const end = Math.min(rows.length, cursor.next + options.count);
-    for (let bytes = 0; cursor.next < end && bytes < PAGE_BYTES_MAX; cursor.next += 1) {
+    for (; cursor.next < end && page.bytes < PAGE_BYTES_MAX; cursor.next += 1) {
       const row = rows[cursor.next] as Row;
       rows[cursor.next] = undefined;
       budget.release(bytesOf(row));
-      bytes += page.add(outputOf(row, layout));
+      runToEnd(page.add(outputOf(row, layout)));
     }
     cursor.expiresAtMs = this.#node.nowMs + options.idleMs;
     this.#sweepAtMs = Math.min(this.#sweepAtMs, cursor.expiresAtMs);

@@ -73,7 +73,12 @@ export class Indexes {
       return prefix + rounds.toString(36);
     };
     this.#searches = { node, running, newId, merges: new SlicedTasks(node.admission, () => node.nowMs) };
-    const pool = { bytes: 0, bytesMax: Math.min(REPLY_BYTES_MAX, node.admission.replies.limits.readBytesMax) };
+    const pool = {
+      bytes: 0,
+      get bytesMax(): number {
+        return Math.min(REPLY_BYTES_MAX, node.admission.replies.limits.readBytesMax);
+      },
+    };
     this.cursors = new Cursors(node, pool, randomBytes);
     const newSeed = (): number => u32At(randomBytes(4), 0);
     this.#aggregates = { searches: this.#searches, pool, cursors: this.cursors, newSeed };
@@ -131,7 +136,10 @@ export class Indexes {
 
   aggregate(args: Args, caller: IndexCaller, done: Done): Aggregate | undefined {
     const options = this.#parse(parseAggregateOptions, args, "ft.aggregate");
-    if ("type" in options) return void done(options);
+    if ("type" in options) {
+      done(options);
+      return undefined;
+    }
     const aggregate = new Aggregate(this.#aggregates, options, caller, done);
     aggregate.start();
     return aggregate;

@@ -7,6 +7,7 @@ import type { RowsReply } from "./aggregate-reply.ts";
 /** The work for each row and for each of its bytes, both when it is built and when it is encoded. */
 const ROW_WORK = 512;
 const BYTE_WORK = 8;
+const LIST_STEP_WORK: number = 512 * 1024;
 
 const NO_CONTENT: readonly Uint8Array[] = [];
 
@@ -51,7 +52,7 @@ export class PipelineRun {
     while (hasAllHits || this.#hits.length > 0) {
       const { done, value: row } = this.#rows.next();
       if (done === true) return;
-      if (row !== undefined) this.#emit(row);
+      if (row !== undefined) yield* this.#emit(row);
       if (this.budget.mustPause) yield this.budget.takeWork();
     }
   }
@@ -76,11 +77,17 @@ export class PipelineRun {
     }
   }
 
-  #emit(row: Row): void {
+  /** The memory is reserved first, because a row may hold one large text many times. */
+  *#emit(row: Row): Generator<number, void, void> {
+    const { budget } = this;
     const output = this.#output;
-    const bytes = Array.isArray(output) ? bytesOf(row) : output.add(outputOf(row, this.#aggregation.layout));
-    if (Array.isArray(output)) output.push(row);
-    this.budget.addWork(ROW_WORK + BYTE_WORK * bytes);
-    this.budget.reserve(bytes);
+    const rowBytes = bytesOf(row);
+    budget.reserve(rowBytes);
+    budget.addWork(ROW_WORK + BYTE_WORK * rowBytes);
+    if (Array.isArray(output)) return void output.push(row);
+    const { bytes } = output;
+    const steps = output.add(outputOf(row, this.#aggregation.layout));
+    while (steps.next().done !== true) yield LIST_STEP_WORK;
+    budget.reserve(output.bytes - bytes - rowBytes);
   }
 }
