@@ -154,12 +154,14 @@ function matches(query: Query, model: Model): boolean {
           (query.excludesMin ? value > query.min : value >= query.min) &&
           (query.excludesMax ? value < query.max : value <= query.max),
       );
-    default:
+    case "terms":
       return model.tags.some(
         (tag) =>
           query.terms.some((term) => latin1(term) === tag) ||
           query.patterns.some(({ prefix }) => tag.startsWith(latin1(prefix)) && !tag.endsWith("1")),
       );
+    default:
+      throw new RangeError(`this model has no ${query.kind}`);
   }
 }
 

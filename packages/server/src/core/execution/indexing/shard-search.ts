@@ -28,7 +28,14 @@ import {
 } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { noEffectError, type Reply, slotOfKey } from "../commands/index.ts";
-import { encodeShardResult, fieldExpiryOf, type Moment, type SearchRequest, ttlOf } from "../state-machine/index.ts";
+import {
+  encodeResultInSteps,
+  encodeShardResult,
+  fieldExpiryOf,
+  type Moment,
+  type SearchRequest,
+  ttlOf,
+} from "../state-machine/index.ts";
 import type { ApplyPause } from "./apply-pause.ts";
 import { planHits } from "./hit-plan.ts";
 import type { LocalIndex, ViewRequest } from "./local-index.ts";
@@ -231,19 +238,8 @@ export class ShardSearch implements SearchMemory {
     const page = !this.options.hasContent ? [] : needsSorting ? hits : hits.slice(contentFrom, contentTo);
     const contents = yield* this.#contentsOf(index, compiled, moment, page, sentValues);
     if (contents === undefined) return undefined;
-    const reply = encodeShardResult({
-      total,
-      nearestCount: nearest?.count,
-      needsSorting,
-      hits:
-        sentValues === plan.values.length
-          ? hits
-          : hits.map((hit) => ({ ...hit, values: hit.values?.slice(0, sentValues) })),
-      slots: moment.slots.owned,
-      schemaChecksum,
-      prefixes: schema.prefixes,
-      contents,
-    });
+    const summary = { total, nearestCount: nearest?.count, needsSorting, schemaChecksum, prefixes: schema.prefixes };
+    const reply = yield* encodeResultInSteps({ ...summary, slots: moment.slots.owned, hits, contents }, sentValues);
     return { reply, awaitsLogTime: moment.awaitsLogTime, isBlockedByLock: moment.isBlockedByLock };
   }
 

@@ -1,6 +1,6 @@
 /** The internal reads of FT.SEARCH and FT.INFO, and their formats (docs/formats/messages.md). */
 
-import { ByteReader, type ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
+import { ByteReader, ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
 import type { Hit, SortValue } from "../../search/index.ts";
 import { array, bulk, type CommandSpec, defineInternalCommand, NO_KEYS, type Reply } from "../commands/index.ts";
 import { readRange, writeRange } from "./moves/format.ts";
@@ -88,12 +88,13 @@ export interface ShardResult extends ResultHeader {
 
 const SortKind = { missing: 0, number: 1, text: 2 } as const;
 
-function writeHit(out: ByteWriter, { key, version, sortValue, values }: Hit): void {
+function writeHit(out: ByteWriter, { key, version, sortValue, values }: Hit, valuesMax: number): void {
   out.block(key);
   out.u64(version);
   writeSortValue(out, sortValue);
-  out.u16(values?.length ?? 0);
-  if (values !== undefined) for (const value of values) writeSortValue(out, value);
+  const count = Math.min(values?.length ?? 0, valuesMax);
+  out.u16(count);
+  for (let at = 0; at < count; at += 1) writeSortValue(out, values?.[at]);
 }
 
 function writeSortValue(out: ByteWriter, sortValue: SortValue): void {
@@ -125,19 +126,16 @@ const readSummary = (input: ByteReader): Omit<ResultHeader, "hits"> => ({
   needsSorting: readFlag(input),
 });
 
-const HEADER_CODEC: Codec<ResultHeader> = codec(
-  (out, { slots, schemaChecksum, prefixes, total, nearestCount, needsSorting = false, hits }) => {
-    writeList(out, slots, writeRange);
-    out.u32(schemaChecksum);
-    writeList(out, prefixes, writeText);
-    out.u64(total);
-    writeFlag(out, nearestCount !== undefined);
-    if (nearestCount !== undefined) out.u32(nearestCount);
-    writeFlag(out, needsSorting);
-    writeList(out, hits, writeHit);
-  },
-  (input) => ({ ...readSummary(input), hits: readList(input, readHit) }),
-);
+function writeSummary(out: ByteWriter, summary: Omit<ResultHeader, "hits">): void {
+  const { slots, schemaChecksum, prefixes, total, nearestCount, needsSorting = false } = summary;
+  writeList(out, slots, writeRange);
+  out.u32(schemaChecksum);
+  writeList(out, prefixes, writeText);
+  out.u64(total);
+  writeFlag(out, nearestCount !== undefined);
+  if (nearestCount !== undefined) out.u32(nearestCount);
+  writeFlag(out, needsSorting);
+}
 
 const PROGRESS_CODEC: Codec<SearchProgress> = codec(
   (out, { isBuilding, indexedShare }) => {
@@ -149,8 +147,28 @@ const PROGRESS_CODEC: Codec<SearchProgress> = codec(
 
 export const encodeSearchProgress = (progress: SearchProgress): Reply => bulk(PROGRESS_CODEC.encode(progress));
 
-export const encodeShardResult = (result: ShardResult): Reply =>
-  array([bulk(HEADER_CODEC.encode(result)), array(result.contents)]);
+/** The work of encoding one hit, in bytes besides its own. */
+const HIT_COST = 128;
+const STEP_HITS = 256;
+
+/** Yields the cost of each step. Only the first `valuesMax` values of each hit are sent. */
+export function* encodeResultInSteps(result: ShardResult, valuesMax: number): Generator<number, Reply, void> {
+  const { hits } = result;
+  const out = new ByteWriter();
+  writeSummary(out, result);
+  out.u32(hits.length);
+  for (let from = 0; from < hits.length; from += STEP_HITS) {
+    const [to, start] = [Math.min(hits.length, from + STEP_HITS), out.length];
+    for (let at = from; at < to; at += 1) writeHit(out, hits[at] as Hit, valuesMax);
+    yield HIT_COST * (to - from) + out.length - start;
+  }
+  return array([bulk(out.view()), array(result.contents)]);
+}
+
+export function encodeShardResult(result: ShardResult): Reply {
+  const steps = encodeResultInSteps(result, Number.POSITIVE_INFINITY);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+}
 
 /** A `ShardResult` whose hits are decoded one at a time, because there may be a million. */
 export interface ResultReader extends Omit<ShardResult, "hits"> {
