@@ -152,3 +152,7 @@ test("a distance is formatted like %.12g", () => {
   expect(texts.map((text) => numberText(Number(text)))).toEqual(texts);
   expect([Infinity, 999_999_999_999.9].map(numberText)).toEqual(["inf", "1e+12"]);
 });
+
+test("a count of KNN that needs more than 32 bits means all documents", () => {
+  expect(search("*=>[KNN 4294967296 @v $b]").nearest?.count).toBe(2 ** 32 - 1);
+});

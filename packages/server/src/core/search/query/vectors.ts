@@ -10,6 +10,8 @@ import { readNumber } from "./ranges.ts";
 import { BLANK, type Scanner } from "./scanner.ts";
 
 const DISTANCE_NAME = "yield_distance_as";
+/** A shard's result has 32 bits for the count of KNN. */
+const NEAREST_COUNT_MAX = 2 ** 32 - 1;
 /** These tune an approximate search, so they have no effect. */
 const NUMERIC_TUNING = ["ef_runtime", "epsilon", "batch_size", "shard_k_ratio"];
 
@@ -55,7 +57,7 @@ export class VectorReader {
     this.takeAttributes(target, attributes);
     attributes.delete("weight");
     for (const name of attributes.keys()) throw vectorError(`Invalid option ${shown(name)}`);
-    return { target, count: Number(count) };
+    return { target, count: Math.min(Number(count), NEAREST_COUNT_MAX) };
   }
 
   /** Applies and removes the attributes that concern vectors. */
