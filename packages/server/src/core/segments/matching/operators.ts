@@ -7,6 +7,8 @@ import { type MatchedWords, type Matcher, NOTHING } from "./matcher.ts";
 
 /** The cost of one condition besides its documents. */
 const STEP_BYTES = 1_024;
+/** `Near` asks for fewer distinct places at once, so a longer list has repetitions. */
+const PLACES_MAX = 2 ** 21;
 
 /** How the scores of several conditions give one. */
 export type Combine = (one: number, other: number) => number;
@@ -46,8 +48,18 @@ class CombinedWords implements MatchedWords {
     for (const matcher of this.#matchers) {
       const some = yield* this.#accepted(matcher, documents);
       if (some.length > 0) yield* (matcher.words as MatchedWords).addPlaces(some, places);
+      if (places.length < PLACES_MAX) continue;
+      removeRepetitions(places);
+      yield 64 * PLACES_MAX;
     }
   }
+}
+
+function removeRepetitions(places: DoubleList): void {
+  const sorted = places.items.subarray(0, places.length).sort();
+  places.length = 0;
+  for (let at = 0; at < sorted.length; at += 1)
+    if (at === 0 || sorted[at] !== sorted[at - 1]) sorted[places.length++] = sorted[at] as number;
 }
 
 /** Returns the position in `documents` of each of its subset. */

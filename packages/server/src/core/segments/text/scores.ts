@@ -3,7 +3,7 @@
 import type { Scoring, WordsQuery } from "../../search/index.ts";
 import { PartMemory, type SearchMemory } from "../matching/matcher.ts";
 import { liveCountOf, type SegmentState } from "../segment.ts";
-import { overlapped, type Work } from "../work.ts";
+import { overlapped, STEP_COST, STEP_ITEMS, type Work } from "../work.ts";
 import { frequencyMaxIn, liveWordCountOf, wordCountIn } from "./lengths.ts";
 import type { WordFinder, WordPostings } from "./word-postings.ts";
 
@@ -48,11 +48,12 @@ export class Scores {
       const own = new PartMemory(memory);
       const found = yield* finder.find(state.segment, own);
       const counts = this.#counts.get(query) as Map<WordPostings["id"], number>;
-      for (const postings of found) {
+      for (const [at, postings] of found.entries()) {
         const live = state.dead.size === 0 ? postings.count : yield* liveCountIn(postings, state);
         const known = counts.get(postings.id);
         if (known === undefined) memory.reserve(COUNT_BYTES);
         counts.set(postings.id, (known ?? 0) + live);
+        if (at % STEP_ITEMS === STEP_ITEMS - 1) yield 2 * STEP_COST;
       }
       this.#keptBytes += own.bytes;
       if (this.#keptBytes <= KEPT_BYTES_MAX) finder.keep(state.segment, found);

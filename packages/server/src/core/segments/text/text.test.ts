@@ -326,3 +326,43 @@ test("a malformed block of text ends a search or a merge in a result or in Corru
   expect(failures.length).toBeGreaterThan(0);
   expect(failures.filter((error) => !(error instanceof CorruptSegment))).toEqual([]);
 });
+
+/** Returns the total, the peak of the memory, and the most reservations between two pauses. */
+function effortOf(texts: readonly string[], text: string) {
+  const options = { seed: 1, blockBytes: 8_192, windowDocuments: 4_096, vectorKernel };
+  const words = texts.map((one, position) => ({ text: one, position, field: 0 }));
+  const { header, blocks } = build(options, [{ key: "k", version: 1, words }]);
+  const effort = { bytes: 0, bytesMax: 0, reservations: 0, reservationsMax: 0 };
+  const reserve = (bytes: number): void => {
+    effort.bytesMax = Math.max(effort.bytesMax, (effort.bytes += bytes));
+    effort.reservationsMax = Math.max(effort.reservationsMax, (effort.reservations += 1));
+  };
+  const wanted = {
+    ...compile(schemaOf("SCHEMA t TEXT NOSTEM"), text),
+    hitsMax: 1,
+    order: { measure: { kind: "score" } as const, isDescending: false },
+    slots: undefined,
+    expiry: { cutoffMs: 0, onExpired: () => undefined },
+    memory: { reserve, release: (bytes: number) => void (effort.bytes -= bytes) },
+  };
+  const work = search([{ segment: cold(header, blocks), dead: DeadSet.EMPTY }], wanted, options);
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done === true) return { ...effort, total: step.value.total };
+    if (typeof step.value !== "number") step.value(() => undefined);
+    effort.reservations = 0;
+  }
+}
+
+test("alternatives with the same positions do not multiply the memory of SLOP", () => {
+  const texts = [...Array.from({ length: 10_000 }, () => "x"), "y"];
+  const { total, bytesMax } = effortOf(texts, `((${"x|".repeat(300)}x) y)=>{$slop: 0}`);
+  expect(total).toBe(1);
+  expect(bytesMax).toBeLessThan(8 * 2 ** 21);
+});
+
+test("the statistics of a prefix with many words are counted in steps", () => {
+  const texts = Array.from({ length: 6_000 }, (_, at) => `w${at}`);
+  const { total, reservationsMax } = effortOf(texts, "w*");
+  expect(total).toBe(1);
+  expect(reservationsMax).toBeLessThan(2_000);
+});
