@@ -281,7 +281,7 @@ test("a rare word spares the blocks of a frequent one", () => {
 test("a fuzzy word finds what a test of every word finds, and skips blocks", () => {
   const options = { seed: 1, blockBytes: 64, windowDocuments: 4_096, vectorKernel };
   const random = new SeededRandom(3);
-  const letters = [..."bcdefghjk", "\xc3\xa9", "\xd0\xb6", "\xc3", "\xff"];
+  const letters = [..."bcdefghjk".split(""), "\xc3\xa9", "\xd0\xb6", "\xc3", "\xff"];
   const wordOf = (): string =>
     Array.from({ length: 1 + random.below(6) }, () => letters[random.below(letters.length)]).join("");
   const texts = [...new Set(Array.from({ length: 12_000 }, wordOf))];
