@@ -158,9 +158,12 @@ class Search {
     this.#wanted.memory.reserve(located.length * (VALUES_BYTES + VALUE_BYTES * measures.length));
     const hits: Hit[] = [];
     const bySegment = new Map<Segment, Map<number, SortValue[]>>();
+    // The usual KNN needs only the distances by which it is ordered, so its vectors are not read again.
+    const areKnown = measures.every((measure) => isSameDistance(measure, this.#wanted.order.measure));
     for (const { key, version, sortValue, segment, document } of located) {
-      const values: SortValue[] = [];
-      bySegment.set(segment, (bySegment.get(segment) ?? new Map<number, SortValue[]>()).set(document, values));
+      const values: SortValue[] = areKnown ? measures.map(() => sortValue) : [];
+      if (!areKnown)
+        bySegment.set(segment, (bySegment.get(segment) ?? new Map<number, SortValue[]>()).set(document, values));
       if (hits.push({ key, version, sortValue, values }) % STEP_ITEMS === 0) yield 2 * STEP_COST;
     }
     const works = this.#states.flatMap((state) => {
@@ -194,6 +197,9 @@ class Search {
     own.release();
   }
 }
+
+const isSameDistance = (one: Measure, other: Measure | undefined): boolean =>
+  one.kind === "distance" && other?.kind === "distance" && one.target === other.target;
 
 export function* withoutExpired({ segment }: SegmentState, documents: Uint32Array, expiry: Expiry): Work<Uint32Array> {
   const column = yield* Column.open(segment, Section.expiries);

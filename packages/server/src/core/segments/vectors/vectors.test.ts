@@ -187,7 +187,8 @@ class World {
 
   check(label: string): void {
     const { data } = this;
-    const [[query, matches], target, other] = [this.#condition(), data.target(), data.target()];
+    const [[query, matches], target] = [this.#condition(), data.target()];
+    const other = data.pick([target, data.target()]);
     const nearest = data.pick([true, true, false]) ? { target, count: data.pick([0, 1, 3, 10, 1_000]) } : undefined;
     const isDescending = nearest === undefined && data.pick([true, false]);
     const hitsMax = Math.min(nearest?.count ?? Infinity, data.pick([0, 2, 10, 10, 1_000]));
