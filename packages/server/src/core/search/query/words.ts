@@ -40,6 +40,8 @@ export class WordReader {
   readonly #fields: readonly Field[];
   readonly #stemmers: Stemmers;
   readonly #language: Language;
+  /** A query must be split as the documents were, whatever its own language is. */
+  readonly #splitsIdeographs: boolean;
   readonly #stopWords: NameTable | undefined;
   readonly #tokenizer: Tokenizer = new Tokenizer();
   /** The number of text fields that have words. */
@@ -52,6 +54,8 @@ export class WordReader {
     this.#fields = fields;
     this.#stemmers = stemmers;
     this.#language = languageNamed(options.language ?? schema.language);
+    const ofDocuments = schema.languageField === undefined ? languageNamed(schema.language) : this.#language;
+    this.#splitsIdeographs = ofDocuments.splitsIdeographs;
     this.#stopWords = options.usesStopWords ? stopWordsOf(schema) : undefined;
     const all = fields.flatMap((field, at) => (field.type === "text" && !hasFlag(field, "NOINDEX") ? [at] : []));
     this.#fieldCount = all.length;
@@ -136,7 +140,7 @@ export class WordReader {
   #wordsIn(text: Uint8Array): Word[] {
     const tokenizer = this.#tokenizer;
     const words: Word[] = [];
-    for (tokenizer.start(0, this.#language.splitsIdeographs); tokenizer.next(text, text.length); ) {
+    for (tokenizer.start(0, this.#splitsIdeographs); tokenizer.next(text, text.length); ) {
       const bytes = tokenizer.word.copy();
       checkLimit(bytes.length, TERM_BYTES_MAX, "bytes in a word of a query");
       if (words.length > 0) this.#scanner.countClause();

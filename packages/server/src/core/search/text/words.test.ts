@@ -56,6 +56,14 @@ test("in Chinese, a run of ideographs is found within a longer one", () => {
   expect(found("english")).toEqual(["*北京*"]);
 });
 
+test.each([
+  ["chinese", "english"],
+  ["english", "chinese"],
+])("an index in %s finds its ideographs for a search in %s", (ofIndex, ofSearch) => {
+  const schema = schemaOf(`LANGUAGE ${ofIndex} SCHEMA t TEXT`);
+  expect(finds(schema, compile(schema, "北京", `LANGUAGE ${ofSearch}`).query, hash({ t: "北京" }))).toBe(true);
+});
+
 test("stop words take no position, and a gap follows each value", () => {
   const { words } = sinkOf("ON JSON SCHEMA $.a TEXT $.b TEXT", json('{"a":["x of THE y","the",null,"z"],"b":"x\\ny"}'));
   expect(words.map(({ field, position }) => `${field}:${position}`).join(" ")).toBe("0:0 0:1 0:102 1:203 1:204");
