@@ -1,15 +1,18 @@
 import { latin1, SLOT_COUNT } from "sherd/core/base";
-import { DirtySlots, LocalIndex, Marks } from "sherd/core/execution/indexing";
+import { ADMISSION_LIMITS } from "sherd/core/execution/admission";
+import { DirtySlots, LocalIndex, Marks, PageContents, Task } from "sherd/core/execution/indexing";
 import { DocumentSource, SEARCH, ShardStateMachine } from "sherd/core/execution/state-machine";
 import { ReadServer } from "sherd/core/replication/replica";
+import type { Hit } from "sherd/core/search";
 import { DeadSet, SegmentBuilder } from "sherd/core/segments";
 import type { SegmentFile } from "sherd/core/storage/store";
 import type { Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 import { lateFinishes } from "./function-bugs.ts";
+import { queryBugs, WRONG_RESULT } from "./query-bugs.ts";
 
-const WRONG_RESULT = "a shard's result is that of a naive search";
+const SLICE_DELAY_MS = 3;
 
 /** Changes what a getter of a class returns, until the result is called. */
 function changeGetter<Instance, Name extends keyof Instance>(
@@ -92,6 +95,59 @@ function versionsUnchecked(): Sabotage {
   }));
 }
 
+/** The hits of the earlier attempt get the versions that their keys have now. */
+function changedContentsReused(): Sabotage {
+  const hitsOf = new WeakMap<PageContents, readonly Hit[]>();
+  return patched(PageContents, ({ takeFrom }) => ({
+    takeFrom(earlier) {
+      hitsOf.set(this, this.unread);
+      const versions = new Map(this.unread.map(({ key, version }) => [latin1(key), version]));
+      for (const hit of (earlier && hitsOf.get(earlier)) ?? [])
+        Object.assign(hit, { version: versions.get(latin1(hit.key)) ?? hit.version });
+      return takeFrom.call(this, earlier);
+    },
+  }));
+}
+
+/** Each time slice of an index waits, so that writes are applied before it. */
+const delayedSlices: Sabotage = {
+  node(node, { world, process }) {
+    const { admission } = node;
+    const enqueue = admission.enqueue.bind(admission);
+    admission.enqueue = (...args) =>
+      args[0] instanceof Task
+        ? world.after(SLICE_DELAY_MS, () => process.run(() => enqueue(...args)))
+        : enqueue(...args);
+    return node;
+  },
+};
+
+/** Each document that an index reads ends a time slice. */
+const slowReads: Sabotage = {
+  ...delayedSlices,
+  ...patched(DocumentSource, ({ read }) => ({
+    read(slot, key, row, hashFields, expiry, use) {
+      const outcome = (read<ReturnType<typeof use>>).call(this, slot, key, row, hashFields, expiry, use);
+      this.workBytes += ADMISSION_LIMITS.sliceBytes;
+      return outcome;
+    },
+  })),
+};
+
+/** A round needs many time slices to learn that a key has been deleted, as if the cache kept missing it. */
+function slowDeletions(): Sabotage {
+  let lookups = 0;
+  const missing = patched(DocumentSource, ({ rowOfType }) => ({
+    rowOfType(slot, key, keyType, isShared) {
+      const row = rowOfType.call(this, slot, key, keyType, isShared);
+      if (row !== null || isShared || ++lookups % 32 === 0) return row;
+      Object.assign(this, { workBytes: ADMISSION_LIMITS.sliceBytes, missingRows: [] });
+      return undefined;
+    },
+  }));
+  return { ...delayedSlices, ...missing };
+}
+
 const fieldExpiriesLost = patched(SegmentBuilder, ({ endDocument }) => ({
   endDocument(row) {
     endDocument.call(this, { ...row, fieldExpiryMs: 0 });
@@ -151,6 +207,7 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     name: "recreated-key-is-new",
     what: "a key that is created again during a round counts as new, so the document of that round stays alive",
     make: () => roundForgotten,
+    timing: slowDeletions,
     breaks: WRONG_RESULT,
   },
   {
@@ -175,6 +232,14 @@ const bugs: readonly Omit<Bug, "profile">[] = [
     name: "result-rows-unchecked",
     what: "a search returns the fields of a row that is newer than its view",
     make: versionsUnchecked,
+    timing: () => slowReads,
+    breaks: WRONG_RESULT,
+  },
+  {
+    name: "changed-content-reused",
+    what: "a search that starts again reuses the fields of a row that has changed since it has read them",
+    make: changedContentsReused,
+    timing: () => slowReads,
     breaks: WRONG_RESULT,
   },
   {
@@ -205,9 +270,9 @@ const bugs: readonly Omit<Bug, "profile">[] = [
   },
 ];
 
-export const searchBugs: readonly Bug[] = bugs.map((bug) => ({
+export const searchBugs: readonly Bug[] = [...bugs, ...queryBugs].map((bug) => ({
   ...bug,
   profile: "everything",
-  commandNames: ["ft.search"],
+  commandNames: ["ft.search", ...(bug.commandNames ?? [])],
   startsNew: true,
 }));

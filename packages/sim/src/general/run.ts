@@ -83,7 +83,7 @@ export class GeneralRun {
 
     const proxies = hasProxies(profile, options);
     if (proxies) this.#proxies = new Proxies(stage, sabotage);
-    const searches = profile.search && new SearchWorkload(stage);
+    const searches = profile.search && new SearchWorkload(stage, options.commandNames);
     if (profile.commands)
       this.#commands = new CommandWorkload(stage, options, level, () => searches?.history.keys ?? []);
     this.#workloads = [

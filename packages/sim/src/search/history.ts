@@ -1,6 +1,7 @@
 import { Violation } from "../world/index.ts";
-import type { Asked, Page } from "./oracle.ts";
-import { contentOf, type IndexName, matches } from "./queries.ts";
+import { ALIAS, INDEXES, type IndexName } from "./indexes.ts";
+import { contentOf, matches } from "./matches.ts";
+import { type Asked, type Page, showCommand } from "./replies.ts";
 import type { Value } from "./values.ts";
 
 /** The logical times of a request. If its outcome is unknown, it never ends. */
@@ -17,6 +18,15 @@ export interface KeyState {
   readonly since: number;
 }
 
+/** A change of the definitions. "alias" points the alias at the index, and "unalias" removes it from any index. */
+export interface IndexChange {
+  readonly kind: "create" | "drop" | "alter" | "alias" | "unalias";
+  readonly index: IndexName;
+}
+
+/** A reply, or an error that says that the index or its added field does not exist. */
+export type Answer = Page | "no index" | "no field";
+
 const MISSING: KeyState & Span = { value: undefined, since: 0, began: 0, ended: 0 };
 
 const overlaps = (span: Span, from: number, to: number): boolean => span.ended > from && span.began < to;
@@ -25,10 +35,8 @@ const overlaps = (span: Span, from: number, to: number): boolean => span.ended >
 export class SearchHistory {
   /** The commands that may replace any key: flushes, swaps and FT.DROPINDEX DD. */
   readonly wipes: Span[] = [];
-  readonly creations: (Span & { readonly index: IndexName })[] = [];
-  readonly drops: (Span & { readonly index: IndexName })[] = [];
-  /** `page` is undefined if the reply said that the index does not exist. */
-  readonly searches: (Span & { readonly asked: Asked; readonly page: Page | undefined })[] = [];
+  readonly changes: (Span & IndexChange)[] = [];
+  readonly searches: (Span & { readonly asked: Asked; readonly answer: Answer })[] = [];
   readonly #writes: Map<string, (KeyState & Span)[]> = new Map();
 
   get keys(): Iterable<string> {
@@ -51,23 +59,44 @@ export class SearchHistory {
   check(flushes: readonly Span[]): number {
     const wipes = [...this.wipes, ...flushes];
     let checked = 0;
-    for (const { asked, page, ...span } of this.searches) {
-      if (page === undefined) this.#checkMissingIndex(asked, span, wipes);
-      else for (const key of this.#writes.keys()) checked += Number(this.#checkKey(key, asked, page, span, wipes));
+    for (const { asked, answer, ...span } of this.searches) {
+      this.#checkDefinition(asked, answer, span, wipes);
+      if (typeof answer === "string") continue;
+      for (const key of this.#writes.keys()) checked += Number(this.#checkKey(key, asked, answer, span, wipes));
     }
     return checked;
   }
 
-  #checkMissingIndex({ search: { index }, args }: Asked, { began, ended }: Span, wipes: readonly Span[]): void {
-    const created = this.creations.findLast((creation) => creation.index === index && creation.ended < began);
-    const removals = [...wipes, ...this.drops.filter((drop) => drop.index === index)];
-    if (created !== undefined && !removals.some((removal) => overlaps(removal, created.began, ended)))
-      throw new Violation("an index exists until it is dropped", `FT.SEARCH ${args.join(" ")}, at moment ${began}`);
+  /** Returns the index of the last such change that was acknowledged before a search, unless it may have been undone. */
+  #lasting(kind: IndexChange["kind"], name: string, search: Span, wipes: readonly Span[]): IndexName | undefined {
+    const last = this.changes.findLast(
+      (one) => one.kind === kind && (name === ALIAS || one.index === name) && one.ended < search.began,
+    );
+    if (last === undefined) return undefined;
+    const movesAlias = (one: IndexChange): boolean =>
+      one.kind === "unalias" || (one.kind === "alias" && one.index !== last.index);
+    const undoes = (one: IndexChange): boolean =>
+      (one.kind === "drop" && one.index === last.index) || (kind === "alias" && movesAlias(one));
+    const removals = [...wipes, ...this.changes.filter(undoes)];
+    return removals.some((removal) => overlaps(removal, last.began, search.ended)) ? undefined : last.index;
   }
 
-  #checkKey(key: string, { search, args }: Asked, page: Page, { began, ended }: Span, wipes: readonly Span[]): boolean {
+  #checkDefinition(asked: Asked, answer: Answer, span: Span, wipes: readonly Span[]): void {
+    const name = asked.search.index;
+    const index = this.#lasting(name === ALIAS ? "alias" : "create", name, span, wipes);
+    if (index === undefined) return;
+    const detail = `${showCommand(asked)}, at moment ${span.began}`;
+    if (answer === "no index") throw new Violation("an index exists until it is dropped", detail);
+    const definition = answer === "no field" ? undefined : answer.definition;
+    const isOtherIndex = definition !== undefined && definition.type !== INDEXES[index];
+    const lacksField = definition?.isAltered !== true && this.#lasting("alter", index, span, wipes) !== undefined;
+    if (isOtherIndex || lacksField) throw new Violation("a search uses the current definition", detail);
+  }
+
+  #checkKey(key: string, asked: Asked, page: Page, { began, ended }: Span, wipes: readonly Span[]): boolean {
+    const { search } = asked;
     const shown = page.rows.get(key);
-    if (shown === undefined && page.rows.size < page.total) return false;
+    if (shown === undefined && !page.isWhole) return false;
     const writes = this.#writes.get(key) ?? [];
     const possible = writes
       .slice(writes.findLastIndex((write) => write.ended < began))
@@ -75,12 +104,12 @@ export class SearchHistory {
     const expected: (string | undefined)[] = [];
     for (const { value, since } of possible) {
       if (value === "unknown" || wipes.some((wipe) => overlaps(wipe, since, ended))) return false;
-      expected.push(value && matches(search, page.prefixes, key, value) ? contentOf(search, value) : undefined);
+      expected.push(value && matches(search, page.definition, key, value) ? contentOf(search, value) : undefined);
     }
     if (expected.includes(shown)) return true;
     const show = (content: string | undefined): string => (content === undefined ? "no match" : `[${content}]`);
     const what = `${key} is ${show(shown)}, but should be ${expected.map(show).join(" or ")}`;
-    const detail = `FT.SEARCH ${args.join(" ")}, moments ${began} to ${ended}: ${what}`;
+    const detail = `${showCommand(asked)}, moments ${began} to ${ended}: ${what}`;
     throw new Violation("a search sees every acknowledged write", detail);
   }
 }

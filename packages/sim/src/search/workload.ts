@@ -7,15 +7,19 @@ import type { Replica } from "sherd/core/replication/replica";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
 import type { SimHost, SimProcess } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
-import type { Program } from "../transactions/index.ts";
+import type { Program, Received } from "../transactions/index.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { IndexDamage } from "./damage.ts";
-import { SearchHistory, type Span } from "./history.ts";
+import { drawFeatures, type Features } from "./features.ts";
+import { type Answer, type IndexChange, SearchHistory, type Span } from "./history.ts";
+import { ALIAS, alterCommand, createCommand, furtherFieldsOf, INDEXES, type IndexName } from "./indexes.ts";
 import { leakOf } from "./leaks.ts";
 import { Oracle } from "./oracle.ts";
-import { createCommand, drawSearch, INDEXES, type IndexName, type Search, searchForAll } from "./queries.ts";
+import { type Search, searchCommand, searchForAll } from "./queries.ts";
+import { type Asked, pageOf, showCommand } from "./replies.ts";
+import { drawRequest } from "./summaries.ts";
 import { HASH_TAGS, KEY_PREFIX, PATIENCE_MS, spanOf, Writer } from "./writer.ts";
 
 /** As the only workload, it runs under faults for this long per step, up to the maximum. */
@@ -29,6 +33,13 @@ const PREFIXES = [[KEY_PREFIX], [KEY_PREFIX], [`${KEY_PREFIX}a:`], [`${KEY_PREFI
 const WIPES: readonly Argv[] = [["flushall"], ["flushdb"], ["swapdb", "0", "1"], ["swapdb", "0", "1"]];
 /** The errors of an unavailable cluster, of an unfinished upgrade, and of the lowered limit for replies. */
 const EXPECTED_ERRORS = /^-(CLUSTERDOWN|TRYAGAIN|LOADING|Timeout limit)|SHERD_LEVEL_NOT_YET|the reply exceeds/;
+/** A proxy may move its client to another node, which does not have the cursor. */
+const LOST_CURSOR = /^-Cursor not found/;
+
+function missingIn(error: string): Answer | undefined {
+  if (/no such index$|^-Unknown Index name$/.test(error)) return "no index";
+  return /^-Unknown field.* near @?m\b/.test(error) ? "no field" : undefined;
+}
 
 /** Writers, searchers, and an operator who creates and drops indexes. All use database 0. */
 export class SearchWorkload implements Workload {
@@ -38,17 +49,19 @@ export class SearchWorkload implements Workload {
   readonly #stage: Stage;
   readonly #world: World;
   readonly #random: Random;
+  readonly #features: Features;
   readonly #oracle: Oracle;
   readonly #damage: IndexDamage;
   readonly #isAlone: boolean;
   readonly #runners: ProgramRunner[] = [];
   #isStopped = false;
 
-  constructor(stage: Stage) {
+  constructor(stage: Stage, commandNames: readonly string[] | undefined) {
     const { world, hosts, profile } = stage;
     this.#stage = stage;
     this.#world = world;
     this.#random = world.random.stream("search");
+    this.#features = drawFeatures(world.random.stream("search features"), commandNames);
     this.#isAlone = profile.search === "alone";
     const slots = new Set(HASH_TAGS.map(slotOf));
     const isChecked = (slot: Slot, key?: string): boolean => key?.startsWith(KEY_PREFIX) ?? slots.has(hashSlotOf(slot));
@@ -78,14 +91,15 @@ export class SearchWorkload implements Workload {
     const [random, world] = [this.#random, this.#world];
     const slowdown = this.#isAlone ? 1 : 3;
     const isEvictable = this.#stage.profile.eviction;
+    const furtherFields = furtherFieldsOf(this.#features);
     const searchProbability = random.pick([0.05, 0.3]);
     const writers = [
       { name: "w", keys: random.pick([20, 120]) / (isEvictable ? 4 : 1), pipelineMax: 12, thinkMs: 200 },
       { name: "hot", keys: 4, pipelineMax: 3, thinkMs: random.pick([10, 100]) },
     ];
     for (const { name, thinkMs, ...habits } of writers) {
-      const writer = new Writer(name, world, this.history, { ...habits, isEvictable });
-      const search = (): Program<unknown> => this.#search(drawSearch(random));
+      const writer = new Writer(name, world, this.history, { ...habits, isEvictable, furtherFields });
+      const search = (): Program<unknown> => this.#search(drawRequest(random, this.#features, false));
       this.#repeat(name, slowdown * thinkMs, function* () {
         yield* writer.next();
         if (random.chance(searchProbability)) yield* search();
@@ -114,24 +128,29 @@ export class SearchWorkload implements Workload {
   }
 
   *#searchOrLeave(): Program {
-    yield* this.#search(drawSearch(this.#random), this.#random.chance(0.1) ? this.#random.between(0, 30) : undefined);
+    const search = drawRequest(this.#random, this.#features, true);
+    yield* this.#search(search, this.#random.chance(0.1) ? this.#random.between(0, 30) : undefined);
   }
 
   /** Returns the reply, if one has arrived. */
   *#search(search: Search, patienceMs: number = PATIENCE_MS): Program<Seen | undefined> {
-    const [asked, began] = [this.#oracle.ask(search), this.#world.moment()];
-    const [received] = (yield { commands: [["ft.search", ...asked.args]], patienceMs }) ?? [];
+    const [asked, began] = [this.#oracle.ask(search, true), this.#world.moment()];
+    const received = yield* send(asked, patienceMs);
     if (received === undefined) return undefined;
     const { reply, moment: ended } = received;
     const error = reply instanceof Failure ? showReply(reply) : undefined;
-    const isMissing = error?.endsWith("no such index") === true;
-    this.#world.coverage.count(`search: ${isMissing ? "no such index" : (error?.slice(0, 40) ?? "reply checked")}`);
-    if (error === undefined || isMissing) {
-      const page = isMissing ? undefined : this.#oracle.pageOf(asked, reply as Seen[]);
-      this.history.searches.push({ asked, page, began, ended });
-    } else if (!EXPECTED_ERRORS.test(error) && !(error.includes("has failed on the leader") && this.#hasLostData))
-      throw new Violation("only expected errors are returned", `FT.SEARCH ${asked.args.join(" ")}: ${error}`);
+    const answer = error === undefined ? pageOf(asked, reply as Seen[]) : missingIn(error);
+    const what = typeof answer === "string" ? answer : (error?.slice(0, 40) ?? `${asked.command[0]} checked`);
+    this.#world.coverage.count(`search: ${what}`);
+    if (answer !== undefined) this.history.searches.push({ asked, answer, began, ended });
+    else if (!this.#isExpected(error as string))
+      throw new Violation("only expected errors are returned", `${showCommand(asked)}: ${error}`);
     return reply;
+  }
+
+  #isExpected(error: string): boolean {
+    const isFromDamage = error.includes("has failed on the leader") && this.#hasLostData;
+    return EXPECTED_ERRORS.test(error) || (LOST_CURSOR.test(error) && this.#stage.profile.proxies) || isFromDamage;
   }
 
   get #hasLostData(): boolean {
@@ -146,15 +165,37 @@ export class SearchWorkload implements Workload {
     return received && spanOf(began, 1, received);
   }
 
+  *#change(change: IndexChange, command: Argv): Program<Span | undefined> {
+    const span = yield* this.#send(command);
+    if (span !== undefined) this.history.changes.push({ ...span, ...change });
+    return span;
+  }
+
   *#create(index: IndexName, prefixes: readonly string[]): Program {
-    const span = yield* this.#send(createCommand(index, prefixes));
-    if (span !== undefined) this.history.creations.push({ ...span, index });
+    yield* this.#change({ kind: "create", index }, createCommand(index, prefixes, this.#features));
   }
 
   *#drop(index: IndexName, deletesDocuments = false): Program {
-    const span = yield* this.#send(["ft.dropindex", index, ...(deletesDocuments ? ["dd"] : [])]);
-    if (span !== undefined) this.history.drops.push({ ...span, index });
+    const command = ["ft.dropindex", index, ...(deletesDocuments ? ["dd"] : [])];
+    const span = yield* this.#change({ kind: "drop", index }, command);
     if (span !== undefined && deletesDocuments) this.history.wipes.push(span);
+  }
+
+  *#amend(): Program {
+    const [random, { alterations, aliases }] = [this.#random, this.#features];
+    if (alterations && random.chance(0.3)) {
+      const index = random.pick(NAMES);
+      yield* this.#change({ kind: "alter", index }, alterCommand(index));
+    }
+    if (!aliases || random.chance(0.4)) return;
+    const index = random.pick(NAMES);
+    if (random.chance(0.1)) yield* this.#change({ kind: "unalias", index }, ["ft.aliasdel", ALIAS]);
+    else
+      yield* this.#change({ kind: "alias", index }, [
+        random.chance(0.2) ? "ft.aliasadd" : "ft.aliasupdate",
+        ALIAS,
+        index,
+      ]);
   }
 
   /** Most of the time, all indexes exist already. */
@@ -170,6 +211,7 @@ export class SearchWorkload implements Workload {
     // Other workloads' hashes would be in an index of all keys.
     for (const index of NAMES)
       yield* this.#create(index, this.#isAlone && random.chance(0.15) ? [""] : random.pick(PREFIXES));
+    yield* this.#amend();
   }
 
   /** Clients reach only the leaders' indexes. */
@@ -179,13 +221,18 @@ export class SearchWorkload implements Workload {
     this.#world.after(random.between(0, pauseMsMax), () => this.#keepSearchingReplicas(pauseMsMax));
     const host = random.pick(this.#stage.hosts);
     const replicas = searchableOn(host);
-    if (replicas.length > 0) this.#searchReplica(host, random.pick(replicas), drawSearch(random), () => undefined);
+    if (replicas.length === 0) return;
+    const replica = random.pick(replicas);
+    // Only the client's node runs an aggregation.
+    const search = drawRequest(random, { ...this.#features, aggregations: false }, true);
+    this.#searchReplica(host, replica, search, () => undefined);
   }
 
   /** The oracle checks the result. */
   #searchReplica({ node, process }: SimHost, replica: Replica, search: Search, done: (reply: Reply) => void): void {
-    const { args } = this.#oracle.ask(search);
-    const request = SEARCH_REQUEST_CODEC.encode({ id: args.join(), contentFrom: 0, contentTo: search.count });
+    const args = searchCommand(search, this.#oracle.ask(search, false).id).slice(1);
+    const tagsOf = search.summary === "tags" ? "t" : undefined;
+    const request = SEARCH_REQUEST_CODEC.encode({ id: args.join(), contentFrom: 0, contentTo: search.count, tagsOf });
     const poll = (): void =>
       replica.indexes?.searches.poll([request, ...args.map(latin1Bytes)], 0, ({ reply }) => {
         const result = readSearchReply(reply);
@@ -283,6 +330,22 @@ export class SearchWorkload implements Workload {
     const flushes = this.#stage.cluster.recorder.of("").filter(({ outcome }) => outcome !== "refused");
     this.#world.coverage.count("search: keys checked against their writes", this.history.check(flushes));
   }
+}
+
+/** Reads a cursor to its end, and joins its rows. The moment is that of the first reply, after which no row may change. */
+function* send({ command, search }: Asked, patienceMs: number): Program<Received | undefined> {
+  const [first] = (yield { commands: [command], patienceMs }) ?? [];
+  if (first === undefined || search.cursorRows === undefined) return first;
+  const rows: Seen[] = [];
+  for (let next: Received | undefined = first; next !== undefined; ) {
+    if (next.reply instanceof Failure) return next;
+    const [[total = 0, ...more], cursor] = next.reply as [Seen[], number];
+    rows.push(...more);
+    if (cursor === 0) return { reply: [total, ...rows], moment: first.moment };
+    const read = ["ft.cursor", "read", search.index, String(cursor)];
+    [next] = (yield { commands: [read], continues: true, patienceMs }) ?? [];
+  }
+  return undefined;
 }
 
 const searchableOn = ({ node }: SimHost): Replica[] =>

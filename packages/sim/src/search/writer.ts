@@ -2,7 +2,7 @@ import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
 import { multi, type Program, type Received } from "../transactions/index.ts";
 import type { Random, World } from "../world/index.ts";
 import type { KeyState, SearchHistory, Span } from "./history.ts";
-import { NUMBER_END, TAGS } from "./queries.ts";
+import { drawFurtherMember, type FurtherField, NUMBER_END, TAGS } from "./indexes.ts";
 import type { Value } from "./values.ts";
 
 /** All keys start with this. The first hash tag has the most keys, and moves most often. */
@@ -28,6 +28,7 @@ export interface Habits {
   readonly pipelineMax: number;
   /** Every document gets a TTL, so that any policy may evict it. */
   readonly isEvictable: boolean;
+  readonly furtherFields: readonly FurtherField[];
 }
 
 /** Returns the span of a request, or undefined if it has been refused. */
@@ -122,9 +123,11 @@ export class Writer {
       return leaving({ value: undefined, since: this.#began }, command);
     }
     const type = value === "unknown" ? random.pick(["hash", "json"] as const) : value.type;
-    const field = random.pick(["t", "n", "n", "v"] as const);
+    const { furtherFields } = this.#habits;
+    const field = random.pick(["t", "n", "n", "v", ...furtherFields] as const);
     if (choice < 0.55) {
-      const fields = random.chance(0.3) ? ["3", "t", "n", "v"] : ["1", field];
+      const names = random.chance(0.3) ? ["t", "n", "v", ...furtherFields] : [field];
+      const fields = [String(names.length), ...names];
       const ttl = [key, random.pick(TTLS_MS)];
       const command =
         type === "hash" && random.chance(0.7) ? ["hpexpire", ...ttl, "fields", ...fields] : ["pexpire", ...ttl];
@@ -149,15 +152,17 @@ export class Writer {
     // A hash then has an overflow page, or several leaves.
     const parts = type === "hash" && padding > 1_000 ? 10 : 1;
     for (let part = 0; part < parts && padding > 0; part += 1) members[`p${part}`] = "_".repeat(padding / parts);
-    for (const field of ["t", "n"] as const) if (random.chance(0.9)) members[field] = this.#drawMember(type, field);
+    for (const field of ["t", "n", ...this.#habits.furtherFields] as const)
+      if (random.chance(0.9)) members[field] = this.#drawMember(type, field);
     return { type, members };
   }
 
   /** Some tags and numbers are invalid. */
-  #drawMember(type: Value["type"], field: "t" | "n" | "v"): unknown {
+  #drawMember(type: Value["type"], field: "t" | "n" | "v" | FurtherField): unknown {
     const random = this.#random;
     this.#serial += 1;
     if (field === "v") return type === "hash" ? String(this.#serial) : this.#serial;
+    if (field !== "t" && field !== "n") return drawFurtherMember(random, type, field, this.#serial);
     if (random.chance(0.06)) return field === "n" || type === "hash" ? "x" : 5;
     const one = (): string | number =>
       field === "n" ? random.below(2 * NUMBER_END) / 2 : random.chance(0.2) ? `uu${this.#serial}` : random.pick(TAGS);

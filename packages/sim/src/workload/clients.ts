@@ -63,7 +63,12 @@ const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boo
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
 export const OWN_CLIENTS: readonly string[] = [
   "client",
+  "ft.aggregate",
+  "ft.aliasupdate",
+  "ft.alter",
+  "ft.create",
   "ft.search",
+  "ft.tagvals",
   "multi",
   "sherd.expiry",
   "sherd.once",

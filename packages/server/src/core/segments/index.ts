@@ -15,6 +15,7 @@
 export { SegmentBuilder } from "./builder.ts";
 export { BytesTable, hashOf } from "./bytes-table.ts";
 export { DeadSet } from "./dead-set.ts";
+export { DictionaryWriter } from "./dictionary-writer.ts";
 export { hitsOf, withExpiredFields, withoutKeys, withoutSlots } from "./documents.ts";
 export { IntegerList } from "./lists.ts";
 export type { SearchMemory } from "./matching/matcher.ts";
@@ -32,5 +33,6 @@ export {
   writeHeader,
 } from "./segment.ts";
 export { tagsIn } from "./tags.ts";
+export { Scores } from "./text/scores.ts";
 export { VectorKernel } from "./vectors/kernel.ts";
 export type { Work } from "./work.ts";

@@ -16,3 +16,4 @@
 export type { IndexCaller } from "./caller.ts";
 export { amendCommand, dropCommand } from "./definitions.ts";
 export { Indexes } from "./indexes.ts";
+export { Round } from "./round.ts";
