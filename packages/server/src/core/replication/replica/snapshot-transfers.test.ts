@@ -68,7 +68,12 @@ class World {
 
   constructor() {
     this.transfers = new SnapshotTransfers(this.#dependencies(), this.replica as unknown as Replica);
-    this.transfers.onFrozen({ index: index(50), term: term(3), confState: {} } as unknown as AppliedState);
+    this.freeze([PEER]);
+  }
+
+  freeze(learners: readonly ReplicaId[]): void {
+    const confState = { voters: [US], learners, votersOutgoing: [] };
+    this.transfers.onFrozen({ index: index(50), term: term(3), confState } as unknown as AppliedState);
   }
 
   #dependencies(): NodeServices {
@@ -328,6 +333,14 @@ describe("an interrupted transfer", () => {
     world.replica.leads = false;
     world.tick();
     expect(world.closed).toBe(1);
+  });
+
+  test("starts over if the snapshot was opened while the peer was no member, because the peer would refuse it", () => {
+    world.freeze([]);
+    breakOff();
+    world.transfers.send(PEER);
+    world.answer("granted");
+    expect([world.closed, world.opened]).toEqual([1, 2]);
   });
 
   test("starts over if the log no longer reaches back to the snapshot", () => {

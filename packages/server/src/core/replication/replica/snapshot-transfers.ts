@@ -94,11 +94,16 @@ export class SnapshotTransfers {
     this.pins.drop(peer);
   }
 
-  /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
+  /**
+   * Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. A peer that
+   * has been removed and added again refuses a snapshot from the time in between.
+   */
   #takeKeptSnapshot(peer: ReplicaId): OpenSnapshot | undefined {
     const kept = this.#keptSnapshot;
     if (kept?.peer !== peer) return undefined;
-    if (this.#node.log.first(this.#replica.group) > kept.position.index + 1) {
+    const { voters, learners, votersOutgoing } = kept.position.confState;
+    const wasMember = [...voters, ...learners, ...votersOutgoing].includes(peer);
+    if (!wasMember || this.#node.log.first(this.#replica.group) > kept.position.index + 1) {
       this.closeKeptSnapshot();
       return undefined;
     }
