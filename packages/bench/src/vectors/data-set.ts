@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { summarizeLatencies } from "@sherd/testkit";
 import { SeededRandom } from "sherd/core/base";
 
-export const USERS = 1_000;
+const USERS = 1_000;
 export const BEST = 10;
 const QUERIES = 200;
 const TOPICS = 1_000;

@@ -8,7 +8,7 @@ import { isMissingTerm } from "../terms.ts";
 
 /** The tokens of a pattern are bytes and these two wildcards. */
 export const ANY_TEXT = -1;
-export const ANY_CHARACTER = -2;
+const ANY_CHARACTER = -2;
 
 const STAR = 0x2a;
 const QUESTION_MARK = 0x3f;

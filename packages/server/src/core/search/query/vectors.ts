@@ -12,8 +12,6 @@ import { BLANK, type Scanner } from "./scanner.ts";
 /** The shards send the count as a u32. A greater one would select the same documents. */
 const NEAREST_COUNT_MAX: number = 2 ** 32 - 1;
 const DISTANCE_NAME = "yield_distance_as";
-/** A shard's result has 32 bits for the count of KNN. */
-const NEAREST_COUNT_MAX = 2 ** 32 - 1;
 /** These tune an approximate search, so they have no effect. */
 const NUMERIC_TUNING = ["ef_runtime", "epsilon", "batch_size", "shard_k_ratio"];
 

@@ -24,7 +24,7 @@ export interface MatchedWords {
 }
 
 /** A place orders occurrences by their documents and positions. A segment has fewer than 2^23 documents. */
-export const POSITIONS_END: number = 2 ** 30;
+const POSITIONS_END: number = 2 ** 30;
 export const placeOf = (document: number, position: number): number => document * POSITIONS_END + position;
 
 /** Counts the memory of a search. `reserve` throws if there is no room. */

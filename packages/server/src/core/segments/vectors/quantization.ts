@@ -7,7 +7,7 @@
 import type { VectorSpec } from "../../search/index.ts";
 import { largestMagnitudeOf } from "./distance.ts";
 
-export const HEADER_BYTES = 16;
+const HEADER_BYTES = 16;
 const STORED_CODE_MAX = 127;
 const QUERY_CODE_MAX = 32_767;
 /** The error bounds hold for vectors whose largest element is within this factor of 1. Only FLOAT64 can exceed it. */
