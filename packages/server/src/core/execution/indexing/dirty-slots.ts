@@ -18,10 +18,13 @@ export class DirtySlots {
   #cursor: KeyCursor | undefined;
   /** The slots that are clean only by documents in memory, with the number of their scan steps. */
   #scanned: (SlotRange & { step: number })[] = [];
+  /** The last result of `firstRun`, which every report of a replica's state needs. */
+  #first: { readonly foreign: readonly SlotRange[]; readonly run: SlotRange | undefined } | undefined;
   /** The number of scan steps so far. */
   steps = 0;
 
   add({ from, to }: SlotRange): void {
+    this.#first = undefined;
     for (let slot = from; slot <= to; slot += 1) {
       if (this.#states[slot] === State.clean) this.#count += 1;
       this.#states[slot] = State.stale;
@@ -42,6 +45,11 @@ export class DirtySlots {
   /** Returns the first run of dirty slots that are not foreign. Rows of foreign slots may be incomplete. */
   firstRun(foreign: readonly SlotRange[]): SlotRange | undefined {
     if (this.#count === 0) return undefined;
+    if (this.#first?.foreign !== foreign) this.#first = { foreign, run: this.#findFirstRun(foreign) };
+    return this.#first.run;
+  }
+
+  #findFirstRun(foreign: readonly SlotRange[]): SlotRange | undefined {
     const states = this.#states;
     for (let from = 0; from < SLOT_COUNT; from += 1) {
       if (states[from] === State.clean) continue;
@@ -77,6 +85,7 @@ export class DirtySlots {
   /** All keys of the slots [from, end) have been indexed, and those up to `cursor` in the slot `end`. */
   onScanned(from: number, end: number, cursor: KeyCursor | undefined): void {
     this.steps += 1;
+    this.#first = undefined;
     for (let slot = from; slot < end; slot += 1) {
       if (this.#states[slot] !== State.purged) continue;
       this.#states[slot] = State.clean;
