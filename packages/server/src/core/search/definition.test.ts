@@ -79,7 +79,7 @@ test.each<[string, unknown]>([
   ["ON LIST SCHEMA t TAG", "Invalid rule type"],
   ["PREFIX 9 a SCHEMA t TAG", "Bad arguments for PREFIX: Expected an argument, but none provided"],
   ["PREFIX -1 SCHEMA t TAG", "Bad arguments for PREFIX: Could not convert argument to expected type"],
-  ["LANGUAGE latin SCHEMA t TAG", "Invalid language"],
+  ["LANGUAGE latin SCHEMA t TAG", expect.stringMatching(/^Invalid language\. The languages are arabic, /)],
   ["SCORE 2 SCHEMA t TAG", "Invalid score"],
   ["fast\r\n SCHEMA t TAG", "Unknown argument `fast  `"],
   ["ON JSON SCHEMA $.a[ TAG", expect.stringMatching(/^Invalid JSONPath '\$\.a\[': /)],

@@ -27,7 +27,8 @@ export const languageNamed = (name = "english"): Language => LANGUAGES.get(name)
 
 export function readLanguage(input: Arguments): string {
   const language = wordOf(input.next("LANGUAGE")).toLowerCase();
-  if (!LANGUAGES.has(language)) throw new SearchError("Invalid language");
+  if (!LANGUAGES.has(language))
+    throw new SearchError(`Invalid language. The languages are ${[...LANGUAGES.keys()].join(", ")}`);
   return language;
 }
 
