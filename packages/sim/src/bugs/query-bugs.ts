@@ -1,7 +1,7 @@
 /** Bugs in the searches for words and vectors, and in the commands that build on FT.SEARCH. */
 
 import { type LocalIndex, ShardIndexes, ShardSearch } from "sherd/core/execution/indexing";
-import type { ResultReader } from "sherd/core/execution/state-machine";
+import { type ResultReader, SEARCH } from "sherd/core/execution/state-machine";
 import type { Hit } from "sherd/core/search";
 import { DeadSet, DictionaryWriter, Scores, VectorKernel } from "sherd/core/segments";
 import { Round } from "sherd/core/service/indexes";
@@ -13,6 +13,7 @@ export const WRONG_RESULT = "a shard's result is that of a naive search";
 const WRONG_MERGE = "a search merges the results of all slots";
 /** FT.TAGVALS is the only search of the workload without LIMIT. */
 const DEFAULT_LIMIT = 10;
+const SEARCH_DELAY_MS = 400;
 
 const deadCounted = patched(Scores, ({ count }) => ({
   count(states, finders, memory) {
@@ -80,6 +81,24 @@ const deadTagsListed = patched(ShardSearch, ({ run }) => ({
   },
 }));
 
+/** Every other request of a search is sent late, so that the shards are read at distant moments. */
+const unevenSearches: Sabotage = {
+  node(node, { world, process }) {
+    const { routing } = node.components;
+    const route = routing.route.bind(routing);
+    let searches = 0;
+    routing.route = (...args) => {
+      if (args[1].spec !== SEARCH || ++searches % 2 === 1) return route(...args);
+      const send = (): void => {
+        route(...args);
+        node.requestIteration();
+      };
+      world.after(SEARCH_DELAY_MS, () => process.run(send));
+    };
+    return node;
+  },
+};
+
 /** The old index stays in use for a while after FT.ALTER, as after a drop. */
 function alterationIgnored(): Sabotage {
   const used = new WeakMap<ShardIndexes, Map<string, LocalIndex>>();
@@ -143,6 +162,7 @@ export const queryBugs: readonly Omit<Bug, "profile">[] = [
     name: "alias-mixes-indexes",
     what: "a search merges the results of two indexes while an alias is being moved",
     make: () => withResults(() => ({ schemaChecksum: 0 })),
+    timing: () => unevenSearches,
     commandNames: ["ft.aliasupdate"],
     breaks: WRONG_MERGE,
   },

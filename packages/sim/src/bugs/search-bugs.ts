@@ -12,7 +12,7 @@ import { patched } from "./cross-shard-bugs.ts";
 import { lateFinishes } from "./function-bugs.ts";
 import { queryBugs, WRONG_RESULT } from "./query-bugs.ts";
 
-const SLICE_DELAY_MS = 3;
+const SLICE_DELAY_MS = 12;
 
 /** Changes what a getter of a class returns, until the result is called. */
 function changeGetter<Instance, Name extends keyof Instance>(
