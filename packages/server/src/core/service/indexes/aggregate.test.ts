@@ -63,6 +63,12 @@ test("a cursor returns each row once, to any connection and in a pipeline", () =
   ]);
 });
 
+test("a cursor stays open after a full last page, which node-redis' tests rely on", () => {
+  const { ask, open } = aggregatingWorld(2);
+  expect(ask(`FT.CURSOR READ i ${open("COUNT 2")}`)).toEqual([[0], 0]);
+  expect(ask(`FT.CURSOR DEL i ${open("COUNT 2")}`)).toBe("OK");
+});
+
 test("cursors are counted, limited in number, and closed by DEL or by idleness", () => {
   const { ask, open, node } = aggregatingWorld(4);
   const [idle, busy, deleted] = [open("COUNT 1 MAXIDLE 100"), open("COUNT 1 MAXIDLE 100"), open("COUNT 1")];
@@ -79,7 +85,7 @@ test("cursors are counted, limited in number, and closed by DEL or by idleness",
   expect([ask(`FT.CURSOR READ i ${idle}`), ask(`FT.CURSOR READ i ${busy}`)]).toEqual([NOT_FOUND, [[4, []], busy]]);
   for (let count = 1; count < CURSORS_MAX; count += 1) open("COUNT 1");
   expect(ask("FT.AGGREGATE i * WITHCURSOR COUNT 1")).toMatch(/^-ERR the node has 1024 open cursors/);
-  expect(open("COUNT 4")).toBe(0);
+  expect(open("COUNT 5")).toBe(0);
   node.tick(node.nowMs + 300_000);
   expect(open("COUNT 1")).toBeGreaterThan(0);
 });

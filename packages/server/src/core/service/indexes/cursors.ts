@@ -116,7 +116,7 @@ export class Cursors {
   #read(cursor: Cursor, resp: 2 | 3): Reply {
     const { rows, layout, budget, options } = cursor;
     const page = new RowsReply(resp);
-    const end = Math.min(rows.length, cursor.next + options.count);
+    const [from, end] = [cursor.next, Math.min(rows.length, cursor.next + options.count)];
     for (; cursor.next < end && page.bytes < PAGE_BYTES_MAX; cursor.next += 1) {
       const row = rows[cursor.next] as Row;
       rows[cursor.next] = undefined;
@@ -125,9 +125,11 @@ export class Cursors {
     }
     cursor.expiresAtMs = this.#node.nowMs + options.idleMs;
     this.#sweepAtMs = Math.min(this.#sweepAtMs, cursor.expiresAtMs);
-    const isDone = cursor.next === rows.length;
+    // As in Redis, a cursor stays open after a full page, and the empty page that may follow has a total of 0.
+    const isDone = cursor.next === rows.length && cursor.next - from < options.count;
+    const total = from > 0 && from === rows.length ? 0 : cursor.total;
     if (isDone) this.close(cursor.id);
-    return array([page.finish(cursor.total), integer(isDone ? 0 : cursor.id)]);
+    return array([page.finish(total), integer(isDone ? 0 : cursor.id)]);
   }
 
   /** An id has 53 random bits, which a JavaScript client can hold. So no other node or process has had it. */
