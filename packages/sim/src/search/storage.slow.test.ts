@@ -196,6 +196,15 @@ test("without an index, no write is observed and nothing is stored", () => {
   expect(leakOf(run.world, run.host)).toBe("an observer of keys");
 });
 
+test("an index that is created again counts only the documents that are invalid then", () => {
+  const run = indexed();
+  const failures = (): number => run.indexesOn().statuses[0]!.failures;
+  run.ask("HSET d:0 n bad", "HSET d:1 n bad");
+  expect([run.count(), failures()]).toEqual([`[[${KEYS - 2}]]`, 2]);
+  run.ask("FT.DROPINDEX i", "HSET d:0 n 1");
+  expect([run.ask(CREATE), run.count(), failures()]).toEqual(["OK", `[[${KEYS - 1}]]`, 1]);
+});
+
 test("an index that is created again within a minute needs no scan, and has the writes in between", () => {
   const run = indexed();
   run.ask("FT.DROPINDEX i", "DEL d:0 d:1");

@@ -214,6 +214,10 @@ export class LocalIndex {
     return this.#dirtyRun !== undefined;
   }
 
+  get hasFailures(): boolean {
+    return this.#failures.count > 0;
+  }
+
   get indexedShare(): number {
     if (!this.isBuilding) return 1;
     this.#indexedShare ??= this.#measureShare();

@@ -130,6 +130,8 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
     this.#definitions = definitions;
     this.#database = database;
     const { env } = this.node;
+    // A new index must not report the failures of a dropped one, whose documents may have been repaired since.
+    for (const index of this.#unusedSinceMs.keys()) if (index.hasFailures) this.#drop(index);
     for (const { schema } of definitions) this.#create(schema);
     const used = new Set(definitions.map(({ schema }) => schema.id));
     for (const index of this.#indexes) {
