@@ -92,9 +92,10 @@ test("a search waits for a build, and then gets TRYAGAIN", () => {
 });
 
 test.each([
-  [3, /^\[20 d:0 /],
-  [40, /^-TRYAGAIN The matching keys changed/],
-])("a search on a hot key whose time slices wait %i ms pauses applying for a bounded time", (delayMs, reply) => {
+  [20, 3, /^\[20 d:0 /],
+  [2, 40, /^\[20 d:0 /],
+  [20, 40, /^-TRYAGAIN The matching keys changed/],
+])("a search on %i hot keys whose time slices wait %i ms pauses applying for a bounded time", (hot, delayMs, reply) => {
   const pauseMs = 300;
   const sizes = { admission: { ...ADMISSION_LIMITS, sliceBytes: 1_024 } };
   const run = new SearchScenario({ limits: { pauseMs, tailKeys: 1_000, tailMs: 60_000 }, sizes });
@@ -105,7 +106,7 @@ test.each([
   let longestMs = 0;
   for (let write = 0; search.replies.length === 0; write += 1) {
     const sinceMs = run.world.nowMs;
-    run.ask(`HSET d:0 n 99 other ${write}`, `HSET d:1 other ${write}`);
+    run.ask("HSET d:0 n 99", ...Array.from({ length: hot }, (_, at) => `HSET d:${at} other ${write}`));
     longestMs = Math.max(longestMs, run.world.nowMs - sinceMs);
   }
   expect(showReply(search.replies[0]!)).toMatch(reply);
