@@ -116,14 +116,15 @@ class NodeStore implements Store {
     if (this.#closed) return;
     const { env, rows, keyspaces, gc, incomingSnapshots, keyIndexLoader, pausedCompactions, flusher, writes } =
       this.#parts;
-    this.#parts.indexFiles.cache.nowSeconds = Math.floor(env.monotonicMs() / 1_000);
     gc.tick(flusher.flushedRows);
     incomingSnapshots.tick(isDiskNearlyFull);
     keyIndexLoader.tick();
     if (this.#parts.keyIndexShrinker.plan()) env.requestIteration();
     this.#parts.replacedRows.tick();
     this.#parts.sizeScanner.tick(keyspaces.all, isDiskNearlyFull);
-    rows.frequencies.tick(env.monotonicMs());
+    const nowMs = env.monotonicMs();
+    rows.frequencies.tick(nowMs);
+    this.#parts.indexFiles.cache.nowSeconds = Math.floor(nowMs / 1_000);
     if (!pausedCompactions.isEmpty)
       writes.addCallback(() => pausedCompactions.resolve([...keyspaces.all, ...incomingSnapshots.keyspaces]));
     flusher.schedule.isDiskNearlyFull = isDiskNearlyFull;
