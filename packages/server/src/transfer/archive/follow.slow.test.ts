@@ -324,10 +324,15 @@ test("a second archiver keeps the rows of a base that the first one can still co
     (call) => {
       if (call === "openRows" && isFailing()) throw new SherdError("SHERD_UNREACHABLE", "It is slow.");
     };
-  start({ onCluster: failing(() => isSlow && names(".rows").length > 0) });
+  let idleHeads = 0;
+  const onStore: Hook = (call) => {
+    if (call.startsWith("changed")) idleHeads = call.endsWith("head") ? idleHeads + 1 : 0;
+  };
+  start({ onStore, onCluster: failing(() => isSlow && names(".rows").length > 0) });
   await until(() => count("It is slow.") === 1);
   flush();
-  await until(() => names(".markers").length > 0);
+  // A further segment of the first archiver would make the second one stand by.
+  await until(() => names(".markers").length > 0 && idleHeads >= 3);
   start({ onCluster: failing(() => true) });
   await until(() => count("It is slow.") === 2);
   const { renewals } = cluster;
