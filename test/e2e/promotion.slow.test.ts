@@ -26,7 +26,7 @@ test(
   LIMITS,
   async () => {
     const target = (await TestCluster.start({ nodes: 1, shards: 1 })).firstNode.respPort;
-    const { source, restore, planned } = await startSource(target);
+    const { source, archive, restore, planned } = await startSource(target);
     await askAt(source, "ACL SETUSER app on >secret ~* +get");
     await askAt(
       source,
@@ -54,6 +54,8 @@ test(
     const admin = await RespConnection.open({ host: "127.0.0.1", port: target });
     onTestFinished(() => admin.destroy());
     const contents = await contentsOf(source);
+    // The archiver loses its rights below, and must have seen that the source is read-only.
+    await archive.caughtUp();
     // The promotion takes all rights from the user that it runs as.
     await askAt(source, "ACL SETUSER admin on >secret ~* +@all");
     await askAt(source, "ACL SETUSER default >secret -@all");
