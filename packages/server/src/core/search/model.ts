@@ -169,7 +169,7 @@ export type Query =
   /** The distance is at most the radius. */
   | { readonly kind: "within"; readonly target: VectorTarget; readonly radius: number };
 
-/** Of the documents that match a query, KNN keeps this many with the least distances. `compareHits` breaks ties. */
+/** KNN returns the `count` matching documents that are nearest to the target. `compareHits` breaks ties. */
 export interface Nearest {
   readonly target: VectorTarget;
   readonly count: number;
