@@ -19,8 +19,8 @@ export interface MatchedWords {
   readonly acceptsAny?: boolean;
   /** `lengths` are those of the documents. */
   scoresOf(documents: Uint32Array, lengths: Float64Array): Work<Float64Array>;
-  /** Adds the `placeOf` each occurrence, in any order. */
-  addPlaces(documents: Uint32Array, places: DoubleList): Work;
+  /** Adds the `placeOf` each occurrence, in any order. With `asPhrases`, those are only the starts of whole phrases. */
+  addPlaces(documents: Uint32Array, places: DoubleList, asPhrases: boolean): Work;
 }
 
 /** A place orders occurrences by their documents and positions. A segment has fewer than 2^23 documents. */

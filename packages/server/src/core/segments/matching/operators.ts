@@ -44,10 +44,10 @@ class CombinedWords implements MatchedWords {
     return scores;
   }
 
-  *addPlaces(documents: Uint32Array, places: DoubleList): Work {
+  *addPlaces(documents: Uint32Array, places: DoubleList, asPhrases: boolean): Work {
     for (const matcher of this.#matchers) {
       const some = yield* this.#accepted(matcher, documents);
-      if (some.length > 0) yield* (matcher.words as MatchedWords).addPlaces(some, places);
+      if (some.length > 0) yield* (matcher.words as MatchedWords).addPlaces(some, places, asPhrases);
       if (places.length < PLACES_MAX) continue;
       removeRepetitions(places);
       yield 64 * PLACES_MAX;

@@ -135,27 +135,40 @@ function hasChoice(lists: number[][], chosen: number[], accepts: (chosen: number
   return next === undefined ? accepts(chosen) : next.some((one) => hasChoice(lists, [...chosen, one], accepts));
 }
 
+function lengthOf(query: Query): number {
+  if (query.kind === "optional" || query.kind === "weighted") return lengthOf(query.child);
+  if (query.kind === "or") return new Set(query.children.map(lengthOf)).size === 1 ? lengthOf(query.children[0]!) : 1;
+  const isPhrase = query.kind === "near" && query.slop === 0 && query.isOrdered;
+  return isPhrase && query.children.every(({ kind }) => kind === "words") ? query.children.length : 1;
+}
+
 /** Returns the positions by which a document matches, or undefined if it does not. */
-function positionsOf(query: Query, model: Model): number[] | undefined {
+function positionsOf(query: Query, model: Model, onlyStarts = false): number[] | undefined {
   if (query.kind === "words") {
     const terms = termsOf(query, model);
     const found = inFields(query, model).filter((word) => terms.some((isTerm) => isTerm(word)));
     return found.length === 0 ? undefined : found.map(({ position }) => position);
   }
   if ("child" in query) {
-    const found = positionsOf(query.child, model);
+    const found = positionsOf(query.child, model, onlyStarts);
     if (query.kind === "not") return found === undefined ? [] : undefined;
     return query.kind === "optional" ? (found ?? []) : found;
   }
   const children = "children" in query ? query.children : [];
-  const lists = children.map((child) => positionsOf(child, model)).filter((list) => list !== undefined);
+  const lists = children.map((child) => positionsOf(child, model, onlyStarts)).filter((list) => list !== undefined);
   if (lists.length < (query.kind === "or" ? 1 : children.length)) return undefined;
   if (query.kind !== "near") return lists.flat();
-  const isNear = (chosen: number[]): boolean =>
-    Math.max(...chosen) - Math.min(...chosen) - (chosen.length - 1) <= query.slop &&
-    (!query.isOrdered || chosen.every((position, at) => at === 0 || position > chosen[at - 1]!));
-  const present = lists.filter(({ length }) => length > 0);
-  return hasChoice(present, [], isNear) ? lists.flat() : undefined;
+  const parts = children
+    .map((child) => ({ length: lengthOf(child), starts: positionsOf(child, model, lengthOf(child) > 1)! }))
+    .filter(({ starts }) => starts.length > 0);
+  const isNear = (chosen: number[]): boolean => {
+    const ends = chosen.map((start, at) => start + parts[at]!.length);
+    const between = Math.max(...ends) - Math.min(...chosen) - parts.reduce((sum, { length }) => sum + length, 0);
+    return between <= query.slop && (!query.isOrdered || chosen.every((start, at) => start >= (ends[at - 1] ?? 0)));
+  };
+  const choices = parts.map(({ starts }) => starts);
+  if (!hasChoice(choices, [], isNear)) return undefined;
+  return onlyStarts ? choices[0]!.filter((start) => hasChoice(choices, [start], isNear)) : lists.flat();
 }
 
 function scoreOf(query: Query, model: Model, all: readonly Model[], scorer: Scoring["scorer"]): number {
@@ -352,6 +365,17 @@ function effortOf(texts: readonly string[], text: string) {
     effort.reservations = 0;
   }
 }
+
+test.each([
+  ['fast "big red" car', true, "fast big red car", 1],
+  ['car "big red" fast', false, "fast big red car", 1],
+  ['fast ("big red"|"old blue") car', true, "fast old blue car", 1],
+  ['"x x" y', true, "x x x y", 1],
+  ['"big red" car', true, "big red bus red car", 0],
+  ['"big red" red', true, "big red bus", 0],
+])("without slop, a phrase in %s counts as a whole (in order: %s)", (query, isOrdered, text, total) => {
+  expect(effortOf(text.split(" "), `(${query})=>{$slop: 0; $inorder: ${isOrdered}}`).total).toBe(total);
+});
 
 test("alternatives with the same positions do not multiply the memory of SLOP", () => {
   const texts = [...Array.from({ length: 10_000 }, () => "x"), "y"];
