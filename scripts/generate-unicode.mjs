@@ -13,6 +13,7 @@ const OUTPUT = new URL("../packages/server/src/core/search/text/unicode-tables.t
 const CLASSES = [
   [3, "Script/Han", "Script/Hiragana", "Script/Katakana", "Word_Break/Katakana"],
   [0, "General_Category/Mark"],
+  [3, "Line_Break/Complex_Context"],
   [2, "General_Category/Symbol", "Binary_Property/Extended_Pictographic"],
   [1, "General_Category/Punctuation", "General_Category/Separator", "General_Category/Control"],
   [1, "General_Category/Modifier_Symbol"],

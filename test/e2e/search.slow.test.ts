@@ -95,7 +95,7 @@ test("words, places and vectors are found together on several shards", async () 
     redis.call("FT.SEARCH", "notes", query, ...`DIALECT 2 PARAMS 2 v \0\0 ${options}`.split(" "));
   expect(await search("run CAFÉ", "NOCONTENT SORTBY text")).toEqual([2, "a", "b"]);
   expect(await search('"running café" 🎉 %runing%', "NOCONTENT")).toEqual([1, "a"]);
-  expect(await search("北京 | 跑北", "NOCONTENT LANGUAGE chinese")).toEqual([1, "c"]);
+  expect(await search("北京 | 跑北", "NOCONTENT")).toEqual([1, "c"]);
   expect(await search("@at:[15 37 100 km]", "NOCONTENT")).toEqual([1, "b"]);
   expect(await search("(caf*)=>[KNN 2 @v $v AS d]", "RETURN 1 d")).toEqual([2, "a", ["d", "1"], "b", ["d", "9"]]);
   const inRange = await search("@v:[VECTOR_RANGE 4 $v]=>{$YIELD_DISTANCE_AS: d}", "RETURN 1 d SORTBY d DESC");

@@ -10,7 +10,7 @@ import { type NameTable, NO_NAME, startsWith } from "../name-table.ts";
 import type { SearchOptions } from "../options.ts";
 import { type Language, languageNamed, stopWordsOf } from "../text/languages.ts";
 import type { Stemmers } from "../text/stemmers.ts";
-import { CUT, ESCAPABLE, isPiece, Tokenizer } from "../text/tokenizer.ts";
+import { CUT, ESCAPABLE, hasUnspaced, isPiece, Tokenizer } from "../text/tokenizer.ts";
 import { FuzzyPattern } from "./fuzzy.ts";
 import { joined, NONE, type Part } from "./nodes.ts";
 import { ANY_TEXT, affixPattern, parseWildcards, patternOf } from "./pattern.ts";
@@ -40,8 +40,6 @@ export class WordReader {
   readonly #fields: readonly Field[];
   readonly #stemmers: Stemmers;
   readonly #language: Language;
-  /** A query must be split as the documents were, whatever its own language is. */
-  readonly #splitsIdeographs: boolean;
   readonly #stopWords: NameTable | undefined;
   readonly #tokenizer: Tokenizer = new Tokenizer();
   /** The number of text fields that have words. */
@@ -54,8 +52,6 @@ export class WordReader {
     this.#fields = fields;
     this.#stemmers = stemmers;
     this.#language = languageNamed(options.language ?? schema.language);
-    const ofDocuments = schema.languageField === undefined ? languageNamed(schema.language) : this.#language;
-    this.#splitsIdeographs = ofDocuments.splitsIdeographs;
     this.#stopWords = options.usesStopWords ? stopWordsOf(schema) : undefined;
     const all = fields.flatMap((field, at) => (field.type === "text" && !hasFlag(field, "NOINDEX") ? [at] : []));
     this.#fieldCount = all.length;
@@ -127,6 +123,7 @@ export class WordReader {
     if (folded.view().includes(CUT)) return NONE;
     const { prefix, tail } = parseWildcards(folded.view());
     checkLimit(prefix.length, TERM_BYTES_MAX, "bytes in a word of a query");
+    if (hasUnspaced(folded.view())) return this.#unspacedWildcards(scope, [...prefix, ...tail]);
     if (tail.length === 0) return this.#node(scope.fields, [prefix], [], []);
     const pattern = patternOf(prefix, tail);
     const isAffix =
@@ -136,11 +133,22 @@ export class WordReader {
     return this.#selected(scope, isAffix ? pattern : refusingPieces(pattern));
   }
 
+  /** Each such character is a word, so the pattern has to become a phrase. */
+  #unspacedWildcards(scope: Scope, tokens: readonly number[]): Query {
+    const [isSuffix, isPrefix] = [tokens[0] === ANY_TEXT, tokens.at(-1) === ANY_TEXT];
+    const inner = tokens.slice(Number(isSuffix), tokens.length - Number(isPrefix));
+    if (inner.some((token) => token < 0))
+      throw new SearchError(
+        "ERR a pattern in a script without spaces, such as Chinese, can only have * at its ends; search for its parts as separate words",
+      );
+    return this.#affix(scope, this.#wordsIn(escaped(Uint8Array.from(inner))), isSuffix, isPrefix);
+  }
+
   /** The caller has counted the first word as a clause. */
   #wordsIn(text: Uint8Array): Word[] {
     const tokenizer = this.#tokenizer;
     const words: Word[] = [];
-    for (tokenizer.start(0, this.#splitsIdeographs); tokenizer.next(text, text.length); ) {
+    for (tokenizer.start(0); tokenizer.next(text, text.length); ) {
       const bytes = tokenizer.word.copy();
       checkLimit(bytes.length, TERM_BYTES_MAX, "bytes in a word of a query");
       if (words.length > 0) this.#scanner.countClause();

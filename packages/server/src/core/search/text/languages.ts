@@ -6,8 +6,6 @@ export interface Language {
   readonly name: string;
   readonly number: number;
   readonly hasStemmer: boolean;
-  /** Each ideograph is a word, because no spaces separate the real ones. */
-  readonly splitsIdeographs: boolean;
 }
 
 const NAMES = `arabic armenian basque catalan chinese danish dutch english finnish french german greek hindi hungarian
@@ -16,10 +14,7 @@ tamil turkish yiddish`.split(/\s/);
 const WITHOUT_STEMMER = ["chinese", "malay", "tagalog"];
 
 export const LANGUAGES: ReadonlyMap<string, Language> = new Map(
-  NAMES.map((name, number) => [
-    name,
-    { name, number, hasStemmer: !WITHOUT_STEMMER.includes(name), splitsIdeographs: name === "chinese" },
-  ]),
+  NAMES.map((name, number) => [name, { name, number, hasStemmer: !WITHOUT_STEMMER.includes(name) }]),
 );
 
 /** The name must be one that `readLanguage` has returned. */

@@ -19,6 +19,13 @@ export const CUT = 0xff;
 export const isPiece = (bytes: Uint8Array, from: number, to: number): boolean =>
   bytes[from] === CUT || bytes[to - 1] === CUT;
 
+/** Whether the text has a character of a script without spaces. */
+export const hasUnspaced = (text: Uint8Array): boolean =>
+  text.some(
+    (byte, at) =>
+      byte >= 0x80 && utf8LengthAt(text, at) > 0 && classOf(codePointAt(text, at)) === CharacterClass.unspaced,
+  );
+
 const Kind = { separator: 0, plain: 1, beyondAscii: 2, escape: 4 } as const;
 const KINDS = Uint8Array.from({ length: 256 }, (_, byte) => {
   if (byte >= 0x80) return byte === CUT ? Kind.separator : Kind.beyondAscii;
@@ -47,13 +54,11 @@ export class Tokenizer {
   #at = 0;
   #runEnd = 0;
   #isIdentifier = false;
-  #splitsIdeographs = false;
   #overlap: Uint8Array | undefined;
 
-  start(from: number, splitsIdeographs: boolean): void {
+  start(from: number): void {
     this.#at = from;
     this.#runEnd = from;
-    this.#splitsIdeographs = splitsIdeographs;
     this.#overlap = undefined;
   }
 
@@ -112,8 +117,8 @@ export class Tokenizer {
       const length = byte < 0x80 ? 1 : utf8LengthAt(bytes, at);
       const isValid = length > 0 && at + length <= this.#runEnd;
       const codePoint = byte < 0x80 || !isValid ? NO_LETTER : codePointAt(bytes, at);
-      const own = this.#classOf(codePoint);
-      const composed = own === CharacterClass.letter ? composedOf(last, codePoint) : undefined;
+      const own = codePoint === NO_LETTER || this.#isIdentifier ? CharacterClass.letter : classOf(codePoint);
+      const composed = composedOf(last, codePoint);
       const isKept = own !== CharacterClass.ignored;
       if (isKept && composed === undefined && word.length > 0 && !continues(wordClass, own, word.length)) break;
       this.#at = at + (isValid ? length : 1);
@@ -134,12 +139,6 @@ export class Tokenizer {
     }
     if (word.length > TERM_BYTES_MAX) this.#cut();
     return word.length > 0;
-  }
-
-  #classOf(codePoint: number): number {
-    if (codePoint === NO_LETTER || this.#isIdentifier) return CharacterClass.letter;
-    const found = classOf(codePoint);
-    return found === CharacterClass.ideograph && !this.#splitsIdeographs ? CharacterClass.letter : found;
   }
 
   #beginWord(): void {

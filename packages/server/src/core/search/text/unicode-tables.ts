@@ -28,22 +28,23 @@ x4e 1 1 -wn8 x4g 1 1 -wlu x4h 1 1 -wmi x4i 1 1 -wlx x4j 1 1 ps x4k 8 2 1 x50 1 1
 export const CLASS_RUNS = `
 sh 7m 15 i 8 9 a c a 9 a g h 8 9 o h 8 p 8 56 8 6y 8 2tt w 2p 34 15 1k 9 8 9 3s ho 8 89 8 1t 8 15 g 9 8 oi 8 uy 8 18 g
 1a9 1c 95 g i o a9 8 9 8 h 8 h 8 9t g 3u p i 9 i g 2h c 9 o gh w mp 8 22 8 2a 8 4a g 9 34 1fm 9 o y g ap 3c 6x 8 95 8
-1cp g 29 8 sq g 1e g 9 8 qp 8 qx a 8 s2 8 sy 1s rl 8 1m 8 x 8 18y 8 96 8 r5 8 gi 8 3d 8 29 g 10q p 3e 9 a o i 1c 4i 8 a
-8 a 8 9 w ft 8 ci 1s a 1c a h 16 x g op 1c he g k9 8 m4 g 35l 20 8q 28 mp 8 3tu 9 8 3t 8 5t g hd o ft g rw g 6p o 9 q 8
-81 2k 14 1vm 8 p g xu 7k 6p g sh 1k 9 1c 3o 8 vt g 29 1m 28 22 21 o rl w d5 14 dt g e9 1s 2h 8 4ll 8 9 o 2h o 2x o 2x o
-2x g 9 2s x 5w 15 4q 9 2y 9 30 3k 2a p g 2i p g 3u 7k 64 w c o 62 g a w a g 2a 8 a o 16 1c a 8 a 8 a 8 y 8 2a o y 14 16
-w a 8 cy g y 2bl y 6h i 1ko 4y 2g i2 hc 4y 3sx 34 6q ax i 6x 2a 2hl 4y e1 y 75 i 2b4 i uo 1ey 1c 35 w 9 g ox 8 vt ag 9
-76 h 2o 7m 5s a js 2q 1bk 5u 3l y b 8 b 9 2a h 2q b 20 1d b 16 j w 9 a g b j4 x j p b k1 b w mc 8 9m g y 28 76 8g 22 b
-3m 6w 2i 6o 1u 8 3e 74 2a 8o 3e 1z7 14oy eb 3lkw 77m c8 c9 g 1nt o lg p 8 29 8 pl 1c 1t 54 21 g mx g yy w 2a w cx w j5
-g 8x o 9 8 ax g ah 8 ll 2w 3l g rl w 56 o m9 g 3l g nd 8 35 g s9 8 3dsz 29c j nk hm 8 u9 3u 3k 28p i 3k ea g c2 1s 9u
-10 3l 28 4x 7s 9 36 9 a o 9 a 9 g ws 8 9 q 9 1e 9 w 29 i p g 5t 1c 5t a 9 a 9 1n cg k 8 e2 p a o a 1k c 20 q g 1ld o bm
-20 cq 3s i o a 2w q 8 ai a0 2kx 8 ap 8 2k1 8 4l5 8 6y g 10x 8 6x 8 1oh 20 8h 8 g2 8 8p 1k ep 1k jt w 2vd 8 6y g 1rd 8
-7l a 1s rl 14 9t w 161 1k o9 g 9 w s1 w ap g hl w x 8 2x 8 9 o jl 1c nt 8 1u9 g 9 g pd 14 29 g 9 8 n5 8 1jl 54 nd o 69
-2w gx 8 sx q 8 1jt 8 1mp o yh 8 kh 1s ih o 9 14 kp 28 1bt 8 l5 14 9d g 3zd g gh 2w tm 6g 2x 8 70h 14 i5d g 2kex g tl 8
-eh 16 w x a 8 3eh o 1tl w 20p b 8 37 14 2t3f w b 1k b g b 1so 3f 8 6j o j 8 37 w hpe 8 h c w o9u 1hc 2a o q 2ow 1e 54
-3e 3s l6 ps de 1io 2a 8o i dc 16 o 1g 1s 1u g 1m 6o y dk 4q eo q 8 15e jc 5ea 8 5m 8 6y 8 5m 8 6y 8 5m 8 6y 8 5m 8 6y 8
-5m 8 de 35s ca w b6 1s a 34 a h 14 aoq 8 2nu 8 4qh 8 5bl g 57m 8 q 8 ru 8 2ru g 1o2 1kw 2y 1cd 5u 34s 16 byw a kg 2a 8
-16 6b4 j 7bpc 77 r1s j zn4 j 1a4o 3f 3u8 f83 3cg 9ar uhk 17 1geo 3db1w pa8
+1cp g 29 8 sq g 1e g 9 8 qp 8 qx a 8 s2 8 sy 1s rl 8 1m 8 x 8 18y 8 96 8 r5 8 2r cw y b 3d 8 29 g 8b g b 8 b 14 b 5c b
+8 b 54 j 14 b 8 b 1k 2z w 7e p 3e 9 a o i 1c 4i 8 a 8 a 8 9 w ft 8 ci 1s a 1c a h 16 x g 8b e8 29 1f e8 2b y g k9 8 m4
+g 35l 20 8q 28 mp 8 3tu 9 8 3t 8 5t g hd o ft g gb bo j 6p r 9 q b g 7l 2k 14 1vm 8 p g 2b 6o j 14 2j 9s z 5s 4i 7k 6p
+j e0 b 6g 7t 1n 9 1c 3o 8 vt g 29 1m 28 22 21 o rl w d5 14 dt g e9 1s 2h 8 4ll 8 9 o 2h o 2x o 2x o 2x g 9 2s x 5w 15
+4q 9 2y 9 30 3k 2a p g 2i p g 3u 7k 64 w c o 62 g a w a g 2a 8 a o 16 1c a 8 a 8 a 8 y 8 2a o y 14 16 w a 8 cy g y 2bl
+y 6h i 1ko 4y 2g i2 hc 4y 3sx 34 6q ax i 6x 2a 2hl 4y e1 y 75 i 2b4 i uo 1ey 1c 35 w 9 g ox 8 vt ag 9 76 h 2o 7m 5s a
+js 2q 1bk 5u 3l y b 8 b 9 2a h 2q b 20 1d b 16 j w 9 a g b j4 x j p b k1 b w mc 8 9m g y 28 76 8g 22 b 3m 6w 2i 6o 1u 8
+3e 74 2a 8o 3e 1z7 14oy eb 3lkw 77m c8 c9 g 1nt o lg p 8 29 8 pl 1c 1t 54 21 g mx g yy w 2a w cx w j5 g 8x o 9 8 ax g
+ah 8 ll 2w 3l j 3k 2b 14 kp z 56 r g8 5f p g 3l g nd 8 35 g s9 8 3dsz 29c j nk hm 8 u9 3u 3k 28p i 3k ea g c2 1s 9u 10
+3l 28 4x 7s 9 36 9 a o 9 a 9 g ws 8 9 q 9 1e 9 w 29 i p g 5t 1c 5t a 9 a 9 1n cg k 8 e2 p a o a 1k c 20 q g 1ld o bm 20
+cq 3s i o a 2w q 8 ai a0 2kx 8 ap 8 2k1 8 4l5 8 6y g 10x 8 6x 8 1oh 20 8h 8 g2 8 8p 1k ep 1k jt w 2vd 8 6y g 1rd 8 7l a
+1s rl 14 9t w 161 1k o9 g 9 w s1 w ap g hl w x 8 2x 8 9 o jl 1c nt 8 1u9 g 9 g pd 14 29 g 9 8 n5 8 1jl 54 nd o 69 2w gx
+8 fn 60 j 3c 37 h q b 1k 1i9 8 1mp o yh 8 kh 1s ih o 9 14 kp 28 1bt 8 l5 14 9d g 3zd g gh 2w tm 6g 2x 8 70h 14 i5d g
+2kex g tl 8 eh 16 w x a 8 3eh o 1tl w 20p b 8 37 14 2t3f w b 1k b g b 1so 3f 8 6j o j 8 37 w hpe 8 h c w o9u 1hc 2a o q
+2ow 1e 54 3e 3s l6 ps de 1io 2a 8o i dc 16 o 1g 1s 1u g 1m 6o y dk 4q eo q 8 15e jc 5ea 8 5m 8 6y 8 5m 8 6y 8 5m 8 6y 8
+5m 8 6y 8 5m 8 de 35s ca w b6 1s a 34 a h 14 aoq 8 2nu 8 4qh 8 5bl g 57m 8 q 8 ru 8 2ru g 1o2 1kw 2y 1cd 5u 34s 16 byw
+a kg 2a 8 16 6b4 j 7bpc 77 r1s j zn4 j 1a4o 3f 3u8 f83 3cg 9ar uhk 17 1geo 3db1w pa8
 `;
 
 /** A folded letter, a mark, and the letter that they compose. */

@@ -8,8 +8,8 @@ export const CharacterClass = {
   separator: 1,
   /** An emoji or another symbol, which is a word by itself. */
   symbol: 2,
-  /** Also kana. */
-  ideograph: 3,
+  /** Of a script without spaces, such as Chinese, Japanese or Thai. It is a word by itself, so that a phrase finds any real word. */
+  unspaced: 3,
   /** Such as a soft hyphen, a variation selector or a skin tone. */
   ignored: 4,
   /** Two of these are the emoji of a flag. */

@@ -45,7 +45,7 @@ export class WordExtractor {
     const language = this.#language;
     let position = this.#position;
     let count = 0;
-    for (tokenizer.start(from, language.splitsIdeographs); tokenizer.next(bytes, to); ) {
+    for (tokenizer.start(from); tokenizer.next(bytes, to); ) {
       const { raw, length } = tokenizer.word;
       if (this.#stopWords.find(raw, 0, length) !== NO_NAME) continue;
       count += 1;

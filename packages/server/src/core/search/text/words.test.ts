@@ -33,7 +33,7 @@ test.each([
   ["cafe\u0301 CAFÉ cafe Vie\u0323\u0302t", "café café cafe việt"],
   ["hy\u00adphen zero\u200bwidth \ufeffmark", "hyphen zero width mark"],
   ["great🎉👍🏽 ❤️ 🇩🇪🇫🇷 5€ 👨‍👩‍👧", "great 🎉 👍 ❤ 🇩🇪 🇫🇷 5 € 👨 👩 👧"],
-  ["我爱北京。東京タワー हिन्दी 한국어", "我爱北京 東京タワー हिन्दी 한국어"],
+  ["我爱北京。東京タワー น้ำ हिन्दी 한국어", "我 爱 北 京 東 京 タ ワ ー น ้ ำ हिन्दी 한국어"],
   [String.raw`users\.Bob’s😀`, "users.bob’s😀"],
 ])("the words of %s", (t, expected) => expect(wordsOf("STOPWORDS 0 SCHEMA t TEXT NOSTEM", hash({ t }))).toBe(expected));
 
@@ -45,23 +45,24 @@ test("bytes that are not UTF-8 are letters", () => {
   ]);
 });
 
-test("in Chinese, a run of ideographs is found within a longer one", () => {
-  const document = hash({ t: "我在北京用Redis搜索。データベースか\u3099" });
-  const found = (language: string): string[] => {
-    const schema = schemaOf(`LANGUAGE ${language} SCHEMA t TEXT`);
-    const queries = ["北京", "京北", "北用", "redis", "用redis搜索", "北京*", "*北京*", "%北京%", "ベースが"];
-    return queries.filter((query) => finds(schema, compile(schema, query).query, document));
-  };
-  expect(found("chinese")).toEqual(["北京", "redis", "用redis搜索", "北京*", "*北京*", "%北京%", "ベースが"]);
-  expect(found("english")).toEqual(["*北京*"]);
-});
-
-test.each([
-  ["chinese", "english"],
-  ["english", "chinese"],
-])("an index in %s finds its ideographs for a search in %s", (ofIndex, ofSearch) => {
-  const schema = schemaOf(`LANGUAGE ${ofIndex} SCHEMA t TEXT`);
-  expect(finds(schema, compile(schema, "北京", `LANGUAGE ${ofSearch}`).query, hash({ t: "北京" }))).toBe(true);
+test.each(["english", "chinese"])("in %s, a word of a script without spaces is found within a sentence", (language) => {
+  const document = hash({ t: "我在北京用Redis搜索。データベースか\u3099 ฉันดื่มน้ำเย็น" });
+  const schema = schemaOf(`LANGUAGE ${language} SCHEMA t TEXT`);
+  const isFound = (query: string): boolean => finds(schema, compile(schema, query).query, document);
+  const found = [
+    "北京",
+    "redis",
+    "用redis搜索",
+    "北京*",
+    "*北京*",
+    "%北京%",
+    "ベースが",
+    "น้ำ",
+    "w'北京'",
+    "w'*京用red*'",
+  ];
+  expect([...found, "京北", "北用", "นำ", "w'京北*'"].filter(isFound)).toEqual(found);
+  expect(errorOf(() => isFound("w'北?用'"))).toMatch("can only have * at its ends");
 });
 
 test("stop words take no position, and a gap follows each value", () => {
