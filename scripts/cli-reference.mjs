@@ -36,7 +36,10 @@ const EXIT_CODES = [
   ["0", "The command succeeded."],
   ["1", "The result is negative. Each command below says when."],
   ["2", "There is no result: the usage was wrong, no node replied, or the operation [failed](errors.md)."],
-  ["3", "For [`sherd node`](install.md#exit-codes), `sherd proxy` and a standby's follower: a restart would not help."],
+  [
+    "3",
+    "For [`sherd node`](../guide/install.md#exit-codes), `sherd proxy` and a standby's follower: a restart would not help.",
+  ],
 ];
 
 /** These options are described only once, in this order. */
@@ -151,7 +154,7 @@ export function cliSections(program, settingGroups) {
     ),
     "With `--json`, the standard output has one JSON document, or one per line if the command keeps reporting.\n" +
       "Progress, questions and errors go to the standard error. The exit code stays the same.\n" +
-      "The [reports of `cluster` and `machine`](reports.md) have their own page.",
+      "The [reports of `cluster` and `machine`](../formats/reports.md) have their own page.",
     "## Variables",
     "An option overrides its variable. The [settings of servers](configuration.md) and [object storage](object-storage.md) have further variables.",
     ...table(["variable", "option"], variableRows(help, options)),

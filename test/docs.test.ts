@@ -40,6 +40,12 @@ const anchorOf = (title: string): string =>
     .replaceAll(/[^\p{L}\p{N}\s_-]/gu, "")
     .replaceAll(" ", "-");
 
+/** A renamed section keeps its old anchor as an HTML element, for the messages of released versions. */
+const anchorsOf = (path: string): string[] => [
+  ...headingsOf(path).map(anchorOf),
+  ...Array.from(textOf(path).matchAll(/<a id="([^"]+)">/g), ([, id]) => `${id}`),
+];
+
 interface Link {
   readonly from: string;
   readonly to: string;
@@ -47,7 +53,7 @@ interface Link {
 }
 
 const isBroken = ({ to, anchor }: Omit<Link, "from">): boolean =>
-  !existsSync(to) || (anchor !== undefined && !headingsOf(to).map(anchorOf).includes(anchor));
+  !existsSync(to) || (anchor !== undefined && !anchorsOf(to).includes(anchor));
 
 const links: Link[] = pages.flatMap((from) =>
   [...withoutCode(textOf(from)).matchAll(/\]\(([^)\s]+)\)/g)].flatMap(([, target]) => {
@@ -102,15 +108,23 @@ test("the pages and sections that released versions refer to still exist", () =>
     "formats/snapshot.md",
     "formats/store.md",
     "guide/backup.md",
+    "guide/guarantees.md#transactions-on-a-shared-connection",
+    "guide/install.md",
+    "guide/runbook.md#a-copy-is-slow-or-begins-again",
+    "guide/runbook.md#a-link-is-broken-relayed-or-unstable",
+    "guide/runbook.md#one-failure-would-cost-a-quorum",
+    "guide/runbook.md#requests-are-slow-or-stuck",
     "guide/security.md",
     "guide/sizing.md#how-many-shards",
+    "guide/standby.md",
     "operations.md#a-damaged-node",
-    "run/backup.md",
+    "run/backup.md#doubtful-times",
     "run/configuration.md",
+    "run/connect.md",
     "run/data.md",
     "run/failed-commands.md",
-    "run/install.md",
-    "run/kubernetes.md",
+    "run/install.md#the-preset",
+    "run/kubernetes.md#restoring",
     "run/machines.md",
     "run/migrate.md",
     "run/object-storage.md",
@@ -123,6 +137,7 @@ test("the pages and sections that released versions refer to still exist", () =>
     "run/upgrade.md",
     "run/verify.md",
     "security.md",
+    "use/clients.md#the-mode-of-the-resp-port",
     "use/commands.md",
     "use/limits.md",
   ];

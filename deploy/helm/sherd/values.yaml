@@ -16,7 +16,7 @@ replicaCount: 3
 bootstrap:
   # Required: the output of `openssl rand -hex 20`. A node refuses a volume with another id, so never reuse one for a new cluster.
   id: ""
-  # Recommended: `redis` makes a new cluster behave like one Redis (docs/run/install.md#the-preset). An existing cluster ignores it.
+  # Recommended: `redis` makes a new cluster behave like one Redis (docs/guide/install.md#the-preset). An existing cluster ignores it.
   preset: ""
   nodes: 3
   # The default is 5, or with a preset the recommended number (docs/guide/sizing.md#how-many-shards).

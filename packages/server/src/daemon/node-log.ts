@@ -36,7 +36,7 @@ const PROCESS = { component: "process" } as const;
 /**
  * Opens the diagnostic log, which appends JSON lines to `directory`/node.log and rotates by size to node.log.1,
  * node.log.2 and so on. Each line has level, time, node, id (of the node), component and msg, plus code and shard where
- * they apply (docs/run/watch.md). With `echo`, warnings and errors also go to stderr.
+ * they apply (docs/formats/reports.md). With `echo`, warnings and errors also go to stderr.
  */
 export function openNodeLog(options: {
   readonly directory: string;

@@ -8,7 +8,7 @@ export const PRESET_HELP =
 export const PRESET_RECOMMENDATION =
   "For programs that were written for one Redis, create the cluster with `--preset redis`.";
 export const PRESET_IGNORED =
-  "The preset has no effect, because the cluster was created without it. To change its settings, see docs/run/install.md#the-preset";
+  "The preset has no effect, because the cluster was created without it. To change its settings, see docs/guide/install.md#the-preset";
 
 /** The number of shards of a new cluster for which none is given. The Helm chart has the same rule. */
 export const defaultShards = (preset: Preset | undefined, nodes: number, replicas: number): number =>

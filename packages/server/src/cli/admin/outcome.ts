@@ -3,7 +3,7 @@ import { EXIT, type ExitCode } from "../../terminal/exit-codes.ts";
 import { runSubcommand } from "../exit.ts";
 import { printReport, type ReportOptions } from "./report.ts";
 
-/** All fields except `lines` and `exitCode` are the JSON report (docs/run/reports.md). */
+/** All fields except `lines` and `exitCode` are the JSON report (docs/formats/reports.md). */
 export interface Outcome {
   readonly ok: boolean;
   /** Why the command has failed. This is also written to the standard error. */

@@ -81,7 +81,7 @@ export class ClusterSnapshot {
     if (reply instanceof RespError) {
       if (reply.kind === "NOPERM") return { reason: sentence(reply.message), isAvoidable: true };
       if (isUnknownCommand(reply) || reply.message.includes("SHERD_LEVEL_NOT_YET"))
-        return { reason: "The cluster's upgrade is not finished (docs/run/upgrade.md).", isAvoidable: false };
+        return { reason: "The cluster's upgrade is not finished (docs/guide/upgrade.md).", isAvoidable: false };
       throw new SherdError("SHERD_OPERATION_FAILED", `taking a snapshot at ${store.name}: ${sentence(reply.message)}`);
     }
     const snapshot = new ClusterSnapshot(store, listOf(reply));

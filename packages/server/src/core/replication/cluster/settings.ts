@@ -133,7 +133,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     default: false,
     rule: "pagesScans",
     help: "`SCAN` in a script or transaction returns pages in a database of any size.",
-    page: "../use/redis.md#keys-randomkey-and-dbsize",
+    page: "../guide/differences.md#keys-randomkey-and-dbsize",
   },
   tableCompression: {
     name: "table-compression",
@@ -165,7 +165,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     default: 0,
     rule: "limitsCopyRate",
     help: "The uncompressed bytes per second of the snapshots that a node sends.",
-    page: "watch.md#copies",
+    page: "../guide/monitoring.md#replica-transfers",
   },
   maxDataSize: {
     name: "max-data-size",
@@ -191,7 +191,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     default: "cluster",
     rule: "storesNodeDefaults",
     help: "The default of the startup setting `respPortMode`.",
-    page: "install.md#the-preset",
+    page: "../guide/install.md#the-preset",
   },
   closeWhenCutOff: {
     name: "close-when-cut-off",
@@ -199,7 +199,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     default: false,
     rule: "storesNodeDefaults",
     help: "The default of the startup setting `closeWhenCutOff`.",
-    page: "install.md#the-preset",
+    page: "../guide/install.md#the-preset",
   },
 };
 

@@ -1,7 +1,7 @@
 import { defineCommand } from "../../machinery/spec/define.ts";
 import { type CommandSpec, ONE_KEY } from "../../types.ts";
 
-/** Lets a client library retry a write without applying it twice. See docs/use/clients.md. */
+/** Lets a client library retry a write without applying it twice. See docs/formats/sessions.md. */
 export const once: CommandSpec = defineCommand("sessions", {
   name: "sherd.once",
   syntax: "SHERD.ONCE session number acknowledged-below command [argument ...]",
