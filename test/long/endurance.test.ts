@@ -1,6 +1,6 @@
 /**
- * Under a steady load, the memory, descriptors, files, disk space and restarts of three nodes and an archiver stop
- * growing, and nothing is lost. It needs Linux, and takes 15 minutes, or `SHERD_TEST_MINUTES`.
+ * Under a steady load, the memory, descriptors, files, disk space and restarts of three nodes, an archiver and a proxy
+ * stop growing, and nothing is lost. It needs Linux, and takes 15 minutes, or `SHERD_TEST_MINUTES`.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

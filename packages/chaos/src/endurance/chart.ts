@@ -17,7 +17,7 @@ import { RESTARTED_NODE, type RunRecord } from "./records.ts";
 
 const [WIDTH, HEIGHT, TOP, COLUMNS] = [870, 590, 92, 3];
 const PANEL = { width: 228, height: 110, left: 46, stepX: 285, stepY: 170 };
-const COLORS = ["#2563a8", "#5a9a68", "#aab4c0", "#d98a1f"];
+const COLORS = ["#2563a8", "#5a9a68", "#aab4c0", "#d98a1f", "#8e5aa8"];
 const WARM_UP_COLOR = "#f0f0f0";
 
 const text = (x: number, y: number, content: string | number, anchor = "start"): string =>
@@ -70,7 +70,7 @@ function panelOf(
 
 export function chartOf(records: readonly RunRecord[]): string {
   const history = new History(records);
-  const title = "Three nodes and an archiver under a steady load";
+  const title = "Three nodes, an archiver and a proxy under a steady load";
   const panels = [
     ...[RESIDENT, HEAP, DESCRIPTORS, DISK, FILES, MANIFEST].map((gauge) =>
       panelOf(history, gauge, (name) => history.readings(name, gauge), "line"),
@@ -89,8 +89,8 @@ export function chartOf(records: readonly RunRecord[]): string {
     `<rect width="${WIDTH}" height="${HEIGHT}" fill="#fff"/>`,
     `<g font-size="14" font-weight="bold">${text(16, 25, title)}</g>`,
     ...labels.flatMap((label, at) => [
-      `<rect x="${16 + 165 * at}" y="39" width="12" height="12" fill="${COLORS[at] ?? WARM_UP_COLOR}"/>`,
-      text(33 + 165 * at, 49, label),
+      `<rect x="${16 + 145 * at}" y="39" width="12" height="12" fill="${COLORS[at] ?? WARM_UP_COLOR}"/>`,
+      text(33 + 145 * at, 49, label),
     ]),
     ...panels.map((panel, at) => {
       const [x, y] = [PANEL.left + PANEL.stepX * (at % COLUMNS), TOP + PANEL.stepY * Math.floor(at / COLUMNS)];

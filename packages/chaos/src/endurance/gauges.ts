@@ -1,5 +1,5 @@
 /** What the verdict watches in each process, and how much it tolerates. */
-import { ARCHIVER, type Counts, type ProcessSample, type Restart } from "./records.ts";
+import { ARCHIVER, type Counts, PROXY, type ProcessSample, type Restart } from "./records.ts";
 
 const UNITS: Readonly<Record<"MiB" | "KiB" | "s" | "", number>> = { MiB: 1024 * 1024, KiB: 1024, s: 1, "": 1 };
 
@@ -79,6 +79,8 @@ const NODE_GAUGES: readonly Gauge<ProcessSample>[] = [
   { name: "engine memory", unit: "MiB", read: metric("sherd_engine_memory_bytes"), tolerance: 12 },
   { name: "Raft memory", unit: "MiB", read: metric("sherd_raft_memory_bytes"), tolerance: 1 },
   { name: "key index", unit: "MiB", read: metric("sherd_store_filters_bytes"), tolerance: 1 },
+  { name: "index size", unit: "MiB", read: metric('sherd_index_bytes{index="notes"}'), tolerance: 2 },
+  { name: "index segments", unit: "", read: metric('sherd_index_segments{index="notes"}'), tolerance: 24 },
   DESCRIPTORS,
   FILES,
   { name: "tables", unit: "MiB", read: bytesOf("tables"), tolerance: 24 },
@@ -98,8 +100,14 @@ const ARCHIVER_GAUGES: readonly Gauge<ProcessSample>[] = [
   DISK,
 ];
 
+const PROXY_GAUGES: readonly Gauge<ProcessSample>[] = [
+  RESIDENT,
+  DESCRIPTORS,
+  { name: "sessions", unit: "", read: metric("sherd_proxy_sessions"), tolerance: 10 },
+];
+
 export const gaugesOf = (name: string): readonly Gauge<ProcessSample>[] =>
-  name === ARCHIVER ? ARCHIVER_GAUGES : NODE_GAUGES;
+  ({ [ARCHIVER]: ARCHIVER_GAUGES, [PROXY]: PROXY_GAUGES })[name] ?? NODE_GAUGES;
 
 /** A start reads between about 230 and 480 MiB at any age, as the WAL grows and is truncated. */
 export const RESTART_READ: Gauge<Restart> = {

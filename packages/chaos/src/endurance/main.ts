@@ -12,7 +12,7 @@ const MINUTES_MIN = 15;
 
 const USAGE = `Usage: npm run endurance -- [options]
 
-Runs three nodes and an archiver under a steady load, and fails if a resource keeps growing or data is lost.
+Runs three nodes, an archiver and a proxy under a steady load, and fails if a resource keeps growing or data is lost.
 
 Options:
   --minutes N     The duration of the load (default and minimum: ${MINUTES_MIN}).

@@ -52,7 +52,7 @@ function namesIn(directory: string): string[] {
   }
 }
 
-export async function metricsOf({ host, httpPort }: NodeSpec): Promise<Counts> {
+export async function metricsOf({ host, httpPort }: Pick<NodeSpec, "host" | "httpPort">): Promise<Counts> {
   // The node could close an idle connection just when the next request is sent.
   const options = { headers: { connection: "close" }, signal: AbortSignal.timeout(METRICS_MS_MAX) };
   const text = await (await fetch(`http://${host}:${httpPort}/metrics`, options)).text();

@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 export type Counts = Readonly<Record<string, number>>;
 
 export const ARCHIVER = "archiver";
+/** It keeps nothing on disk, and is never restarted. */
+export const PROXY = "proxy";
 /** This node is killed periodically. The other processes run until the end. */
 export const RESTARTED_NODE = "node-3";
 
@@ -23,7 +25,7 @@ export interface ProcessUsage {
 }
 
 export interface ProcessSample extends ProcessUsage, DiskUsage {
-  /** A node's metrics, without the buckets of histograms. The archiver has none. */
+  /** The metrics, without the buckets of histograms. The archiver has none. */
   readonly metrics: Counts;
 }
 

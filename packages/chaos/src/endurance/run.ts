@@ -1,10 +1,10 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ProcessCluster, SherdProcess, sherd } from "@sherd/testkit";
+import { ProcessCluster, ProxyProcess, SherdProcess, sherd } from "@sherd/testkit";
 import { type Load, OUTAGE_MS_MAX, startLoad } from "./load/index.ts";
 import { diskUsage, metricsOf, processUsage } from "./measure.ts";
-import { ARCHIVER, type ProcessSample, RESTARTED_NODE, type RunRecord } from "./records.ts";
+import { ARCHIVER, PROXY, type ProcessSample, RESTARTED_NODE, type RunRecord } from "./records.ts";
 
 /** The row cache is small, so that it fills early and cannot hide a leak by shrinking. */
 const NODE_ARGS = ["--memory-mib", "384", "--cache-mib", "16"];
@@ -15,7 +15,7 @@ const RESTARTS = { countMax: 36, periodSecondsMin: 90 };
 /** A fault tends to repeat itself in every step. */
 const FAILURES_MAX = 1_000;
 
-/** Runs the cluster, the archiver and the load, and writes the samples file. The caller must then end the process. */
+/** Runs the cluster, the archiver, the proxy and the load, and writes the samples file. The caller must then end the process. */
 export async function runEndurance(directory: string, samplesPath: string, durationSeconds: number): Promise<void> {
   const file = await ProcessCluster.plan({ nodes: 3, shards: 3 });
   await new Run(new ProcessCluster(file, { directory, args: () => NODE_ARGS }), samplesPath).run(durationSeconds);
@@ -45,9 +45,12 @@ class Run {
     this.#record({ kind: "start", durationSeconds, nodeVersion: process.version });
     try {
       await this.#cluster.startAll();
-      const load = await startLoad(this.#cluster.file.nodes, (message) => this.#fail(message));
+      const proxy = await ProxyProcess.spawn(this.#cluster, { http: true });
+      await proxy.ready;
+      const address = { host: proxy.host, respPort: proxy.port };
+      const load = await startLoad(this.#cluster.file.nodes, address, (message) => this.#fail(message));
       await this.#restartArchiver();
-      await this.#observe(load, durationSeconds);
+      await this.#observe(load, proxy, durationSeconds);
       await this.#finish(load);
     } catch (error) {
       this.#fail((error as Error).stack ?? String(error));
@@ -56,7 +59,7 @@ class Run {
     await this.#cluster.killRunning();
   }
 
-  async #observe(load: Load, durationSeconds: number): Promise<void> {
+  async #observe(load: Load, proxy: ProxyProcess, durationSeconds: number): Promise<void> {
     const sampleSeconds = Math.max(SAMPLES.periodSecondsMin, durationSeconds / SAMPLES.countMax);
     const restartSeconds = Math.max(RESTARTS.periodSecondsMin, durationSeconds / RESTARTS.countMax);
     let nextRestartSeconds = restartSeconds;
@@ -66,7 +69,7 @@ class Run {
         await this.#restartNode(RESTARTED_NODE);
       }
       await sleep(sampleSeconds * 1_000);
-      await this.#sample(load);
+      await this.#sample(load, proxy);
     }
   }
 
@@ -84,13 +87,16 @@ class Run {
     this.#record({ kind: "end", seconds: this.#seconds });
   }
 
-  async #sample({ progress, tolerated }: Load): Promise<void> {
+  async #sample({ progress, tolerated }: Load, proxy: ProxyProcess): Promise<void> {
     const processes: Record<string, ProcessSample> = {};
     for (const node of this.#cluster.file.nodes) {
       const usage = { ...processUsage(this.#pidOf(node.name)), ...diskUsage(this.#cluster.dataOf(node.name)) };
       processes[node.name] = { ...usage, metrics: await metricsOf(node) };
     }
     processes[ARCHIVER] = { ...processUsage(this.#pidOf(ARCHIVER)), ...diskUsage(this.#archive), metrics: {} };
+    if (!proxy.running) throw new Error(`the proxy has exited:\n${proxy.output}`);
+    const metrics = await metricsOf({ host: proxy.host, httpPort: proxy.httpPort as number });
+    processes[PROXY] = { ...processUsage(proxy.pid), files: {}, bytes: {}, metrics };
     this.#record({ kind: "sample", seconds: this.#seconds, progress, tolerated, processes });
   }
 

@@ -28,6 +28,9 @@ const usage = (seconds: number) => ({
     sherd_engine_memory_bytes: MIB,
     sherd_raft_memory_bytes: MIB,
     sherd_store_filters_bytes: MIB,
+    'sherd_index_bytes{index="notes"}': MIB,
+    'sherd_index_segments{index="notes"}': 9,
+    sherd_proxy_sessions: 5,
     sherd_evicted_keys_total: seconds % 500,
     sherd_expired_keys_total: seconds,
     sherd_archive_restorable_timestamp_seconds: seconds,
@@ -36,7 +39,7 @@ const usage = (seconds: number) => ({
 const sample = (seconds: number) => ({
   kind: "sample" as const,
   seconds,
-  processes: { "node-1": usage(seconds), "node-3": usage(seconds), archiver: usage(seconds) },
+  processes: { "node-1": usage(seconds), "node-3": usage(seconds), archiver: usage(seconds), proxy: usage(seconds) },
   progress: { stream: seconds, "renewed sessions": 200 * seconds },
   tolerated: { TRYAGAIN: 7, "evicted session": 3 },
 });
@@ -96,5 +99,5 @@ test("lost data, a missing end and a lack of samples fail a run", () => {
 test("the chart has a line for each process and a dot for each restart", () => {
   const chart = chartOf(runWith());
   expect(chart).not.toMatch(/NaN|undefined|Infinity/);
-  expect([chart.match(/<polyline/g)?.length, chart.match(/<circle/g)?.length]).toEqual([6 * 3, 3 * 39]);
+  expect([chart.match(/<polyline/g)?.length, chart.match(/<circle/g)?.length]).toEqual([6 * 4, 3 * 39]);
 });

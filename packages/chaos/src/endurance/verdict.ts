@@ -2,7 +2,7 @@
 import { DISK, type Gauge, gaugesOf, RESIDENT, RESTART_CPU, RESTART_MEMORY, RESTART_READ } from "./gauges.ts";
 import { findGrowth, type Point, quantile } from "./growth.ts";
 import { History } from "./history.ts";
-import { ARCHIVER, RESTARTED_NODE, type Restart, type RunRecord, type Sample } from "./records.ts";
+import { ARCHIVER, PROXY, RESTARTED_NODE, type Restart, type RunRecord, type Sample } from "./records.ts";
 
 /** In each third, a workload must reach this share of its best third. A busy host can cost it the rest. */
 const PROGRESS_SHARE_MIN = 1 / 3;
@@ -28,7 +28,7 @@ export function judge(records: readonly RunRecord[]): Finding[] {
   return [
     ...history.names.flatMap((name) => [
       ...gaugesOf(name).map((gauge) => judgeSeries(history, name, gauge, history.readings(name, gauge))),
-      ...RESTART_GAUGES.map((gauge) =>
+      ...(name === PROXY ? [] : RESTART_GAUGES).map((gauge) =>
         name === RESTARTED_NODE
           ? judgeSeries(history, name, gauge, history.restarts(name, gauge))
           : judgeLastRestart(history, name, gauge),

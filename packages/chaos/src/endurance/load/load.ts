@@ -9,6 +9,9 @@ const RETRY_PAUSE_MS = 250;
 /** No failover takes this long, even on a busy host. */
 export const OUTAGE_MS_MAX = 180_000;
 
+/** The plain port of a node or of the proxy. */
+export type Address = Pick<NodeSpec, "host" | "respPort">;
+
 export type Call = (...args: (string | Uint8Array)[]) => Promise<RespValue>;
 
 export const textOf = (reply: unknown): string => Buffer.from(reply as Uint8Array).toString();
@@ -63,7 +66,7 @@ export class Load {
   }
 
   /** Returns a client that retries, and keeps its connection for as long as the node runs. */
-  connect({ host, respPort: port }: NodeSpec): Call {
+  connect({ host, respPort: port }: Address): Call {
     let connection: RespConnection | undefined;
     return (...args) =>
       this.retry(() => {

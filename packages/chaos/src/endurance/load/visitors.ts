@@ -1,6 +1,6 @@
 import { connect, RespConnection } from "@sherd/client";
 import type { NodeSpec } from "@sherd/testkit";
-import { type Call, callsOn, type Load, OUTAGE_MS_MAX } from "./load.ts";
+import { type Address, type Call, callsOn, type Load, OUTAGE_MS_MAX } from "./load.ts";
 
 /** Each visit leaves state on the node under a name that never returns. */
 const VISITS: readonly ((call: Call, name: string, connection: RespConnection) => Promise<unknown>)[] = [
@@ -14,14 +14,14 @@ const VISITS: readonly ((call: Call, name: string, connection: RespConnection) =
 ];
 
 /** Runs clients that connect, stay for one step, and disconnect without cleaning up. */
-export function startVisitors(load: Load, nodes: readonly NodeSpec[]): void {
+export function startVisitors(load: Load, addresses: readonly Address[]): void {
   for (const [at, visit] of VISITS.entries()) {
     let connection: RespConnection | undefined;
     let visits = 0;
     const next = async (): Promise<void> => {
       connection?.destroy();
       visits += 1;
-      const { host, respPort: port } = nodes[(visits + at) % nodes.length] as NodeSpec;
+      const { host, respPort: port } = addresses[(visits + at) % addresses.length] as Address;
       connection = new RespConnection({ host, port, resp: 3, replyTimeoutMs: OUTAGE_MS_MAX, onPush: () => {} });
       const [call, name] = [callsOn(connection), `visitor:${at}:${visits}`];
       await call("CLIENT", "SETNAME", name);
