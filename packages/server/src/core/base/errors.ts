@@ -77,7 +77,7 @@ export const errorCatalogue = {
   SHERD_LEVEL_TOO_LOW:
     "The cluster uses formats that this version does not support. The node's data is intact. Start the node on the same directory, with the version that the other nodes run (docs/guide/upgrade.md).",
   SHERD_LEVEL_NOT_YET:
-    "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/guide/upgrade.md).",
+    "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
   SHERD_PEER_SAME_ID:
     "Another process with a different data directory uses this node's id. Stop the process that does not belong to the cluster.",
   SHERD_PEERS_DAMAGED:
