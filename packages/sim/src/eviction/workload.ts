@@ -193,7 +193,7 @@ export class EvictionWorkload implements Workload {
     this.#world.run(this.#world.nowMs + 1_000);
   }
 
-  /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/run/data-size.md. */
+  /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. */
   #checkOvershoot(ceiling: number): void {
     const filler = new Filler(this.#world);
     const runner = this.#runnerOf("filler", filler, () => filler.next());
