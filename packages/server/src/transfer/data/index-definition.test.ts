@@ -179,3 +179,11 @@ test("only an export with indexes has a section of version 6, which precedes the
     ...keys,
   ]);
 });
+
+test("a definition near the size limit is rebuilt, although FT.INFO spells out its defaults", () => {
+  const names = Array.from({ length: 256 }, (_, at) => `${at}`.padEnd(248, "x"));
+  const attributes = names.map((name) => `identifier ${name} attribute ${name} type TEXT WEIGHT 1`);
+  expect(rebuilt("key_type HASH default_score 1", attributes)).toBe(
+    `i ON HASH PREFIX 2 a: b: SCHEMA ${names.map((name) => `${name} TEXT`).join(" ")}`,
+  );
+});

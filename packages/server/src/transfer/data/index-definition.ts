@@ -78,7 +78,7 @@ const INDEX_OPTIONS: ReadonlyMap<string, readonly [option: string, ...defaults: 
   ["filter", ["FILTER", ""]],
   ["default_language", ["LANGUAGE", ""]],
   ["language_field", ["LANGUAGE_FIELD", ""]],
-  ["default_score", ["SCORE", ""]],
+  ["default_score", ["SCORE", "", "1"]],
   ["score_field", ["SCORE_FIELD", "", "__score"]],
   ["payload_field", ["PAYLOAD_FIELD", "", "__payload"]],
 ]);
@@ -206,6 +206,14 @@ function fieldWords(attribute: RespValue, unknown: string[]): string[] {
   ];
 }
 
+/** FT.INFO spells out the defaults, with which a definition could exceed its size limit. An invalid field is kept. */
+function withoutDefaults(field: string[], keyType: string): string[] {
+  const parsed = parse(["", "ON", keyType, "SCHEMA", ...field].map((word) => latin1Bytes(word)));
+  if (typeof parsed === "string") return field;
+  const words = parsed.args.map(textOf);
+  return words.slice(words.indexOf("SCHEMA") + 1);
+}
+
 /** Old versions of Redis Stack show nothing after the type. */
 const isBareVector = (attribute: RespValue): boolean =>
   listOf(attribute).slice(-2).map(textOf).join(" ") === "type VECTOR";
@@ -226,10 +234,12 @@ export function definitionFromInfo(name: Uint8Array, reply: RespValue): IndexArg
   if (!Array.isArray(definition.get("prefixes")) || !Array.isArray(attributes)) return UNKNOWN_FORM;
   if (listOf(attributes).some(isBareVector)) return "FT.INFO does not show the attributes of a vector field";
   const unknown: string[] = [];
+  const options = optionWords(info, definition, unknown);
+  const [, keyType = ""] = options;
   const words = [
-    ...optionWords(info, definition, unknown),
+    ...options,
     "SCHEMA",
-    ...listOf(attributes).flatMap((attribute) => fieldWords(attribute, unknown)),
+    ...listOf(attributes).flatMap((attribute) => withoutDefaults(fieldWords(attribute, unknown), keyType)),
   ];
   const parsed = parse([name, ...words.map((word) => latin1Bytes(word))]);
   if (typeof parsed === "string") return parsed;
