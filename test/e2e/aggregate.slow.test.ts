@@ -1,3 +1,4 @@
+import { Cluster } from "ioredis";
 import { createClient } from "redis";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
@@ -80,4 +81,26 @@ test("node-redis aggregates and reads cursors on both ports and through the prox
     "d 1 __score 0 size 9",
     "d 1 __score 0 size 11",
   ]);
+});
+
+test("a cursor is read on any node, also by the cluster client of ioredis", async () => {
+  const cluster = await TestCluster.start({ nodes: 3, shards: 3, preset: "redis" });
+  const redis = new Cluster([{ host: "127.0.0.1", port: cluster.firstNode.clusterPort }], {
+    redisOptions: { protocol: 2 },
+  });
+  onTestFinished(() => redis.disconnect());
+  await redis.call("FT.CREATE", ...CREATE.slice(1));
+  for (let size = 0; size < COUNT; size += 1) await redis.hset(`note:${size}`, { size });
+  type Page = [rows: unknown[], id: number];
+  let page = (await redis.call("FT.AGGREGATE", "notes", "*", "LOAD", 1, "size", "WITHCURSOR", "COUNT", 1)) as Page;
+  const rows = page[0].slice(1);
+  while (page[1] !== 0) {
+    page = (await redis.call("FT.CURSOR", "READ", "notes", page[1])) as Page;
+    rows.push(...page[0].slice(1));
+  }
+  expect(rows.map(String).sort()).toEqual(Array.from({ length: COUNT }, (_, size) => `size,${size}`).sort());
+
+  const clients = await Promise.all(cluster.names.map((name) => connect(cluster.node(name).respPort, 3)));
+  const { cursor } = await clients[0]!.ft.aggregateWithCursor("notes", "*", { LOAD: "@size", COUNT: 2 });
+  for (const client of clients) expect((await client.ft.cursorRead("notes", cursor)).results).toHaveLength(2);
 });

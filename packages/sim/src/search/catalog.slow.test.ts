@@ -3,7 +3,7 @@
 import { groupId } from "sherd/core/base";
 import { MOVE_LIMITS } from "sherd/core/replication/replica";
 import { expect, test } from "vitest";
-import { showReply } from "../checkers/model/index.ts";
+import { Failure, showReply } from "../checkers/model/index.ts";
 import { CREATE, SearchScenario } from "../testing/search-scenario.ts";
 
 /** Both kinds of keys have the field, but only one of the two indexes has. */
@@ -115,4 +115,24 @@ test("FT.TAGVALS shows no tag of the rows that a shard has but does not own", ()
   for (let round = 0; node.map.reshard !== undefined || hasForeignRows(); round += 1)
     expect(run.ask(...keys.map((key) => `HSET ${key} t r${round}`), "FT.TAGVALS a t")).toBe(`[r${round}]`);
   expect(node.map.shards).toHaveLength(2);
+});
+
+test("the name of a missing index keeps its text, and is never taken for the kind of an error", () => {
+  const run = new SearchScenario();
+  run.ask("ACL SETUSER u on nopass +@read ~d:*");
+  const errors = [
+    ["caf\xc3\xa9", new Failure("café:", "no such index")],
+    ["my index", new Failure("my", "index: no such index")],
+    ["MOVED 1 a:1", new Failure("ERR", "MOVED 1 a:1: no such index")],
+    ["TRYAGAIN\nx", new Failure("ERR", "TRYAGAIN x: no such index")],
+  ] as const;
+  for (const [name, error] of errors) {
+    const search = ["FT.SEARCH", name, "*"];
+    expect(run.post([search, ["FT.AGGREGATE", name, "*"], "AUTH u x", search]).wait()).toEqual([
+      error,
+      error,
+      "OK",
+      error,
+    ]);
+  }
 });

@@ -10,7 +10,13 @@
  * It does not search, and knows nothing about shards, replies or cursors (`service/indexes` does).
  */
 export { Budget, type MemoryPool } from "./budget.ts";
-export { type AggregateOptions, type CursorOptions, parseAggregateOptions, parseCursorCommand } from "./options.ts";
+export {
+  type AggregateOptions,
+  type CursorCommand,
+  type CursorOptions,
+  parseAggregateOptions,
+  parseCursorCommand,
+} from "./options.ts";
 export { type OutputField, outputOf } from "./output.ts";
 export { type Aggregation, planAggregation } from "./plan.ts";
 export { CutText } from "./source.ts";

@@ -167,7 +167,7 @@ function readCursorOptions(input: Arguments): CursorOptions {
 }
 
 /** A `count` or `idleMs` of 0 keeps the cursor's own. */
-interface CursorCommand extends CursorOptions {
+export interface CursorCommand extends CursorOptions {
   readonly deletes: boolean;
   readonly index: string;
   readonly id: number;

@@ -21,6 +21,9 @@ const PUBLISH_COUNT_MS_MAX = 1_000;
 /** `silent` has the nodes that are still connected, but have not replied in time. */
 type Completion = (answers: readonly unknown[], silent: ReadonlySet<NodeId>) => void;
 
+/** Returns undefined for a query that is meant for another answerer. */
+type Answerer = (query: unknown) => unknown;
+
 interface Round {
   readonly awaited: Set<NodeId>;
   readonly answers: unknown[];
@@ -41,22 +44,22 @@ interface PeerClientsDependencies {
 export type PeerClientsApi = Pick<PeerClients, "answerWith" | "obstacle" | "ask">;
 
 /**
- * Asks all other nodes about their clients, for `respPortMode: single`. A node without a link is left out: it has
- * usually stopped, and in any case its subscribers get no messages from here.
+ * Asks other nodes about their clients, for `respPortMode: single`, and for their cursors. A node without a link is left
+ * out: it has usually stopped, and in any case its subscribers get no messages from here.
  */
 export class PeerClients {
   readonly #deps: PeerClientsDependencies;
   readonly #rounds = new Map<number, Round>();
   readonly #late = new Set<NodeId>();
   /** A node that is still starting has no clients, and replies null. */
-  #answer: (query: unknown) => unknown = () => null;
+  readonly #answerers: Answerer[] = [];
 
   constructor(deps: PeerClientsDependencies) {
     this.#deps = deps;
   }
 
-  answerWith(answer: (query: unknown) => unknown): void {
-    this.#answer = answer;
+  answerWith(answerer: Answerer): void {
+    this.#answerers.push(answerer);
   }
 
   /** Returns the reason why `ask` would miss clients, if there is one. */
@@ -69,10 +72,10 @@ export class PeerClients {
     return older && `node ${nodes.get(older)?.name} has just connected, or runs a release before 0.6.0`;
   }
 
-  /** Sends a JSON value to the peers. Returns false, and never calls `done`, if there is no peer to wait for. */
-  ask(query: unknown, done: Completion): boolean {
+  /** Sends a JSON value to the peers, or `only` to some. Returns false, and never calls `done`, if none is to be awaited. */
+  ask(query: unknown, done: Completion, only?: readonly NodeId[]): boolean {
     const { numbers, links, env } = this.#deps;
-    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node));
+    const peers = this.#connectedPeers().filter((node) => this.#canAnswer(node) && only?.includes(node) !== false);
     const id = numbers.next();
     const message = encodeQuery(MessageTag.clientQuery, { id, body: query });
     for (const node of peers) links.send(node, message, QUERY_REPLY_BYTES_MAX);
@@ -96,7 +99,9 @@ export class PeerClients {
   }
 
   onQuery(from: NodeId, { id, body }: QueryMessage): void {
-    this.reply(from, id, this.#answer(body));
+    let answer: unknown;
+    for (const answerer of this.#answerers) answer ??= answerer(body);
+    this.reply(from, id, answer ?? null);
   }
 
   onPublished(from: NodeId, id: number, published: Published): void {

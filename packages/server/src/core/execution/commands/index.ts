@@ -65,6 +65,7 @@ export {
   INDEX_EXISTS,
   indexCatalog,
   NO_INDEX_TO_DROP,
+  noSuchIndex,
   parseOrError,
   searchError,
 } from "./families/search/catalog.ts";

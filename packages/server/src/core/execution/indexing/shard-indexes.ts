@@ -3,7 +3,7 @@ import { recordEvent } from "../../env/index.ts";
 import type { IndexDefinition, Schema } from "../../search/index.ts";
 import { CorruptSegment } from "../../segments/index.ts";
 import { type IndexRoot, type KeyObserver, type Keyspace, NO_ROW } from "../../storage/store/index.ts";
-import { bulk, err, indexCalled, NIL, type Reply, searchError } from "../commands/index.ts";
+import { bulk, err, indexCalled, NIL, noSuchIndex, type Reply } from "../commands/index.ts";
 import { type DocumentSource, INDEX_STATUS_CODEC, type IndexState, type IndexStatus } from "../state-machine/index.ts";
 import { ApplyPause } from "./apply-pause.ts";
 import { LocalIndex } from "./local-index.ts";
@@ -241,7 +241,7 @@ export class ShardIndexes implements SearchedShard, KeyObserver {
 
   indexNamed(name: string): LocalIndex | Reply {
     const schema = indexCalled(this.source.definitions, name)?.schema;
-    if (schema === undefined) return searchError(`${name}: no such index`);
+    if (schema === undefined) return noSuchIndex(name);
     const advice = `It is rebuilt within ${FAILED_MS / 60_000} minutes, or when the node restarts`;
     return (
       this.#indexOf(schema) ??

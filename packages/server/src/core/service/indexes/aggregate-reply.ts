@@ -1,14 +1,44 @@
 /** The replies of FT.AGGREGATE and FT.CURSOR READ, in the forms of Redis Stack. */
 
 import type { OutputField } from "../../aggregation/index.ts";
-import { type Steps, smallBytes } from "../../base/index.ts";
+import { runToEnd, type Steps, smallBytes } from "../../base/index.ts";
 import { array, bulk, integer, NIL, type Reply } from "../../execution/commands/index.ts";
 import { Items, resp3Envelope, resp3Row } from "./search-reply.ts";
 
 /** A long list is encoded in steps of about this size. */
 const STEP_BYTES: number = 32 * 1024;
+const ROW_BYTES = 48;
 
 const sizeOf = (text: string | null): number => 16 + (text?.length ?? 0);
+
+/** Some rows of a cursor, as JSON. `id` is 0 if they are the last. */
+export interface Page {
+  readonly rows: readonly (readonly PageField[])[];
+  readonly total: number;
+  readonly id: number;
+}
+
+type PageField = readonly [name: string, value: string | null | readonly (string | null)[]];
+
+/** Returns the row for a page, and about its size in a reply. */
+export function pageRowOf(fields: readonly OutputField[]): { row: PageField[]; bytes: number } {
+  let bytes = ROW_BYTES;
+  const row = fields.map(([name, value]): PageField => {
+    const isText = typeof value === "string" || value === null;
+    bytes += name.length + sizeOf(isText ? value : null);
+    if (isText) return [name, value];
+    const texts = Array.from(value);
+    for (const text of texts) bytes += sizeOf(text);
+    return [name, texts];
+  });
+  return { row, bytes };
+}
+
+export function pageReply({ rows, total, id }: Page, resp: 2 | 3): Reply {
+  const reply = new RowsReply(resp);
+  for (const row of rows) runToEnd(reply.add(row));
+  return array([reply.finish(total), integer(id)]);
+}
 
 function replyOf(text: string | null): Reply {
   if (text === null) return NIL;
@@ -32,7 +62,7 @@ export class RowsReply {
   *add(fields: readonly OutputField[]): Steps {
     const items: Reply[] = [];
     const bytesBefore = this.bytes;
-    this.bytes += 48;
+    this.bytes += ROW_BYTES;
     for (const [name, value] of fields) {
       const isText = typeof value === "string" || value === null;
       items.push(replyOf(name), isText ? replyOf(value) : yield* this.#listOf(value));

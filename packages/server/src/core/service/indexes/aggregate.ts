@@ -9,7 +9,14 @@ import {
 } from "../../aggregation/index.ts";
 import { crc32, latin1Bytes, SeededRandom } from "../../base/index.ts";
 import { SlicedTasks } from "../../execution/admission/index.ts";
-import { type ErrorReply, NIL, noEffectError, type Reply, searchError } from "../../execution/commands/index.ts";
+import {
+  type ErrorReply,
+  NIL,
+  noEffectError,
+  noSuchIndex,
+  type Reply,
+  searchError,
+} from "../../execution/commands/index.ts";
 import { type IndexDefinition, SearchError } from "../../search/index.ts";
 import { RowsReply } from "./aggregate-reply.ts";
 import type { IndexCaller } from "./caller.ts";
@@ -66,8 +73,7 @@ export class Aggregate {
     const { searchArgs, search } = this.#options;
     this.#plans += 1;
     findIndex(this.#deps.searches.node, searchArgs[0] as Uint8Array, (index) => {
-      if (index === undefined || "type" in index)
-        return this.#done(index ?? searchError(`${search.index}: no such index`));
+      if (index === undefined || "type" in index) return this.#done(index ?? noSuchIndex(search.index));
       const plan = this.#caller.checkPrefixes(index.schema.prefixes, false) ?? this.#plan(index);
       if ("type" in plan) this.#done(plan);
       else this.#search(index, plan);

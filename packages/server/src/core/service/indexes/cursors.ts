@@ -2,24 +2,31 @@ import {
   type Aggregation,
   type Budget,
   bytesOf,
+  type CursorCommand,
   type CursorOptions,
   type MemoryPool,
   outputOf,
-  parseCursorCommand,
   type Row,
 } from "../../aggregation/index.ts";
-import { runToEnd } from "../../base/index.ts";
-import { array, err, integer, OK, parseOrError, type Reply, searchError } from "../../execution/commands/index.ts";
+import { crc32, latin1Bytes, type NodeId } from "../../base/index.ts";
+import { err, type Reply } from "../../execution/commands/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { IndexDefinition } from "../../search/index.ts";
-import { RowsReply } from "./aggregate-reply.ts";
-import type { IndexCaller } from "./caller.ts";
+import { type Page, pageReply, pageRowOf } from "./aggregate-reply.ts";
 
 export const CURSORS_MAX = 1_024;
 /** A page is built without a pause, so it ends at this size even if COUNT asks for more. */
 const PAGE_BYTES_MAX: number = 1024 * 1024;
+/** With JSON's escapes, such a page still fits into a message. */
+export const FORWARDED_BYTES_MAX: number = 2 * PAGE_BYTES_MAX;
 
-const WHY_MISSING = "A cursor exists only on the node that opened it, and only until it has been idle for MAXIDLE";
+/** An id has 53 bits, which a JavaScript client can hold: 12 with the tag of its node, and 41 random ones. */
+const TAGS = 2 ** 12;
+const IDS_PER_TAG = 2 ** 41;
+export const tagOfId = (id: number): number => Math.floor(id / IDS_PER_TAG);
+/** Two nodes may have the same tag. */
+export const tagOfNode = (node: NodeId): number => crc32(latin1Bytes(node)) % TAGS;
+
 const TOO_MANY = err(
   `the node has ${CURSORS_MAX} open cursors; read them to the end, or close them with FT.CURSOR DEL`,
 );
@@ -45,6 +52,16 @@ interface Cursor extends CursorResult {
   next: number;
   expiresAtMs: number;
 }
+
+/** Unless the user `isAllowed`, the command has no effect, and the answer has the prefixes to check. */
+export interface CursorQuery extends CursorCommand {
+  readonly isAllowed: boolean;
+}
+
+export type CursorAnswer =
+  | { readonly kind: "missing" | "closed" | "tooLarge" }
+  | { readonly kind: "prefixes"; readonly prefixes: readonly string[] }
+  | ({ readonly kind: "page" } & Page);
 
 /** The numbers in FT.INFO's `cursor_stats`. */
 export interface CursorCounts {
@@ -80,7 +97,7 @@ export class Cursors {
   open(result: CursorResult, options: CursorOptions, resp: 2 | 3): { reply: Reply; id: number } {
     const cursor: Cursor = { ...result, id: this.#newId(), options, next: 0, expiresAtMs: 0 };
     this.#byId.set(cursor.id, cursor);
-    const reply = this.#read(cursor, resp);
+    const reply = pageReply(this.#read(cursor, Infinity), resp);
     if (!this.#byId.has(cursor.id)) return { reply, id: 0 };
     let bytes = 0;
     for (const { budget } of this.#byId.values()) bytes += budget.bytes;
@@ -95,33 +112,38 @@ export class Cursors {
     this.#byId.delete(id);
   }
 
-  /** Runs FT.CURSOR. */
-  run(args: readonly Uint8Array[], caller: Pick<IndexCaller, "resp" | "checkPrefixes">): Reply {
-    const command = parseOrError(parseCursorCommand, args);
-    if ("type" in command) return command;
-    const { deletes, index, id, count, idleMs } = command;
-    const cursor = this.#byId.get(id);
-    if (cursor === undefined || (index !== cursor.usedName && index !== cursor.index.name))
-      return searchError(deletes ? "Cursor does not exist" : `Cursor not found, id: ${id}. ${WHY_MISSING}`);
-    const denied = caller.checkPrefixes(cursor.index.schema.prefixes, false);
-    if (denied !== undefined) return denied;
-    if (deletes) {
-      this.close(id);
-      return OK;
-    }
-    cursor.options = { count: count || cursor.options.count, idleMs: idleMs || cursor.options.idleMs };
-    return this.#read(cursor, caller.resp);
+  has(id: number): boolean {
+    return this.#byId.has(id);
   }
 
-  #read(cursor: Cursor, resp: 2 | 3): Reply {
+  /** Runs FT.CURSOR. A row beyond `bytesMax` stays in the cursor. */
+  answer({ deletes, index, id, count, idleMs, isAllowed }: CursorQuery, bytesMax: number): CursorAnswer {
+    const cursor = this.#byId.get(id);
+    if (cursor === undefined || (index !== cursor.usedName && index !== cursor.index.name)) return { kind: "missing" };
+    if (!isAllowed) return { kind: "prefixes", prefixes: cursor.index.schema.prefixes };
+    if (deletes) {
+      this.close(id);
+      return { kind: "closed" };
+    }
+    cursor.options = { count: count || cursor.options.count, idleMs: idleMs || cursor.options.idleMs };
+    const page = this.#read(cursor, bytesMax);
+    return page.rows.length === 0 && page.id !== 0 ? { kind: "tooLarge" } : { kind: "page", ...page };
+  }
+
+  #read(cursor: Cursor, bytesMax: number): Page {
     const { rows, layout, budget, options } = cursor;
-    const page = new RowsReply(resp);
+    const nameBytes = layout.columns.reduce((sum, { name }) => sum + name.length, 0);
+    const taken: Page["rows"][number][] = [];
     const [from, end] = [cursor.next, Math.min(rows.length, cursor.next + options.count)];
-    for (; cursor.next < end && page.bytes < PAGE_BYTES_MAX; cursor.next += 1) {
-      const row = rows[cursor.next] as Row;
+    for (let pageBytes = 0; cursor.next < end && pageBytes < PAGE_BYTES_MAX; cursor.next += 1) {
+      const stored = rows[cursor.next] as Row;
+      const storedBytes = bytesOf(stored);
+      if (pageBytes + nameBytes + storedBytes > bytesMax) break;
       rows[cursor.next] = undefined;
-      budget.release(bytesOf(row));
-      runToEnd(page.add(outputOf(row, layout)));
+      budget.release(storedBytes);
+      const { row, bytes } = pageRowOf(outputOf(stored, layout));
+      taken.push(row);
+      pageBytes += bytes;
     }
     cursor.expiresAtMs = this.#node.nowMs + options.idleMs;
     this.#sweepAtMs = Math.min(this.#sweepAtMs, cursor.expiresAtMs);
@@ -129,14 +151,14 @@ export class Cursors {
     const isDone = cursor.next === rows.length && cursor.next - from < options.count;
     const total = from > 0 && from === rows.length ? 0 : cursor.total;
     if (isDone) this.close(cursor.id);
-    return array([page.finish(total), integer(isDone ? 0 : cursor.id)]);
+    return { rows: taken, total, id: isDone ? 0 : cursor.id };
   }
 
-  /** An id has 53 random bits, which a JavaScript client can hold. So no other node or process has had it. */
   #newId(): number {
-    let id = this.#randomBytes(7).reduce((sum, byte, at) => (at === 0 ? byte % 32 : 256 * sum + byte), 0);
-    while (id === 0 || this.#byId.has(id)) id = (id + 1) % 2 ** 53;
-    return id;
+    const first = tagOfNode(this.#node.id) * IDS_PER_TAG;
+    let offset = this.#randomBytes(7).reduce((sum, byte) => (256 * sum + byte) % IDS_PER_TAG, 0);
+    while (first + offset === 0 || this.#byId.has(first + offset)) offset = (offset + 1) % IDS_PER_TAG;
+    return first + offset;
   }
 
   #sweep(nowMs: number): void {

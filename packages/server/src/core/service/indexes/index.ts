@@ -7,7 +7,7 @@
  *   repeated or fails.
  * - Every read is linearizable and covers the whole cluster, on both ports and also after READONLY.
  * - A client gets nothing from an index unless it may read all keys with the index's prefixes.
- * - A cursor holds the complete result of an aggregation, and returns each row once.
+ * - A cursor holds the complete result of an aggregation, and returns each row once. Its id leads any node to it.
  * - A search ends within its timeout, and soon after its client has gone.
  *
  * It does not: parse the languages (`search` and `aggregation` do), match documents (the shards do), or keep a connection's commands in

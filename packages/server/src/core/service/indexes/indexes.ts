@@ -11,6 +11,7 @@ import {
   INDEX_EXISTS,
   indexCatalog,
   NO_INDEX_TO_DROP,
+  noSuchIndex,
   Outcome,
   parseOrError,
   type Reply,
@@ -32,6 +33,7 @@ import {
   type SearchDependencies,
   type SearchPlan,
 } from "./cluster-search.ts";
+import { CursorCommands } from "./cursor-commands.ts";
 import { Cursors } from "./cursors.ts";
 import { amendCommand, changeIndexes, dropCommand, findIndex, listIndexes } from "./definitions.ts";
 import { DocumentDeletion } from "./delete-documents.ts";
@@ -55,7 +57,7 @@ export interface ChangingCaller extends IndexCaller {
 
 /** The FT commands of one node. Each method calls `done` once, possibly before it returns. */
 export class Indexes {
-  readonly cursors: Cursors;
+  readonly cursorCommands: CursorCommands;
   readonly #node: NodeApi;
   readonly #dispatcher: Dispatcher;
   readonly #searches: SearchDependencies;
@@ -79,9 +81,10 @@ export class Indexes {
         return Math.min(REPLY_BYTES_MAX, node.admission.replies.limits.readBytesMax);
       },
     };
-    this.cursors = new Cursors(node, pool, randomBytes);
+    const cursors = new Cursors(node, pool, randomBytes);
+    this.cursorCommands = new CursorCommands(node, cursors);
     const newSeed = (): number => u32At(randomBytes(4), 0);
-    this.#aggregates = { searches: this.#searches, pool, cursors: this.cursors, newSeed };
+    this.#aggregates = { searches: this.#searches, pool, cursors, newSeed };
     node.onTick((nowMs) => {
       if (running.size === 0) return undefined;
       for (const search of Array.from(running)) if (running.has(search)) search.tick(nowMs);
@@ -127,7 +130,7 @@ export class Indexes {
     const name = plan.args[0] as Uint8Array;
     // Results name their prefixes. But a shard's error, or the time that it takes, would also show what matches.
     findIndex(this.#node, name, (index) => {
-      if (index === undefined || "type" in index) return done(index ?? searchError(`${latin1(name)}: no such index`));
+      if (index === undefined || "type" in index) return done(index ?? noSuchIndex(latin1(name)));
       const denied = caller.checkPrefixes(index.schema.prefixes, false);
       if (denied === undefined) this.#run(plan, caller, done);
       else done(denied);
@@ -154,7 +157,7 @@ export class Indexes {
       const isAlias = index.name !== latin1(name);
       const finish: Done = (reply) =>
         isAlias && reply === UNKNOWN_INDEX ? this.info(name, caller, done) : done(reply);
-      const asker = { ...caller, cursors: this.cursors.countsOf(index.name) };
+      const asker = { ...caller, cursors: this.#aggregates.cursors.countsOf(index.name) };
       collectInfo(this.#node, index, asker, (plan, counted) => this.#run(plan, caller, counted), finish);
     });
   }

@@ -40,7 +40,7 @@ export class AllNodes {
 
   constructor(shared: SharedState) {
     this.#shared = shared;
-    shared.node.peerClients.answerWith((query) => this.#answer(query));
+    shared.node.peerClients.answerWith((query) => (Array.isArray(query) ? this.#answer(query) : undefined));
   }
 
   /** Returns the command's handler for `respPortMode: single`. */
@@ -60,8 +60,8 @@ export class AllNodes {
     };
   }
 
-  #answer(query: unknown): Part {
-    const [name = "", ...args] = Array.isArray(query) ? query.map(String) : [];
+  #answer(query: readonly unknown[]): Part {
+    const [name = "", ...args] = query.map(String);
     const command = ALL_NODES_COMMANDS.get(name);
     if (command === undefined) return { error: `another node does not know ${name}; upgrade all nodes` };
     return partOf(

@@ -6,8 +6,9 @@ import type { Client, SharedState } from "../state/index.ts";
 export const cursorHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   [searchCommands.cursor.name]: (args, client) =>
     shared.indexes.refusal(client.database) ??
-    shared.indexes.cursors.run(args, {
+    shared.indexes.cursorCommands.run(args, {
       resp: client.resp,
+      isRestricted: () => client.user?.keys !== undefined,
       checkPrefixes: (prefixes, writes) => checkPrefixes(client, shared, prefixes, writes),
     }),
 });

@@ -1,6 +1,6 @@
 /** The internal commands that read and change the definitions of indexes. */
 
-import { Glob, latin1, latin1Bytes } from "../../../../base/index.ts";
+import { Glob, latin1, latin1Bytes, utf8 } from "../../../../base/index.ts";
 import { NAME_BYTES_MAX, SearchError } from "../../../../search/index.ts";
 import { abortCommand } from "../../../../storage/btree/index.ts";
 import { type ErrorReply, err, errorReply } from "../../machinery/replies/errors.ts";
@@ -28,6 +28,10 @@ export function searchError(message: string): ErrorReply {
   const [kind = "", ...words] = message.split(/[ \r\n]/);
   return errorReply(kind, words.join(" "));
 }
+
+/** As in Redis, the error starts with the name, unless a client or a node would take that for a kind such as MOVED. */
+export const noSuchIndex = (name: string): ErrorReply =>
+  searchError(`${/^[A-Z_]+\s/.test(name) ? "ERR " : ""}${utf8(latin1Bytes(name))}: no such index`);
 
 /** Calls a parser of the search language, and returns its error as a reply. */
 export function parseOrError<Parsed>(parse: (args: Args) => Parsed, args: Args): Parsed | ErrorReply {

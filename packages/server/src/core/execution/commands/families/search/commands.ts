@@ -45,14 +45,14 @@ export const searchCommands: Readonly<
     arity: -3,
     flags: ["readonly"],
   }),
-  cursor: defineCommand("search", {
+  cursor: define({
     name: "ft.cursor",
     syntax: "FT.CURSOR <READ | DEL> index cursor [COUNT count]",
-    summary: "Returns the next rows of a cursor that FT.AGGREGATE has opened on this node, or closes it.",
+    summary: "Returns the next rows of a cursor that FT.AGGREGATE has opened on any node, or closes it.",
     since: "8.0.0",
     complexity: "O(N) for N returned rows",
     arity: -4,
-    flags: ["readonly", "noscript"],
+    flags: ["readonly"],
   }),
   info: define({
     name: "ft.info",
