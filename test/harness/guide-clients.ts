@@ -1,4 +1,4 @@
-/** Installs the clients of docs/guide/connecting.md that are not dependencies of this repository. */
+/** Installs the clients of docs/use/clients.md that are not dependencies of this repository. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished } from "vitest";

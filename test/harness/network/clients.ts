@@ -1,4 +1,4 @@
-/** These clients have the settings that docs/guide/connecting.md gives for a host that vanishes. */
+/** These clients have the settings that docs/use/clients.md gives for a host that vanishes. */
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";

@@ -16,7 +16,7 @@ export type Starter = <Result>(use: (system: System) => Promise<Result>) => Prom
 
 const PRESET = { preset: "redis", shards: 1 } as const;
 
-/** These are the settings of docs/guide/connecting.md. */
+/** These are the settings of docs/use/clients.md. */
 const throughSentinels = (ports: readonly number[]): ClientOptions => ({
   name: MASTER_NAME,
   sentinels: ports.map((port) => ({ host: HOST, port })),
