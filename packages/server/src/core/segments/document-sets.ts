@@ -141,12 +141,25 @@ export class DocumentSet {
   among(candidates: Candidates): Uint32Array {
     const bits = this.#bits;
     if (bits === undefined) return among(this.list as Uint32Array, candidates);
-    const documents = listOf(candidates);
+    const documents = candidates.list;
+    if (documents === undefined) return this.#inRange(bits, candidates);
     const selected = new Uint32Array(documents.length);
     let count = 0;
     for (let at = 0; at < documents.length; at += 1) {
       const offset = (documents[at] as number) - this.#from;
       if (((bits[offset >>> 5] as number) & (1 << (offset & 31))) !== 0) selected[count++] = documents[at] as number;
+    }
+    return part(selected, 0, count);
+  }
+
+  /** It passes 32 absent documents at a time, because the range may be wide. */
+  #inRange(bits: Uint32Array, { from, to }: Candidates): Uint32Array {
+    const selected = new Uint32Array(Math.min(to - from, this.additions));
+    let count = 0;
+    for (let offset = from - this.#from; offset < to - this.#from; offset += 1) {
+      const rest = (bits[offset >>> 5] as number) >>> (offset & 31);
+      if (rest === 0) offset |= 31;
+      else if ((rest & 1) === 1) selected[count++] = this.#from + offset;
     }
     return part(selected, 0, count);
   }

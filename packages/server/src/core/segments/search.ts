@@ -8,8 +8,9 @@ import {
   scoredWordsOf,
 } from "../search/index.ts";
 import { Column, selectByNumber } from "./column.ts";
-import { part, windowsOf, without } from "./document-sets.ts";
+import { windowsOf, without } from "./document-sets.ts";
 import { hitsOf, inSlots } from "./documents.ts";
+import { DoubleList } from "./lists.ts";
 import { type Matcher, NOTHING, PartMemory, type SearchMemory } from "./matching/matcher.ts";
 import { Matchers } from "./matching/matchers.ts";
 import { Section, type Segment, type SegmentOptions, type SegmentState } from "./segment.ts";
@@ -24,6 +25,10 @@ const VALUES_BYTES = 96;
 const VALUE_BYTES = 24;
 /** This many segments may wait for their blocks at once. */
 const OVERLAPPED_SEGMENTS = 8;
+/** If all matches of a segment would fit into one window, its windows are this many times as wide. */
+const SPARSE_WINDOW_FACTOR = 16;
+/** A document's number times this, plus a hit's position, fits into a double. */
+const HITS_END: number = 2 ** 30;
 
 /** Says which documents have expired, and learns of those that would otherwise have matched. */
 export interface Expiry {
@@ -53,6 +58,10 @@ export interface SegmentSearch {
   /** If it is set, only documents whose slots have a 1 here match. */
   readonly slots: Uint8Array | undefined;
   readonly memory: SearchMemory;
+}
+
+interface HitWithValues extends Hit {
+  readonly values: SortValue[];
 }
 
 export interface Found {
@@ -112,7 +121,9 @@ class Search {
     const { query, order, expiry, slots } = this.#wanted;
     const memory = new PartMemory(this.#wanted.memory);
     const matcher = yield* this.#matchers.of(query, state, memory);
-    const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, this.#options.windowDocuments);
+    const { windowDocuments } = this.#options;
+    const width = windowDocuments * (matcher.countMax <= windowDocuments ? SPARSE_WINDOW_FACTOR : 1);
+    const windows = matcher.countMax === 0 ? [] : windowsOf(segment.header.documents, width);
     for (const window of order.isDescending ? windows.reverse() : windows) {
       if (matcher.mayMatch?.(window) === false) continue;
       let documents = dead.liveAmong(yield* matcher.select(window));
@@ -156,41 +167,54 @@ class Search {
 
   *#withValues(located: readonly LocatedHit[], measures: readonly Measure[]): Work<Hit[]> {
     this.#wanted.memory.reserve(located.length * (VALUES_BYTES + VALUE_BYTES * measures.length));
-    const hits: Hit[] = [];
-    const bySegment = new Map<Segment, Map<number, SortValue[]>>();
+    const hits: HitWithValues[] = [];
+    const bySegment = new Map<Segment, Map<number, DoubleList>>();
     // The usual KNN needs only the distances by which it is ordered, so its vectors are not read again.
     const areKnown = measures.every((measure) => isSameDistance(measure, this.#wanted.order.measure));
     for (const { key, version, sortValue, segment, document } of located) {
       const values: SortValue[] = areKnown ? measures.map(() => sortValue) : [];
-      if (!areKnown)
-        bySegment.set(segment, (bySegment.get(segment) ?? new Map<number, SortValue[]>()).set(document, values));
+      if (!areKnown) {
+        const windows = bySegment.get(segment) ?? new Map<number, DoubleList>();
+        const window = Math.floor(document / this.#options.windowDocuments);
+        const list = windows.get(window) ?? new DoubleList();
+        if (list.length === 0) bySegment.set(segment, windows.set(window, list));
+        list.push(document * HITS_END + hits.length);
+      }
       if (hits.push({ key, version, sortValue, values }) % STEP_ITEMS === 0) yield 2 * STEP_COST;
     }
     const works = this.#states.flatMap((state) => {
-      const lists = bySegment.get(state.segment);
-      return lists === undefined ? [] : [this.#addValues(state, lists, measures)];
+      const windows = bySegment.get(state.segment);
+      return windows === undefined ? [] : [this.#addValues(state, [...windows.values()], hits, measures)];
     });
     yield* overlapped(works, OVERLAPPED_SEGMENTS);
     return hits;
   }
 
-  /** `lists` has the values of each document, which are still empty. */
-  *#addValues(state: SegmentState, lists: ReadonlyMap<number, SortValue[]>, measures: readonly Measure[]): Work {
+  /** Each list has the documents of one window with the positions of their hits, whose values are still empty. */
+  *#addValues(
+    state: SegmentState,
+    lists: readonly DoubleList[],
+    hits: readonly HitWithValues[],
+    measures: readonly Measure[],
+  ): Work {
     const { segment } = state;
     const { query, memory } = this.#wanted;
     const own = new PartMemory(memory);
     const needsWords = this.#hasScores && measures.some(({ kind }) => kind === "score");
     const matcher = needsWords ? yield* this.#matchers.of(query, state, own) : NOTHING;
-    const all = Uint32Array.from(lists.keys()).sort();
-    for (const { from, to } of windowsOf(all.length, this.#options.windowDocuments)) {
-      const documents = part(all, from, to);
+    for (const list of lists) {
+      const pairs = list.copy().sort();
+      const documents = Uint32Array.from(pairs, (pair) => Math.floor(pair / HITS_END));
+      yield 128 * documents.length;
       for (const measure of measures) {
         const values =
           measure.kind === "column"
             ? yield* columnValuesOf(segment, documents, measure, memory)
             : yield* this.#compute(measure, segment, matcher, documents);
-        for (const [at, document] of documents.entries())
-          lists.get(document)?.push(Number.isNaN(values[at]) ? undefined : values[at]);
+        for (let at = 0; at < documents.length; at += 1) {
+          const hit = hits[(pairs[at] as number) - (documents[at] as number) * HITS_END] as HitWithValues;
+          hit.values.push(Number.isNaN(values[at]) ? undefined : values[at]);
+        }
         yield 64 * documents.length;
       }
     }

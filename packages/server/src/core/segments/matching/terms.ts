@@ -10,7 +10,7 @@ import {
   type TermRecord,
 } from "../dictionary.ts";
 import { among, type Candidates, DocumentSet, listOf, NO_DOCUMENTS, without } from "../document-sets.ts";
-import { integersIn, type Segment, type SegmentState } from "../segment.ts";
+import { integersIn, READ_BLOCKS_MAX, type Segment, type SegmentState } from "../segment.ts";
 import type { Work } from "../work.ts";
 import { Known, type Matcher, NOTHING, type SearchMemory } from "./matcher.ts";
 import { anyOf } from "./operators.ts";
@@ -32,7 +32,10 @@ class Frequent implements Matcher {
 
   *select(candidates: Candidates): Work<Uint32Array> {
     const wanted = blocksAmong(this.#blocks, candidates);
-    const parts = (yield* this.#segment.blocks(wanted)).map((block) => among(integersIn(block), candidates));
+    const parts: Uint32Array[] = [];
+    for (let from = 0; from < wanted.length; from += READ_BLOCKS_MAX)
+      for (const block of yield* this.#segment.blocks(wanted.slice(from, from + READ_BLOCKS_MAX)))
+        parts.push(among(integersIn(block), candidates));
     if (parts.length <= 1) return parts[0] ?? NO_DOCUMENTS;
     const selected = new Uint32Array(parts.reduce((sum, { length }) => sum + length, 0));
     let length = 0;
