@@ -111,6 +111,11 @@ export class AdmissionControl {
     if (!this.#queue.isEmpty) this.#deps.env.requestIteration();
   }
 
+  /** Leaves this much less time for further time slices in this iteration. */
+  shortenIteration(ms: number): void {
+    this.#usedMs += ms;
+  }
+
   /** Removes matching work from the queue. */
   remove(matches: (work: ScheduledWork) => boolean): void {
     this.#queue.remove(matches);

@@ -9,7 +9,7 @@ const CLOCK_CHECK_BYTES: number = 64 * 1024;
 
 export interface TaskServices {
   readonly env: Pick<Env, "monotonicMs">;
-  readonly admission: Pick<AdmissionControl, "enqueue" | "limits">;
+  readonly admission: Pick<AdmissionControl, "enqueue" | "limits" | "shortenIteration">;
 }
 
 /** Runs a coroutine in the time slices of admission control, where it counts as one client. */
@@ -69,7 +69,10 @@ export class Task implements ScheduledWork {
       bytes += step.value;
       if (bytes - checkedBytes < CLOCK_CHECK_BYTES) continue;
       checkedBytes = bytes;
-      if (env.monotonicMs() >= endMs) break;
+      if (env.monotonicMs() < endMs) continue;
+      // Long work would fill every iteration, and other clients wait for two or three. So a full slice counts twice.
+      admission.shortenIteration(TIME_SLICE_MS);
+      break;
     }
     this.#enqueue();
   }
