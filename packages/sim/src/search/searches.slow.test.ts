@@ -152,3 +152,18 @@ test.each([
   expect(run.world.nowMs - sinceMs).toBeLessThan(200);
   expect(run.indexesOn().node.indexing.searchBytes).toBe(0);
 });
+
+test("long texts are indexed in steps, by a scan and after writes, between short ones", () => {
+  const run = new SearchScenario({ sizes: { admission: { ...ADMISSION_LIMITS, sliceBytes: 1_024 } } });
+  const write = (at: number, last: string): string[] => [
+    "HSET",
+    `d:${at}`,
+    "b",
+    `${"filler ".repeat(at % 2 === 0 ? 1_500 : 1)}${last}`,
+  ];
+  run.ask(...[0, 1, 2, 3].map((at) => write(at, "old")), "FT.CREATE i PREFIX 1 d: SCHEMA b TEXT");
+  expect(run.count('"filler old"')).toBe("[[4]]");
+  run.ask(...[2, 3, 4, 5].map((at) => write(at, "new")));
+  expect([run.count('"filler old"'), run.count('"filler new"')]).toEqual(["[[2]]", "[[4]]"]);
+  expect(run.countOf("index: a long text is indexed in steps")).toBeGreaterThanOrEqual(4);
+});

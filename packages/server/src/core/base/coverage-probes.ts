@@ -205,6 +205,7 @@ export const COVERAGE_PROBES = [
   "history: removed replica compared",
   "history: split found",
   "index: a moving value is deferred",
+  "index: a long text is indexed in steps",
   "index: applying paused for a view",
   "index: discarded after an error",
   "index: documents die during a merge",

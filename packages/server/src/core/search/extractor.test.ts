@@ -137,3 +137,35 @@ test("an exception from the text passes through, and does not affect the next do
     expect(sink).toEqual(expected);
   }
 });
+
+test.each([0, 20, 20_000])(
+  "text beyond %i bytes is reported in steps, with the same words and positions",
+  (bytesMax) => {
+    const extractor = extractorOf(schemaOf("ON JSON SCHEMA $.a AS a TEXT $.t AS t TAG $.b AS b TEXT NOSTEM"));
+    const texts = ["short words", "the cats 東京都 ran ".repeat(2_000), "the", "x ".repeat(512), "last"];
+    const document = json(JSON.stringify({ a: texts, t: "tag", b: "cats" }));
+    const [whole, stepped] = [new RecordingSink(), new RecordingSink()];
+    extractor.extract(document, whole);
+    expect(extractor.isUnfinished).toBe(false);
+    expect(extractor.extract(document, stepped, bytesMax)).toBeUndefined();
+    expect(stepped.words).toHaveLength(bytesMax === 0 ? 0 : 2);
+    let before = stepped.words.length;
+    for (const _ of extractor.finish(stepped)) {
+      expect(stepped.words.length - before).toBeLessThanOrEqual(512);
+      before = stepped.words.length;
+    }
+    expect(JSON.stringify(stepped)).toBe(JSON.stringify(whole));
+  },
+);
+
+test("postponed words count toward the limit of their document", () => {
+  const extractor = extractorOf(schemaOf("SCHEMA f TEXT NOSTEM t TAG"));
+  const sink = Object.assign(new RecordingSink(), { word: () => undefined });
+  const document = hash({ f: "x ".repeat(DOCUMENT_VALUES_MAX), t: "tag" });
+  expect(extractor.extract(document, sink, 0)).toBeUndefined();
+  expect(run(extractor.finish(sink))).toMatch("values and words (field `f`)");
+
+  function run<Result>(steps: Generator<number, Result>): Result {
+    for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+  }
+});

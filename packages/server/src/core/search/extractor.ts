@@ -1,4 +1,4 @@
-import { ByteWriter } from "../base/index.ts";
+import { ByteWriter, copyPart } from "../base/index.ts";
 import {
   Char,
   endOf,
@@ -92,6 +92,10 @@ export class Extractor {
   #values = 0;
   /** The last field of the current document that has got its sort text. */
   #sorted: FieldPlan | undefined;
+  /** Further text of the current document is postponed once this is negative. */
+  #textBytesLeft = 0;
+  /** A copy of the postponed texts, with the field and the end of each. */
+  #postponed: { readonly out: ByteWriter; readonly fields: FieldPlan[]; readonly ends: number[] } | undefined;
 
   constructor(schema: Schema, stemmers: Stemmers) {
     const identifiers = schema.fields.map(({ identifier }) => identifier);
@@ -109,11 +113,34 @@ export class Extractor {
   /**
    * The document must have the schema's key type. If it must be omitted from the index, this returns the reason as a
    * latin1 string, and the caller discards what the sink has got. Fields are reported in the order of their numbers.
+   * The words of texts beyond `textBytesMax` are left to `finish`.
    */
-  extract(document: Document, sink: DocumentSink): string | undefined {
+  extract(document: Document, sink: DocumentSink, textBytesMax: number = Number.POSITIVE_INFINITY): string | undefined {
     this.#values = 0;
     this.#sorted = undefined;
+    this.#textBytesLeft = textBytesMax;
+    this.#postponed = undefined;
     return document.type === "hash" ? this.#hash(document.entries, sink) : this.#json(document.text, sink);
+  }
+
+  /** Whether the last document needs `finish`, if `extract` has accepted it. */
+  get isUnfinished(): boolean {
+    return this.#postponed !== undefined;
+  }
+
+  /** Reports the postponed words, and yields the cost of each step. The result is like that of `extract`. */
+  *finish(sink: DocumentSink): Generator<number, string | undefined> {
+    const postponed = this.#postponed;
+    this.#postponed = undefined;
+    if (postponed === undefined) return undefined;
+    const { out, fields, ends } = postponed;
+    const words = this.#words as WordExtractor;
+    for (const [at, field] of fields.entries()) {
+      const countMax = DOCUMENT_VALUES_MAX - this.#values;
+      this.#values += yield* words.addInSteps(field, out.raw, ends[at - 1] ?? 0, ends[at] as number, countMax, sink);
+      if (this.#values > DOCUMENT_VALUES_MAX) return reasonOf(field, TOO_MANY_VALUES);
+    }
+    return undefined;
   }
 
   #hash(entries: readonly HashEntry[], sink: DocumentSink): string | undefined {
@@ -250,6 +277,15 @@ export class Extractor {
     if (field.type === "tag") return this.#tags(field, bytes, from, to, sink);
     // An empty text is indexed like an empty tag.
     if (from === to) return this.#tag(field, bytes, from, to, sink);
+    this.#textBytesLeft -= to - from;
+    if (this.#textBytesLeft < 0) {
+      const { out, fields, ends } = (this.#postponed ??= { out: new ByteWriter(), fields: [], ends: [] });
+      const at = out.skip(to - from);
+      copyPart(out.raw, at, bytes, from, to);
+      fields.push(field);
+      ends.push(out.length);
+      return undefined;
+    }
     this.#values += (this.#words as WordExtractor).add(
       field,
       bytes,

@@ -12,7 +12,7 @@
  *
  * This folder does not store or cache blocks, decide when to merge, or know where documents come from.
  */
-export { SegmentBuilder } from "./builder.ts";
+export { type DocumentRow, SegmentBuilder } from "./builder.ts";
 export { BytesTable, hashOf } from "./bytes-table.ts";
 export { DeadSet } from "./dead-set.ts";
 export { DictionaryWriter } from "./dictionary-writer.ts";

@@ -1,9 +1,9 @@
-import { coverageProbe, type Slot } from "../../base/index.ts";
+import { coverageProbe, type Slot, smallCopy } from "../../base/index.ts";
 import { type Document, Extractor, type Schema, type Stemmers } from "../../search/index.ts";
-import { SegmentBuilder, type SegmentOptions } from "../../segments/index.ts";
+import { type DocumentRow, SegmentBuilder, type SegmentOptions, type Work } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
 import { type DocumentSource, fieldExpiryOf, hasPages, isOfType, ttlOf } from "../state-machine/index.ts";
-import { MISSED } from "./read-documents.ts";
+import { MISSED, STEP_BYTES } from "./read-documents.ts";
 
 /** The cost of a key besides its value. */
 const KEY_COST = 2_048;
@@ -31,6 +31,7 @@ export class Batch {
   readonly #extractor: Extractor;
   readonly #options: SegmentOptions;
   readonly #owner: BatchOwner;
+  #unfinished: { readonly key: Uint8Array; readonly document: DocumentRow } | undefined;
 
   constructor(source: DocumentSource, schema: Schema, options: SegmentOptions, stemmers: Stemmers, owner: BatchOwner) {
     this.#source = source;
@@ -66,15 +67,38 @@ export class Batch {
     const outcome = source.read(slot, key, row, this.#extractor.hashFields, undefined, this.#extract);
     if (outcome.kind === "missed") return MISSED;
     const failure = outcome.kind === "failed" ? outcome.error.text : outcome.result;
-    if (failure !== undefined) this.#owner.onFailure(key, failure);
-    const fieldExpiryMs = fieldExpiryOf(row);
-    // An invalid hash becomes valid when its invalid field expires. A search finds it then by a document that never matches.
-    if (failure === undefined || fieldExpiryMs !== 0) {
-      const expiresAtMs = failure === undefined ? ttlOf(row) : ALWAYS_EXPIRED_MS;
-      this.builder.endDocument({ slot, version: row.version, expiresAtMs, fieldExpiryMs });
+    const document = { slot, version: row.version, expiresAtMs: ttlOf(row), fieldExpiryMs: fieldExpiryOf(row) };
+    const cost = KEY_COST + 4 * row.payload.length + source.workBytes;
+    if (failure === undefined && this.#extractor.isUnfinished) {
+      coverageProbe("index: a long text is indexed in steps");
+      this.#unfinished = { key: smallCopy(key), document };
+      return Math.max(cost, STEP_BYTES);
     }
-    return KEY_COST + 4 * row.payload.length + source.workBytes;
+    this.#end(key, document, failure);
+    return cost;
   }
 
-  readonly #extract = (document: Document): string | undefined => this.#extractor.extract(document, this.builder);
+  /** Whether `finish` must run before anything else uses the batch. The last `add` has then ended its step. */
+  get isUnfinished(): boolean {
+    return this.#unfinished !== undefined;
+  }
+
+  /** Adds the rest of a document with much text. It needs no row, so the key may change meanwhile. */
+  *finish(): Work {
+    const unfinished = this.#unfinished;
+    if (unfinished === undefined) return;
+    this.#end(unfinished.key, unfinished.document, yield* this.#extractor.finish(this.builder));
+    this.#unfinished = undefined;
+  }
+
+  #end(key: Uint8Array, document: DocumentRow, failure: string | undefined): void {
+    if (failure === undefined) return this.builder.endDocument(document);
+    this.#owner.onFailure(key, failure);
+    // An invalid hash becomes valid when its invalid field expires. A search finds it then by a document that never matches.
+    if (document.fieldExpiryMs !== 0) this.builder.endDocument({ ...document, expiresAtMs: ALWAYS_EXPIRED_MS });
+  }
+
+  /** Text beyond the size of a block is left to `finish`. */
+  readonly #extract = (document: Document): string | undefined =>
+    this.#extractor.extract(document, this.builder, this.#options.blockBytes);
 }

@@ -380,7 +380,7 @@ export class LocalIndex {
       if (!this.#slots.isClean(slot) && this.#slots.awaitsScan(slot, latin1(key))) return key.length;
       return this.#batch.add(slot, key, hashes.at(at), marked.mayBeIndexed(at));
     };
-    yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#commitIfFull);
+    yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#betweenSteps);
     this.#marks.endRound();
     this.#countMarks(-bytes);
     this.#read = { ...this.#read, ...end };
@@ -398,7 +398,7 @@ export class LocalIndex {
     if (this.#memoryBytes >= node.indexing.tailBytes || this.#segments.backlog >= SCAN_BACKLOG_MAX) return false;
     this.#marks.open.overlapsScan = true;
     const { schema, options } = this;
-    const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#commitIfFull };
+    const parts = { shard: this.#shard, slots: this.#slots, batch: this.#batch, between: this.#betweenSteps };
     yield* scanStep({ ...parts, schema, seed: options.seed }, run);
     this.#read = { ...this.#read, steps: this.#slots.steps };
     return true;
@@ -415,9 +415,12 @@ export class LocalIndex {
     this.#onSegmentsChanged();
   }
 
-  readonly #commitIfFull = (): Work | undefined => (this.#isBatchFull ? this.#commitFull() : undefined);
+  readonly #betweenSteps = (): Work | undefined =>
+    this.#batch.isUnfinished || this.#isBatchFull ? this.#commitIfFull() : undefined;
 
-  *#commitFull(): Work {
+  *#commitIfFull(): Work {
+    yield* this.#batch.finish();
+    if (!this.#isBatchFull) return;
     // A waiting search may have paused applying. Leaders propose nothing during a backlog, which bounds it then.
     for (this.#maintain(); this.#isBacklogged && !this.#holdsForSearch; this.#maintain()) {
       coverageProbe("index: indexing waits for the tail to be written");

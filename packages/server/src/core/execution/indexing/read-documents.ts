@@ -9,8 +9,8 @@ const CHUNK_KEYS = 512;
 /** One fetch asks for about this many rows, and reads about this much. */
 const FETCH_ROWS = 1_024;
 const FETCH_BYTES: number = 4 * 1024 * 1024;
-/** The work between two yields. */
-const STEP_BYTES: number = 128 * 1024;
+/** The work between two yields. `between` directly follows an attempt that costs this much. */
+export const STEP_BYTES: number = 128 * 1024;
 
 /**
  * Calls `attempt` for each of `count` keys until it succeeds, and fetches the rows that it misses. `attempt` reads one
