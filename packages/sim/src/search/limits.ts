@@ -6,6 +6,7 @@ import type { Random } from "../world/index.ts";
 /** Draws limits at which a few dozen keys fill several blocks, segments and levels of merges. */
 const drawIndexLimits = (random: Random): IndexLimits => ({
   ...INDEX_LIMITS,
+  directTextBytes: 12,
   blockBytes: random.pick([32, 64, 256]),
   windowDocuments: random.pick([32, 64, 1_024]),
   tailKeys: random.pick([4, 8, 16, 64]),

@@ -18,6 +18,8 @@ export interface Failures {
 }
 
 export interface BatchOwner {
+  /** See `IndexLimits`. */
+  readonly directTextBytes: number;
   onFailure(key: Uint8Array, reason: string): void;
   /** The key's value could not be read yet, because its slot is on its way to or from another shard. */
   onDeferred(slot: Slot): void;
@@ -98,7 +100,6 @@ export class Batch {
     if (document.fieldExpiryMs !== 0) this.builder.endDocument({ ...document, expiresAtMs: ALWAYS_EXPIRED_MS });
   }
 
-  /** Text beyond the size of a block is left to `finish`. */
   readonly #extract = (document: Document): string | undefined =>
-    this.#extractor.extract(document, this.builder, this.#options.blockBytes);
+    this.#extractor.extract(document, this.builder, this.#owner.directTextBytes);
 }

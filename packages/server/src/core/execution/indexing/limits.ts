@@ -27,6 +27,8 @@ export interface IndexLimits {
   readonly marksBytesMax: number;
   /** A search reads at most this many hashes with expired fields again. Otherwise it waits for their deletion. */
   readonly expiredHashesMax: number;
+  /** A document's text beyond this size is indexed in steps. */
+  readonly directTextBytes: number;
   /** The number of keys in one step of a scan. */
   readonly scanKeys: number;
   /** An index that no definition needs is kept current for this long, in case it is created again. */
@@ -49,6 +51,7 @@ export const INDEX_LIMITS: IndexLimits = {
   dueMarks: 1_024,
   marksBytesMax: 256 * MIB,
   expiredHashesMax: 2_048,
+  directTextBytes: 8 * KIB,
   scanKeys: 4_096,
   unusedMs: 60_000,
   pauseMs: 500,

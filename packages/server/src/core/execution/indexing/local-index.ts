@@ -107,7 +107,7 @@ export class LocalIndex {
     onError: (error: unknown) => void,
   ) {
     const { node, source } = shard;
-    const { blockBytes, windowDocuments } = node.indexing.limits;
+    const { blockBytes, windowDocuments, directTextBytes } = node.indexing.limits;
     const { vectorKernel } = node.indexing;
     this.#shard = shard;
     this.schema = schema;
@@ -125,6 +125,7 @@ export class LocalIndex {
       loaded?.segments ?? [],
     );
     this.#batch = new Batch(source, schema, this.options, node.indexing.stemmers, {
+      directTextBytes,
       onFailure: (key, lastReason) => {
         this.#failures = { count: this.#failures.count + 1, lastKey: latin1(key), lastReason };
       },
