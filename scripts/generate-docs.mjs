@@ -322,18 +322,13 @@ export function configurationPage(settings, core) {
       "",
       `### ${group}`,
       "",
-      "| in a file | flag | variable | commands | values | default | description |",
-      "|---|---|---|---|---|---|---|",
+      "| in a file, flag, variable | commands | values | default | description |",
+      "|---|---|---|---|---|",
     );
     for (const name of names) {
       const setting = SETTINGS[name];
       const help = settingDescription(setting);
-      const columns = [
-        `\`${name}\``,
-        `\`${flagName(name)}\``,
-        `\`${variableName(name)}\``,
-        setting.commands.join(", "),
-      ];
+      const columns = [[name, flagName(name), variableName(name)].map(code).join(", "), setting.commands.join(", ")];
       columns.push(
         valuesOf(setting),
         defaultsOf(name, setting, defaultText),
