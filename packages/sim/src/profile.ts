@@ -273,6 +273,7 @@ function drawMoveLimits(random: Random): MoveLimits {
   if (random.chance(0.25)) return { ...MOVE_LIMITS, chunkBytes: 8 * KIB };
   return {
     rangeBytes: random.stream("range").pick([2, 20, 1_000]) * KIB,
+    firstIndexedRangeKeys: 4,
     gcItemsMax: random.stream("garbage").pick([1, 1_000, 1_000]),
     chunkBytes: random.pick([1, 8]) * KIB,
     chunkRowsMin: random.pick([1, 4]),

@@ -55,6 +55,25 @@ test("a new shard gets the definitions with its first slots", () => {
   expect(statuses).toMatchObject([[{ name: "i" }], [{ name: "i" }]]);
 });
 
+test("slots move in ranges that the destination indexes one at a time", () => {
+  const paging = { ...PAGING, rowBytesMax: 128, editedRowBytesMax: 8, stringPageBytes: 64 };
+  const run = new SearchScenario({ sizes: { paging, moves: { ...MOVE_LIMITS, firstIndexedRangeKeys: 4 } } });
+  const fields = Array.from({ length: 5 }, (_, at) => `f${at} ${"_".repeat(100)}`).join(" ");
+  run.ask(CREATE, ...Array.from({ length: 400 }, (_, at) => `HSET d:${at} t a ${fields}`));
+  const node = run.host.node!;
+  const hasImportedWhileBuilding: boolean[] = [];
+  reshard(run, { kind: "shards", count: 2 }, () => {
+    const { indexes, stateMachine } = node.replicaOf(node.map.shards[1]?.group ?? groupId(1))!;
+    if (indexes?.state === "building")
+      hasImportedWhileBuilding.push(stateMachine.slotSource?.ownership.import !== undefined);
+    run.runFor(1);
+  });
+  expect([...new Set(hasImportedWhileBuilding), run.count()]).toEqual([false, "[[400]]"]);
+  // The 8,192 slots would otherwise move in four ranges. The ranges double, because each is indexed quickly.
+  expect(run.cluster.handovers.all.length).toBeGreaterThan(4);
+  expect(run.cluster.handovers.all.length).toBeLessThan(12);
+});
+
 test("a snapshot brings a replica the definitions, and replaces its outdated indexes", () => {
   const log = { directory: "log", segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB };
   const run = new SearchScenario({ sizes: { log }, cluster: { nodes: 3 } });

@@ -92,6 +92,7 @@ export const COVERAGE_PROBES = [
   "move: read of keys waits for the map",
   "move: slots handed over",
   "move: transfer failed",
+  "move: waits for the destination's indexes",
   "move: writers paused without a handover",
   "participant: votes no",
   "pipeline: later write escalated",

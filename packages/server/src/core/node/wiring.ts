@@ -271,6 +271,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
     ...base,
     upgrade,
     saturation,
+    hasIndexes: (group) => hints.hasIndexes(group),
     requests: () => routing,
     scripts: () => host.scripts,
     replyGate: () => host.replyGate,

@@ -29,7 +29,7 @@ import {
 import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
-import { INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./search-reads.ts";
+import { INDEX_STATE, INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./search-reads.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
 import type { DatabaseKeys } from "./types.ts";
 
@@ -87,6 +87,7 @@ const KEY_READS = [
   KEY_WAIT,
   SEARCH,
   INDEX_STATUS,
+  INDEX_STATE,
 ] as const;
 
 /** Finds one of the reads above by its opcode. */
@@ -176,6 +177,7 @@ export function isValidKeyRead(spec: CommandSpec, args: readonly Uint8Array[]): 
   if (spec === SLOT_STATS)
     return args[0]?.length === 2 && (args.length === 1 || (args.length === 2 && args[1]?.length === 0));
   if (spec === SNAPSHOT_OPEN || spec === INDEX_STATUS) return args.length === 1;
+  if (spec === INDEX_STATE) return args.length === 0;
   if (spec === SEARCH) return args.length > 2 && tryDecode(SEARCH_REQUEST_CODEC, args[0] as Uint8Array) !== undefined;
   if (spec === SNAPSHOT_READ)
     return args.length === 1 && tryDecode(SNAPSHOT_READ_CODEC, args[0] as Uint8Array) !== undefined;

@@ -120,12 +120,13 @@ const OtherOpcode = {
   // Reads of a shard's indexes (`search-reads.ts`).
   search: 0xff1b,
   indexStatus: 0xff1c,
+  indexState: 0xff1d,
 } as const;
 
 export const Opcode: typeof ShardOpcode & typeof OtherOpcode = { ...ShardOpcode, ...OtherOpcode };
 
 /** Whether the opcode is one of the reads in `key-reads.ts`. They have consecutive opcodes. */
-export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.indexStatus;
+export const isKeyRead = (opcode: number): boolean => opcode >= Opcode.keyScan && opcode <= Opcode.indexState;
 
 export const isClientCommand = (opcode: number): boolean => opcode < FIRST_INTERNAL_OPCODE;
 

@@ -7,8 +7,8 @@ import { readRange, writeRange } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
 import { type Codec, codec, readFlag, readList, writeFlag, writeList } from "./two-phase/wire.ts";
 
-const read = (name: string, opcode: number): CommandSpec =>
-  defineInternalCommand({ name, opcode, level: 8, arity: -2, flags: ["readonly"], keys: NO_KEYS });
+const read = (name: string, opcode: number, arity = -2): CommandSpec =>
+  defineInternalCommand({ name, opcode, level: 8, arity, flags: ["readonly"], keys: NO_KEYS });
 
 /**
  * Searches one shard. The arguments are a `SearchRequest`, and then those of FT.SEARCH. It is a long poll: the reply
@@ -18,6 +18,8 @@ const read = (name: string, opcode: number): CommandSpec =>
 export const SEARCH: CommandSpec = read("index.search", Opcode.search);
 /** Returns the `IndexStatus` of the index that the argument names, or nil if the shard has no such index. */
 export const INDEX_STATUS: CommandSpec = read("index.status", Opcode.indexStatus);
+/** Returns one byte: the position in INDEX_STATES of the worst state among the shard's indexes. */
+export const INDEX_STATE: CommandSpec = read("index.state", Opcode.indexState, 1);
 
 /** This is shorter than FORWARD_RETRY_MS, after which the sender would assume that the read was lost. */
 export const SEARCH_POLL_MS = 500;

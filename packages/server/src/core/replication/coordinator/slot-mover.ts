@@ -4,6 +4,7 @@ import { MOVE_LIMITS } from "../replica/index.ts";
 import type { BatchLoopServices } from "./batch-loop-services.ts";
 import { ChangeDetector } from "./change-detector.ts";
 import type { RateLimit, TransferJob } from "./chunk-copier.ts";
+import { IndexPacer } from "./index-pacer.ts";
 import type { MapUpdater } from "./map-updater.ts";
 import { SlotTransfer } from "./slot-transfer.ts";
 import type { Task } from "./tasks.ts";
@@ -31,6 +32,8 @@ export class SlotMover {
   *run(): Task<never> {
     const { deps, shards, mutex } = this.#services;
     const changes = new ChangeDetector(this.#services);
+    const pacer = new IndexPacer(this.#services);
+    let build: Task<void> | undefined;
     for (;;) {
       yield () => changes.hasChanged;
       const map = deps.map.current;
@@ -38,15 +41,27 @@ export class SlotMover {
       // A map that has arrived during the wait may have a new shard, which only another `refresh` contacts.
       if (map === deps.map.current) changes.markSeen();
       this.#mapUpdater.update();
+      if (build !== undefined) {
+        yield* build;
+        build = undefined;
+        changes.markChanged();
+        continue;
+      }
       const job = this.#nextJob();
-      if (job === undefined) continue;
-      const shortened = yield* this.#limitBytes(job);
+      if (job === undefined) {
+        pacer.reset();
+        continue;
+      }
+      const keysMax = pacer.keysMaxOf(job);
+      const shortened = yield* this.#shorten(job, keysMax);
       this.transfer = new SlotTransfer(this.#services, shortened, this.#rateLimit, () =>
         this.#isStillPlanned(shortened),
       );
       const isDone = yield* this.transfer.run();
       this.transfer = undefined;
       changes.markChanged();
+      // The wait begins when the map shows the handover.
+      if (isDone && keysMax !== undefined) build = pacer.awaitBuild(shortened, keysMax, shortened !== job);
       if (isDone) continue;
       coverageProbe("move: transfer failed");
       this.#services.counts.failedTransfers += 1;
@@ -66,9 +81,9 @@ export class SlotMover {
   }
 
   /**
-   * Shortens the range of a move to about `rangeBytes`. If the source does not report its sizes, the whole range moves.
+   * Shortens the range of a move to about `rangeBytes` or `keysMax`. If the source does not report its sizes, the whole range moves.
    */
-  *#limitBytes(job: TransferJob): Task<TransferJob> {
+  *#shorten(job: TransferJob, keysMax = Number.POSITIVE_INFINITY): Task<TransferJob> {
     const { deps, shards } = this.#services;
     const { from, to } = job.range;
     if (job.from === undefined || from === to) return job;
@@ -76,9 +91,11 @@ export class SlotMover {
     const stats = yield* shards.sendOutsideBatch(message);
     if (stats === undefined) return job;
     let bytesLeft = (deps.moveLimits ?? MOVE_LIMITS).rangeBytes;
-    for (const [at, { diskBytes }] of decodeSlotStats(stats).entries()) {
+    let keysLeft = keysMax;
+    for (const [at, { diskBytes, keys }] of decodeSlotStats(stats).entries()) {
       bytesLeft -= diskBytes;
-      if (bytesLeft <= 0) return { ...job, range: { from, to: from + at } };
+      keysLeft -= keys;
+      if (bytesLeft <= 0 || keysLeft <= 0) return { ...job, range: { from, to: from + at } };
     }
     return job;
   }

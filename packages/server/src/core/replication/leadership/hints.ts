@@ -173,6 +173,11 @@ export class LeaderHints {
     return this.#voteOnlyGroups.get(node)?.includes(group) === true;
   }
 
+  hasIndexes(group: GroupId): boolean {
+    for (const states of this.#indexStates.values()) if (states.has(group)) return true;
+    return this.indexStateOf(this.#deps.self, group) !== undefined;
+  }
+
   /** The state of the indexes of the node's replica. It is undefined if that has none, or has not received them yet. */
   indexStateOf(node: NodeId, group: GroupId): IndexState | undefined {
     if (node !== this.#deps.self) return this.#indexStates.get(node)?.get(group);

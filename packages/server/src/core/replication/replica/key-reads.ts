@@ -19,6 +19,7 @@ import {
 import {
   array,
   bulk,
+  type CommandSpec,
   integer,
   NEEDS_COORDINATOR,
   NIL,
@@ -32,6 +33,8 @@ import {
   EXPORT_ROWS,
   encodeDatabaseCounts,
   encodeKeyScanReply,
+  INDEX_STATE,
+  INDEX_STATES,
   INDEX_STATUS,
   KEY_SCAN,
   KEY_WAIT,
@@ -136,7 +139,8 @@ export class KeyReads {
       return this.#replica.clusterSnapshots.read(read, (reply) => done(reply, false));
     }
     if (spec === KEY_WAIT) return this.blockedClients.add(at, args, (reply) => done(reply, false));
-    if (spec === SEARCH || spec === INDEX_STATUS) return this.#readIndex(spec === SEARCH, args, clockMs, done);
+    if (spec === SEARCH || spec === INDEX_STATUS || spec === INDEX_STATE)
+      return this.#readIndex(spec, args, clockMs, done);
     const database = databaseOf(at);
     const now = this.#nowIn(database, clockMs);
     if (spec === KEY_SCAN) this.#scanStep(database, hashSlotOf(at), args, now, done);
@@ -145,10 +149,11 @@ export class KeyReads {
     else done(this.#countSlotKeys(at, args[0]), false);
   }
 
-  #readIndex(isSearch: boolean, args: readonly Uint8Array[], clockMs: number, done: Done): void {
+  #readIndex(spec: CommandSpec, args: readonly Uint8Array[], clockMs: number, done: Done): void {
     const { indexes } = this.#replica;
     if (indexes === undefined) return done(SLOT_NOT_SERVED, false);
-    if (!isSearch) return done(indexes.statusReply(latin1(args[0] as Uint8Array)), false);
+    if (spec === INDEX_STATE) return done(bulk(Uint8Array.of(INDEX_STATES.indexOf(indexes.state ?? "ready"))), false);
+    if (spec === INDEX_STATUS) return done(indexes.statusReply(latin1(args[0] as Uint8Array)), false);
     indexes.searches.poll(args, clockMs, ({ reply, awaitsLogTime = false, isBlockedByLock }) =>
       done(reply, awaitsLogTime, isBlockedByLock),
     );

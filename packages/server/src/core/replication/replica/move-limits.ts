@@ -5,6 +5,8 @@
 export interface MoveLimits {
   /** Slots are moved in ranges of about this size, because a failed transfer starts its range again. */
   readonly rangeBytes: number;
+  /** With search indexes, the ranges begin with this many keys (see `IndexPacer`). */
+  readonly firstIndexedRangeKeys: number;
   /**
    * A handover reads the garbage collection queues while the range is locked, so it waits until they have at most this
    * many items.
@@ -34,6 +36,7 @@ export const MOVE_LIMITS: MoveLimits = {
   // Older releases of the client open new sessions after each handover. At the default rate, this size gives about one
   // handover in 30 s.
   rangeBytes: 1024 * 1024 * 1024,
+  firstIndexedRangeKeys: 128,
   gcItemsMax: 16_384,
   chunkBytes: 1024 * 1024,
   chunkRowsMax: 4_096,
