@@ -1,6 +1,6 @@
 /** The hazards of indexes on disk: crashes, corruption, exceptions, merges and a full disk. */
 
-import { latin1 } from "sherd/core/base";
+import { latin1, latin1Bytes, slot } from "sherd/core/base";
 import { LocalIndex } from "sherd/core/execution/indexing";
 import { Extractor } from "sherd/core/search";
 import { SegmentFile } from "sherd/core/storage/store";
@@ -124,6 +124,19 @@ test("a build waits for its segments to be stored, and so never slows the writes
     return run.indexesOn().state === "ready";
   });
   expect([slowed, run.count()]).toEqual([0, "[[300]]"]);
+});
+
+test.each([
+  [10, false],
+  [8_000, true],
+])("100 marks of documents with %i bytes slow the writes: %s", (bytes, slows) => {
+  const run = new SearchScenario({ limits: { dueMarks: 64 } });
+  run.ask(CREATE);
+  run.fill(100, `t ${"x".repeat(bytes)}`);
+  expect(run.count()).toBe("[[100]]");
+  const indexes = run.indexesOn();
+  for (let at = 0; at < 100; at += 1) indexes.changed(slot(0), latin1Bytes(`d:new${at}`));
+  expect(indexes.slowsWrites).toBe(slows);
 });
 
 /** Starts a search that stops after it has taken its view. */

@@ -21,7 +21,10 @@ export interface IndexLimits {
   readonly mergeFactor: number;
   /** Segments with this many live documents, or with half a KiB for each, are not merged with others. */
   readonly finalDocuments: number;
-  /** With this many marks, the index reads their keys at once. With four times as many, leaders propose no writes. */
+  /**
+   * With this many marks, the index reads their keys at once. With four times as many, leaders propose no writes. Fewer
+   * suffice if the documents are large, so that neither writes nor searches wait long for a round.
+   */
   readonly dueMarks: number;
   /** The memory of all marks on a node. Further marks make their slots dirty instead. */
   readonly marksBytesMax: number;

@@ -24,7 +24,7 @@ import { Batch, type Failures } from "./batch.ts";
 import { DirtySlots } from "./dirty-slots.ts";
 import { type LoadedIndex, Manifest } from "./manifest.ts";
 import { type JournalPosition, Marks } from "./marks.ts";
-import { readDocuments } from "./read-documents.ts";
+import { MISSED, readDocuments } from "./read-documents.ts";
 import { type ListedSegment, releaseAll, SegmentList } from "./segment-list.ts";
 import type { IndexedShard } from "./services.ts";
 import { scanStep } from "./slot-scan.ts";
@@ -154,7 +154,7 @@ export class LocalIndex {
     }
     this.#marks.add(slot, key, existed);
     this.#countMarks(keys.memoryBytes - bytes);
-    if (this.#marks.size === dueMarks) this.wake();
+    if (this.#task === undefined && this.#marks.weightOf(dueMarks) >= dueMarks) this.wake();
   }
 
   #countMarks(bytes: number): void {
@@ -164,7 +164,7 @@ export class LocalIndex {
 
   get slowsWrites(): boolean {
     const { dueMarks } = this.#shard.node.indexing.limits;
-    return this.#marks.size >= SLOWING_MARKS_FACTOR * dueMarks || this.#isBacklogged;
+    return this.#marks.weightOf(dueMarks) >= SLOWING_MARKS_FACTOR * dueMarks || this.#isBacklogged;
   }
 
   get holdsApplying(): boolean {
@@ -327,7 +327,7 @@ export class LocalIndex {
     if (!isAwaited) this.#unfinishedRounds = 0;
     if (isAwaited && this.#marks.size === 0) yield* this.#commitForSearches();
     else if (this.#isStoreDue && this.#segments.mayStore && !covers(this.#committed, this.#read)) yield* this.#commit();
-    else if (this.#marks.size >= (isAwaited || this.#hasOldMarks ? 1 : dueMarks)) {
+    else if (this.#marks.weightOf(dueMarks) >= (isAwaited || this.#hasOldMarks ? 1 : dueMarks)) {
       yield* this.#readMarks();
       if (isAwaited && this.#marks.size > 0) this.#unfinishedRounds += 1;
     } else return false;
@@ -379,7 +379,9 @@ export class LocalIndex {
     const attempt = (at: number): number => {
       const [slot, key] = [marked.slotAt(at), records.view(at)];
       if (!this.#slots.isClean(slot) && this.#slots.awaitsScan(slot, latin1(key))) return key.length;
-      return this.#batch.add(slot, key, hashes.at(at), marked.mayBeIndexed(at));
+      const cost = this.#batch.add(slot, key, hashes.at(at), marked.mayBeIndexed(at));
+      if (cost !== MISSED) this.#marks.onIndexed(cost);
+      return cost;
     };
     yield* readDocuments(this.#shard, marked.keys.size, attempt, this.#betweenSteps);
     this.#marks.endRound();

@@ -8,6 +8,10 @@ const JOURNAL_ROW_BYTES_MAX: number = 512 * 1024;
 /** This is added to the slot of a key that may have a live document. */
 const MAY_BE_INDEXED: number = 1 << 16;
 
+/** The cost of indexing a document of a few hundred bytes. A larger one weighs as much as several marks. */
+const SMALL_DOCUMENT_COST = 4_096;
+const AVERAGED_DOCUMENTS = 32;
+
 /** A set of changed keys. */
 export class MarkedKeys {
   readonly keys: BytesTable = new BytesTable();
@@ -41,6 +45,7 @@ export class Marks {
   #taken: MarkedKeys | undefined;
   readonly #seed: number;
   #count = 0;
+  #averageCost = 0;
   /** The end of the journal that no flush has stored, and its position. */
   #unstored: ByteWriter = new ByteWriter(0);
   #unstoredFrom = 0;
@@ -53,6 +58,16 @@ export class Marks {
 
   get size(): number {
     return this.open.keys.size;
+  }
+
+  /** The size, weighted by the cost of the latest documents. One mark weighs at most `weightMax`. */
+  weightOf(weightMax: number): number {
+    return this.size * Math.min(Math.max(1, this.#averageCost / SMALL_DOCUMENT_COST), weightMax);
+  }
+
+  /** Call this with the cost of each key that a round has indexed. */
+  onIndexed(cost: number): void {
+    this.#averageCost += (cost - this.#averageCost) / AVERAGED_DOCUMENTS;
   }
 
   get end(): JournalPosition {
