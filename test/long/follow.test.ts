@@ -177,6 +177,11 @@ test.each(REDIS_PROGRAMS)(
     await whileCopying(copier, async () => (await ask(control, "WAIT 1 100")) === 1);
     expect((await copier.signal("SIGINT")).code, copier.output).toBe(0);
     expect(await copy(source, "--finish")).toMatchObject(exits(0, /finished/));
+    // A killed copier may leave a temporary key behind, which must expire.
+    for (const key of (await ask(node, "KEYS *:sherd-staging:*")) as string[]) {
+      expect(await ask(node, `PTTL ${key}`)).toBeGreaterThan(0);
+      await ask(node, `DEL ${key}`);
+    }
     expect(await contentsOf(port, [0, 1])).toEqual(await contentsOf(source.port, [0, 1]));
     expect(await copy(source, "--verify")).toMatchObject(exits(0, /Both sides are equal/));
     expect(await ask(control, "INFO stats")).toMatch(/sync_full:1\r/);
