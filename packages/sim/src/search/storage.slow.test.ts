@@ -130,7 +130,7 @@ test.each([
   [10, false],
   [8_000, true],
 ])("100 marks of documents with %i bytes slow the writes: %s", (bytes, slows) => {
-  const run = new SearchScenario({ limits: { dueMarks: 64 } });
+  const run = new SearchScenario({ limits: { dueMarks: 64, tailKeys: 1_000 } });
   run.ask(CREATE);
   run.fill(100, `t ${"x".repeat(bytes)}`);
   expect(run.count()).toBe("[[100]]");

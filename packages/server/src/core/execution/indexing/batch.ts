@@ -70,7 +70,7 @@ export class Batch {
     if (outcome.kind === "missed") return MISSED;
     const failure = outcome.kind === "failed" ? outcome.error.text : outcome.result;
     const document = { slot, version: row.version, expiresAtMs: ttlOf(row), fieldExpiryMs: fieldExpiryOf(row) };
-    const cost = KEY_COST + 4 * row.payload.length + source.workBytes;
+    const cost = KEY_COST + 4 * (row.payload.length + source.workBytes);
     if (failure === undefined && this.#extractor.isUnfinished) {
       coverageProbe("index: a long text is indexed in steps");
       this.#unfinished = { key: smallCopy(key), document };
