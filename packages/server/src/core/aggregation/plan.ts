@@ -43,6 +43,8 @@ export interface Aggregation {
   /** The arguments of FT.SEARCH, with their LIMIT and their direction. */
   readonly args: readonly Uint8Array[];
   readonly page: { readonly offset: number; readonly count: number; readonly isDescending: boolean };
+  /** `start` fails if the page does not have all hits. */
+  readonly needsAll: boolean;
   readonly source: Source;
   readonly layout: Layout;
   /** `input` has a row of `source` for each hit. Throws a `SearchError` if the hits are not all that are needed. */
@@ -97,6 +99,7 @@ class Planner {
     return {
       args: searchArgs.concat(words.map((word) => latin1Bytes(word))),
       page: { offset, count, isDescending },
+      needsAll: wanted.count === Infinity,
       source,
       layout,
       start(input, run) {

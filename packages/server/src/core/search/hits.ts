@@ -1,4 +1,4 @@
-import { compareBytes } from "../base/index.ts";
+import { type ByteReader, type ByteWriter, compareBytes } from "../base/index.ts";
 
 /** A document's value of a `Measure`. It is undefined if the field is missing. */
 export type SortValue = number | Uint8Array | undefined;
@@ -12,6 +12,27 @@ export interface Hit {
   readonly sortValue: SortValue;
   /** The further values that the search has asked for. */
   readonly values?: readonly SortValue[] | undefined;
+}
+
+/** Hits in order. An array is such a list. */
+export interface HitList {
+  readonly length: number;
+  at(position: number): Hit | undefined;
+}
+
+const SortKind = { missing: 0, number: 1, text: 2 } as const;
+
+export function writeSortValue(out: ByteWriter, sortValue: SortValue): void {
+  if (sortValue === undefined) return out.u8(SortKind.missing);
+  out.u8(typeof sortValue === "number" ? SortKind.number : SortKind.text);
+  if (typeof sortValue === "number") out.f64(sortValue);
+  else out.block(sortValue);
+}
+
+export function readSortValue(input: ByteReader): SortValue {
+  const kind = input.u8();
+  if (kind === SortKind.missing) return undefined;
+  return kind === SortKind.number ? input.f64() : input.block();
 }
 
 /** Missing values come last in both directions. The other two values must have the same type. */

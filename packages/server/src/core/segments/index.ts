@@ -20,7 +20,7 @@ export { hitsOf, withExpiredFields, withoutKeys, withoutSlots } from "./document
 export { IntegerList } from "./lists.ts";
 export type { SearchMemory } from "./matching/matcher.ts";
 export { type Merged, merge } from "./merge.ts";
-export { matchingAmong, type SegmentSearch, search } from "./search.ts";
+export { matchingAmong, type SegmentSearch, search, searchAll } from "./search.ts";
 export {
   CorruptSegment,
   liveCountOf,

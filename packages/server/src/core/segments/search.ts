@@ -1,5 +1,6 @@
 import {
   type Hit,
+  type HitList,
   type Measure,
   type Nearest,
   type Query,
@@ -7,6 +8,7 @@ import {
   type SortValue,
   scoredWordsOf,
 } from "../search/index.ts";
+import { AllHits } from "./all-hits.ts";
 import { Column, selectByNumber } from "./column.ts";
 import { windowsOf, without } from "./document-sets.ts";
 import { hitsOf, inSlots } from "./documents.ts";
@@ -64,14 +66,28 @@ interface HitWithValues extends Hit {
   readonly values: SortValue[];
 }
 
-export interface Found {
+export interface Found<Hits = readonly Hit[]> {
   readonly total: number;
-  readonly hits: readonly Hit[];
+  readonly hits: Hits;
 }
 
 /** Counts the live documents that match, and returns the first of them. The result is independent of the segments' bounds. */
 export const search = (states: readonly SegmentState[], wanted: SegmentSearch, options: SegmentOptions): Work<Found> =>
   new Search(states, wanted, options).run();
+
+/** Like `search`, but with far less work for each hit. It may return no hits if the total exceeds `hitsMax`. */
+export function searchAll(
+  states: readonly SegmentState[],
+  wanted: SegmentSearch,
+  options: SegmentOptions,
+): Work<Found<HitList>> {
+  const { measure, isDescending } = wanted.order;
+  const hasPlainOrder = !isDescending && (measure === undefined || measure.kind === "score");
+  return hasPlainOrder ? new Search(states, wanted, options).runAll() : search(states, wanted, options);
+}
+
+/** Takes some live matches of a segment. */
+type Offer = (segment: Segment, matcher: Matcher, documents: Uint32Array) => Work;
 
 class Search {
   readonly #states: readonly SegmentState[];
@@ -102,21 +118,46 @@ class Search {
   }
 
   *run(): Work<Found> {
-    const { query, scoring, order, hitsMax, values = [], memory } = this.#wanted;
-    const wantsScores = hitsMax > 0 && [order.measure, ...values].some((measure) => measure?.kind === "score");
-    this.#hasScores = wantsScores && scoring.scorer !== "DOCSCORE" && scoredWordsOf(query).length > 0;
-    if (this.#hasScores) yield* this.#matchers.prepareScores(query, scoring, this.#states, memory);
-    const works = this.#states
-      .filter(({ segment }) => !this.#matchers.excludes(query, segment))
-      .map((state) => this.#searchSegment(state));
-    yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
+    const { values = [] } = this.#wanted;
+    yield* this.#searchSegments((segment, matcher, documents) => this.#offer(segment, matcher, documents));
     if (this.#nearest !== undefined) yield* this.#nearest.settle();
     const hits = yield* this.#top.take();
     const total = Math.min(this.#total, this.#wanted.nearest?.count ?? Infinity);
     return { total, hits: values.length === 0 ? hits : yield* this.#withValues(hits, values) };
   }
 
-  *#searchSegment(state: SegmentState): Work {
+  *runAll(): Work<Found<HitList>> {
+    const hits = new AllHits(this.#wanted.memory);
+    yield* this.#searchSegments((segment, matcher, documents) => this.#addTo(hits, segment, matcher, documents));
+    if (this.#total <= this.#wanted.hitsMax) yield* hits.sort();
+    return { total: this.#total, hits };
+  }
+
+  *#addTo(hits: AllHits, segment: Segment, matcher: Matcher, documents: Uint32Array): Work {
+    const { order, hitsMax, values = [] } = this.#wanted;
+    this.#total += documents.length;
+    if (this.#total > hitsMax) return;
+    const memory = new PartMemory(this.#wanted.memory);
+    const scores = order.measure && (yield* this.#compute(order.measure, segment, matcher, documents));
+    const columns: ArrayLike<SortValue>[] = [];
+    for (const measure of values) columns.push(yield* this.#valuesOf(measure, segment, matcher, documents, memory));
+    yield* hits.add(segment, documents, scores?.map((score) => 0 - score), columns);
+    memory.release();
+    yield 64 * (2 + values.length) * documents.length;
+  }
+
+  *#searchSegments(offer: Offer): Work {
+    const { query, scoring, order, hitsMax, values = [], memory } = this.#wanted;
+    const wantsScores = hitsMax > 0 && [order.measure, ...values].some((measure) => measure?.kind === "score");
+    this.#hasScores = wantsScores && scoring.scorer !== "DOCSCORE" && scoredWordsOf(query).length > 0;
+    if (this.#hasScores) yield* this.#matchers.prepareScores(query, scoring, this.#states, memory);
+    const works = this.#states
+      .filter(({ segment }) => !this.#matchers.excludes(query, segment))
+      .map((state) => this.#searchSegment(state, offer));
+    yield* overlapped(order.isDescending ? works.reverse() : works, OVERLAPPED_SEGMENTS);
+  }
+
+  *#searchSegment(state: SegmentState, offer: Offer): Work {
     const { segment, dead } = state;
     const { query, order, expiry, slots } = this.#wanted;
     const memory = new PartMemory(this.#wanted.memory);
@@ -131,7 +172,7 @@ class Search {
       if (documents.length === 0) continue;
       if (slots !== undefined) documents = yield* inSlots(segment, documents, slots);
       documents = yield* withoutExpired(state, documents, expiry);
-      if (documents.length > 0) yield* this.#offer(segment, matcher, documents);
+      if (documents.length > 0) yield* offer(segment, matcher, documents);
     }
     memory.release();
   }
@@ -163,6 +204,13 @@ class Search {
     if (words === undefined) return new Float64Array(documents.length);
     const scores = yield* words.scoresOf(documents, yield* lengthsOf(segment, documents));
     return documentScore === 1 ? scores : scores.map((score) => score * documentScore);
+  }
+
+  /** NaN stands for no value, as undefined does. */
+  #valuesOf(measure: Measure, segment: Segment, matcher: Matcher, documents: Uint32Array, memory: SearchMemory): Work<ArrayLike<SortValue>> {
+    return measure.kind === "column"
+      ? columnValuesOf(segment, documents, measure, memory)
+      : this.#compute(measure, segment, matcher, documents);
   }
 
   *#withValues(located: readonly LocatedHit[], measures: readonly Measure[]): Work<Hit[]> {
@@ -207,10 +255,7 @@ class Search {
       const documents = Uint32Array.from(pairs, (pair) => Math.floor(pair / HITS_END));
       yield 128 * documents.length;
       for (const measure of measures) {
-        const values =
-          measure.kind === "column"
-            ? yield* columnValuesOf(segment, documents, measure, memory)
-            : yield* this.#compute(measure, segment, matcher, documents);
+        const values = yield* this.#valuesOf(measure, segment, matcher, documents, memory);
         for (let at = 0; at < documents.length; at += 1) {
           const hit = hits[(pairs[at] as number) - (documents[at] as number) * HITS_END] as HitWithValues;
           hit.values.push(Number.isNaN(values[at]) ? undefined : values[at]);

@@ -23,6 +23,7 @@ import {
   SegmentBuilder,
   type SegmentState,
   search,
+  searchAll,
   type Work,
   withExpiredFields,
 } from "../../segments/index.ts";
@@ -230,12 +231,13 @@ export class ShardSearch implements SearchMemory {
     if (states === undefined) return undefined;
     const { sentValues, needsSorting, ...plan } = planHits(compiled, this.options, this.#request);
     const wanted = { ...plan, query, nearest, scoring, slots, expiry: moment.expiry, memory: this };
-    const { tagsOf } = this.#request;
+    const { tagsOf, needsAll, contentFrom, contentTo } = this.#request;
     const { total, hits } = yield* tagsOf === undefined
-      ? search(states, wanted, options)
+      ? (needsAll === true && !this.options.hasContent ? searchAll : search)(states, wanted, options)
       : tagValues(tagsOf, index, states, wanted);
-    const { contentFrom, contentTo } = this.#request;
-    const page = !this.options.hasContent ? [] : needsSorting ? hits : hits.slice(contentFrom, contentTo);
+    const [from, to] = needsSorting ? [0, hits.length] : [contentFrom, Math.min(contentTo, hits.length)];
+    const length = this.options.hasContent ? to - from : 0;
+    const page = Array.from({ length }, (_, at) => hits.at(from + at) as Hit);
     const contents = yield* this.#contentsOf(index, compiled, moment, page, sentValues);
     if (contents === undefined) return undefined;
     const summary = { total, nearestCount: nearest?.count, needsSorting, schemaChecksum, prefixes: schema.prefixes };

@@ -1,7 +1,7 @@
 /** The internal reads of FT.SEARCH and FT.INFO, and their formats (docs/formats/messages.md). */
 
 import { ByteReader, ByteWriter, latin1, latin1Bytes, type SlotRange } from "../../base/index.ts";
-import type { Hit, SortValue } from "../../search/index.ts";
+import { type Hit, type HitList, readSortValue, type SortValue, writeSortValue } from "../../search/index.ts";
 import { array, bulk, type CommandSpec, defineInternalCommand, NO_KEYS, type Reply } from "../commands/index.ts";
 import { readRange, writeRange } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
@@ -34,19 +34,22 @@ export interface SearchRequest {
   readonly measures?: readonly string[];
   /** The name of a field. The keys of the hits are then its distinct tags, and LIMIT does not apply. */
   readonly tagsOf?: string | undefined;
+  /** The sender refuses a result that LIMIT has cut, so the shard need not send the hits of one. */
+  readonly needsAll?: boolean | undefined;
 }
 
 const writeText = (out: ByteWriter, text: string): void => out.block(latin1Bytes(text));
 const readText = (input: ByteReader): string => latin1(input.block());
 
 export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
-  (out, { id, contentFrom, contentTo, measures = [], tagsOf }) => {
+  (out, { id, contentFrom, contentTo, measures = [], tagsOf, needsAll = false }) => {
     writeText(out, id);
     out.u32(contentFrom);
     out.u32(contentTo);
     writeList(out, measures, writeText);
     writeFlag(out, tagsOf !== undefined);
     if (tagsOf !== undefined) writeText(out, tagsOf);
+    writeFlag(out, needsAll);
   },
   (input) => ({
     id: readText(input),
@@ -54,6 +57,7 @@ export const SEARCH_REQUEST_CODEC: Codec<SearchRequest> = codec(
     contentTo: input.u32(),
     measures: readList(input, readText),
     tagsOf: readFlag(input) ? readText(input) : undefined,
+    needsAll: readFlag(input),
   }),
 );
 
@@ -80,15 +84,13 @@ interface ResultHeader {
    * The first hits in the order of `compareHits`, up to the end of LIMIT. Their values are the score with WITHSCORES,
    * the request's measures, and the value of SORTBY with `needsSorting`.
    */
-  readonly hits: readonly Hit[];
+  readonly hits: HitList;
 }
 
 export interface ShardResult extends ResultHeader {
   /** For each hit from `contentFrom` on, an array of its fields' names and values. It is empty with NOCONTENT. */
   readonly contents: readonly Reply[];
 }
-
-const SortKind = { missing: 0, number: 1, text: 2 } as const;
 
 function writeHit(out: ByteWriter, { key, version, sortValue, values }: Hit, valuesMax: number): void {
   out.block(key);
@@ -97,19 +99,6 @@ function writeHit(out: ByteWriter, { key, version, sortValue, values }: Hit, val
   const count = Math.min(values?.length ?? 0, valuesMax);
   out.u16(count);
   for (let at = 0; at < count; at += 1) writeSortValue(out, values?.[at]);
-}
-
-function writeSortValue(out: ByteWriter, sortValue: SortValue): void {
-  if (sortValue === undefined) return out.u8(SortKind.missing);
-  out.u8(typeof sortValue === "number" ? SortKind.number : SortKind.text);
-  if (typeof sortValue === "number") out.f64(sortValue);
-  else out.block(sortValue);
-}
-
-function readSortValue(input: ByteReader): SortValue {
-  const kind = input.u8();
-  if (kind === SortKind.missing) return undefined;
-  return kind === SortKind.number ? input.f64() : input.block();
 }
 
 function readHit(input: ByteReader): Hit {
@@ -161,7 +150,7 @@ export function* encodeResultInSteps(result: ShardResult, valuesMax: number): Ge
   out.u32(hits.length);
   for (let from = 0; from < hits.length; from += STEP_HITS) {
     const [to, start] = [Math.min(hits.length, from + STEP_HITS), out.length];
-    for (let at = from; at < to; at += 1) writeHit(out, hits[at] as Hit, valuesMax);
+    for (let at = from; at < to; at += 1) writeHit(out, hits.at(at) as Hit, valuesMax);
     yield HIT_COST * (to - from) + out.length - start;
   }
   return array([bulk(out.view()), array(result.contents)]);

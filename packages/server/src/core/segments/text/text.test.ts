@@ -11,7 +11,7 @@ import {
   SegmentBuilder,
   type SegmentOptions,
   type SegmentState,
-  search,
+  search, searchAll,
   withoutKeys,
 } from "../index.ts";
 import { vectorKernel } from "../testing/kernel.ts";
@@ -207,9 +207,10 @@ function ranked(
   query: Query,
   scorer: Scoring["scorer"],
   hitsMax = 1_000,
+  find: typeof searchAll = search,
 ) {
   const { total, hits } = run(
-    search(
+    find(
       states,
       {
         query,
@@ -224,7 +225,7 @@ function ranked(
       options,
     ),
   );
-  return { total, rows: hits.map(({ key, values }) => [latin1(key), values![0] as number] as const) };
+  return { total, rows: Array.from({ length: hits.length }, (_, at) => hits.at(at)!).map(({ key, values }) => [latin1(key), values![0] as number] as const) };
 }
 
 test.for([1, 2, 3, 4, 5, 6])(
@@ -254,6 +255,8 @@ test.for([1, 2, 3, 4, 5, 6])(
           expect(score).toBeCloseTo(expected / 2, 9);
         }
         expect(ranked(world, query, scorer, 3).rows).toEqual(rows.slice(0, 3));
+        expect(ranked(world, query, scorer, total, searchAll).rows).toEqual(rows);
+        expect(ranked(world, query, scorer, 3, searchAll)).toEqual({ total, rows: total > 3 ? [] : rows });
       }
       world.mergeAll();
       expect(JSON.stringify(searches.map(({ query, scorer }) => ranked(world, query, scorer)))).toBe(

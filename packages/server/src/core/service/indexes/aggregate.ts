@@ -103,9 +103,10 @@ export class Aggregate {
   #search(index: IndexDefinition, aggregation: Aggregation): void {
     const { searches } = this.#deps;
     const { node } = searches;
-    const { args, page, source } = aggregation;
+    const { args, page, needsAll, source } = aggregation;
     const plan = {
       ...page,
+      needsAll,
       // The plan suits only this index, to which an alias may no longer lead.
       args: [latin1Bytes(index.name), ...args.slice(1)],
       hasContent: source.hasContent,

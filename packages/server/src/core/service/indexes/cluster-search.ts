@@ -49,6 +49,7 @@ export interface SearchPlan extends Page {
   /** As in `SearchRequest`. */
   readonly measures?: readonly string[];
   readonly tagsOf?: string;
+  readonly needsAll?: boolean;
   readonly timeoutMs: number;
   readonly buildWaitMs: number;
   /** When the timeout began, if that was before the search. */
@@ -161,8 +162,8 @@ export class ClusterSearch {
 
   #poll(round: Round, shard: GroupId, slot: number): void {
     const { from, to } = round.pending.get(shard) as Window;
-    const { measures = [], tagsOf } = this.#plan;
-    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf };
+    const { measures = [], tagsOf, needsAll } = this.#plan;
+    const request = { id: round.id, contentFrom: from, contentTo: to, measures, tagsOf, needsAll };
     const args = [SEARCH_REQUEST_CODEC.encode(request), ...this.#plan.args];
     const complete = (reply: Reply): void => {
       if (!this.#awaits(round)) return;
