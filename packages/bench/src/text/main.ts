@@ -5,6 +5,7 @@ import { RespConnection, type RespValue } from "@sherd/client";
 import { afterSeconds, closedLoop, type ProcessCluster } from "@sherd/testkit";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
+import { untilIdle } from "../published/idle.ts";
 import { besideReader } from "../search/beside-reader.ts";
 import { expectTotal, must } from "../search/checkpoints.ts";
 import { withCluster } from "../with-cluster.ts";
@@ -24,6 +25,8 @@ const count = wholeNumber("documents", values.documents, 1);
 const seconds = wholeNumber("seconds", values.seconds, 1);
 const args = ["--memory-mib", `${wholeNumber("memory-mib", values["memory-mib"], 1)}`];
 
+/** The searches begin when the merges after the load have ended. */
+const MERGE_SECONDS_MAX = 120;
 const WRITES_IN_FLIGHT = 256;
 const SEARCHES_IN_FLIGHT = 4;
 const QUERIES = 500;
@@ -65,6 +68,7 @@ async function measureSherd({ firstNode: { host, respPort: port } }: ProcessClus
     return megabytesPerSecond(sinceMs);
   };
   const rows = [await besideReader(reader, load)];
+  await untilIdle(MERGE_SECONDS_MAX);
   const find = async (query: string): Promise<unknown> =>
     ((await must(client, ["FT.SEARCH", "texts", query])) as RespValue[])[0];
   for (const queries of Object.values(LOADS))
