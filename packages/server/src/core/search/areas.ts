@@ -35,8 +35,11 @@ export function geohashIn(bytes: Uint8Array, from: number, to: number): number {
 
 export function areaAround(center: Position, radius: number, unit: string): Area {
   const meters = METERS_PER_UNIT.get(unit.toLowerCase());
-  if (meters === undefined) throw new SearchError("Invalid GeoFilter unit");
-  if (!isOnMap(center)) throw new SearchError("Invalid GeoFilter lat/lon");
+  if (meters === undefined) throw new SearchError("Invalid GeoFilter unit. The units are m, km, mi and ft");
+  if (!isOnMap(center))
+    throw new SearchError(
+      "Invalid GeoFilter lat/lon. The longitude comes first, and the latitude may be up to 85.05 degrees",
+    );
   if (!(radius >= 0)) throw new SearchError("Invalid GeoFilter radius");
   const shape = circle(center, radius * meters);
   const ranges = rangesCovering(shape);

@@ -15,7 +15,15 @@ export { type CompiledSearch, compileSearch } from "./compile.ts";
 export { parseDefinition } from "./definition.ts";
 export { checkLimit, shown, unsupported } from "./errors.ts";
 export { Extractor } from "./extractor.ts";
-export { compareHits, compareSortValues, type Hit, type HitList, readSortValue, type SortValue, writeSortValue } from "./hits.ts";
+export {
+  compareHits,
+  compareSortValues,
+  type Hit,
+  type HitList,
+  readSortValue,
+  type SortValue,
+  writeSortValue,
+} from "./hits.ts";
 export * from "./limits.ts";
 export * from "./model.ts";
 export { numberText, parseNumber } from "./numbers.ts";

@@ -32,7 +32,7 @@ test.each([
   ["LIMIT 0 -1", "Bad arguments for LIMIT: Expected a number from 0 to 1000000"],
   ["LIMIT 0", "Bad arguments for LIMIT: Expected an argument, but none provided"],
   ["TIMEOUT soon", "Bad arguments for TIMEOUT: Could not convert argument to expected type"],
-  ["DIALECT 3", "ERR DIALECT 3 is not supported"],
+  ["DIALECT 3", "ERR DIALECT 3 is not supported; use DIALECT 2"],
   ["DIALECT 0", "Bad arguments for DIALECT: Expected 1 or 2"],
   ["RETURN 2 a AS LIMIT 0 1", "Bad arguments for RETURN: Expected an argument, but none provided"],
   ["SORTBY a SORTBY b", "Multiple SORTBY steps are not allowed"],
@@ -40,8 +40,11 @@ test.each([
   ["PARAMS 1 a", "Parameters must be specified in PARAM VALUE pairs"],
   ["PARAMS 4 a 1 a 2", "Duplicate parameter `a`"],
   ["SCORER HAMMING", "ERR the scorer HAMMING is not supported"],
-  ["GEOFILTER g 1 2 3 yards", "Invalid GeoFilter unit"],
-  ["GEOFILTER g 1 89 3 km", "Invalid GeoFilter lat/lon"],
+  ["GEOFILTER g 1 2 3 yards", "Invalid GeoFilter unit. The units are m, km, mi and ft"],
+  [
+    "GEOFILTER g 1 89 3 km",
+    "Invalid GeoFilter lat/lon. The longitude comes first, and the latitude may be up to 85.05 degrees",
+  ],
   ["GEOFILTER g 1 2 x km", "Invalid GeoFilter radius"],
   ["FILTER n 1 (x", "Bad upper range: (x"],
   ...["HIGHLIGHT", "SUMMARIZE", "WITHPAYLOADS"].map((option) => [

@@ -153,7 +153,9 @@ function readLimitPart(input: Arguments): number {
 function readDialect(input: Arguments): 1 | 2 {
   const dialect = input.count("DIALECT");
   if (dialect === 1 || dialect === 2) return dialect;
-  throw dialect === 3 || dialect === 4 ? unsupported(`DIALECT ${dialect}`) : badArguments("DIALECT", "Expected 1 or 2");
+  throw dialect === 3 || dialect === 4
+    ? new SearchError(`ERR DIALECT ${dialect} is not supported; use DIALECT 2`)
+    : badArguments("DIALECT", "Expected 1 or 2");
 }
 
 function readSortBy(input: Arguments, options: Draft): void {

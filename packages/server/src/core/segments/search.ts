@@ -141,7 +141,12 @@ class Search {
     const scores = order.measure && (yield* this.#compute(order.measure, segment, matcher, documents));
     const columns: ArrayLike<SortValue>[] = [];
     for (const measure of values) columns.push(yield* this.#valuesOf(measure, segment, matcher, documents, memory));
-    yield* hits.add(segment, documents, scores?.map((score) => 0 - score), columns);
+    yield* hits.add(
+      segment,
+      documents,
+      scores?.map((score) => 0 - score),
+      columns,
+    );
     memory.release();
     yield 64 * (2 + values.length) * documents.length;
   }
@@ -207,7 +212,13 @@ class Search {
   }
 
   /** NaN stands for no value, as undefined does. */
-  #valuesOf(measure: Measure, segment: Segment, matcher: Matcher, documents: Uint32Array, memory: SearchMemory): Work<ArrayLike<SortValue>> {
+  #valuesOf(
+    measure: Measure,
+    segment: Segment,
+    matcher: Matcher,
+    documents: Uint32Array,
+    memory: SearchMemory,
+  ): Work<ArrayLike<SortValue>> {
     return measure.kind === "column"
       ? columnValuesOf(segment, documents, measure, memory)
       : this.#compute(measure, segment, matcher, documents);

@@ -117,7 +117,9 @@ export class ShardSearch implements SearchMemory {
       );
     // Small searches go on, so that one large search cannot make them fail.
     if (resources.searchBytes > searchBytesMax && this.#bytes > searchBytesMax / 128)
-      throw new SearchError("ERR the node's memory for searches is full; try again, or raise the setting memoryMib");
+      throw new SearchError(
+        `ERR the node's memory for searches is full (${searchBytesMax} bytes); run fewer large ones at once, ask for fewer documents, or raise the setting memoryMib`,
+      );
   }
 
   release(bytes: number): void {

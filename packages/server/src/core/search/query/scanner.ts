@@ -160,7 +160,9 @@ export class Scanner {
 
   errorAt(at: number, problem: string): SearchError {
     const near = latin1(this.bytes.subarray(at, at + NEAR_BYTES_MAX)).replace(/ .*/s, "");
-    return new SearchError(`${problem} at offset ${at} near ${shown(near)}`);
+    return new SearchError(
+      `${problem} at offset ${at} near ${at < this.bytes.length ? shown(near) : "the end of the query"}`,
+    );
   }
 }
 

@@ -11,7 +11,8 @@ import {
   SegmentBuilder,
   type SegmentOptions,
   type SegmentState,
-  search, searchAll,
+  search,
+  searchAll,
   withoutKeys,
 } from "../index.ts";
 import { vectorKernel } from "../testing/kernel.ts";
@@ -225,7 +226,12 @@ function ranked(
       options,
     ),
   );
-  return { total, rows: Array.from({ length: hits.length }, (_, at) => hits.at(at)!).map(({ key, values }) => [latin1(key), values![0] as number] as const) };
+  return {
+    total,
+    rows: Array.from({ length: hits.length }, (_, at) => hits.at(at)!).map(
+      ({ key, values }) => [latin1(key), values![0] as number] as const,
+    ),
+  };
 }
 
 test.for([1, 2, 3, 4, 5, 6])(
