@@ -264,14 +264,13 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const bootstrapBarrier = wireBootstrapBarrier(options, map);
   const upgrade: Upgrade = new Upgrade({ ...base, hints: () => hints }, levels);
   const hints: LeaderHints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
-  const leadership = wireLeadership(options, { ...base, hints, upgrade });
-  const fullLinks = new FullLinks({ ...base, hints, upgrade });
+  const withPeers = { ...base, hints, upgrade };
+  const leadership = wireLeadership(options, withPeers);
+  const fullLinks = new FullLinks(withPeers);
   const saturation = new CoordinatorSaturation({ ...base, upgrade });
   const coordinator: Coordinator = new Coordinator({
-    ...base,
-    upgrade,
+    ...withPeers,
     saturation,
-    hasIndexes: (group) => hints.hasIndexes(group),
     requests: () => routing,
     scripts: () => host.scripts,
     replyGate: () => host.replyGate,

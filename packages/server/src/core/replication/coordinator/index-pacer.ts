@@ -27,8 +27,8 @@ export class IndexPacer {
 
   /** Returns the most keys for the job's range, or undefined if no index limits it. */
   keysMaxOf({ from, to }: TransferJob): number | undefined {
-    const { hasIndexes, moveLimits = MOVE_LIMITS } = this.#services.deps;
-    if (from === undefined || hasIndexes?.(from) !== true) return undefined;
+    const { hints, moveLimits = MOVE_LIMITS } = this.#services.deps;
+    if (from === undefined || hints?.hasIndexes(from) !== true) return undefined;
     return this.#rangeKeys.get(to) ?? moveLimits.firstIndexedRangeKeys;
   }
 

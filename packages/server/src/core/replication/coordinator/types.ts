@@ -31,8 +31,8 @@ export interface CoordinatorDependencies {
   readonly upgrade: { isBehindCoordinator(group: GroupId): boolean };
   /** `isFull` means that the cluster's data exceeds `max-data-size`, and that nothing can be evicted. */
   readonly dataSize?: { readonly isFull: boolean };
-  /** Whether the shard is known to have search indexes. */
-  readonly hasIndexes?: (group: GroupId) => boolean;
+  /** Says whether a shard is known to have search indexes. */
+  readonly hints?: { hasIndexes(group: GroupId): boolean };
   readonly saturation?: CoordinatorSaturation;
   readonly commandLimits: CommandLimits;
   /** The memory that one batch may use for the rows that it reads. */
