@@ -9,6 +9,7 @@ import {
   errorReply,
   findSubcommand,
   isWrite,
+  noEffectError,
   OK,
   proxyCommands,
   type Reply,
@@ -51,6 +52,10 @@ export const TRANSACTION_LOCAL_COMMANDS_MAX = 128;
 
 const QUEUED: Reply = { type: "simple", text: "QUEUED" };
 const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
+const NO_COORDINATOR = noEffectError(
+  "TRYAGAIN",
+  "Through the proxy, this command needs the coordinator, which the cluster does not have yet. If it is being upgraded, finish the upgrade",
+);
 const NOT_IN_TRANSACTION = err("Command not allowed inside a transaction");
 /** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
@@ -259,6 +264,9 @@ export class Transactions implements TransactionState {
       onAllShards = shared.indexes.refusal(multi.database) ?? queuedSearchCommand(spec, args, this.#client, shared);
       if ("type" in onAllShards) return onAllShards;
     } else if (this.#shared.dispatcher.mayCoordinate(this.#client)) onAllShards = commandOnAllShards(spec, args);
+    // The proxy's client has not asked for a transaction, so NOT_IN_TRANSACTION would be a wrong answer.
+    else if (this.isInRound && !this.#client.redirect && commandOnAllShards(spec, args) !== undefined)
+      return NO_COORDINATOR;
     if (onAllShards !== undefined) {
       multi.events ??= new TransactionEvents();
       multi.events.add(spec, args, multi.database, multi.queue.length);
