@@ -25,6 +25,7 @@ function fakeCheckout(failing = "nothing") {
   program("bin/micromamba", "exit 1");
   program(".ci/install-redis", "");
   program(".ci/install-network", "");
+  program(".ci/build-site", "");
   const run = (...parts: string[]) => {
     writeFileSync(join(root, "calls"), "");
     const env = { PATH: `${root}/bin:${process.env["PATH"]}` };
