@@ -33,6 +33,8 @@ test("accepts valid stream histories", () => {
   check(TWO, read("group 1", 5, "5-0=a"), read("group 2", 7, "5-1=b"), read("group 1", 9));
   // The reply to its XADD was lost, so the entry may exist already or appear later.
   check([...TWO, added("c", 5, 6)], read("all", 7, "5-0=a", "5-1=b"), read("all", 9), read("all", 11, "6-0=c"));
+  // A clock has jumped by decades.
+  check([added("a", 1, 2, "5-0"), added("b", 3, 4, "4294967303870-0"), added("c", 5, 6, "4294967303870-1")]);
   // Both at the same time: in any order.
   check([added("a", 1, 9, "5-1"), added("b", 2, 8, "5-0")], read("all", 10, "5-0=b", "5-1=a"));
 });

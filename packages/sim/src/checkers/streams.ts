@@ -38,10 +38,10 @@ const broken = (detail: string): never => {
   throw new Violation("a stream delivers each entry once, in order", detail);
 };
 
-/** Converts an id to a sortable number. This relies on the time range of a run and on few entries per millisecond. */
-const positionOf = (id: string, originMs: number): number => {
-  const [ms, number] = id.split("-").map(Number);
-  return ((ms as number) - originMs) * 10_000 + (number as number);
+/** Converts an id to a sortable number. A double would be too short after a clock has jumped by decades. */
+const positionOf = (id: string): bigint => {
+  const [ms, number] = id.split("-").map(BigInt);
+  return ((ms as bigint) << 64n) + (number as bigint);
 };
 
 /**
@@ -52,11 +52,10 @@ const positionOf = (id: string, originMs: number): number => {
 export function checkStream({ additions, reads }: StreamHistory): void {
   const byValue = new Map(additions.map((addition) => [addition.value, addition]));
   for (const read of reads) for (const entry of read.entries) identify(entry, read, byValue.get(entry.value));
-  const originMs = Number.parseInt(additions.find(({ id }) => id !== undefined)?.id ?? "0", 10);
   const known = additions
     .filter(({ id }) => id !== undefined)
-    .map((addition) => ({ ...addition, position: positionOf(addition.id as string, originMs) }))
-    .sort((left, right) => left.position - right.position);
+    .map((addition) => ({ ...addition, position: positionOf(addition.id as string) }))
+    .sort((left, right) => Number(left.position - right.position));
   let begunLast = known[0];
   for (const [at, addition] of known.entries()) {
     if (addition.position === known[at - 1]?.position)
@@ -86,7 +85,7 @@ function identify({ id, value }: SeenEntry, { reader, ended }: StreamRead, addit
   } else if (addition.id !== id) broken(`${reader} saw ${value} as ${id}, but it is ${addition.id}`);
 }
 
-type Known = Addition & { readonly position: number };
+type Known = Addition & { readonly position: bigint };
 
 /** Checks that XREAD clients skip no entry, and get an empty reply only if they have all acknowledged entries. */
 function checkReaders(reads: readonly StreamRead[], known: readonly Known[]): void {
