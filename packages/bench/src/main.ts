@@ -2,13 +2,11 @@
 const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: string]>> = {
   published: ["./published/main.js", "rates and failover beside Valkey, Kvrocks and etcd, or beside another build"],
   proxy: ["./proxy/main.js", "the application loads through sherd proxy, beside the same loads without it"],
-  scale: ["./scale/main.js", "the estimated capacity of 3, 6 and 12 nodes, beside Valkey"],
-  large: ["./large/main.js", "rates, memory and restarts with far more data than memory, or with many keys"],
-  backup: ["./backup/main.js", "time and memory of export and import, beside Redis' RDB files"],
-  import: ["./import/main.js", "CPU time of importing, copying and verifying many small keys"],
-  archive: ["./archive/main.js", "lag, cost and memory of continuous backup, and the time of a restore"],
-  standby: ["./standby/main.js", "lag, cost and memory of a standby, and the pause of a planned switch"],
-  expiry: ["./expiry/main.js", "client latency while many keys expire in the same second"],
+  scale: ["./scale/main.js", "the estimated capacity of 3, 6 and 12 nodes"],
+  large: ["./large/main.js", "rates, memory and restarts with far more data than memory"],
+  import: ["./import/main.js", "time of importing, exporting and copying many small keys"],
+  archive: ["./archive/main.js", "lag and cost of continuous backup"],
+  standby: ["./standby/main.js", "lag and highest rate of a standby, and the pause of a planned switch"],
   operate: [
     "./operate/main.js",
     "times of repairs, a split and a backup in a large cluster, and client latency meanwhile",
@@ -18,11 +16,6 @@ const PROGRAMS: Readonly<Record<string, readonly [module: string, summary: strin
   text: ["./text/main.js", "indexing and searching text, beside SQLite's FTS5"],
   vectors: ["./vectors/main.js", "the nearest vectors, beside faiss and pgvector"],
   search: ["./search/main.js", "writes and searches of indexed checkpoints, and the first search after a crash"],
-  idle: ["./idle.js", "CPU usage of idle nodes"],
-  client: ["./client/main.js", "client libraries on one cluster: @sherd/client, ioredis and node-redis"],
-  log: ["./log.js", "the write-ahead log beside raw writes"],
-  peer: ["./peer.js", "the transport between nodes beside raw sockets"],
-  "raft-core": ["./raft-core.js", "the Raft library alone"],
 };
 
 const [name] = process.argv.splice(2, 1);

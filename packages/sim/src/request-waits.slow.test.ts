@@ -1,6 +1,6 @@
 /**
  * Pins how many round trips and syncs an operation waits for, one after the other. `request-waits.txt` has the means, and
- * docs/run/performance.md shows them. Each wait takes 1 ms and computing takes no time, so the latency is their number.
+ * docs/inside/benchmarks.md shows them. Each wait takes 1 ms and computing takes no time, so the latency is their number.
  */
 
 import { expect, onTestFinished, test } from "vitest";

@@ -2,9 +2,8 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";
-import { type ProcessCluster, SHERD_CLI, SherdProcess, summarizeLatencies } from "@sherd/testkit";
-import { type Cost, measureProgram } from "../backup/programs.ts";
-import { figure } from "../published/figures.ts";
+import { type LatencySummary, type ProcessCluster, SHERD_CLI, SherdProcess, summarizeLatencies } from "@sherd/testkit";
+import { measureProgram } from "../import/programs.ts";
 import { withCluster } from "../with-cluster.ts";
 
 const SAMPLE_MS = 200;
@@ -41,19 +40,18 @@ export class Archiver {
     this.process = new SherdProcess(["backup", this.destination, "--follow", "--port", port]);
   }
 
-  /** Samples the age of the newest restorable time until all of `write` is restorable, and describes it. */
-  async lagDuring<Result>(write: () => Promise<Result>): Promise<{ result: Result; lag: string }> {
+  /** Samples the age of the newest restorable time until all of `write` is restorable. */
+  async lagDuring<Result>(write: () => Promise<Result>): Promise<{ result: Result; lag: LatencySummary }> {
     const startMs = Date.now();
     await this.#lagsUntil(() => startMs);
     let endMs = Number.POSITIVE_INFINITY;
     const writing = write().finally(() => (endMs = Date.now()));
     const [result, lagsMs] = await Promise.all([writing, this.#lagsUntil(() => endMs)]);
-    const { p50Ms, maxMs } = summarizeLatencies(lagsMs);
-    return { result, lag: `median lag ${figure(p50Ms / 1_000)} s, longest ${figure(maxMs / 1_000)} s` };
+    return { result, lag: summarizeLatencies(lagsMs) };
   }
 
-  /** Restores the newest time into a new cluster of one node, and checks the number of keys. */
-  async restore(): Promise<Cost & { readonly keys: number }> {
+  /** Restores the newest time into a new cluster of one node, checks the number of keys, and returns the seconds. */
+  async restore(): Promise<number> {
     const { output } = this.process;
     if (output.split("copying a base").length > 2)
       throw new Error(`a second base would shorten the replay:\n${output}`);
@@ -63,7 +61,7 @@ export class Archiver {
       const cost = await measureProgram(process.execPath, [SHERD_CLI, "restore", this.destination, "--port", port]);
       const restored = Number(await call(target, "DBSIZE"));
       if (restored !== keys) throw new Error(`${restored} keys were restored instead of ${keys}`);
-      return { ...cost, keys };
+      return cost.seconds;
     });
   }
 

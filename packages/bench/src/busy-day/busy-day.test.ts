@@ -30,7 +30,6 @@ test("separate runs share a table, but results at different scales do not share 
     "| large | commands | 1,200/s, 2 / 30 ms | fails | |",
     "| large, after a restart | commands | 1,200/s, 2 / 30 ms | fails | |",
     "",
-    '- "large" fails on Kvrocks: `ERR no`',
     "- c",
   ]);
 });

@@ -55,9 +55,6 @@ export function busyDayBlockOf(stored: Results): string {
       ...bySystem.map((result) => cellOf(result, phase)),
     ]);
   });
-  const failures = results.flatMap(({ title, system, failure }) =>
-    failure === undefined ? [] : `- "${title}" fails on ${system}: \`${failure}\``,
-  );
   const conditions = unique(results.map((result) => `- ${result.conditions}`)).sort();
-  return paragraphs(table(["load", "rate of", ...systems], rows), [...failures, ...conditions].join("\n"));
+  return paragraphs(table(["load", "rate of", ...systems], rows), conditions.join("\n"));
 }

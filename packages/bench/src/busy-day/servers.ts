@@ -129,7 +129,7 @@ const serverOf = (single: Process): Server => ({
 });
 
 export function kvrocks(budgetMib: number): System {
-  const system = largeKvrocks({ memoryMib: budgetMib, compresses: true });
+  const system = largeKvrocks(budgetMib);
   return {
     name: "Kvrocks",
     version: versionOf("kvrocks"),

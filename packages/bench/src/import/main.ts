@@ -1,5 +1,5 @@
 /**
- * Measures the CPU time of loading and verifying many small keys on three nodes. It needs Linux and redis-server, which
+ * Measures the time of loading and verifying many small keys on three nodes. It needs Linux and redis-server, which
  * writes the RDB file and is the source of `sherd copy`. `--cli` names another build's `bin/sherd.cjs`.
  *
  *   npm run bench -- import [--keys 500000] [--only rdb,verify,export,copy] [--cli PATH]
@@ -10,12 +10,12 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { RespConnection, RespError, type RespValue } from "@sherd/client";
 import { cpuSecondsOf, type ProcessCluster, SHERD_CLI } from "@sherd/testkit";
-import { measureProgram, withRedis } from "../backup/programs.ts";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
 import { versionOf } from "../published/programs.ts";
 import { withCluster } from "../with-cluster.ts";
 import { commandsOf } from "./data-set.ts";
+import { measureProgram, withRedis } from "./programs.ts";
 
 const PIPELINE_COMMANDS = 1_000;
 

@@ -1,7 +1,5 @@
 /** A deterministic data set of JSON documents. Each is joined from prepared items, so that generating it costs little. */
 
-import { createCipheriv } from "node:crypto";
-
 const ITEMS = 1 << 16;
 const ITEMS_PER_VALUE = 8;
 const WORDS = 2_000;
@@ -23,10 +21,9 @@ export class DataSet {
   /** Each begins with a comma. There are so many that a block of a table rarely holds one twice. */
   readonly #items: readonly Buffer[];
 
-  /** The values have about `bytes` in total. Random items have the same sizes, and are incompressible. */
-  constructor(bytes: number, items: "json" | "random") {
-    const cipher = createCipheriv("aes-128-ctr", Buffer.alloc(16), Buffer.alloc(16));
-    this.#items = createItems().map((item) => (items === "json" ? item : cipher.update(item)));
+  /** The values have about `bytes` in total. */
+  constructor(bytes: number) {
+    this.#items = createItems();
     const sample = Array.from({ length: 1_000 }, (_, at) => this.value(at));
     this.keys = Math.round((bytes * sample.length) / Buffer.concat(sample).length);
   }

@@ -7,7 +7,7 @@ const CONNECTIONS = 32;
 /** The pause between the reads of the client that reads during the load. */
 const READ_PAUSE_MS = 10;
 
-type ColdCommand = "GET" | "APPEND" | "MSET";
+const BATCH_KEYS = 16;
 
 export interface Loaded {
   readonly keysPerSecond: number;
@@ -16,8 +16,8 @@ export interface Loaded {
   readonly reads: LatencySummary;
 }
 
-/** Writes every key once, with `batchKeys` keys in each MSET. One more client reads acknowledged keys meanwhile. */
-export function load(port: number, data: DataSet, batchKeys: number): Promise<Loaded> {
+/** Writes every key once, with `BATCH_KEYS` keys in each MSET. One more client reads acknowledged keys meanwhile. */
+export function load(port: number, data: DataSet): Promise<Loaded> {
   return withConnections(port, CONNECTIONS + 1, async (connections) => {
     const acknowledged: number[] = [];
     const [writesMs, readsMs]: [number[], number[]] = [[], []];
@@ -26,7 +26,7 @@ export function load(port: number, data: DataSet, batchKeys: number): Promise<Lo
     const rateSince = (tenths: number): number =>
       (100 * tenths * data.keys) / ((tenthsMs.at(-1) as number) - (tenthsMs.at(-1 - tenths) as number));
     const write = async (connection: RespConnection): Promise<void> => {
-      const [first, end] = [sent, Math.min(sent + batchKeys, data.keys)];
+      const [first, end] = [sent, Math.min(sent + BATCH_KEYS, data.keys)];
       const command: (string | Uint8Array)[] = ["MSET"];
       for (; sent < end; sent += 1) command.push(data.key(sent), data.value(sent));
       const reply = await timed(writesMs, connection.call(command));
@@ -72,47 +72,6 @@ export function readKeys(
       (client) => checkValue(connections[client] as RespConnection, data, keyAt((sent += 1))),
     ),
   );
-}
-
-/** Timed loads on keys that were not used recently. GET takes the even keys and APPEND the odd ones, each in turn. */
-export class ColdLoads {
-  readonly #port: number;
-  readonly #data: DataSet;
-  readonly #sent = { GET: 0, APPEND: 0, MSET: 0 };
-  readonly #batchKeys: number;
-
-  constructor(port: number, data: DataSet, batchKeys: number) {
-    this.#port = port;
-    this.#data = data;
-    this.#batchKeys = batchKeys;
-  }
-
-  /** MSET adds new keys. */
-  run(command: ColdCommand, clients: number, seconds: number): Promise<LoadResult> {
-    return withConnections(this.#port, clients, (connections) => {
-      const endMs = performance.now() + 1_000 * seconds;
-      return closedLoop(
-        clients,
-        () => performance.now() >= endMs,
-        (client) => this.#send(connections[client] as RespConnection, command),
-      );
-    });
-  }
-
-  async #send(connection: RespConnection, command: ColdCommand): Promise<void> {
-    const data = this.#data;
-    const sent = (this.#sent[command] += 1);
-    const even = 2 * (sent % Math.floor(data.keys / 2));
-    if (command === "GET") return checkValue(connection, data, even);
-    if (command === "APPEND") {
-      const length = await connection.call([command, data.key(even + 1), " "]);
-      if (typeof length !== "number" || length <= data.value(even + 1).length) throw unexpected(command, length);
-      return;
-    }
-    const added = Array.from({ length: this.#batchKeys }, (_, at) => data.keys + sent * this.#batchKeys + at);
-    const reply = await connection.call([command, ...added.flatMap((at) => [data.key(at), data.value(at)])]);
-    if (reply !== "OK") throw unexpected(command, reply);
-  }
 }
 
 async function checkValue(connection: RespConnection, data: DataSet, at: number): Promise<void> {

@@ -1,4 +1,3 @@
-import { RespConnection } from "@sherd/client";
 import { type Build, requireBundle, versionOf } from "../published/programs.ts";
 import { RedisServers } from "../redis/servers.ts";
 import { withCluster } from "../with-cluster.ts";
@@ -19,45 +18,32 @@ export interface System {
   run<Result>(directory: string, use: (server: Server) => Promise<Result>): Promise<Result>;
 }
 
-interface Settings {
-  readonly memoryMib: number;
-  readonly compresses: boolean;
-}
-
 const NODE = "node-1";
 
-export function sherd({ memoryMib, compresses }: Settings, other?: Build): System {
+export function sherd(memoryMib: number, other?: Build): System {
   requireBundle();
   const options = { nodes: 1, shards: 1, args: ["--memory-mib", `${memoryMib}`], ...(other && { cli: other.cli }) };
   return {
     title: other?.title ?? "sherd",
     run: (directory, use) =>
-      withCluster({ directory, ...options }, async (cluster) => {
-        if (!compresses) await turnOffCompression(cluster.firstNode.respPort);
-        return use({
+      withCluster({ directory, ...options }, (cluster) =>
+        use({
           port: cluster.firstNode.respPort,
           directory,
           pid: () => cluster.process(NODE).pid,
           kill: () => cluster.kill(NODE),
           respawn: () => void cluster.spawn(NODE),
-        });
-      }),
+        }),
+      ),
   };
 }
 
-async function turnOffCompression(port: number): Promise<void> {
-  const connection = await RespConnection.open({ host: "127.0.0.1", port });
-  const reply = await connection.call(["CONFIG", "SET", "table-compression", "no"]);
-  connection.close();
-  if (reply !== "OK") throw new Error(`CONFIG SET table-compression failed: ${JSON.stringify(reply)}`);
-}
-
-export function kvrocks({ memoryMib, compresses }: Settings, overrides: Record<string, string | number> = {}): System {
+export function kvrocks(memoryMib: number, overrides: Record<string, string | number> = {}): System {
   const options = {
     // Half of the memory is for the block cache, which includes indexes and filters, and a quarter for four memtables.
     "rocksdb.block_cache_size": Math.floor(memoryMib / 2),
     "rocksdb.write_buffer_size": Math.floor(memoryMib / 16),
-    "rocksdb.compression": compresses ? "lz4" : "no",
+    "rocksdb.compression": "lz4",
     "rocksdb.compression_start_level": 0,
     // By default, Kvrocks keeps up to 16 GiB of old logs for replicas, which would count as disk space.
     "rocksdb.wal_ttl_seconds": 0,

@@ -9,10 +9,8 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
-import { versionOf } from "../published/programs.ts";
 import { withCluster } from "../with-cluster.ts";
 import { KEPT_EVERY } from "./keys.ts";
-import { measureKvrocks } from "./kvrocks.ts";
 import { Run } from "./run.ts";
 import { STEPS, Steps } from "./steps.ts";
 
@@ -30,13 +28,12 @@ const keys = wholeNumber("keys", values.keys, KEPT_EVERY);
 if (keys % KEPT_EVERY !== 0) throw new RangeError(`--keys must be a multiple of ${KEPT_EVERY}`);
 if (values.data === undefined) throw new RangeError("--data must name a directory for the cluster and the results");
 const only = values.only?.split(",");
-const known: readonly string[] = [...STEPS, "kvrocks", "report"];
+const known: readonly string[] = [...STEPS, "report"];
 if (only?.some((step) => !known.includes(step))) throw new RangeError(`--only takes ${known.join(", ")}`);
 
 const output = new Output("operate", values.publish);
 const writesPerSecond = wholeNumber("writes", values.writes, 1);
 const run = new Run(values.data, { keys, writesPerSecond }, wholeNumber("memory-mib", values["memory-mib"], 1));
-if (only?.includes("kvrocks") ?? !run.has("kvrocks-sync")) await measureKvrocks(run);
 const chosen = STEPS.filter((step) => only?.includes(step) ?? !run.has(step));
 if (chosen.length > 0) {
   const args = ["--memory-mib", `${run.state.memoryMib}`];
@@ -46,4 +43,4 @@ if (chosen.length > 0) {
   });
 }
 output.print(run.report());
-output.finish(run.has("kvrocks-load") ? [`Kvrocks ${versionOf("kvrocks")}`] : []);
+output.finish();

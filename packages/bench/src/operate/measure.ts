@@ -24,7 +24,7 @@ export interface Figures {
   readonly remark: string;
 }
 
-/** The work of a step. It returns a remark for the report, which may be empty. */
+/** The work of a step. It returns a remark for the stored figures, which may be empty. */
 export type Work = () => Promise<string>;
 
 export async function measure(servers: Servers, work: Work): Promise<Figures> {

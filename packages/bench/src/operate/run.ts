@@ -1,30 +1,25 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { figure } from "../published/figures.ts";
-import { table } from "../published/tables.ts";
+import { paragraphs, table } from "../published/tables.ts";
 import type { ClientLoad } from "./clients.ts";
 import { VALUE_BYTES } from "./keys.ts";
 import type { Figures } from "./measure.ts";
 
-/** Clients write this much more while a lost replica is copied. */
-export const COPY_BULK_MIB_PER_SECOND = 8;
-
 /** The rows of the report, in their order. */
 const TITLES = {
   load: "load one replica",
-  "kvrocks-load": "*Kvrocks: load*",
   replicate: "go from one replica to three",
-  restart: "kill and restart all nodes, with a cold page cache",
-  serve: "only serve the clients, just after that",
-  reboot: "a node returns",
+  restart: "kill and restart all nodes",
+  serve: "serve just after that",
+  reboot: "a node catches up",
   replace: "replace a node, with bulk writes",
-  "kvrocks-sync": "*Kvrocks: full sync, with bulk writes*",
   split: "split the shard in two",
   compare: "compare the replicas",
-  backup: "back up, and verify the backup",
+  backup: "back up and verify",
   restore: "restore into one replica",
   delete: "delete nine keys in ten",
-  scan: "scan the remaining keys after another restart",
+  scan: "scan the rest after a restart",
 } as const;
 
 export type Row = keyof typeof TITLES;
@@ -37,17 +32,14 @@ interface State {
 
 const whole = (number: number): string => Math.round(number).toLocaleString("en-US");
 
-function cellsOf(row: Row, { seconds, cpuSeconds, peakMib, clients, remark }: Figures): string[] {
+/** The time of these steps does not follow from the size of the data. */
+const UNSCALED: readonly Row[] = ["restart", "serve", "reboot", "scan"];
+
+function cellsOf(row: Row, { seconds, clients }: Figures, keys: number): string[] {
+  const perGib = UNSCALED.includes(row) ? "" : `${figure((seconds * 2 ** 30) / (keys * VALUE_BYTES))} s`;
   const seen =
-    clients === undefined
-      ? ["", "", "", ""]
-      : [
-          `${whole(clients.writesPerSecond)}/s`,
-          `${figure(clients.p99Ms)} ms`,
-          `${figure(clients.maxMs)} ms`,
-          whole(clients.failed),
-        ];
-  return [TITLES[row], `${whole(seconds)} s`, `${whole(cpuSeconds)} s`, `${whole(peakMib)} MiB`, ...seen, remark];
+    clients === undefined ? ["", ""] : [`${whole(clients.writesPerSecond)}/s`, `${figure(clients.p99Ms)} ms`];
+  return [TITLES[row], `${whole(seconds)} s`, perGib, ...seen];
 }
 
 /** The sizes and results of one run. They are stored in its directory, so that its steps can run separately. */
@@ -79,13 +71,19 @@ export class Run {
   record(row: Row, figures: Figures): void {
     this.state.figures[row] = figures;
     writeFileSync(this.#path, `${JSON.stringify(this.state, undefined, 2)}\n`);
-    process.stderr.write(`${cellsOf(row, figures).join(" | ")}\n`);
+    process.stderr.write(`${row}: ${JSON.stringify(figures)}\n`);
   }
 
   report(): string {
     const { keys, memoryMib, figures } = this.state;
-    const rows = (Object.keys(TITLES) as Row[]).flatMap((row) => (figures[row] ? [cellsOf(row, figures[row])] : []));
-    const head = ["", "elapsed", "servers' CPU", "peak RSS", "clients' writes", "p99", "longest", "failed", ""];
-    return `**${whole(keys)} keys with values of ${VALUE_BYTES} bytes, and ${whole(memoryMib)} MiB for each server:**\n\n${table(head, rows)}`;
+    const rows = (Object.keys(TITLES) as Row[]).flatMap((row) =>
+      figures[row] ? [cellsOf(row, figures[row], keys)] : [],
+    );
+    const failed = Object.values(figures).reduce((sum, { clients }) => sum + (clients?.failed ?? 0), 0);
+    const peakMib = Math.max(...Object.values(figures).map((step) => step.peakMib));
+    return paragraphs(
+      table(["", "elapsed", "per GiB of values", "clients' writes", "p99"], rows),
+      `There are ${whole(keys)} keys with values of ${VALUE_BYTES} bytes. A node's budget is ${whole(memoryMib)} MiB, and the peak RSS is ${whole(peakMib)} MiB. Failed requests: ${whole(failed)}.`,
+    );
   }
 }

@@ -21,7 +21,7 @@ import {
   writeBulk,
 } from "./keys.ts";
 import { type Figures, measure, measureLoad, measureUnderLoad, type Servers, type Work } from "./measure.ts";
-import { COPY_BULK_MIB_PER_SECOND, type Run } from "./run.ts";
+import type { Run } from "./run.ts";
 
 export const STEPS = [
   "load",
@@ -38,6 +38,8 @@ export const STEPS = [
   "scan",
 ] as const;
 
+/** Clients write this much more while a lost replica is transferred. */
+const COPY_BULK_MIB_PER_SECOND = 8;
 /** The step `serve` takes 30 s with 30 million keys. */
 const SERVE_MS_PER_KEY = 0.001;
 /** A rebooting node misses writes of this share of the data's size. */

@@ -2,25 +2,25 @@ import { machine, machineLine } from "../machine.ts";
 import { requireBundle, sherdVersion } from "../published/programs.ts";
 import { ROOT, store } from "./files.ts";
 import { render } from "./render.ts";
-import { REPORT_NAMES, type Report } from "./reports.ts";
+import type { Report, ReportName } from "./reports.ts";
 
-const PATH_OPTION = /^--(beside|cli|data|out|postgres|profile|python|record)(?==|$)/;
+const HIDDEN_VALUE = /^--(beside|cli|data|out|postgres|publish|python)(?==|$)/;
 
-/** Returns the command line, without the paths of this host. */
+/** Returns the arguments of `npm run bench`, without the paths of this host and without `--publish`. */
 export function commandOf(program: string, args: readonly string[]): string {
-  const words = ["npm run bench --", program];
+  const words = [program];
   for (let at = 0; at < args.length; at += 1) {
     const arg = args[at] as string;
-    const [option] = PATH_OPTION.exec(arg) ?? [];
-    if (option !== undefined) words.push(option, option === "--beside" ? "OTHER_BUILD" : "PATH");
-    else words.push(arg.includes(" ") ? `"${arg}"` : arg);
+    const [option] = HIDDEN_VALUE.exec(arg) ?? [];
+    if (option === undefined) words.push(arg.includes(" ") ? `"${arg}"` : arg);
+    else if (option !== "--publish") words.push(option, option === "--beside" ? "OTHER_BUILD" : "PATH");
     if (option === arg) at += 1;
   }
   return words.join(" ");
 }
 
 /** Adds the conditions of this run to its output. `others` are the versions of the other systems. */
-export function reportOfRun(program: string, others: readonly string[], text: string): Report {
+function reportOfRun(program: string, others: readonly string[], text: string): Report {
   const { processors, model, node } = machine();
   return {
     command: commandOf(program, process.argv.slice(2)),
@@ -37,12 +37,11 @@ export class Output {
   readonly #lines: string[] = [];
 
   /** Create it before measuring, so that a wrong name is refused at once. */
-  constructor(program: keyof typeof REPORT_NAMES, name: string | undefined) {
+  constructor(program: ReportName, name: string | undefined) {
     this.#program = program;
     this.#name = name;
     if (name === undefined) return;
-    const names = REPORT_NAMES[program];
-    if (!names.includes(name)) throw new RangeError(`--publish takes ${names.join(", ")}, not "${name}"`);
+    if (name !== program) throw new RangeError(`--publish takes ${program}, not "${name}"`);
     requireBundle();
   }
 

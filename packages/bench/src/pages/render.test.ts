@@ -22,17 +22,19 @@ test("the pages show rounded medians, the median of the rounds' ratios, and thei
     { sherd: sample(2_049), valkey: sample(2_000), etcd: sample(200) },
     { sherd: sample(3_000), valkey: sample(10_000), etcd: sample(1_000) },
   ];
+  const plain = part({ loads: [{ section: "plain", name: "SET", isHeadline: true, rounds }] });
   const pages = pagesOfParts({
-    plain: part({ loads: [{ section: "plain", name: "SET", isHeadline: true, rounds }] }),
+    plain,
     failover: part({ failovers: [{ name: "sherd", kills: [{ gapMs: 30 }, { gapMs: 10 }, { gapMs: 20 }] }] }),
   });
   expect(pages.get("README.md")).toContain("accepts writes again after 20 ms");
-  expect(pages.get("docs/run/performance.md")).toContain("| SET | 2,000/s | 4,000/s | 400/s | 0.30 | 5.0 |");
+  expect(pages.get("docs/run/performance.md")).toContain("| plain client: SET | 2,000/s | 4,000/s | 400/s | 2 ms |");
+  expect(pages.get("docs/run/performance.md")).toContain("and of 5.0 at most");
+  expect(reportOf(plain)).toContain("| 400/s | 0.30 | 5.0 |");
   expect(pages.get("docs/run/performance.md")).toContain("| sherd | 20 ms | 10 ms | 30 ms | 3 |");
-  expect([...pages].find(([path]) => path.endsWith(".svg"))?.[1]).toContain(">0.10 (400/s)<");
 });
 
-test("applications are summed up by geometric means, and a failure is shown with its reason", () => {
+test("applications are summed up by geometric means, and only the printed report has the reason of a failure", () => {
   const load = (name: string, sherd: number): LoadResult => ({
     section: "applications",
     name,
@@ -42,35 +44,23 @@ test("applications are summed up by geometric means, and a failure is shown with
   });
   const pages = pagesOfParts({ applications: part({ loads: [load("one", 100), load("two", 400)] }) });
   expect(pages.get("README.md")).toContain("| | sherd, one shard | sherd, five shards | Valkey | Kvrocks |");
-  expect(pages.get("docs/run/performance.md")).toContain("| one | 500/s | 100/s | 1,000/s | fails | 0.50 |");
+  expect(pages.get("docs/run/performance.md")).toContain("| one | 500/s | 100/s | 1,000/s | fails | 2 ms |");
   expect(pages.get("README.md")).toContain("| one | 500/s | 100/s | 1,000/s | fails |");
   expect(pages.get("README.md")).toContain(
     "0.50 of Valkey's rate with one shard, and 0.20 with five.\nOne shard is 2.5 times",
   );
-  expect(pages.get("docs/run/performance.md")).toContain('- "two" fails on Kvrocks: `ERR no`');
+  expect(pages.get("docs/run/performance.md")).not.toContain("ERR no");
+  expect(reportOf({ loads: [load("two", 400)] })).toContain('- "two" fails on Kvrocks: `ERR no`');
 });
 
-test("the page shows the curve, and says which rates never were level", () => {
-  const rates = [100, 400, 600, ...Array.from({ length: 15 }, () => 1_000)];
-  const pageOf = (measurements: Measurements) =>
-    pagesOfParts({ curve: part(measurements) }).get("docs/run/performance.md");
-  expect(pageOf({ curve: { rates, isLevel: true } })).toContain("half of that in second 3, and 90 % in second 4");
-  expect(pageOf({ curve: { rates, isLevel: false } })).toContain("still rising after 18 s");
+test("a table names the release of each of its parts, and the rates that never were level", () => {
   const load = { name: "SET", isHeadline: false, rounds: [{ sherd: sample(1) }] };
-  expect(pageOf({ loads: [{ ...load, section: "plain", stillRising: ["sherd"] }] })).toContain(
-    '"SET" was still rising',
-  );
-});
-
-test("large commands show their time and the waits of other clients", () => {
-  const rounds = [
-    { sherd: { tookMs: 912, waitMs: 800, otherShardWaitMs: 61.4 }, valkey: { tookMs: 300, waitMs: 200 } },
-  ];
-  const page = pagesOfParts({ commands: part({ commands: [{ name: "SADD", rounds }] }) }).get(
-    "docs/run/performance.md",
-  );
-  expect(page).toContain("| SADD | 910 / 800 ms | 300 / 200 ms | 61 ms | 1.0 |");
-  expect(page).toContain("take 3.0 times as long on sherd as on Valkey, and other clients wait 4.0 times as long");
+  const page = pagesOfParts({
+    cluster: { ...part({ loads: [{ ...load, section: "cluster" }] }), versions: { sherd: "2" } },
+    plain: part({ loads: [{ ...load, section: "plain", stillRising: ["sherd"] }] }),
+  }).get("docs/run/performance.md");
+  expect(page).toContain("with sherd 2, sherd 1, Node 20, on 2 cores (a model)");
+  expect(page).toContain('"plain client: SET" was still rising');
 });
 
 test("the pages show the stored results (npm run bench -- published --render)", () => {
@@ -83,7 +73,7 @@ test("the page shows the conditions of every stored report, and has no table of 
     const pages = pagesOf({
       reports: { [name]: { ...report, command: "run it", versions: ["sherd 9"], machine: "a host" } },
     });
-    expect(pages.get("docs/run/performance.md"), name).toContain("a run of `run it` with sherd 9, on a host");
+    expect(pages.get("docs/run/performance.md"), name).toContain("`npm run bench -- run it` with sherd 9, on a host");
   }
   expect(pagesOf({}).get("docs/run/performance.md")).not.toMatch(/\| \d/);
 });
@@ -96,7 +86,7 @@ test("another build takes Valkey's place in the ratio", () => {
 });
 
 test("a published command has no path of the host", () => {
-  expect(commandOf("published", ["--beside", "/a b", "--out=/c", "--loads", "web request"])).toBe(
-    'npm run bench -- published --beside OTHER_BUILD --out PATH --loads "web request"',
+  expect(commandOf("published", ["--beside", "/a b", "--out=/c", "--publish", "it", "--loads", "web request"])).toBe(
+    'published --beside OTHER_BUILD --out PATH --loads "web request"',
   );
 });

@@ -1,13 +1,10 @@
 import { readFileSync } from "node:fs";
 import { busyDayBlockOf } from "../busy-day/results.ts";
-import { chartOf } from "../published/chart.ts";
 import { blocksOf } from "../published/tables.ts";
-import { capacityBlocksOf, capacityChartOf } from "../scale/pages.ts";
+import { capacityBlocksOf } from "../scale/pages.ts";
 import { ROOT, type Stored, storedIn, write } from "./files.ts";
 import { reportBlocksOf } from "./reports.ts";
 
-const RATES_CHART = "performance.svg";
-const CAPACITY_CHART = "capacity.svg";
 const NOT_MEASURED = "The stored results do not have these figures.";
 
 /** Replaces what stands between `<!-- generated: NAME -->` and `<!-- end -->`. */
@@ -34,19 +31,14 @@ function markdownOf(table: string): string {
 export function pagesOf(stored: Partial<Stored>): Map<string, string> {
   const { published = {}, scale = {}, reports = {}, waits } = stored;
   const blocks = {
-    ...blocksOf(published, RATES_CHART),
-    ...capacityBlocksOf(scale, CAPACITY_CHART),
+    ...blocksOf(published),
+    ...capacityBlocksOf(scale),
     ...reportBlocksOf(reports),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),
     waits: waits === undefined ? "" : markdownOf(waits),
   };
   const filled = (path: string): [string, string] => [path, fillPage(readFileSync(ROOT + path, "utf8"), blocks)];
-  return new Map([
-    filled("README.md"),
-    filled("docs/run/performance.md"),
-    [`docs/run/${RATES_CHART}`, chartOf(published)],
-    [`docs/run/${CAPACITY_CHART}`, capacityChartOf(scale)],
-  ]);
+  return new Map(["README.md", "docs/run/performance.md", "docs/inside/benchmarks.md"].map(filled));
 }
 
 export function render(out: string): void {

@@ -84,16 +84,18 @@ await withCluster({ shards: wholeNumber("shards", values.shards, 1), preset: "re
         Math.exp([...results.values()].reduce((sum, each) => sum + Math.log(ratioOf(each, field)), 0) / results.size),
       );
     const head = ["", "directly", "through the proxy", "p99", "nodes' CPU time, as a factor", "proxy's CPU time"];
-    output.print(
-      table(
+    process.stderr.write(
+      `${table(
         head,
         Array.from(results, ([name, each]) => rowOf(name, each)),
-      ),
+      )}\n\n`,
     );
-    output.print(
-      `\nThrough the proxy, the rate is ${mean("perSecond")} of the direct one, and the nodes use ${mean("nodesUs")} times the CPU time per operation (geometric means).`,
-    );
-    output.print(`The proxy's resident memory has peaked at ${Math.round(memoryMib(proxy.pid, "VmHWM"))} MiB.`);
+    const rows = [
+      ["rate, as a share of the direct one", mean("perSecond")],
+      ["nodes' CPU time per operation, as a factor", mean("nodesUs")],
+      ["proxy's peak RSS", `${Math.round(memoryMib(proxy.pid, "VmHWM"))} MiB`],
+    ];
+    output.print(table(["", "result"], rows));
   } finally {
     await proxy.signal("SIGTERM");
   }

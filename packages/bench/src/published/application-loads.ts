@@ -16,8 +16,6 @@ type Step = (client: Redis, random: SeededRandom) => Promise<unknown>;
 const CALLERS = 32;
 /** The number of sessions, of rate limits and of locks. */
 const USERS = 10_000;
-/** So few sessions are soon stored, after which the load no longer changes. */
-const FIRST_USERS = 1_000;
 const WINDOWS = 1_000;
 const SESSION = "x".repeat(500);
 const SESSION_SECONDS = 3_600;
@@ -82,18 +80,6 @@ const request: Step = async (client, random) => {
   if (random.below(10) === 0) await enqueue(client, random);
 };
 
-/** The web request without `fillSessions`, which would warm the nodes up. It stores the sessions that are missing. */
-const firstRequest: Step = async (client, random) => {
-  const anySession = (): string => `session:${random.below(FIRST_USERS)}`;
-  const key = anySession();
-  await limit(client, random);
-  await ((await client.get(key)) === null || random.below(10) === 0
-    ? client.set(key, SESSION, "EX", SESSION_SECONDS)
-    : client.expire(key, SESSION_SECONDS));
-  await client.mget(Array.from({ length: 5 }, anySession));
-  if (random.below(10) === 0) await enqueue(client, random);
-};
-
 const lock: Step = async (client, random) => {
   const key = `lock:${random.below(USERS)}`;
   if (await client.set(key, "owner", "PX", 5_000, "NX")) await client.eval(UNLOCK, 1, key, "owner");
@@ -128,8 +114,6 @@ const jobs =
   (prefix: string): ApplicationLoad["run"] =>
   (port, seconds) =>
     measureJobs(port, prefix, CALLERS, seconds);
-
-export const runFirstRequests: ApplicationLoad["run"] = shared(firstRequest);
 
 /** The loads that need sherd's coordinator come first and in a row, so that it stays on the client's node. */
 export const APPLICATION_LOADS: readonly [ApplicationLoad, ...ApplicationLoad[]] = [

@@ -52,7 +52,7 @@ export function rateOf(load: LoadResult, system: System): string {
   return rate === undefined ? failureOf(load, system) : `${figure(rate)}/s`;
 }
 
-export const failureOf = ({ failures }: Row<unknown>, system: System): string =>
+const failureOf = ({ failures }: Row<unknown>, system: System): string =>
   failures?.[system] === undefined ? "" : "fails";
 
 export const labelOf = ({ section, name }: LoadResult): string =>
@@ -62,6 +62,3 @@ export const loadsIn = (results: Results, ...sections: readonly Section[]): Load
   sections.flatMap((section) =>
     Object.values(results).flatMap(({ loads = [] }) => loads.filter((load) => load.section === section)),
   );
-
-/** The sections that the pages show. */
-export const PUBLISHED_SECTIONS: readonly Section[] = ["applications", "cluster", "plain", "single"];

@@ -3,7 +3,7 @@ import { median } from "sherd/core/base";
 /** A rate is level if it has risen by less than this factor. */
 const RISE_MAX = 1.05;
 
-export interface WarmUp {
+interface WarmUp {
   readonly rates: readonly number[];
   /** False if the rate was still rising at the limit. */
   readonly isLevel: boolean;

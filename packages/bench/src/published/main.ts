@@ -1,10 +1,10 @@
 /**
- * Measures sherd beside Valkey, Kvrocks and etcd, stores the results, and generates from them the tables and the chart
- * of docs/run/performance.md and the tables of the README.
+ * Measures sherd beside Valkey, Kvrocks and etcd, stores the results, and generates from them tables
+ * of docs/run/performance.md and of the README.
  * docs/inside/benchmarks.md describes the parts and the options.
  *
  *   npm run bench -- published [--only PART,...] [--seconds 2] [--rounds 3] [--kills 5]
- *   npm run bench -- published --out DIRECTORY [--keys 100000] [--elements 120000] ...
+ *   npm run bench -- published --out DIRECTORY [--keys 100000] ...
  *   npm run bench -- published --beside OTHER_BUILD ...
  *   npm run bench -- published --render
  */
@@ -13,21 +13,14 @@ import { inspect, parseArgs } from "node:util";
 import { machine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import { ROOT, store } from "../pages/files.ts";
-import { reportOfRun } from "../pages/output.ts";
 import { render } from "../pages/render.ts";
 import { measureApplications } from "./applications.ts";
-import { measureCrossShard } from "./cross-shard.ts";
-import { measureCurve } from "./curve.ts";
 import { measureFailovers } from "./failover.ts";
-import { measureJson } from "./json.ts";
-import { measureJsonEdits } from "./json-edits.ts";
 import { otherBuild, requireBundle, sherdVersion, versionOf } from "./programs.ts";
 import { type Measurements, rounded } from "./results.ts";
 import type { Plan } from "./rounds.ts";
-import { measureStalls } from "./stalls.ts";
 import { reportOf } from "./tables.ts";
-import { measureTypes } from "./types.ts";
-import { measureClusterClient, measureLargeValues, measurePlainClient } from "./uniform.ts";
+import { measureClusterClient, measurePlainClient } from "./uniform.ts";
 
 /** Above this load average, the machine is too busy for figures that are to be published. */
 const LOAD_AVERAGE_MAX = 1;
@@ -38,22 +31,13 @@ const PROGRAMS = { Valkey: "valkey-server", Kvrocks: "kvrocks", etcd: "etcd" } a
 interface PartPlan {
   readonly peers: readonly (keyof typeof PROGRAMS)[];
   readonly measure: (plan: Plan) => Promise<Measurements>;
-  /** The result file. A part without one runs only on request, and its results are only printed. */
-  readonly file?: "published" | "reports";
 }
 
 const PARTS: Readonly<Record<string, PartPlan>> = {
-  applications: { peers: ["Valkey", "Kvrocks"], measure: measureApplications, file: "published" },
-  curve: { peers: ["Valkey"], measure: measureCurve, file: "published" },
-  commands: { peers: ["Valkey", "Kvrocks"], measure: measureStalls, file: "published" },
-  cluster: { peers: ["Valkey"], measure: measureClusterClient, file: "published" },
-  plain: { peers: ["Valkey", "Kvrocks", "etcd"], measure: measurePlainClient, file: "published" },
-  failover: { peers: ["etcd"], measure: measureFailovers, file: "published" },
-  json: { peers: ["Kvrocks"], measure: measureJson, file: "reports" },
-  "json-edits": { peers: [], measure: measureJsonEdits },
-  values: { peers: ["Valkey"], measure: measureLargeValues },
-  types: { peers: ["Valkey"], measure: measureTypes },
-  "cross-shard": { peers: [], measure: measureCrossShard },
+  applications: { peers: ["Valkey", "Kvrocks"], measure: measureApplications },
+  failover: { peers: ["etcd"], measure: measureFailovers },
+  cluster: { peers: ["Valkey"], measure: measureClusterClient },
+  plain: { peers: ["Valkey", "Kvrocks", "etcd"], measure: measurePlainClient },
 };
 
 const { values } = parseArgs({
@@ -62,12 +46,7 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "2" },
     rounds: { type: "string", default: "3" },
     keys: { type: "string" },
-    elements: { type: "string", default: "120000" },
     kills: { type: "string", default: "5" },
-    collections: { type: "string", default: "100" },
-    members: { type: "string", default: "1000" },
-    pipeline: { type: "string", default: "16" },
-    bystander: { type: "boolean", default: false },
     loads: { type: "string" },
     beside: { type: "string" },
     out: { type: "string" },
@@ -78,20 +57,15 @@ const plan: Plan = {
   seconds: Number(values.seconds),
   rounds: wholeNumber("rounds", values.rounds, 1),
   keys: wholeNumber("keys", values.keys ?? KEYS, 1_000),
-  elements: wholeNumber("elements", values.elements, 1_000),
   kills: wholeNumber("kills", values.kills, 1),
   beside: otherBuild(values.beside),
   loads: (values.loads ?? "").split(","),
-  collections: wholeNumber("collections", values.collections, 100),
-  members: wholeNumber("members", values.members, 1),
-  pipeline: wholeNumber("pipeline", values.pipeline, 1),
-  hasBystander: values.bystander,
 };
 if (!(plan.seconds > 0)) throw new RangeError("--seconds must be a positive number");
 const out = values.out ?? ROOT;
 
 function chosenParts(): [string, PartPlan][] {
-  if (values.only === undefined) return Object.entries(PARTS).filter(([, part]) => part.file !== undefined);
+  if (values.only === undefined) return Object.entries(PARTS);
   return values.only.split(",").map((name) => {
     const part = Object.entries(PARTS).find(([known]) => known === name);
     if (part === undefined) throw new RangeError(`--only takes ${Object.keys(PARTS).join(", ")}, not ${name}`);
@@ -100,7 +74,7 @@ function chosenParts(): [string, PartPlan][] {
 }
 
 function peerVersionsFor({ peers }: PartPlan): [string, string][] {
-  if (plan.beside !== undefined || peers.length === 0) return [];
+  if (plan.beside !== undefined) return [];
   versionOf("redis-cli");
   return peers.map((peer) => [peer, versionOf(PROGRAMS[peer])]);
 }
@@ -116,10 +90,8 @@ function requirePublishable(loadAverage: number): void {
 }
 
 /** Kvrocks lacks some of Redis' features, so its failures are results. Those of other systems fail the run. */
-const hasFailed = ({ loads = [], commands = [], costs = [] }: Measurements): boolean =>
-  [...loads, ...commands, ...costs].some(({ failures = {} }) =>
-    Object.keys(failures).some((system) => system !== "kvrocks"),
-  );
+const hasFailed = ({ loads = [] }: Measurements): boolean =>
+  loads.some(({ failures = {} }) => Object.keys(failures).some((system) => system !== "kvrocks"));
 
 /** Stores each part as soon as it is measured, and returns the names of those that have failed. */
 async function measure(): Promise<string[]> {
@@ -128,10 +100,9 @@ async function measure(): Promise<string[]> {
   const { beside, seconds } = plan;
   // A missing program is reported before anything is measured.
   const parts = chosenParts().map(([name, part]) => ({ ...part, name, peers: peerVersionsFor(part) }));
-  if (values.out === undefined && beside === undefined && parts.some(({ file }) => file))
-    requirePublishable(loadAverage);
+  if (values.out === undefined && beside === undefined) requirePublishable(loadAverage);
   const failed: string[] = [];
-  for (const { name, peers, measure: measurePart, file } of parts) {
+  for (const { name, peers, measure: measurePart } of parts) {
     const startedMs = performance.now();
     try {
       const measurements = await measurePart(plan);
@@ -139,14 +110,9 @@ async function measure(): Promise<string[]> {
       if (text === "") throw new RangeError("--loads matches none of this part's loads");
       process.stdout.write(`\n${name} took ${Math.round((performance.now() - startedMs) / 1_000)} s\n\n${text}\n\n`);
       if (hasFailed(measurements)) failed.push(name);
-      if (beside !== undefined || file === undefined) continue;
-      if (file === "reports") {
-        const versions = peers.map((peer) => peer.join(" "));
-        store(out, file, { [name]: reportOfRun("published", versions, text) });
-      } else {
-        const versions = { sherd: sherdVersion(), ...Object.fromEntries(peers) };
-        store(out, "published", { [name]: { versions, machine: machine(), loadAverage, seconds, ...measurements } });
-      }
+      if (beside !== undefined) continue;
+      const versions = { sherd: sherdVersion(), ...Object.fromEntries(peers) };
+      store(out, "published", { [name]: { versions, machine: machine(), loadAverage, seconds, ...measurements } });
       render(out);
     } catch (error) {
       process.stderr.write(`${name} has failed: ${inspect(error)}\n`);

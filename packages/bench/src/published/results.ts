@@ -1,5 +1,4 @@
 import type { Machine } from "../machine.ts";
-import type { WarmUp } from "./level.ts";
 
 /** The systems, with their names in the tables, in the order of the columns. */
 export const SYSTEMS = {
@@ -19,11 +18,6 @@ export const SECTIONS = {
   cluster: "cluster client",
   plain: "plain client",
   single: "one connection",
-  values: "large values",
-  types: "data types",
-  crossShard: "all nodes",
-  jsonOneNode: "JSON, one node",
-  jsonThreeNodes: "JSON, three nodes",
 } as const;
 export type Section = keyof typeof SECTIONS;
 
@@ -51,31 +45,14 @@ export interface LoadResult extends Row<Sample> {
   readonly stillRising?: readonly System[];
 }
 
-/** One run of one large command against one system. */
-export interface Timing {
-  readonly tookMs: number;
-  /** The longest wait of any other client. */
-  readonly waitMs: number;
-  /** The longest wait for a key of another shard, if the command uses one of several shards. */
-  readonly otherShardWaitMs?: number | undefined;
-}
-
 export interface FailoverResult {
   readonly name: string;
   /** For each kill, the longest time between two acknowledged writes. */
   readonly kills: readonly { readonly gapMs: number }[];
 }
 
-/** A curve's final rate is the median of this many seconds. */
-export const CURVE_WINDOW_SECONDS = 15;
-
 export interface Measurements {
-  /** The rate of a new cluster in each second. */
-  readonly curve?: WarmUp;
-  readonly otherCurve?: WarmUp;
-  readonly costs?: readonly Row<{ readonly cpuMs: number }>[];
   readonly loads?: readonly LoadResult[];
-  readonly commands?: readonly Row<Timing>[];
   readonly failovers?: readonly FailoverResult[];
 }
 

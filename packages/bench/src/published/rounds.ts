@@ -17,19 +17,11 @@ export interface Plan {
   readonly rounds: number;
   /** The number of keys with small values. The other key counts are fractions of it. */
   readonly keys: number;
-  /** The size of the collections in large commands. Their other sizes are fractions of it. */
-  readonly elements: number;
   readonly kills: number;
   /** This build takes the place of the other systems. */
   readonly beside: Build | undefined;
   /** Only the loads whose names start with one of these prefixes are measured. */
   readonly loads: readonly string[];
-  /** The test of data types has this many collections of each type, each with `members` elements. */
-  readonly collections: number;
-  readonly members: number;
-  readonly pipeline: number;
-  /** In the test of data types, the p99 is that of a second client. */
-  readonly hasBystander: boolean;
 }
 
 /** One system under one load. */
@@ -86,7 +78,7 @@ export class Turns<Measurement> {
   }
 }
 
-export function inTime<Result>(work: Promise<Result>, plannedSeconds = 0): Promise<Result> {
+function inTime<Result>(work: Promise<Result>, plannedSeconds = 0): Promise<Result> {
   const seconds = plannedSeconds + OVERTIME_SECONDS_MAX;
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error(`no result within ${seconds} s`)), seconds * 1_000);

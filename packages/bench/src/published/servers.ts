@@ -62,15 +62,15 @@ export const UNSHARDED: readonly Starter[] = [
 
 /** Runs `use` with sherd, which comes first, and with either the plan's other build or `others`. */
 export function withTargets<Result>(
-  { beside, nodes = 3, shards = 5 }: Plan & { readonly nodes?: number; readonly shards?: number },
+  { beside, shards = 5 }: Plan & { readonly shards?: number },
   others: readonly Starter[],
   use: (targets: readonly [Target, ...Target[]]) => Promise<Result>,
 ): Promise<Result> {
   const start = ([next, ...rest]: readonly Starter[], started: readonly Target[]): Promise<Result> =>
     next === undefined
-      ? sherd("sherd", { nodes, shards })((own) => use([own, ...started]))
+      ? sherd("sherd", { shards })((own) => use([own, ...started]))
       : next((target) => start(rest, [...started, target]));
-  return start(beside === undefined ? others : [sherd("other", { nodes, shards, cli: beside.cli })], []);
+  return start(beside === undefined ? others : [sherd("other", { shards, cli: beside.cli })], []);
 }
 
 /** The port at which a cluster client starts. */

@@ -1,22 +1,18 @@
 import { median } from "sherd/core/base";
 import {
   factor,
-  failureOf,
   figure,
   labelOf,
   loadsIn,
   meanRatioOf,
   medianOf,
   nameOf,
-  PUBLISHED_SECTIONS,
   rateOf,
   ratioOf,
   spreadsOf,
   systemsOf,
 } from "./figures.ts";
-import type { WarmUp } from "./level.ts";
 import {
-  CURVE_WINDOW_SECONDS,
   type FailoverResult,
   type LoadResult,
   type Measurements,
@@ -26,11 +22,9 @@ import {
   type Sample,
   SYSTEMS,
   type System,
-  type Timing,
 } from "./results.ts";
 
 const REASON_CHARACTERS_MAX = 160;
-const CURVE_SECONDS = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 45, 60, 90];
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `|${cells.map((cell) => (cell ? ` ${cell} ` : " ")).join("|")}|`;
@@ -39,6 +33,7 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
 
 export const paragraphs = (...texts: readonly string[]): string => texts.filter((text) => text !== "").join("\n\n");
 const headsOf = (systems: readonly System[]): string[] => systems.map((system) => nameOf(system, systems));
+const labeled = (loads: readonly LoadResult[]): LoadResult[] => loads.map((load) => ({ ...load, name: labelOf(load) }));
 const inMs = (ms: number | undefined): string => (ms === undefined ? "" : `${figure(ms)} ms`);
 
 function widestSpreadOf<M>(row: Row<M>, field: keyof M): string {
@@ -68,6 +63,14 @@ const controlOf = (systems: readonly System[]): System | undefined =>
 /** The cluster that ratios describe: the recommended one, with one shard, if it was measured. */
 const subjectOf = (systems: readonly System[]): System => (systems.includes("oneShard") ? "oneShard" : "sherd");
 
+function risingOf(loads: readonly LoadResult[]): string {
+  const lines = loads.flatMap(({ name, stillRising = [] }) =>
+    stillRising.map((system) => `- The rate of "${name}" was still rising after the warm-up of ${SYSTEMS[system]}.`),
+  );
+  return lines.join("\n");
+}
+
+/** The table that a run prints, which has more columns than the page. */
 function ratesTable(loads: readonly LoadResult[]): string {
   if (loads.length === 0) return "";
   const systems = systemsOf(loads);
@@ -88,25 +91,7 @@ function ratesTable(loads: readonly LoadResult[]): string {
   ]);
   const ratio = control ? [`${SYSTEMS[subject]} / ${SYSTEMS[control]}`] : [];
   const head = ["", ...headsOf(systems), ...ratio, "spread", "CPU time per operation", "p99"];
-  const rising = loads.flatMap(({ name, stillRising = [] }) =>
-    stillRising.map((system) => `- The rate of "${name}" was still rising after the warm-up of ${SYSTEMS[system]}.`),
-  );
-  return paragraphs(table(head, rows), reasonsOf(loads), rising.join("\n"));
-}
-
-function curveTable(curve: WarmUp | undefined, title = "requests"): string {
-  if (curve === undefined) return "";
-  const { rates, isLevel } = curve;
-  const final = median(rates.slice(-CURVE_WINDOW_SECONDS));
-  const secondOf = (share: number): number => rates.findIndex((rate) => rate >= share * final) + 1;
-  const seconds = CURVE_SECONDS.filter((second) => second <= rates.length);
-  const shown = seconds.map((second) => figure(rates[second - 1] as number));
-  return paragraphs(
-    table(["second", ...seconds.map(String)], [[title, ...shown]]),
-    isLevel
-      ? `The rate levels off at ${figure(final)}/s. It first reaches half of that in second ${secondOf(0.5)}, and 90 % in second ${secondOf(0.9)}.`
-      : `The rate was still rising after ${rates.length} s, at ${figure(final)}/s.`,
-  );
+  return paragraphs(table(head, rows), reasonsOf(loads), risingOf(loads));
 }
 
 function applicationsSummary(loads: readonly LoadResult[]): string {
@@ -116,41 +101,6 @@ function applicationsSummary(loads: readonly LoadResult[]): string {
     `Over all ${loads.length} application loads (geometric mean), sherd has ${factor(one)} of Valkey's rate with one shard, and ${factor(five)} with five.`,
     `One shard is ${factor(meanRatioOf(loads, "oneShard", "sherd"))} times as fast as five.`,
   ].join("\n");
-}
-
-function commandsTable(commands: readonly Row<Timing>[]): string {
-  if (commands.length === 0) return "";
-  const systems = systemsOf(commands);
-  const cell = (row: Row<Timing>, system: System): string => {
-    const tookMs = medianOf(row, system, "tookMs");
-    return tookMs === undefined
-      ? failureOf(row, system)
-      : `${figure(tookMs)} / ${inMs(medianOf(row, system, "waitMs"))}`;
-  };
-  const rows = commands.map((row) => [
-    row.name,
-    ...systems.map((system) => cell(row, system)),
-    inMs(medianOf(row, "sherd", "otherShardWaitMs")),
-    widestSpreadOf(row, "tookMs"),
-  ]);
-  const sum = (system: System, field: keyof Timing): number =>
-    commands.reduce((total, row) => total + (medianOf(row, system, field) ?? Number.NaN), 0);
-  const subject = subjectOf(systems);
-  const layout = subject === "oneShard" ? " with one shard" : "";
-  const [took, wait] = (["tookMs", "waitMs"] as const).map((field) => sum(subject, field) / sum("valkey", field));
-  const summary = `Together, the commands take ${factor(took)} times as long on sherd${layout} as on Valkey, and other clients wait ${factor(wait)} times as long.`;
-  const head = ["", ...headsOf(systems), "wait in another shard", "spread"];
-  return paragraphs(table(head, rows), Number.isNaN(took) ? "" : summary, reasonsOf(commands));
-}
-
-function costsTable(costs: NonNullable<Measurements["costs"]>): string {
-  if (costs.length === 0) return "";
-  const systems = systemsOf(costs);
-  const rows = costs.map((row) => [
-    row.name,
-    ...systems.map((system) => inMs(medianOf(row, system, "cpuMs")) || failureOf(row, system)),
-  ]);
-  return paragraphs(table(["CPU time of JSON commands", ...headsOf(systems)], rows), reasonsOf(costs));
 }
 
 const gapsOf = ({ kills }: FailoverResult): number[] => kills.map(({ gapMs }) => gapMs);
@@ -165,38 +115,40 @@ function failoverTable(failovers: readonly FailoverResult[]): string {
 }
 
 /** Formats the measurements of one part. */
-export const reportOf = ({
-  loads = [],
-  commands = [],
-  costs = [],
-  failovers = [],
-  curve,
-  otherCurve,
-}: Measurements): string =>
-  paragraphs(
-    ratesTable(loads.map((load) => ({ ...load, name: labelOf(load) }))),
-    applicationsSummary(loads),
-    curveTable(curve),
-    curveTable(otherCurve, "requests, other build"),
-    costsTable(costs),
-    commandsTable(commands),
-    failoverTable(failovers),
-  );
+export const reportOf = ({ loads = [], failovers = [] }: Measurements): string =>
+  paragraphs(ratesTable(labeled(loads)), applicationsSummary(loads), failoverTable(failovers));
 
-function conditionsTable(parts: readonly [string, Part][]): string {
-  const rows = parts.map(([name, { versions, machine, seconds, loads, commands }]) => [
-    name,
-    [...Object.entries(versions).map((version) => version.join(" ")), `Node ${machine.node}`].join(", "),
-    `${machine.processors} cores (${machine.model})`,
-    loads ? `${loads[0]?.rounds.length} of ${seconds} s` : String(commands?.[0]?.rounds.length ?? ""),
-  ]);
-  return table(["part", "versions", "machine", "rounds"], rows);
+function conditionsOf(parts: readonly Part[]): string {
+  if (parts.length === 0) return "";
+  const distinct = (texts: (part: Part) => string | string[]): string => [...new Set(parts.flatMap(texts))].join(", ");
+  const rounds = distinct(({ loads, seconds }) =>
+    loads ? `in ${loads[0]?.rounds.length} rounds of ${seconds} s ` : [],
+  );
+  const products = distinct(({ versions }) => Object.entries(versions).map((version) => version.join(" ")));
+  const node = distinct(({ machine }) => `Node ${machine.node}`);
+  return `Measured ${rounds}with ${products}, ${node}, on ${distinct(({ machine }) => `${machine.processors} cores (${machine.model})`)}.`;
 }
 
 function agreement(loads: readonly LoadResult[]): string {
   const spreads = loads.flatMap((load) => spreadsOf(load, "perSecond"));
-  if (spreads.length === 0) return "";
-  return `A system's fastest and slowest rounds differ by a factor of ${factor(median(spreads))} in a typical test, and of ${factor(Math.max(...spreads))} in the noisiest one.`;
+  return `A system's rounds differ by a factor of ${factor(median(spreads))} in a typical test, and of ${factor(Math.max(...spreads))} at most.`;
+}
+
+function ratesBlock(parts: readonly Part[]): string {
+  const loads = labeled(parts.flatMap((part) => part.loads ?? []));
+  if (loads.length === 0) return "";
+  const systems = systemsOf(loads);
+  const subject = subjectOf(systems);
+  const rows = loads.map((load) => [
+    load.name,
+    ...systems.map((system) => rateOf(load, system)),
+    inMs(medianOf(load, subject, "p99Ms")),
+  ]);
+  return paragraphs(
+    table(["", ...headsOf(systems), `p99 of ${SYSTEMS[subject]}`], rows),
+    risingOf(loads),
+    `${conditionsOf(parts)}\n${agreement(loads)}`,
+  );
 }
 
 function headlineTable(loads: readonly LoadResult[]): string {
@@ -217,22 +169,17 @@ function headlines(results: Results): string {
     failover === undefined
       ? ""
       : `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(gapsOf(failover)))} (the median of ${failover.kills.length} kills).`,
-    `These figures are those of sherd ${distinct(parts.map(({ versions }) => versions["sherd"]))}. In each run, all nodes shared one machine's ${distinct(parts.map(({ machine }) => machine.processors))} cores with the load generator.`,
+    `These figures are those of ${distinct(parts.map(({ versions }) => `sherd ${versions["sherd"]}`))}. In each run, all nodes shared one machine's ${distinct(parts.map(({ machine }) => machine.processors))} cores with the load generator.`,
   );
 }
 
 /** The generated blocks of the pages, by the names in their markers. */
-export function blocksOf(results: Results, chartFile: string): Record<string, string> {
-  const parts = Object.entries(results);
-  const applications = loadsIn(results, "applications");
+export function blocksOf(results: Results): Record<string, string> {
+  const partsOf = (...names: readonly string[]): Part[] => names.flatMap((name) => results[name] ?? []);
   return {
-    ...Object.fromEntries(PUBLISHED_SECTIONS.map((section) => [section, ratesTable(loadsIn(results, section))])),
-    applications: paragraphs(applicationsSummary(applications), ratesTable(applications)),
-    overview: `![The rates as fractions of Valkey's](${chartFile})`,
-    conditions: paragraphs(conditionsTable(parts), agreement(loadsIn(results, ...PUBLISHED_SECTIONS))),
-    curve: curveTable(results["curve"]?.curve),
-    commands: commandsTable(results["commands"]?.commands ?? []),
-    failover: failoverTable(results["failover"]?.failovers ?? []),
+    applications: ratesBlock(partsOf("applications")),
+    "set-and-get": ratesBlock(partsOf("cluster", "plain")),
+    failover: paragraphs(failoverTable(results["failover"]?.failovers ?? []), conditionsOf(partsOf("failover"))),
     headlines: headlines(results),
   };
 }

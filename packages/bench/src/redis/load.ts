@@ -4,12 +4,11 @@ import { textSlot } from "@sherd/client/protocol";
 import { afterSeconds, closedLoop } from "@sherd/testkit";
 import { SeededRandom } from "sherd/core/base";
 import { ReplyCounter } from "./reply-counter.ts";
-import type { CommandTemplate, Test } from "./tests.ts";
+import type { Test } from "./tests.ts";
 
 export const HOST = "127.0.0.1";
+const KEY = "<key>";
 const DIGITS = 12;
-const SCORES = 1_000_000;
-const NEW_MEMBERS = 1e11;
 const READ_BUFFER_BYTES = 64 * 1024;
 const FILLING_CONNECTIONS = 12;
 
@@ -29,12 +28,11 @@ const TRIES_MAX = 10;
 export async function withLoad<Result>(
   port: number,
   keys: number,
-  members: number,
   use: (load: LoadGenerator) => Promise<Result>,
 ): Promise<Result> {
   for (let tries = 1; ; tries += 1) {
     try {
-      return await use(await LoadGenerator.on(port, keys, members));
+      return await use(await LoadGenerator.on(port, keys));
     } catch (error) {
       if (!(error instanceof LeaderMoved) || tries === TRIES_MAX) throw error;
       process.stderr.write(`${error.message.trim()}: retrying\n`);
@@ -49,10 +47,9 @@ interface LeaderKeys {
   readonly keys: number[];
 }
 
-/** Supplies the key and member numbers for commands. */
+/** Supplies the key numbers for commands. */
 interface Draw {
   key(): number;
-  member(): number;
   isOver(): boolean;
 }
 
@@ -75,17 +72,13 @@ const below = (end: number): number => random.below(end);
  */
 export class LoadGenerator {
   readonly #shares: readonly LeaderKeys[];
-  readonly #members: number;
 
-  private constructor(shares: readonly LeaderKeys[], members: number) {
+  private constructor(shares: readonly LeaderKeys[]) {
     this.#shares = shares;
-    this.#members = members;
   }
 
-  /**
-   * Asks the node at `port` for the slot map, and assigns the `keys` to their leaders. Each key has `members` elements.
-   */
-  static async on(port: number, keys: number, members: number): Promise<LoadGenerator> {
+  /** Asks the node at `port` for the slot map, and assigns the `keys` to their leaders. */
+  static async on(port: number, keys: number): Promise<LoadGenerator> {
     const slots = await slotsOf(port);
     const shares = new Map<number, LeaderKeys>();
     const owners: LeaderKeys[] = [];
@@ -97,31 +90,21 @@ export class LoadGenerator {
     for (let number = 0; number < keys; number += 1) {
       (owners[textSlot(textOf(number))] as LeaderKeys).keys.push(number);
     }
-    return new LoadGenerator(
-      [...shares.values()].filter((share) => share.keys.length > 0),
-      members,
-    );
+    return new LoadGenerator([...shares.values()].filter((share) => share.keys.length > 0));
   }
 
   /** Sends all commands to one port, as plain clients do. */
   static plain(port: number, keys: number): LoadGenerator {
-    return new LoadGenerator([{ port, keys: Array.from({ length: keys }, (_, number) => number) }], 1);
+    return new LoadGenerator([{ port, keys: Array.from({ length: keys }, (_, number) => number) }]);
   }
 
-  /** Writes every element of every key once. `membersAtOnce` is the number of elements per command. */
-  async fill(tests: readonly Test[], membersAtOnce: number): Promise<void> {
-    const perKey = Math.ceil(this.#members / membersAtOnce);
-    for (const test of tests) {
-      const drawn = this.#shares.map(({ keys }): Draw => {
-        let [commands, members] = [0, 0];
-        return {
-          key: () => keys[Math.floor(commands++ / perKey) % keys.length] as number,
-          member: () => members++ % this.#members,
-          isOver: () => commands >= keys.length * perKey,
-        };
-      });
-      await this.#run(test, Math.max(FILLING_CONNECTIONS, this.#shares.length), drawn);
-    }
+  /** Sends the command for every key. */
+  async fill(test: Test): Promise<void> {
+    const drawn = this.#shares.map(({ keys }): Draw => {
+      let commands = 0;
+      return { key: () => keys[commands++ % keys.length] as number, isOver: () => commands >= keys.length };
+    });
+    await this.#run(test, Math.max(FILLING_CONNECTIONS, this.#shares.length), drawn);
   }
 
   async measure(test: Test, connections: number, seconds: number): Promise<Measured> {
@@ -129,7 +112,6 @@ export class LoadGenerator {
     const drawn = this.#shares.map(
       ({ keys }): Draw => ({
         key: () => keys[below(keys.length)] as number,
-        member: () => below(this.#members),
         isOver,
       }),
     );
@@ -155,10 +137,10 @@ export class LoadGenerator {
   }
 }
 
-/** A connection that sends one pipeline of a test's commands at a time. */
+/** A connection that sends one pipeline of a test's command at a time. */
 class BatchConnection {
   readonly #test: Test;
-  readonly #batches: readonly Batch[];
+  readonly #batch: Batch;
   readonly #socket: Socket;
   readonly #replies: ReplyCounter = new ReplyCounter();
   #sent = 0;
@@ -166,9 +148,8 @@ class BatchConnection {
   #reject: (error: Error) => void = () => {};
 
   constructor(port: number, test: Test, draw: Draw) {
-    const draws = drawsOf(draw);
     this.#test = test;
-    this.#batches = test.commands.map((_, first) => new Batch(test, first, draws));
+    this.#batch = new Batch(test, draw);
     const callback = (length: number, bytes: Uint8Array): boolean => {
       this.#receive(bytes, length);
       return true;
@@ -181,12 +162,11 @@ class BatchConnection {
 
   /** Resolves when all replies to the batch have arrived. */
   sendBatch(): Promise<void> {
-    const batch = this.#batches[this.#sent % this.#batches.length] as Batch;
     this.#sent += this.#test.pipeline;
     return new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
-      this.#socket.write(batch.drawn());
+      this.#socket.write(this.#batch.drawn());
     });
   }
 
@@ -204,52 +184,30 @@ class BatchConnection {
   }
 }
 
-/** The number generator for each placeholder. */
-type Draws = Readonly<Record<string, () => number>>;
-
-/** Creates the generators for one connection. */
-function drawsOf(draw: Draw): Draws {
-  let key = 0;
-  return {
-    "<key>": () => {
-      key = draw.key();
-      return key;
-    },
-    "<same>": () => key,
-    "<member>": draw.member,
-    "<new>": () => below(NEW_MEMBERS),
-    "<score>": () => below(SCORES),
-  };
-}
-
-/** A pre-encoded pipeline of commands, with the offsets of its placeholders. */
+/** A pre-encoded pipeline of commands, with the offsets of its keys' numbers. */
 class Batch {
   readonly #bytes: Buffer;
-  readonly #placeholders: { readonly lastAt: number; readonly draw: () => number }[] = [];
+  readonly #draw: Draw;
+  readonly #lastDigitsAt: number[] = [];
 
-  /** `first` is the index of the test's command with which the batch starts. */
-  constructor({ commands, pipeline }: Test, first: number, draws: Draws) {
+  constructor({ command, pipeline }: Test, draw: Draw) {
     let text = "";
     for (let at = 0; at < pipeline; at += 1) {
-      const command = commands[(first + at) % commands.length] as CommandTemplate;
       text += `*${command.length}\r\n`;
       for (const arg of command) {
-        const [placeholder] = /<\w+>/.exec(arg) ?? [];
-        const sent = placeholder === undefined ? arg : arg.replace(placeholder, textOf(0));
+        const sent = arg.replace(KEY, textOf(0));
         text += `$${sent.length}\r\n`;
-        if (placeholder !== undefined) {
-          const lastAt = text.length + arg.indexOf(placeholder) + DIGITS - 1;
-          this.#placeholders.push({ lastAt, draw: draws[placeholder] as () => number });
-        }
+        if (arg.includes(KEY)) this.#lastDigitsAt.push(text.length + arg.indexOf(KEY) + DIGITS - 1);
         text += `${sent}\r\n`;
       }
     }
     this.#bytes = Buffer.from(text);
+    this.#draw = draw;
   }
 
-  /** Fills the placeholders with new numbers, and returns the bytes. */
+  /** Draws new keys, and returns the bytes. */
   drawn(): Buffer {
-    for (const { lastAt, draw } of this.#placeholders) writeDigits(this.#bytes, lastAt, draw());
+    for (const lastAt of this.#lastDigitsAt) writeDigits(this.#bytes, lastAt, this.#draw.key());
     return this.#bytes;
   }
 }

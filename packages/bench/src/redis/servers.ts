@@ -35,7 +35,8 @@ export class RedisServers {
   }
 
   /** Starts a cluster in which each primary has `replicas` replicas. */
-  static async cluster(flavor: Flavor, data: string, primaries = 3, replicas = 1): Promise<RedisServers> {
+  static async cluster(flavor: Flavor, data: string): Promise<RedisServers> {
+    const [primaries, replicas] = [3, 1];
     const busPorts = await freePorts(primaries * (1 + replicas));
     const options = busPorts.map((busPort) => ({ "cluster-enabled": "yes", "cluster-port": busPort }));
     // `redis-cli --cluster create` refuses fewer than three primaries.

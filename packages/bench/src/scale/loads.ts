@@ -104,7 +104,8 @@ export type LoadName =
   | "sessions"
   | "few-callers"
   | "cluster"
-  | `${"mixed" | "hot"}${"" | "-slot" | "-second"}`
+  | `mixed${"" | "-slot" | "-second"}`
+  | "hot"
   | "transactions"
   | "scripts";
 
@@ -116,8 +117,6 @@ export const LOADS: Readonly<Record<LoadName, Load>> = {
   "mixed-slot": load("2 % transactions, slot order", "slot", mixed),
   "mixed-second": load("2 % transactions, second connection", "second", mixed),
   hot: load("hot keys", "plain", hot),
-  "hot-slot": load("hot keys, slot order", "slot", hot),
-  "hot-second": load("hot keys, second connection", "second", hot),
   transactions: load(
     "only transactions, 32 callers",
     "plain",

@@ -1,9 +1,8 @@
 /**
- * Estimates the capacity of clusters of several shapes, stores the results, and generates from them the tables and the
- * chart of docs/run/performance.md. docs/run/capacity.md describes the method, and docs/inside/benchmarks.md
- * the options.
+ * Estimates the capacity of clusters of several shapes, stores the results, and generates from them a table
+ * of docs/run/performance.md. docs/inside/benchmarks.md describes the method and the options.
  *
- *   npm run bench -- scale [--only 3x1,12x4,valkey-12,check-1] [--seconds 1] [--rounds 3]
+ *   npm run bench -- scale [--only 3x1,12x4,check-1] [--seconds 1] [--rounds 3]
  *   npm run bench -- scale --out DIRECTORY [--loads sessions,mixed] ...
  *   npm run bench -- scale --render
  */
@@ -18,7 +17,7 @@ import { LOAD_NAMES, type LoadName } from "./loads.ts";
 import { capacityOf, type LoadResult, rateOf, totalOf } from "./results.ts";
 import { measureShape, type Plan, parseShape } from "./shapes.ts";
 
-const SHAPES = "3x1,3x5,6x2,12x4,12x24,valkey-3,valkey-6,valkey-12,check-1,check-2";
+const SHAPES = "3x1,3x5,6x2,12x4,check-1,check-2";
 
 const { values } = parseArgs({
   options: {
@@ -61,15 +60,15 @@ function report(name: LoadName, { samples, errors }: LoadResult): void {
 
 /** Stores each shape as soon as it is measured. */
 async function measure(): Promise<void> {
-  const own = sherdVersion();
+  const version = `sherd ${sherdVersion()}`;
   // A wrong name or a missing program is reported before anything is measured.
   const shapes = values.only.split(",").map((name) => {
     const shape = parseShape(name);
-    if (shape.kind !== "sherd") versionOf(shape.kind === "valkey" ? "redis-cli" : "taskset");
-    return { name, shape, version: shape.kind === "valkey" ? `Valkey ${versionOf("valkey-server")}` : `sherd ${own}` };
+    if (shape.kind === "check") versionOf("taskset");
+    return { name, shape };
   });
   requireBundle();
-  for (const { name, shape, version } of shapes) {
+  for (const { name, shape } of shapes) {
     process.stdout.write(`${name}\n`);
     const startedMs = performance.now();
     try {

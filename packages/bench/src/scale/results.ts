@@ -4,7 +4,7 @@ import type { LoadName } from "./loads.ts";
 
 export interface Shape {
   /** A check has unreplicated sherd nodes, and compares the estimate with a real rate. */
-  readonly kind: "sherd" | "valkey" | "check";
+  readonly kind: "sherd" | "check";
   readonly nodes: number;
   readonly shards: number;
 }

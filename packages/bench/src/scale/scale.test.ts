@@ -23,23 +23,18 @@ const shape = (name: string, busiestMs: number, more: Partial<LoadResult> = {}):
   },
 ];
 
-test("each system is compared with its own three nodes, and errors and the check are shown", () => {
+test("the pages show the estimates by cluster size, the errors and the check", () => {
   const pages = pagesOf({
     scale: Object.fromEntries([
       shape("12x4", 40, { errors: { TRYAGAIN: 3 } }),
       shape("3x1", 100),
-      shape("valkey-3", 20),
-      shape("valkey-12", 5),
       shape("check-1", 100, { confined: [sample(1_000)] }),
     ]),
   });
   const page = pages.get("docs/run/performance.md");
-  expect(page).toContain("| sessions, cluster client | 10,000 (1.0) | 25,000 (2.5) |");
-  expect(page).toContain("| Valkey: sessions, cluster client | 50,000 (1.0) | 200,000 (4.0) |");
-  expect(page).toContain("| sessions, cluster client | 500 / 7 | 500 / 7 |");
-  expect(page).toContain("| sessions, cluster client | 1 | 1,000/s | 500/s | 0.50 |");
+  expect(page).toContain("| sessions, cluster client | 10,000/s | 25,000/s |");
+  expect(pages.get("docs/inside/benchmarks.md")).toContain("| sessions, cluster client | 1 | 1,000/s | 500/s | 0.50 |");
   expect(page).toContain("3 operations failed with `TRYAGAIN`");
-  expect(pages.get("docs/run/capacity.svg")).toContain(">2.5<");
 });
 
 test("a warm-up outlasts a level estimate while V8 compiles, but not its limit", async () => {
@@ -52,6 +47,6 @@ test("a warm-up outlasts a level estimate while V8 compiles, but not its limit",
   expect([await takenWith(5), await takenWith(2)]).toEqual([4, 2]);
 });
 
-test.each(["", "12", "0x1", "3x0", "valkey-4", "check-0"])("the shape %j is refused", (name) => {
+test.each(["", "12", "0x1", "3x0", "check-0"])("the shape %j is refused", (name) => {
   expect(() => parseShape(name)).toThrow("--only takes");
 });

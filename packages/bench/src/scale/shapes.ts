@@ -1,8 +1,6 @@
 /** Starts a cluster of a given shape, and measures its loads. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { using } from "../published/servers.ts";
-import { RedisServers } from "../redis/servers.ts";
 import { withCluster } from "../with-cluster.ts";
 import { fillSessions, LOAD_NAMES, LOADS, type LoadName, type Ports } from "./loads.ts";
 import type { LoadResult, LoadResults, Sample, Shape } from "./results.ts";
@@ -15,43 +13,28 @@ export interface Plan {
   readonly loads: readonly LoadName[];
 }
 
-const REPLICAS = 3;
-/** These limits keep a run of all shapes within about a quarter of an hour. */
+/** These limits keep a run of all shapes within about ten minutes. */
 const SHAPE_WARM_UP_SAMPLES_MAX = 12;
 const LOAD_WARM_UP_SAMPLES_MAX = 6;
 /** A check must keep its nodes busy. A single application server would take turns with its node. */
 const CHECK_APPLICATIONS_PER_NODE = 4;
 const LOADS_OF: Readonly<Record<Shape["kind"], readonly LoadName[]>> = {
   sherd: LOAD_NAMES.filter((name) => name !== "scripts"),
-  valkey: ["cluster"],
   check: ["cluster", "scripts"],
 };
 
 export function parseShape(name: string): Shape {
   const [, nodes, shards] = /^([1-9]\d?)x([1-9]\d{0,2})$/.exec(name) ?? [];
   if (nodes !== undefined) return { kind: "sherd", nodes: Number(nodes), shards: Number(shards) };
-  const [, kind, digits] = /^(valkey|check)-([1-9]\d?)$/.exec(name) ?? [];
-  const count = Number(digits);
-  if (kind === "check") return { kind, nodes: count, shards: count };
-  if (kind === "valkey" && count % REPLICAS === 0) return { kind, nodes: count, shards: count / REPLICAS };
-  throw new RangeError(
-    `--only takes NODESxSHARDS, check-NODES or valkey-NODES, not "${name}". NODES is below 100, and for Valkey a multiple of ${REPLICAS}`,
-  );
+  const [, count] = /^check-([1-9]\d?)$/.exec(name) ?? [];
+  if (count !== undefined) return { kind: "check", nodes: Number(count), shards: Number(count) };
+  throw new RangeError(`--only takes NODESxSHARDS or check-NODES, not "${name}". NODES is below 100`);
 }
 
 function withTarget<Result>({ kind, nodes, shards }: Shape, use: (target: Target) => Promise<Result>): Promise<Result> {
-  if (kind !== "valkey") {
-    const applications = kind === "check" ? CHECK_APPLICATIONS_PER_NODE : 1;
-    return withCluster({ nodes, shards, ...(kind === "check" && { replicas: 1 }) }, (cluster) =>
-      use({ nodes: Array.from({ length: applications }, () => cluster.file.nodes).flat(), processIds: cluster.pids }),
-    );
-  }
-  return using(
-    (data) => RedisServers.cluster("valkey", data, shards, REPLICAS - 1),
-    (servers) => {
-      const ports = { respPort: servers.port, clusterPort: servers.port };
-      return use({ nodes: Array.from({ length: nodes }, () => ports), processIds: servers.processIds() });
-    },
+  const applications = kind === "check" ? CHECK_APPLICATIONS_PER_NODE : 1;
+  return withCluster({ nodes, shards, ...(kind === "check" && { replicas: 1 }) }, (cluster) =>
+    use({ nodes: Array.from({ length: applications }, () => cluster.file.nodes).flat(), processIds: cluster.pids }),
   );
 }
 
@@ -93,9 +76,9 @@ export const measureShape = (
   withTarget(shape, async (target) => {
     await fillSessions(target.nodes[0] as Ports);
     // Each new kind of load makes V8 compile parts of a node again, so all kinds run before any is measured.
-    const kinds: readonly LoadName[] = shape.kind === "sherd" ? ["hot-second", "sessions"] : LOADS_OF[shape.kind];
+    const kinds: readonly LoadName[] = shape.kind === "sherd" ? ["hot", "sessions"] : LOADS_OF[shape.kind];
     const seconds = plan.seconds * Math.max(1, shape.nodes / 4);
-    for (const name of shape.kind === "valkey" ? [] : kinds) {
+    for (const name of kinds) {
       await underLoad(target, LOADS[name], (sample) => warmUp(() => sample(seconds), SHAPE_WARM_UP_SAMPLES_MAX));
     }
     const results: LoadResults = {};

@@ -29,9 +29,6 @@ export interface Standby {
   readonly source: RespConnection;
   readonly target: RespConnection;
   readonly followerPid: number;
-  readonly targetPids: readonly number[];
-  /** The time from the follower's start until it had caught up. */
-  readonly loadSeconds: number;
   /** Waits for a moment, and throws if the archiver or the follower has ended. */
   pause(): Promise<void>;
   /** Waits until a new write has reached the target. */
@@ -40,10 +37,10 @@ export interface Standby {
 }
 
 /** Starts an archiver, a target of the source's shape and a follower, and calls `use` once the target is current. */
-export function withStandby(from: ProcessCluster, use: (standby: Standby) => Promise<void>): Promise<void> {
+export function withStandby<Result>(from: ProcessCluster, use: (standby: Standby) => Promise<Result>): Promise<Result> {
   return Archiver.during(from, (archiver) =>
     withCluster({ nodes: from.names.length, shards: from.file.shards }, async (to) => {
-      const [source, target, startMs] = [await connect(from), await connect(to), performance.now()];
+      const [source, target] = [await connect(from), await connect(to)];
       const restore = ["restore", archiver.destination, "--url", urlOf(to)];
       const follower = new SherdProcess([...restore, "--follow"]);
       const pause = async (): Promise<void> => {
@@ -62,17 +59,7 @@ export function withStandby(from: ProcessCluster, use: (standby: Standby) => Pro
       };
       try {
         await caughtUp();
-        const loadSeconds = (performance.now() - startMs) / 1_000;
-        await use({
-          source,
-          target,
-          followerPid: follower.pid,
-          targetPids: to.pids,
-          loadSeconds,
-          pause,
-          caughtUp,
-          promote,
-        });
+        return await use({ source, target, followerPid: follower.pid, pause, caughtUp, promote });
       } finally {
         for (const connection of [source, target]) connection.destroy();
         await follower.signal("SIGTERM");

@@ -1,35 +1,24 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import { cpuSecondsOf, freePorts, memoryMib } from "@sherd/testkit";
+import { cpuSecondsOf, freePorts } from "@sherd/testkit";
 
 const SAMPLE_MS = 20;
-const CLOCK_TICKS_PER_SECOND = 100;
 
-export interface Cost {
+interface Cost {
   readonly seconds: number;
   readonly cpuSeconds: number;
-  readonly peakMib: number;
 }
 
 const costOf = (pid: number, startedMs: number): Cost => ({
   seconds: (performance.now() - startedMs) / 1_000,
   cpuSeconds: cpuSecondsOf([pid]),
-  peakMib: memoryMib(pid, "VmHWM"),
 });
 
-/** The CPU time of the children that these processes have waited for. */
-export const cpuSecondsOfChildren = (pids: readonly number[]): number =>
-  pids.reduce((sum, pid) => {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-    return sum + (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_SECOND;
-  }, 0);
-
-/** Runs a program to its end. Its CPU time and memory are those of the last sample, at most SAMPLE_MS earlier. */
+/** Runs a program to its end. Its CPU time is that of the last sample, at most SAMPLE_MS earlier. */
 export async function measureProgram(program: string, args: readonly string[]): Promise<Cost> {
   const startedMs = performance.now();
   const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"] });
-  let [cost, errors]: [Cost, string] = [{ seconds: 0, cpuSeconds: 0, peakMib: 0 }, ""];
+  let [cost, errors]: [Cost, string] = [{ seconds: 0, cpuSeconds: 0 }, ""];
   child.stderr.on("data", (bytes: Buffer) => (errors += bytes.toString()));
   const sampler = setInterval(() => {
     try {
@@ -43,8 +32,7 @@ export async function measureProgram(program: string, args: readonly string[]): 
   return { ...cost, seconds: (performance.now() - startedMs) / 1_000 };
 }
 
-export interface Redis {
-  readonly pid: number;
+interface Redis {
   readonly port: number;
   /** Includes loading the directory's dump.rdb, if it has one. */
   readonly start: Cost;
@@ -52,7 +40,7 @@ export interface Redis {
 
 export async function withRedis(directory: string, use: (redis: Redis) => Promise<void>): Promise<void> {
   const [port] = (await freePorts(1)) as [number];
-  const options = ["--port", String(port), "--bind", "127.0.0.1", "--save", "", "--repl-diskless-sync-delay", "0"];
+  const options = ["--port", String(port), "--bind", "127.0.0.1", "--save", ""];
   const startedMs = performance.now();
   const server = spawn("redis-server", options, { cwd: directory, stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(server, "close");
@@ -62,7 +50,7 @@ export async function withRedis(directory: string, use: (redis: Redis) => Promis
       server.stdout.on("data", (bytes: Buffer) => /ready to accept/i.test((log += bytes.toString())) && resolve()),
     );
     await Promise.race([ready, closed.then(() => Promise.reject(new Error(`redis-server has ended:\n${log}`)))]);
-    await use({ pid: server.pid as number, port, start: costOf(server.pid as number, startedMs) });
+    await use({ port, start: costOf(server.pid as number, startedMs) });
   } finally {
     server.kill();
     await closed;
