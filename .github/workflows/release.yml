@@ -1,3 +1,4 @@
+# npm trusts this workflow by the name of its file (CONTRIBUTING.md).
 name: Release
 on:
   push:
@@ -33,11 +34,35 @@ jobs:
           name: release
           path: ${{ runner.temp }}/release
           overwrite: true
-  ci:
+  # This job finds out before the hours of tests whether npm trusts the workflow.
+  check-npm:
     needs: pack
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - if: ${{ github.event.repository.private }}
+        run: |
+          echo "npm accepts provenance only from a public repository." >&2
+          exit 1
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ needs.pack.outputs.node }}
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+          path: ${{ runner.temp }}/release
+      - run: bash .ci/publish-release --check "$RUNNER_TEMP/release"
+  ci:
+    needs: check-npm
     uses: ./.github/workflows/ci.yml
   soak:
-    needs: pack
+    needs: [pack, check-npm]
     strategy:
       fail-fast: false
       matrix:
@@ -62,8 +87,8 @@ jobs:
           overwrite: true
   # Only all parts together show whether every task has run and every coverage probe was reached.
   verdict:
-    needs: [pack, soak]
-    if: ${{ !cancelled() && needs.pack.result == 'success' }}
+    needs: [pack, check-npm, soak]
+    if: ${{ !cancelled() && needs.check-npm.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
@@ -86,15 +111,15 @@ jobs:
     permissions:
       contents: write
       packages: write
-      id-token: write # npm signs the provenance with this token.
+      id-token: write # npm accepts this token in place of a login, and signs the provenance with it.
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      # `registry-url` is left out, because its placeholder for a token would turn a refused login into a misleading 404.
       - uses: actions/setup-node@v5
         with:
           node-version: ${{ needs.pack.outputs.node }}
-          registry-url: https://registry.npmjs.org
       - uses: actions/download-artifact@v5
         with:
           name: release
@@ -106,4 +131,3 @@ jobs:
         env:
           MODE: ${{ github.event_name == 'push' && '--publish' || '--dry-run' }}
           GH_TOKEN: ${{ github.token }}
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
