@@ -25,11 +25,11 @@ function readmeProgram(): string {
  * Installs the npm package `source` in a temporary directory and runs the example programs there. Returns a reason to
  * skip the test if npm cannot reach a registry.
  */
-export async function installAndUse(source: string, ...flags: string[]): Promise<string | undefined> {
+export async function installAndUse(source: string, flags: string[], npm = "npm"): Promise<string | undefined> {
   const cwd = newDirectory();
   writeFileSync(join(cwd, "package.json"), '{ "private": true }');
   const quiet = ["--no-audit", "--no-fund", "--prefer-offline"];
-  const installed = await run("npm", ["install", ...quiet, ...flags, source], { cwd, timeoutMs: INSTALL_MS });
+  const installed = await run(npm, ["install", ...quiet, ...flags, source], { cwd, timeoutMs: INSTALL_MS });
   if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) return "not run: npm reaches no registry here";
   expect(installed, installed.output).toMatchObject({ code: 0 });
   expect(bytesIn(join(cwd, "node_modules"))).toBeLessThan(INSTALLED_BYTES_MAX);

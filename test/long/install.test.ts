@@ -36,7 +36,7 @@ async function pack(folder: string): Promise<string> {
 }
 
 test("from a tarball, no package's scripts are needed", TIMEOUT, async ({ skip }) => {
-  const why = await installAndUse(await pack("."), "--ignore-scripts");
+  const why = await installAndUse(await pack("."), ["--ignore-scripts"]);
   if (why !== undefined) skip(why);
 });
 
