@@ -1,4 +1,4 @@
-/** The frameworks in docs/use/frameworks.md work (needs PyPI and npm). */
+/** The frameworks in docs/use/frameworks.md work with the preset (needs PyPI and npm). */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ function directory(): string {
 }
 
 async function place(): Promise<{ host: string; respPort: string; clusterPort: string }> {
-  const { file } = await TestCluster.start();
+  const { file } = await TestCluster.start({ shards: 5, preset: "redis" });
   const [node] = file.nodes;
   if (node === undefined) throw new Error("three nodes were asked for");
   return { host: node.host, respPort: `${node.respPort}`, clusterPort: `${node.clusterPort}` };

@@ -1,6 +1,6 @@
 /**
  * Libraries for locks, rate limits, caches, queues and search, and the JSON and Bloom APIs of four clients, work
- * unchanged on five shards (needs npm, PyPI, Go, Maven, and Debian's `ruby-sidekiq`, `php-redis` and
+ * unchanged with the preset (needs npm, PyPI, Go, Maven, and Debian's `ruby-sidekiq`, `php-redis` and
  * `php-laravel-framework`).
  * `SHERD_TEST_ORDERED_PIPELINES=slot` runs them in that mode.
  *
@@ -37,7 +37,7 @@ interface Place {
 }
 
 async function place(shards: number, nodes = 3): Promise<Place> {
-  const { file } = await TestCluster.start({ shards, nodes });
+  const { file } = await TestCluster.start({ shards, nodes, preset: "redis" });
   const [node] = file.nodes;
   if (node === undefined) throw new Error("the cluster has no node");
   const order = env["SHERD_TEST_ORDERED_PIPELINES"];
@@ -85,7 +85,7 @@ test("valkey-glide: the standalone and the cluster client", TIMEOUT, async ({ sk
   }
 });
 
-test("aedes-persistence-redis loses no large message with the preset", TIMEOUT, async ({ skip }) => {
+test("aedes-persistence-redis loses no large message", TIMEOUT, async ({ skip }) => {
   const program = join(await installedCopyOf(here("aedes"), skip), "queue.mjs");
   const { file, firstNode } = await TestCluster.start({ shards: SHARDS, preset: "redis" });
   expectAllOk(await run(execPath, [program, firstNode.host, ...file.nodes.map(({ respPort }) => `${respPort}`)]), 1);
