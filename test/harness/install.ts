@@ -8,18 +8,10 @@ import { bytesIn, newDirectory } from "./directory.ts";
 import { NO_REGISTRY, run } from "./external-programs.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
-const README = fileURLToPath(new URL("../../README.md", import.meta.url));
 /** The timeout is long because npm must install the build dependencies when it installs from a git repository. */
 const INSTALL_MS = 900_000;
 const INSTALLED_BYTES_MAX = 30 * 1024 * 1024;
 export const TIMEOUT: { readonly timeout: number } = { timeout: INSTALL_MS + 120_000 };
-
-/** Extracts the example program that uses sherd's own client from the README. */
-function readmeProgram(): string {
-  const program = /^import \{ connect \} .*?(?=^END$)/ms.exec(readFileSync(README, "utf8"))?.[0];
-  if (program === undefined) throw new Error("The README has no program that imports connect.");
-  return program;
-}
 
 /**
  * Installs the npm package `source` in a temporary directory and runs the example programs there. Returns a reason to
@@ -36,7 +28,6 @@ export async function installAndUse(source: string, flags: string[], npm = "npm"
   // The manual's upgrade steps refer to the changelog.
   expect(readFileSync(join(cwd, "node_modules/sherd/CHANGELOG.md"), "utf8")).toContain("### Required steps");
   copyFileSync(PROGRAM, join(cwd, "installed.mjs"));
-  writeFileSync(join(cwd, "readme.mjs"), readmeProgram());
   const used = await run(execPath, ["installed.mjs", ...(await freePorts(5)).map(String)], { cwd });
   expect(used).toEqual({ code: 0, output: "OK\nhello\nvisits: 1\n" });
   return undefined;

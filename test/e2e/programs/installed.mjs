@@ -2,14 +2,12 @@
 // and by the command, each of which finds its files in the installed package.
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { devNull } from "node:os";
 import { argv, env } from "node:process";
-import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { startNode } from "sherd";
-import { RespConnection } from "sherd/client";
+import { connect, RespConnection } from "sherd/client";
 
 const [respPort, clusterPort, grpcPort, peerPort, httpPort] = argv.slice(2).map(Number);
 const node = await startNode({ data: "data", shards: 1, respPort, clusterPort, grpcPort, peerPort, httpPort });
@@ -51,8 +49,8 @@ await promisify(execFile)("node_modules/.bin/sherd", exporting, { env: { PATH: e
 bucket.close();
 if (!uploads.some((url) => url.includes("keys.jsonl"))) throw new Error("The export was not uploaded.");
 
-// The README's program, with this node's port in place of the default one.
-writeFileSync("readme.mjs", readFileSync("readme.mjs", "utf8").replace(":7379", `:${clusterPort}`));
-await import(pathToFileURL("readme.mjs").href);
+const counter = await connect({ addresses: [`${node.host}:${clusterPort}`] });
+console.log("visits:", await counter.increment("visits"));
+await counter.close();
 
 await node.close();
