@@ -16,7 +16,7 @@ class Client {
   readonly #replies: string[] = [];
   readonly #connection: ClientConnection;
 
-  constructor(scenario = new Scenario(8n, undefined, {}, 0, undefined, { evictionSampleKeys: 50 }, 3)) {
+  constructor(scenario = new Scenario(8n, { sizes: { evictionSampleKeys: 50 }, shards: 3 })) {
     const { world, cluster } = scenario;
     this.scenario = scenario;
     this.#connection = ClientConnection.open(world, world.random.stream("clients"), cluster.hosts[0]!, false, {

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { shown } from "../../server/src/core/execution/commands/testing/rows.ts";
 import { patched } from "./bugs/cross-shard-bugs.ts";
 import type { ClusterOptions } from "./cluster.ts";
+import { reliableNetwork } from "./network/index.ts";
 import type { Sabotage, SimHost } from "./node/index.ts";
 import { NO_CHECKS } from "./node/watcher.ts";
 import { ask } from "./testing/ask.ts";
@@ -41,11 +42,14 @@ class ColdShard extends Scenario {
   constructor(options: Partial<ClusterOptions> = {}, shards = 1) {
     slowDisk();
     const limits = { store: { cacheBytesMax: 0, blockWords: 4 * KIB }, admission: ADMISSION_LIMITS };
-    super(1n, undefined, { segmentBytes: 4_096 * KIB }, 0, undefined, limits, shards, () => ({
+    super(1n, {
+      log: { segmentBytes: 4_096 * KIB },
+      sizes: limits,
+      shards,
       watch: () => ({ ...NO_CHECKS }),
       engineMs: [2, 2],
       ...options,
-    }));
+    });
     for (let from = 0; from < FIELDS; from += 200)
       ask(this, 0, ["hset", "{b}", ...upTo(200).flatMap((at) => [`${from + at}`.padEnd(400, "x"), "0"])]);
     this.flush();
@@ -88,7 +92,7 @@ function quietWaitMs(shard: ColdShard, start: (shard: ColdShard) => void, comman
   const quiet = shard.pipeline(shard.leader(), 1, () => command, 20);
   shard.runFor(3_000);
   const count = quiet.length;
-  shard.waitUntil("the reply to the command in flight", () => quiet.length > count, 20_000);
+  shard.waitUntil("the reply to the command in flight", () => quiet.length > count, { msMax: 20_000 });
   return longestOf(quiet);
 }
 
@@ -147,8 +151,7 @@ test("forwarded writes that wait for the budget keep their order, and stay on th
 test("distant nodes keep their rate", () => {
   withoutLookAhead();
   const completed = (): number => {
-    const quiet = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
-    const shard = new ColdShard({ network: { latencyMs: [40, 41], ...quiet } });
+    const shard = new ColdShard({ network: reliableNetwork(40, 41) });
     const replies = shard.pipeline(shard.others(shard.leader())[0]!, 500, coldWrite);
     shard.runFor(6_000);
     return replies.length;

@@ -28,13 +28,15 @@ test("a deposed leader that substitutes its follower's heartbeat responses does 
 test("an idle shard stays quiescent while clients cache, and a busy follower empties no cache", () => {
   let raftMessages = 0;
   const scenario = new Scenario(1n, {
-    links: (links) =>
-      replaceMethods(links, {
-        send(to, message, ...options) {
-          if (message[0] === MessageTag.raft) raftMessages += 1;
-          links.send(to, message, ...options);
-        },
-      }),
+    sabotage: {
+      links: (links) =>
+        replaceMethods(links, {
+          send(to, message, ...options) {
+            if (message[0] === MessageTag.raft) raftMessages += 1;
+            links.send(to, message, ...options);
+          },
+        }),
+    },
   });
   const leader = scenario.leader();
   const told = cacheOn(scenario, [leader, ...scenario.others(leader)]);
@@ -48,7 +50,9 @@ test("an idle shard stays quiescent while clients cache, and a busy follower emp
     beginLongCommand(follower);
     const { backgroundRounds } = leader.node!.replicaOf(scenario.group)!;
     const { lastBegunMs } = backgroundRounds;
-    scenario.waitUntil("the other follower confirms", () => backgroundRounds.currentAsOfMs > lastBegunMs, 1_000);
+    scenario.waitUntil("the other follower confirms", () => backgroundRounds.currentAsOfMs > lastBegunMs, {
+      msMax: 1_000,
+    });
     scenario.runFor(2 * FEED_SILENCE_MS);
     follower.process?.resume();
     scenario.runFor(8_000);
@@ -57,7 +61,7 @@ test("an idle shard stays quiescent while clients cache, and a busy follower emp
 });
 
 test("a leader that cannot apply a committed write stops vouching for that shard only", () => {
-  const scenario = new Scenario(1n, undefined, {}, 0, undefined, {}, 4);
+  const scenario = new Scenario(1n, { shards: 4 });
   const leader = scenario.leader();
   const node = leader.node!;
   const shards = node.map.shards.filter(({ group }) => node.replicaOf(group)?.leads);

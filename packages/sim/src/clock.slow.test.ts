@@ -52,7 +52,7 @@ test("a node that cannot learn the time says so, and leaves the leadership to on
   scenario.waitUntil("it reports the clocks", () => problemsOf(wrong).includes("time-unknown"));
   scenario.runFor(3_000);
   scenario.transferLeader(wrong);
-  scenario.waitUntil("it gives the leadership back", () => scenario.leaders()[0] === right, 1_000);
+  scenario.waitUntil("it gives the leadership back", () => scenario.leaders()[0] === right, { msMax: 1_000 });
   absent.start();
   scenario.waitUntil("it knows that its own clock is wrong", () => problemsOf(wrong).join() === "clock-off");
 });

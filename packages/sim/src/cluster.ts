@@ -60,11 +60,11 @@ export interface ClusterOptions {
   readonly diskWriteMs: readonly [number, number];
   readonly diskReadMs?: readonly [number, number] | undefined;
   /** Defaults to the in-memory engine. */
-  readonly engine?: EngineKind;
+  readonly engine?: EngineKind | undefined;
   readonly engineMs: readonly [number, number];
   /** The format level markers of new data directories. Defaults to those of the current release. */
-  readonly newDirectoryLevels?: RecordedLevels;
-  readonly sabotage: Sabotage | undefined;
+  readonly newDirectoryLevels?: RecordedLevels | undefined;
+  readonly sabotage?: Sabotage | undefined;
 }
 
 /** The hosts of one simulated cluster and the checker that compares their replicas. The hosts are off until `start`. */

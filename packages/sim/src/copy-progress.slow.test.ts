@@ -3,13 +3,13 @@ import { groupId, latin1Bytes, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { Cluster } from "./cluster.ts";
+import { reliableNetwork } from "./network/index.ts";
 import type { SimHost } from "./node/index.ts";
 import { World } from "./world/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GROUP = groupId(1);
-const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 const SMALL = { keys: 100, valueBytes: 4 * KIB, chunkBytes: 8 * KIB, latencyMs: 1, rate: 16 * KIB };
 
 /** A cluster in which one node has just begun to receive a copy. */
@@ -23,14 +23,13 @@ class Copying {
     this.cluster = new Cluster(this.world, {
       nodes,
       shards: 1,
-      network: { latencyMs: [latencyMs, latencyMs], ...QUIET },
+      network: reliableNetwork(latencyMs, latencyMs),
       sizes: {
         log: { directory: "log", segmentBytes, frameBytesMax: segmentBytes / 2, retainedBytesMax: 2 * segmentBytes },
         store: { cacheBytesMax: 16 * MIB, snapshotChunkBytes: chunkBytes },
       },
       diskWriteMs: [0.1, 1],
       engineMs: [0.5, 2],
-      sabotage: undefined,
     });
     this.cluster.start();
     this.pass(5_000);
@@ -59,11 +58,11 @@ class Copying {
   }
 
   pass(ms: number): void {
-    this.world.run(this.world.nowMs + ms);
+    this.world.runFor(ms);
   }
 
   until(holds: () => boolean): void {
-    this.world.run(this.world.nowMs + 30_000, holds);
+    this.world.runFor(30_000, holds);
     expect(holds()).toBe(true);
   }
 

@@ -9,7 +9,7 @@ import { Scenario } from "./testing/scenario.ts";
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 
 /** A cluster whose upgrade is not finished, so that it rebuilds no replica. */
-const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, undefined, {}, 0, LEVEL_1_DIRECTORY);
+const beforeUpgrade = (seed: bigint): Scenario => new Scenario(seed, { newDirectoryLevels: LEVEL_1_DIRECTORY });
 
 /** Writes each key twice, so that the engine also holds an older value. */
 function writeKeysTwice(scenario: Scenario): void {
@@ -195,7 +195,7 @@ const resumesEarly: Sabotage = {
 };
 
 test("old values would reappear if a compaction continued before the corrupt rows are discarded", () => {
-  const scenario = new Scenario(13n, resumesEarly);
+  const scenario = new Scenario(13n, { sabotage: resumesEarly });
   writeKeysTwice(scenario);
   // A new process has nothing in memory, and reads what the engine has.
   const [host] = scenario.others(scenario.leader()) as [SimHost, SimHost];

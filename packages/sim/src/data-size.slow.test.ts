@@ -12,7 +12,7 @@ const LIBRARY = `#!lua name=adding
   redis.register_function{function_name='force', callback=function(KEYS) ${ADD} end, flags={'allow-oom'}}`;
 
 const start = (shards: number, levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
-  new Scenario(108n, undefined, {}, 0, levels, {}, shards);
+  new Scenario(108n, { newDirectoryLevels: levels, shards });
 const sizesOf = ({ cluster }: Scenario) => cluster.hosts.map(({ node }) => node!.components.dataSize);
 
 function restart(scenario: Scenario): void {
@@ -94,7 +94,7 @@ test("slots that move count once, and move even above the ceiling", () => {
     const { shards, reshard } = scenario.cluster.hosts[0]!.node!.map;
     return shards.length === 3 && reshard === undefined;
   };
-  scenario.waitUntil("the slots have moved", hasMoved, 60_000);
+  scenario.waitUntil("the slots have moved", hasMoved, { msMax: 60_000 });
   expect([...seen]).toEqual([100_000]);
 });
 

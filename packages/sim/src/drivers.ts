@@ -13,7 +13,7 @@ import { OLD_COPY, playOldCopy } from "./old-copy.ts";
 import { POOR_LINKS, playPoorLinks } from "./poor-links/index.ts";
 import { PRESET, playPreset } from "./preset.ts";
 import { playResends, RESENDS } from "./resends/index.ts";
-import type { RunOptions } from "./run-options.ts";
+import type { DriverOptions } from "./run-options.ts";
 import { playScriptChurn, SCRIPT_CHURN } from "./script-churn.ts";
 import { playStandbyExpiry, STANDBY_EXPIRY } from "./standby-expiry/index.ts";
 import { playThrowingRequests, THROWING_REQUESTS } from "./throwing-requests.ts";
@@ -21,7 +21,7 @@ import type { World } from "./world/index.ts";
 import { playWrongClocks, WRONG_CLOCKS } from "./wrong-clocks/index.ts";
 
 /** Returns the number of operations. Throws a `Violation` if an invariant is broken. */
-type Driver = (world: World, options: RunOptions & { readonly nodes: number; readonly shards: number }) => number;
+type Driver = (world: World, options: DriverOptions) => number;
 
 /**
  * The profiles that have their own clients and faults. Each stages exact situations, to check a bound or a verdict that

@@ -46,7 +46,9 @@ function movesOfLeaders(scenario: ZoneScenario): number {
 }
 
 const awaitLeadersIn = (scenario: ZoneScenario, zone: number): void =>
-  scenario.waitUntil(`all leaders in zone ${zone}`, () => scenario.leaderZones.every((at) => at === zone), 3_000);
+  scenario.waitUntil(`all leaders in zone ${zone}`, () => scenario.leaderZones.every((at) => at === zone), {
+    msMax: 3_000,
+  });
 
 describe("leaders of shards with cross-shard requests", () => {
   test("gather at the coordinator if two other nodes share the clients, and stay until the load ends", () => {

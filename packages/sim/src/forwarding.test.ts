@@ -64,17 +64,19 @@ const UNKNOWN_OPCODE = 0x7abc;
 test("a leader that does not know a forwarded command says so at once; the session goes on", () => {
   let rewrite = false;
   const scenario = new Scenario(13n, {
-    links: (links) =>
-      replaceMethods(links, {
-        send(to: NodeId, message: Uint8Array) {
-          const view = new DataView(message.buffer, message.byteOffset);
-          // The message that opens the session stays unchanged.
-          if (rewrite && message[0] === FORWARD && view.getUint16(OPCODE_AT, true) < 0xff00) {
-            view.setUint16(OPCODE_AT, UNKNOWN_OPCODE, true);
-          }
-          links.send(to, message);
-        },
-      }),
+    sabotage: {
+      links: (links) =>
+        replaceMethods(links, {
+          send(to: NodeId, message: Uint8Array) {
+            const view = new DataView(message.buffer, message.byteOffset);
+            // The message that opens the session stays unchanged.
+            if (rewrite && message[0] === FORWARD && view.getUint16(OPCODE_AT, true) < 0xff00) {
+              view.setUint16(OPCODE_AT, UNKNOWN_OPCODE, true);
+            }
+            links.send(to, message);
+          },
+        }),
+    },
   });
   const [other] = scenario.others(scenario.leader()) as [SimHost];
   rewrite = true;
@@ -91,14 +93,16 @@ test("a leader that does not know a forwarded command says so at once; the sessi
 test("a duplicate of a forwarded write has no effect, even long after its reply was acknowledged", () => {
   const sent: { readonly send: () => void; readonly bytes: Uint8Array }[] = [];
   const scenario = new Scenario(14n, {
-    links: (links) =>
-      replaceMethods(links, {
-        send(to: NodeId, message: Uint8Array) {
-          const bytes = message.slice();
-          if (bytes[0] === FORWARD) sent.push({ send: () => links.send(to, bytes.slice()), bytes });
-          links.send(to, message);
-        },
-      }),
+    sabotage: {
+      links: (links) =>
+        replaceMethods(links, {
+          send(to: NodeId, message: Uint8Array) {
+            const bytes = message.slice();
+            if (bytes[0] === FORWARD) sent.push({ send: () => links.send(to, bytes.slice()), bytes });
+            links.send(to, message);
+          },
+        }),
+    },
   });
   const [other] = scenario.others(scenario.leader()) as [SimHost];
   const counted = (): unknown => {

@@ -13,7 +13,7 @@ const LIBRARY = `#!lua name=locks
   redis.register_function('replace', function(KEYS) ${REPLACE} end)`;
 
 const start = (shards: number, levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
-  new Scenario(8n, undefined, {}, 0, levels, {}, shards);
+  new Scenario(8n, { newDirectoryLevels: levels, shards });
 
 function setFreeBytes(scenario: Scenario, bytes: number): void {
   for (const { disk } of scenario.cluster.hosts) disk.capacityBytes = disk.usedBytes() + bytes;

@@ -1,27 +1,22 @@
 import { setReplicaCount } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import { expect, test } from "vitest";
-import { Cluster } from "./cluster.ts";
+import { Harness } from "./harness.ts";
+import { reliableNetwork } from "./network/index.ts";
 import { World } from "./world/index.ts";
-
-const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
 // A leader's quorum check and its report have the same period, so one in ten idle groups always reports right after the check.
 test.each([1n, 2n])("all idle groups gain their replicas (seed %s)", (seed) => {
   const world = new World(seed);
-  const cluster = new Cluster(world, {
+  const { cluster } = new Harness(world, {
     nodes: 5,
     copies: 3,
     shards: 6,
-    network: { latencyMs: [30, 30], ...QUIET },
-    sizes: {
-      log: { directory: "log", segmentBytes: 2 ** 18, frameBytesMax: 2 ** 17 },
-      store: { cacheBytesMax: 2 ** 20 },
-    },
+    network: reliableNetwork(30, 30),
+    log: { segmentBytes: 2 ** 18, frameBytesMax: 2 ** 17 },
     diskWriteMs: [0.1, 1],
     engineMs: [0.5, 2],
     comparison: COMPARISON_LIMITS,
-    sabotage: undefined,
   });
   cluster.start();
   world.run(10_000);

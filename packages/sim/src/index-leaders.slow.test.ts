@@ -18,7 +18,7 @@ class Indexed extends Scenario {
   readonly third: SimHost;
 
   constructor(spares = 0) {
-    super(1n, undefined, {}, spares);
+    super(1n, { spares });
     ask(this, 0, ...Array.from({ length: KEYS }, (_, at) => `HSET d:${at} t x`));
     this.preferred = this.leader();
     [this.second, this.third] = this.others(this.preferred) as [SimHost, SimHost];
@@ -59,13 +59,13 @@ class Indexed extends Scenario {
   }
 
   awaitLeader(host: SimHost, msMax = 5_000): void {
-    this.waitUntil(`${host.name} leads`, () => this.leaders().includes(host), msMax);
+    this.waitUntil(`${host.name} leads`, () => this.leaders().includes(host), { msMax });
   }
 
   /** Returns the hosts that have led in this time. */
   leadersDuring(ms: number): string[] {
     const names = new Set<string>();
-    this.world.run(this.world.nowMs + ms, () => {
+    this.world.runFor(ms, () => {
       for (const { name } of this.leaders()) names.add(name);
       return false;
     });
@@ -85,7 +85,7 @@ class Indexed extends Scenario {
     this.changeMembers(at, (draft) => drainNode(draft, old.name, "removed"));
   }
 
-  hosts(host: SimHost): boolean {
+  hasReplica(host: SimHost): boolean {
     return host.node?.replicaOf(this.group) !== undefined;
   }
 }
@@ -158,7 +158,7 @@ test.each(["shutdown", "slow disk"])("a %s does not wait for indexes", (cause) =
   const { node, process } = run.preferred;
   if (cause === "shutdown") process!.run(() => void node!.beginShutdown());
   else node!.components.eligibility.diskWasSlow(node!.nowMs);
-  run.waitUntil("a new leader", () => run.leaders().some((host) => host !== run.preferred), 3_000);
+  run.waitUntil("a new leader", () => run.leaders().some((host) => host !== run.preferred), { msMax: 3_000 });
   expect(run.leadersDuring(5_000)).not.toContain(run.preferred.name);
 });
 
@@ -191,13 +191,13 @@ test.each(["is built", "fails"])("a second old replica leaves only when a new on
   const [first, second] = run.cluster.spares as [SimHost, SimHost];
   run.create();
   run.replace(run.third, first);
-  run.waitUntil("the first move", () => !run.hosts(run.third), 30_000);
+  run.waitUntil("the first move", () => !run.hasReplica(run.third), { msMax: 30_000 });
   expect(problemsOf(first)).toContain("index-rebuilding");
   run.replace(run.preferred, second);
   run.runFor(2 * LONG_MS);
-  expect([run.hosts(run.preferred), run.hosts(second)]).toEqual([true, true]);
+  expect([run.hasReplica(run.preferred), run.hasReplica(second)]).toEqual([true, true]);
   if (outcome === "is built") run.release(second);
   else for (const host of [first, second]) run.fail(host);
-  run.waitUntil("the second move", () => !run.hosts(run.preferred), 30_000);
+  run.waitUntil("the second move", () => !run.hasReplica(run.preferred), { msMax: 30_000 });
   expect(run.leaders()).not.toContain(first);
 });

@@ -29,7 +29,7 @@ function ask(to: SimHost, name: string, ...more: Uint8Array[]): Answer {
 }
 
 function begin(seed: bigint): { scenario: Scenario; leader: SimHost; other: SimHost; probes: string[] } {
-  const scenario = new Scenario(seed, undefined, {}, 0, undefined, { replies: LIMITS });
+  const scenario = new Scenario(seed, { sizes: { replies: LIMITS } });
   const leader = scenario.leader();
   const [other] = scenario.others(leader) as [SimHost];
   const written = ask(other, "set", VALUE);

@@ -1,7 +1,7 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { groupId } from "sherd/core/base";
 import { OK, type Reply } from "sherd/core/execution/commands";
-import { admitNode, drainNode, emptyMap, NEW_DIRECTORY, replaceNode } from "sherd/core/replication/cluster";
+import { admitNode, drainNode, emptyMap, replaceNode } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
@@ -13,7 +13,7 @@ const KEYS = Array.from({ length: 60 }, (_, at) => `key${at}`).sort();
 /** A cluster with a client that opens a new connection for every command, as a pool may. */
 class Listings extends Scenario {
   constructor({ shards = 1, copies = 3, spares = 0 } = {}) {
-    super(1n, undefined, {}, spares, NEW_DIRECTORY, {}, shards, () => ({ copies }));
+    super(1n, { spares, shards, copies });
   }
 
   ask(host: SimHost, command: string, redirect = true): Reply {
@@ -116,7 +116,7 @@ test("a drained node lists the shard that it has led, also after a power failure
   const drained = scenario.leader();
   scenario.addSpare(drained);
   scenario.changeMembers(drained, (draft) => drainNode(draft, drained.name, "drained"));
-  scenario.waitUntil("the drain", () => drained.node?.replicaOf(scenario.group) === undefined, 60_000);
+  scenario.waitUntil("the drain", () => drained.node?.replicaOf(scenario.group) === undefined, { msMax: 60_000 });
   scenario.losePower(drained);
   expect(scenario.scan(drained)).toEqual(KEYS);
 });

@@ -51,7 +51,7 @@ function isFullyReplicated(hosts: readonly SimHost[], copies: number): boolean {
 const namesAt = ({ node }: SimHost): string[] => [...(node?.map.nodes.values() ?? [])].map(({ name }) => name).sort();
 
 test("a node whose disk is lost is replaced by a new one under its name, with all that was acknowledged", () => {
-  const scenario = new Scenario(31n, undefined, {}, 1);
+  const scenario = new Scenario(31n, { spares: 1 });
   const [first, lost, third] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
   const [spare] = scenario.cluster.spares as [SimHost];
   const written = Array.from({ length: 50 }, (_, at) => scenario.send(first, "set", `key:${at}`));
@@ -73,12 +73,12 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
 
 /** Returns the outgoing voters that the old leader knows, once a quorum of the new members has elected a leader. */
 function losePowerAfterMove(): readonly ReplicaId[] | undefined {
-  const scenario = new Scenario(33n, undefined, {}, 1);
+  const scenario = new Scenario(33n, { spares: 1 });
   const [[spare], leader] = [scenario.cluster.spares as [SimHost], scenario.leader()];
   const [leaving, lost] = scenario.others(leader) as [SimHost, SimHost];
   join(scenario, spare);
   scenario.changeMembers(leader, (draft) => drainNode(draft, leaving.name, "removed"));
-  scenario.waitUntil("the move", () => leaving.node?.replicaOf(scenario.group) === undefined, 60_000);
+  scenario.waitUntil("the move", () => leaving.node?.replicaOf(scenario.group) === undefined, { msMax: 60_000 });
   for (const host of [leader, leaving, lost, spare]) host.process?.crash("power");
   for (const host of [leader, spare]) host.start();
   scenario.waitUntil("a new leader", () => [leader, spare].some(({ node }) => node?.replicaOf(scenario.group)?.leads));
@@ -95,7 +95,7 @@ test("a deliberate bug is found: a removed voter is deleted before its removal i
 });
 
 test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {
-  const scenario = new Scenario(32n, undefined, {}, 2);
+  const scenario = new Scenario(32n, { spares: 2 });
   const [first, second, third] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
   const spares = scenario.cluster.spares as [SimHost, SimHost];
   const all = [first, second, third, ...spares];
@@ -133,7 +133,7 @@ test("three nodes grow to five and shrink to three others while the meta leader 
 });
 
 test("the cluster id changes with the membership, and a node that was down meanwhile still rejoins", () => {
-  const scenario = new Scenario(34n, undefined, {}, 1);
+  const scenario = new Scenario(34n, { spares: 1 });
   const [first, second, away] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
   const [spare] = scenario.cluster.spares as [SimHost];
   const idAt = ({ node }: SimHost): unknown => node?.map.clusterId;
@@ -189,7 +189,7 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
         },
       }),
   };
-  const scenario = new Scenario(35n, counted, {}, 1);
+  const scenario = new Scenario(35n, { sabotage: counted, spares: 1 });
   const [first, second, drained] = scenario.cluster.hosts as [SimHost, SimHost, SimHost];
   const [spare] = scenario.cluster.spares as [SimHost];
   join(scenario, spare);
@@ -208,7 +208,7 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
 });
 
 test("all initial hosts are replaced, and do not bootstrap a second cluster when wiped and isolated", () => {
-  const scenario = new Scenario(37n, undefined, {}, 3);
+  const scenario = new Scenario(37n, { spares: 3 });
   const { hosts: first, spares: later, network } = scenario.cluster;
   const addresses = first.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);
   const beside = first.map(() => ({ changed: false }));
@@ -227,7 +227,9 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   const [at] = later as [SimHost];
   scenario.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
   for (const host of first) scenario.changeMembers(at, (draft) => drainNode(draft, host.name, "removed"));
-  scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3, 15_000);
+  scenario.waitUntil("the new ones alone", () => isFullyReplicated(later, 3) && namesAt(at).length === 3, {
+    msMax: 15_000,
+  });
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 
   for (const host of first) {
@@ -253,7 +255,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
 });
 
 test("the replacement of a node never casts doubt on a base that was copied from it", () => {
-  const scenario = new Scenario(31n, undefined, {}, 1);
+  const scenario = new Scenario(31n, { spares: 1 });
   const { cluster, group } = scenario;
   const [first, lost] = cluster.hosts as [SimHost, SimHost];
   const [spare] = cluster.spares as [SimHost];

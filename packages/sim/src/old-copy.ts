@@ -7,32 +7,24 @@
 import { firstLevelOf, groupId, index, META_GROUP } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
 import { comparisonOf, isRemoved, NEW_DIRECTORY, replaceAfter, requestCheck } from "sherd/core/replication/cluster";
-import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
 import type { Replica } from "sherd/core/replication/replica";
-import { Cluster } from "./cluster.ts";
-import type { EngineKind } from "./engine/index.ts";
-import { NO_CHECKS, type Sabotage, type SimHost } from "./node/index.ts";
+import { Harness, KIB, NO_COMPARISON, type Setup } from "./harness.ts";
+import { reliableNetwork } from "./network/index.ts";
+import { NO_CHECKS, type SimHost } from "./node/index.ts";
+import type { DriverOptions } from "./run-options.ts";
 import { call, interpretReply } from "./workload/index.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
 export const OLD_COPY = "old-copy";
 
-const KIB = 1024;
 const SHARD = groupId(1);
-const POLL_MS = 20;
-const WAIT_MS = 20_000;
+const PATIENCE = { msMax: 20_000, pollMs: 20 };
 /** An idle group is quiescent after this time. */
 const QUIESCENT_MS = 6_000;
 const LOST_WRITES_MAX = 10;
 const OLD_LEVEL = firstLevelOf("comparesHistories") - 1;
 const SHORT_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 32 * KIB, retainedBytesMax: 128 * KIB };
 const REPLACE_AFTER_MS = 10_000;
-
-interface Options {
-  readonly seed: bigint;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
 
 interface Situation {
   readonly what: string;
@@ -69,7 +61,7 @@ export const OLD_COPY_SITUATIONS: readonly Situation[] = [
 ];
 
 /** Returns the number of operations. */
-export function playOldCopy(world: World, options: Options): number {
+export function playOldCopy(world: World, options: DriverOptions): number {
   const situation = OLD_COPY_SITUATIONS[Number(options.seed % BigInt(OLD_COPY_SITUATIONS.length))] as Situation;
   const run = new OldCopyRun(world, options, situation);
   situation.play(run);
@@ -90,61 +82,47 @@ interface IntactSide {
   readonly acknowledged: number;
 }
 
-class OldCopyRun {
-  readonly cluster: Cluster;
-  readonly #world: World;
-  readonly #random: Random;
+class OldCopyRun extends Harness {
+  readonly #random: Random = this.world.random.stream(OLD_COPY);
 
   constructor(
     world: World,
-    { engine = "memory", sabotage }: Options,
+    { engine, sabotage }: DriverOptions,
     { isBeforeUpgrade, nodes = 3, hasShortLog }: Situation,
   ) {
-    this.#world = world;
-    this.#random = world.random.stream(OLD_COPY);
-    this.cluster = new Cluster(world, {
+    const setup: Setup = {
       nodes,
       copies: 3,
       ...(isBeforeUpgrade && {
         newDirectoryLevels: { ...NEW_DIRECTORY, directoryLevel: OLD_LEVEL, createdLevel: OLD_LEVEL },
-        comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
+        comparison: NO_COMPARISON,
       }),
-      shards: 1,
       watch: () => NO_CHECKS,
-      network: {
-        latencyMs: [0.1, 1],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB, ...(hasShortLog && SHORT_LOG) },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
+      network: reliableNetwork(0.1, 1),
+      log: hasShortLog && SHORT_LOG,
       diskWriteMs: [0.1, 1],
-      engineMs: [0.02, 1],
       engine,
       sabotage,
-    });
+    };
+    super(world, setup, PATIENCE);
     this.cluster.start();
-    this.#runFor(3_000);
+    this.runFor(3_000);
   }
 
   restoreUnderLeader(): void {
     const restored = this.#random.pick(this.#followers());
     const restore = restored.copyDisk();
     this.#write(1 + this.#random.below(LOST_WRITES_MAX));
-    this.#runFor(QUIESCENT_MS);
+    this.runFor(QUIESCENT_MS);
     restored.process?.crash("power");
     restore();
     const isRefused = (): boolean => restored.refusal?.code === "SHERD_DATA_OLDER_COPY";
     restored.start();
-    this.#await("an old copy is refused", isRefused);
+    this.waitUntil("an old copy is refused", isRefused);
     this.#write(1);
     this.#crashAll();
     restored.start();
-    this.#await("an old copy stays refused", isRefused);
+    this.waitUntil("an old copy stays refused", isRefused);
   }
 
   split(term: "same" | "later", laterWrites: number): void {
@@ -154,7 +132,7 @@ class OldCopyRun {
   /** Both logs have the same term at every index, and the leader is of a later term. */
   splitAndElect(): void {
     const side = this.#fork("same", 4 * LOST_WRITES_MAX);
-    const leader = this.#leader();
+    const leader = this.leaderOf(SHARD);
     leader.process?.crash("power");
     leader.start();
     this.#write(1);
@@ -165,7 +143,7 @@ class OldCopyRun {
   splitAndTruncate(): void {
     const side = this.#fork("later", 2 * LOST_WRITES_MAX);
     this.#truncateLog();
-    for (const host of [...this.#followers(), this.#leader()]) {
+    for (const host of [...this.#followers(), this.leaderOf(SHARD)]) {
       host.process?.crash("power");
       host.start();
     }
@@ -175,12 +153,10 @@ class OldCopyRun {
 
   #truncateLog(): void {
     this.#write(1);
-    const { committed } = replicaOn(this.#leader()) as Replica;
-    this.#await("the log is truncated", () => {
+    const { committed } = replicaOn(this.leaderOf(SHARD)) as Replica;
+    this.waitUntil("the log is truncated", () => {
       this.#write(1, 0, 8 * KIB);
-      return this.cluster.hosts.every(
-        ({ node }) => node === undefined || node.components.host.log.first(SHARD) > committed,
-      );
+      return this.hosts.every(({ node }) => node === undefined || node.components.host.log.first(SHARD) > committed);
     });
   }
 
@@ -196,11 +172,11 @@ class OldCopyRun {
         () => {},
       ),
     );
-    this.#runFor(REPLACE_AFTER_MS);
-    this.#await("a dead node is replaced", () => this.cluster.hosts.some(knowsRemoval));
+    this.runFor(REPLACE_AFTER_MS);
+    this.waitUntil("a dead node is replaced", () => this.hosts.some(knowsRemoval));
     if (restarts) {
       intact.start();
-      this.#await("a dead node is replaced", () => knowsRemoval(intact), 0.1);
+      this.waitUntil("a dead node is replaced", () => knowsRemoval(intact), { pollMs: 0.1 });
       intact.process?.crash("power");
     }
     this.#rejoin(side);
@@ -208,10 +184,10 @@ class OldCopyRun {
 
   /** The copy forms a quorum with a lagging node, while the only node with some acknowledged writes is down. */
   #fork(term: "same" | "later", laterWrites: number): IntactSide {
-    const leader = this.#leader();
+    const leader = this.leaderOf(SHARD);
     const restored = this.#random.pick(this.#followers());
     const other = this.#followers().find((host) => host !== restored) as SimHost;
-    const bystanders = this.cluster.hosts.filter((host) => replicaOn(host) === undefined);
+    const bystanders = this.hosts.filter((host) => replicaOn(host) === undefined);
     // If the leader is the node that lags, the copy also forgets its part in the next election.
     const [lagging, intact] = term === "same" ? [leader, other] : [other, leader];
     const restore = restored.copyDisk();
@@ -222,62 +198,62 @@ class OldCopyRun {
     this.#crashAll();
     restore();
     for (const host of [restored, lagging, ...bystanders]) host.start();
-    this.#leader();
+    this.leaderOf(SHARD);
     this.#write(laterWrites);
-    this.#runFor(1_000);
+    this.runFor(1_000);
     return { intact, replica, acknowledged };
   }
 
   #rejoin({ intact, replica, acknowledged }: IntactSide): void {
-    const { hosts } = this.cluster;
-    const leader = this.#leader();
+    const { hosts } = this;
+    const leader = this.leaderOf(SHARD);
     const { host, history } = (leader.node as Node).components;
     // The intact replica may not have recorded the commit of its last entry.
     const termThere = host.log.term(SHARD, index(replica.committed - 1));
     const hasHidingLeader = (): boolean =>
       termThere === replica.term && hosts.map(replicaOn).some((one) => one?.leads === true && one.term > replica.term);
     intact.start();
-    this.#await("a split is reported", () => hosts.some(reportsSplit) || hasHidingLeader());
+    this.waitUntil("a split is reported", () => hosts.some(reportsSplit) || hasHidingLeader());
     const isHidden = hasHidingLeader();
-    if (isHidden) this.#world.coverage.count("old copy: indexes and terms hide the split");
+    if (isHidden) this.world.coverage.count("old copy: indexes and terms hide the split");
     // Before the upgrade, nothing keeps such histories apart. Afterwards, the comparison must not rebuild either side.
     const mayMix = isHidden && !history.isExchanged;
     if (mayMix) this.#upgradeAndCompare();
     // If the intact node has the highest term, it leads, and the other two stop.
-    this.#await("a split is reported", () => hosts.some(reportsSplit));
+    this.waitUntil("a split is reported", () => hosts.some(reportsSplit));
     const reporter = hosts.find(reportsSplit) as SimHost;
     if (reporter === intact) this.#write(1);
-    this.#runFor(1_000);
+    this.runFor(1_000);
     const kept = replicaOn(intact);
     if (kept?.id !== replica.id || kept.corruption !== undefined || kept.transfers.counts.installed > 0)
       throw new Violation("both sides of a split are kept", `${intact.name} has given up its rows`);
     if (!mayMix && kept.keys > acknowledged)
       throw new Violation("two histories are not mixed", `${kept.keys} keys instead of ${acknowledged}`);
     if (history.isExchanged && !hosts.some(({ node }) => node?.replicaOf(META_GROUP)?.hasDiverged))
-      this.#await("a split is reported", () => hosts.some(listsSplit));
+      this.waitUntil("a split is reported", () => hosts.some(listsSplit));
     this.#crashAll();
     reporter.start();
-    this.#await("a split is reported after a restart", () => reportsSplit(reporter));
+    this.waitUntil("a split is reported after a restart", () => reportsSplit(reporter));
   }
 
   #upgradeAndCompare(): void {
     // A change of leader can reveal the split meanwhile. If two replicas stop, the shard has no leader any more.
-    const hasQuorum = (): boolean => this.cluster.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
-    this.#runFor(3_000);
+    const hasQuorum = (): boolean => this.hosts.filter((host) => replicaOn(host)?.hasDiverged).length < 2;
+    this.runFor(3_000);
     if (hasQuorum()) this.#onLeader((node) => node.finishUpgrade([]));
-    this.#runFor(3_000);
+    this.runFor(3_000);
     if (hasQuorum()) this.#onLeader((node) => node.changeComparison(requestCheck(0), () => {}));
   }
 
   #onLeader(action: (node: Node) => void): void {
-    const { process, node } = this.#leader();
+    const { process, node } = this.leaderOf(SHARD);
     process?.run(() => action(node as Node));
   }
 
   #write(count: number, pauseMs = 0, valueBytes = 0): void {
     const { recorder } = this.cluster;
     for (let written = 0; written < count; written += 1) {
-      const [leader, key] = [this.#leader(), `key${recorder.operations}`];
+      const [leader, key] = [this.leaderOf(SHARD), `key${recorder.operations}`];
       const operation = recorder.begin(OLD_COPY, key, { kind: "set", keys: [key], valueBytes });
       let outcome: string | undefined;
       leader.process?.run(() =>
@@ -285,34 +261,17 @@ class OldCopyRun {
           outcome = interpretReply(operation, reply);
         }),
       );
-      this.#await("a quorum accepts writes", () => outcome === "done");
-      this.#runFor(pauseMs);
+      this.waitUntil("a quorum accepts writes", () => outcome === "done");
+      this.runFor(pauseMs);
     }
-  }
-
-  #leader(): SimHost {
-    const find = (): SimHost | undefined => this.cluster.hosts.find((host) => replicaOn(host)?.leads);
-    this.#await("a quorum elects a leader", () => find() !== undefined);
-    return find() as SimHost;
   }
 
   #followers(): SimHost[] {
-    const leader = this.#leader();
-    return this.cluster.hosts.filter((host) => host !== leader && replicaOn(host) !== undefined);
+    const leader = this.leaderOf(SHARD);
+    return this.hosts.filter((host) => host !== leader && replicaOn(host) !== undefined);
   }
 
   #crashAll(): void {
-    for (const host of this.cluster.hosts) host.process?.crash("power");
-  }
-
-  #runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
-  }
-
-  #await(invariant: string, holds: () => boolean, pollMs: number = POLL_MS): void {
-    for (let waitedMs = 0; !holds(); waitedMs += pollMs) {
-      if (waitedMs >= WAIT_MS) throw new Violation(invariant, `not within ${WAIT_MS} ms`);
-      this.#runFor(pollMs);
-    }
+    for (const host of this.hosts) host.process?.crash("power");
   }
 }

@@ -1,6 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { latin1Bytes } from "sherd/core/base";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { Scenario } from "./testing/scenario.ts";
 import { ClientConnection } from "./workload/connection.ts";
@@ -23,7 +22,7 @@ function repeat({ world, cluster }: Scenario, at: number, name: string, ...args:
 }
 
 test("a series of overlapping batches does not starve the reads of their keys", () => {
-  const scenario = new Scenario(8n, undefined, {}, 0, NEW_DIRECTORY, {}, 3);
+  const scenario = new Scenario(8n, { shards: 3 });
   const { world, cluster } = scenario;
   // Batches skip their fetch only if no shard's clock is ahead of the coordinator's.
   const clocks = cluster.hosts.map(({ node }) => node!.components.clock);

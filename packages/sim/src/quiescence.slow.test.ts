@@ -15,14 +15,16 @@ class IdleScenario extends Scenario {
   constructor(seed: bigint, sabotage: Sabotage = {}) {
     const sent = { count: 0 };
     super(seed, {
-      ...sabotage,
-      links: (links) =>
-        replaceMethods(links, {
-          send(to, message, queuedBytesMax) {
-            if (message[0] === RAFT_MESSAGE) sent.count += 1;
-            links.send(to, message, queuedBytesMax);
-          },
-        }),
+      sabotage: {
+        ...sabotage,
+        links: (links) =>
+          replaceMethods(links, {
+            send(to, message, queuedBytesMax) {
+              if (message[0] === RAFT_MESSAGE) sent.count += 1;
+              links.send(to, message, queuedBytesMax);
+            },
+          }),
+      },
     });
     this.#sent = sent;
     this.runFor(QUIESCE_MS);

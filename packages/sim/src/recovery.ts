@@ -122,7 +122,7 @@ export class Recovery {
     const isRepaired = (): boolean => groups().every(({ damaged }) => damaged === undefined);
     if (isRepaired()) return;
     this.#world.coverage.count("corrupt replicas rebuilt");
-    this.#world.run(this.#world.nowMs + MEMBERS_MS, isRepaired);
+    this.#world.runFor(MEMBERS_MS, isRepaired);
     if (isRepaired()) return;
     const map = this.#intactHosts()[0]?.node?.map;
     const members = JSON.stringify([map?.membership, map && placementsOf(map)]);
@@ -214,13 +214,13 @@ export class Recovery {
         this.#recorder.end(operation, isFull ? "refused" : interpretReply(operation, reply));
       });
     });
-    world.run(world.nowMs + LIVENESS_MS, () => operation.outcome !== "open");
+    world.runFor(LIVENESS_MS, () => operation.outcome !== "open");
     return operation.outcome === "done";
   }
 
   #until(invariant: string, since: number | (() => number), what: string, reached: () => boolean): void {
     while (!reached()) {
-      this.#world.run(this.#world.nowMs + POLL_MS);
+      this.#world.runFor(POLL_MS);
       if (this.#world.nowMs - (typeof since === "number" ? since : since()) > LIVENESS_MS) {
         throw new Violation(invariant, `${what}: not within ${LIVENESS_MS} ms. ${this.#situation()}`);
       }
@@ -280,7 +280,7 @@ export class Recovery {
             : node.changeComparison(requestCheck(0), answered),
         ),
       );
-      if (node !== undefined) this.#world.run(this.#world.nowMs + LIVENESS_MS, () => isAnswered);
+      if (node !== undefined) this.#world.runFor(LIVENESS_MS, () => isAnswered);
       return false;
     });
     // With the smallest reads and the slowest engine, a check takes long, so the timeout applies to its progress.

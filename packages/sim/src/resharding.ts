@@ -222,7 +222,7 @@ export class Resharding {
         const counts = hosts.map(({ node }) => JSON.stringify(node?.components.coordinator.counts));
         throw unfinished(`after ${PROGRESS_MS} ms without a handover, ${left}. ${counts.join(" ")}`);
       }
-      world.run(world.nowMs + POLL_MS);
+      world.runFor(POLL_MS);
     }
   }
 }

@@ -4,9 +4,7 @@ import { ask } from "./testing/ask.ts";
 import { Scenario } from "./testing/scenario.ts";
 
 function start(closeWhenCutOff: boolean) {
-  const scenario = new Scenario(87n, undefined, {}, 0, undefined, {}, 1, () => ({
-    serverInfoOf: () => ({ reportedRole: "elected", closeWhenCutOff }),
-  }));
+  const scenario = new Scenario(87n, { serverInfoOf: () => ({ reportedRole: "elected", closeWhenCutOff }) });
   const { hosts } = scenario.cluster;
   const masters = (): number[] => [0, 1, 2].filter((at) => ask(scenario, at, "role").includes("master"));
   // An idle meta group sends no heartbeats, so its leader has the least evidence of a partition.

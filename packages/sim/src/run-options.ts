@@ -28,3 +28,6 @@ export interface RunOptions {
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;
 }
+
+/** The options of a run as its driver gets them, with the size of the cluster decided. */
+export type DriverOptions = RunOptions & { readonly nodes: number; readonly shards: number };

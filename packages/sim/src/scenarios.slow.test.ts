@@ -54,7 +54,7 @@ test.for([
   { what: "serves no stale read", sabotage: undefined, linearizable: true },
   { what: "exposes the bug read-without-round", sabotage: readWithoutRound, linearizable: false },
 ])("without leases, a leader that has not heard of its successor $what", ({ sabotage, linearizable }) => {
-  const scenario = new Scenario(2n, sabotage);
+  const scenario = new Scenario(2n, { sabotage });
   const { network, recorder } = scenario.cluster;
   const old = scenario.leader();
   expect(clusterSettingsOf(old.node!.map).readLeases).toBe(false);
@@ -99,17 +99,19 @@ test("a later process of a node reuses no request id of a forwarded command", ()
   const FORWARD = 3;
   const used = new Map<string, unknown>();
   const scenario = new Scenario(5n, {
-    links: (links, { process }) =>
-      replaceMethods(links, {
-        send(to, message) {
-          const id = `${process.name} ${Buffer.from(message.subarray(1, 9)).toString("hex")}`;
-          if (message[0] === FORWARD) {
-            expect(used.get(id) ?? process).toBe(process);
-            used.set(id, process);
-          }
-          links.send(to, message);
-        },
-      }),
+    sabotage: {
+      links: (links, { process }) =>
+        replaceMethods(links, {
+          send(to, message) {
+            const id = `${process.name} ${Buffer.from(message.subarray(1, 9)).toString("hex")}`;
+            if (message[0] === FORWARD) {
+              expect(used.get(id) ?? process).toBe(process);
+              used.set(id, process);
+            }
+            links.send(to, message);
+          },
+        }),
+    },
   });
   const [other] = scenario.others(scenario.leader());
   for (let boot = 1; boot <= 3; boot += 1) {

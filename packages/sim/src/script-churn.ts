@@ -1,8 +1,8 @@
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import type { Argv } from "./checkers/model/index.ts";
-import { Cluster } from "./cluster.ts";
-import type { Sabotage, SimHost } from "./node/index.ts";
+import { Harness } from "./harness.ts";
+import type { SimHost } from "./node/index.ts";
 import { drawProfile } from "./profile.ts";
+import type { DriverOptions } from "./run-options.ts";
 import type { Program } from "./transactions/index.ts";
 import { ProgramRunner } from "./workload/program-runner.ts";
 import { Violation, type World } from "./world/index.ts";
@@ -22,25 +22,18 @@ function call(world: World, host: SimHost, ...commands: readonly Argv[]): unknow
   }
   const runner = new ProgramRunner(world, { name: "loader", setup: [["select", "0"]], next }, () => [host]);
   runner.run(() => runner.disconnect());
-  world.run(world.nowMs + SETTLE_MS, () => reply !== undefined);
+  world.runFor(SETTLE_MS, () => reply !== undefined);
   return reply;
 }
 
 /** A client loads new scripts without end and keeps using its first one, while nodes restart. Returns the number of loads. */
-export function playScriptChurn(world: World, { sabotage }: { readonly sabotage?: Sabotage }): number {
+export function playScriptChurn(world: World, { sabotage }: DriverOptions): number {
   const random = world.random.stream(SCRIPT_CHURN);
   const profile = drawProfile(world.random.stream("profile"), SCRIPT_CHURN);
   const sizes = { log: profile.sizes.log, store: profile.sizes.store, loadedScriptsMax: SCRIPTS_MAX };
-  const cluster = new Cluster(world, {
-    ...profile,
-    nodes: 3,
-    shards: 2,
-    sabotage,
-    sizes,
-    newDirectoryLevels: NEW_DIRECTORY,
-  });
+  const { cluster } = new Harness(world, { ...profile, nodes: 3, shards: 2, sabotage, sizes });
   cluster.start();
-  world.run(world.nowMs + SETTLE_MS);
+  world.runFor(SETTLE_MS);
   const send = (...commands: readonly Argv[]): unknown => call(world, random.pick(cluster.hosts), ...commands);
   const expectReply = (command: Argv, expected: string): void => {
     const reply = String(send(command));
@@ -58,11 +51,11 @@ export function playScriptChurn(world: World, { sabotage }: { readonly sabotage?
     if (!random.chance(0.25)) continue;
     const host = random.pick(cluster.hosts);
     host.process?.run(() => host.store?.flush(() => undefined));
-    world.run(world.nowMs + random.between(0, 200));
+    world.runFor(random.between(0, 200));
     host.process?.crash("process");
-    world.run(world.nowMs + 200);
+    world.runFor(200);
     if (!host.alive) host.start();
-    world.run(world.nowMs + SETTLE_MS);
+    world.runFor(SETTLE_MS);
   }
   return ROUNDS;
 }

@@ -22,13 +22,14 @@ import type { SimHost } from "./node/index.ts";
 import { Scenario } from "./testing/scenario.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import { ClientConnection } from "./workload/connection.ts";
+import { World } from "./world/index.ts";
 
 /** Much less than the 2 s after which a leader withdraws an offer, and the 1 s after which a poll is repeated. */
 const PROMPTLY_MS = 300;
 
 /** The keys a, b and c are in different shards of this cluster. */
 const threeShards = (levels: RecordedLevels = NEW_DIRECTORY): Scenario =>
-  new Scenario(8n, undefined, {}, 0, levels, {}, 3);
+  new Scenario(8n, { newDirectoryLevels: levels, shards: 3 });
 
 class Client {
   static readonly open: Set<Client> = new Set();
@@ -189,20 +190,14 @@ describe("the coordinator's shard", () => {
     [LEVEL_2, LEVEL_NEWEST],
     [LEVEL_3, LEVEL_3],
   ])("works after a recovery from a lost quorum at level %i, which ends at level %i", (before, after) => {
-    const scenario = new Scenario(
-      8n,
-      undefined,
-      {},
-      0,
-      { ...LEVEL_1_DIRECTORY, directoryLevel: before },
-      {},
-      3,
-      (world) => {
-        // The usual checkers do not allow a recovery to replace a group's configuration.
-        const commits = new Commits(world);
-        return { watch: (name) => commits.watch(name) };
-      },
-    );
+    const world = new World(8n);
+    // The usual checkers do not allow a recovery to replace a group's configuration.
+    const commits = new Commits(world);
+    const scenario = new Scenario(world, {
+      shards: 3,
+      newDirectoryLevels: { ...LEVEL_1_DIRECTORY, directoryLevel: before },
+      watch: (name) => commits.watch(name),
+    });
     const survivor = scenario.cluster.hosts[0]!;
     const lost = scenario.others(survivor);
     const levels = (): Set<number> => new Set(survivor.node!.status().groups.map(({ level }) => level));
@@ -674,7 +669,7 @@ test.each(["a >", "b a > >"])(
     writer.ask("xadd a 1 f v");
     expect(repliesOf(shared, clients)).toEqual(['[["a" [["1-0" ["f" "v"] 0 0]]]]', undefined, undefined, undefined]);
     for (const at of [1, 2]) {
-      shared.waitUntil("the claim", () => clients[at]!.replies.length > 0, 2_100);
+      shared.waitUntil("the claim", () => clients[at]!.replies.length > 0, { msMax: 2_100 });
       expect(clients[at]!.replies[0]).toMatch(new RegExp(`"v"\\] (1[5-9]|20)\\d\\d ${at}\\]`));
     }
     // A deleted entry stays pending, but must not wake the client again and again.
@@ -688,16 +683,14 @@ test.each(["a >", "b a > >"])(
 
 test("a commit record that takes longer to log than a large write may wait is committed", () => {
   const largeRequests = { wholeBytesMax: 1_000, partBytes: 24, extraMs: 0 };
-  const scenario = new Scenario(8n, undefined, {}, 0, NEW_DIRECTORY, { largeRequests }, 3, () => ({
-    diskWriteMs: [100, 100],
-  }));
+  const scenario = new Scenario(8n, { sizes: { largeRequests }, shards: 3, diskWriteMs: [100, 100] });
   const { hosts } = scenario.cluster;
   expect(new Client(scenario, 0).ask("mset a 0 b 0")).toBe("OK");
   // The commit record contains the reply only if another node has forwarded the request.
   const away = hosts.findIndex(({ node }) => node?.replicaOf(coordinatorOf(node.map)!)?.leads === false);
   const script = "redis.call('mset',KEYS[1],1,KEYS[2],1);return(string.rep('x',12000))";
   const [client, sentMs] = [new Client(scenario, away).send(`eval ${script} 2 a b`), scenario.world.nowMs];
-  scenario.waitUntil("the reply", () => client.replies.length > 0, 5 * REQUEST_MS_MAX);
+  scenario.waitUntil("the reply", () => client.replies.length > 0, { msMax: 5 * REQUEST_MS_MAX });
   expect(client.replies[0]).toContain("xxx");
   expect(scenario.world.nowMs - sentMs).toBeGreaterThan(REQUEST_MS_MAX);
   expect([client.ask("incr a"), client.ask("incr b")]).toEqual(["2", "2"]);

@@ -8,7 +8,7 @@ import { Scenario } from "./testing/scenario.ts";
 const KEY = "key";
 
 function scenarioWith(settings: Partial<ClusterSettings>, sabotage?: Sabotage): Scenario {
-  const scenario = new Scenario(3n, sabotage);
+  const scenario = new Scenario(3n, { sabotage });
   change(scenario, settings);
   return scenario;
 }

@@ -11,7 +11,7 @@ const sha256 = (data: string | Uint8Array): Buffer => createHash("sha256").updat
 
 /** Starts three nodes, each with a subscriber of the channel `c`. */
 function start(respPortMode: "single" | "standalone" = "single") {
-  const scenario = new Scenario(75n, undefined, {}, 0, undefined, {}, 1, () => ({
+  const scenario = new Scenario(75n, {
     serverInfoOf: (name) => ({
       respPortMode,
       secrets: {
@@ -19,7 +19,7 @@ function start(respPortMode: "single" | "standalone" = "single") {
         randomBytes: (count) => sha256(name).subarray(0, count),
       },
     }),
-  }));
+  });
   const { world, cluster } = scenario;
   const open = (node: number, isClusterPort = false) => {
     const replies: string[] = [];
@@ -37,7 +37,7 @@ function start(respPortMode: "single" | "standalone" = "single") {
       for (const line of lines) connection.send(encodeCommand(line.split(" ")));
     };
     const take = (count: number): string[] => {
-      scenario.waitUntil("the replies", () => replies.length >= count, 20_000);
+      scenario.waitUntil("the replies", () => replies.length >= count, { msMax: 20_000 });
       return replies.splice(0, count);
     };
     const ask = (...lines: string[]): string[] => {

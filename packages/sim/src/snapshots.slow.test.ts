@@ -3,27 +3,24 @@ import { groupId, latin1Bytes, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName } from "sherd/core/execution/commands";
 import { expect, test } from "vitest";
 import { seedsFrom } from "../../server/src/core/base/testing/scale.ts";
-import { Cluster } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
+import { Harness } from "./harness.ts";
 import type { SimHost } from "./node/index.ts";
 import { World } from "./world/index.ts";
 
 const KIB = 1024;
 const SHARDS = 8;
-const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
 /** Three nodes with a small WAL and a slow engine. */
 function slowCluster(world: World, shards: number = SHARDS, retainedBytesMax: number = 64 * KIB): Cluster {
-  const cluster = new Cluster(world, {
-    nodes: 3,
+  const { cluster } = new Harness(world, {
     shards,
-    network: { latencyMs: [0.1, 2], ...QUIET },
     sizes: {
       log: { directory: "log", segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax },
       store: { cacheBytesMax: 1024 * KIB, snapshotChunkBytes: 32 * KIB },
     },
     diskWriteMs: [0.1, 1],
     engineMs: [20, 120],
-    sabotage: undefined,
   });
   cluster.start();
   world.run(5_000);
@@ -43,23 +40,23 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
     const cluster = slowCluster(world);
     const [first, , behind] = cluster.hosts as [SimHost, SimHost, SimHost];
     behind.process?.crash("process");
-    world.run(world.nowMs + 3_000);
+    world.runFor(3_000);
     for (let at = 0; at < 800; at += 1) {
       write(first, `k${at}`);
-      world.run(world.nowMs + 5);
+      world.runFor(5);
     }
     behind.start();
     // While the snapshots are in flight, much more is written than the WAL retains for a slow replica.
     for (let at = 0; at < 800; at += 1) {
       write(first, `k${at}`);
-      world.run(world.nowMs + 5);
+      world.runFor(5);
     }
     const caughtUp = (): boolean =>
       Array.from({ length: SHARDS + 1 }, (_, group) => groupId(group)).every((group) => {
         const applied = cluster.hosts.map(({ node }) => node?.replicaOf(group)?.applied);
         return applied[0] !== undefined && applied.every((index) => index === applied[0]);
       });
-    world.run(world.nowMs + 60_000, caughtUp);
+    world.runFor(60_000, caughtUp);
     expect(caughtUp()).toBe(true);
     expect(world.coverage.of("log: snapshot installed")).toBe(SHARDS);
     expect(world.coverage.of("log: sending a snapshot")).toBe(SHARDS);
@@ -89,23 +86,23 @@ test.each(BREAKS)("when %s fails, the snapshot resumes and its rows are consiste
   const writeTo = (keys: number): void => {
     for (let at = 0; at < keys; at += 1) {
       write(leaderOf(), `k${at}`);
-      world.run(world.nowMs + 5);
+      world.runFor(5);
     }
   };
   behind.process?.crash("process");
-  world.run(world.nowMs + 3_000);
+  world.runFor(3_000);
   writeTo(400);
   behind.start();
-  world.run(world.nowMs + 30_000, () => world.coverage.of("log: sending a snapshot") === 1);
+  world.runFor(30_000, () => world.coverage.of("log: sending a snapshot") === 1);
   for (let times = 1; times <= 3; times += 1) {
     // The writes are so few that the WAL still has them when the snapshot arrives.
     writeTo(5);
-    world.run(world.nowMs + 300);
+    world.runFor(300);
     breaks(cluster, leaderOf(), behind);
-    world.run(world.nowMs + 30_000, () => world.coverage.of("log: resuming a snapshot transfer") === times);
+    world.runFor(30_000, () => world.coverage.of("log: resuming a snapshot transfer") === times);
   }
   const hasCaughtUp = (): boolean => new Set(applied()).size === 1 && applied()[0] !== undefined;
-  world.run(world.nowMs + 60_000, hasCaughtUp);
+  world.runFor(60_000, hasCaughtUp);
   expect([hasCaughtUp(), world.coverage.of("log: sending a snapshot")]).toEqual([true, 1]);
   expect(world.coverage.of("log: resuming a snapshot transfer")).toBe(3);
   expect(world.coverage.of("log: snapshot installed")).toBe(1);

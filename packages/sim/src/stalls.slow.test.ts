@@ -31,9 +31,8 @@ class StallScenario extends Scenario {
 
   constructor() {
     const faults: Faults = { dropsForwards: false, fetches: undefined, dropsReadRounds: false, raftMessages: 0 };
-    super(
-      1n,
-      {
+    super(1n, {
+      sabotage: {
         links: (links) =>
           replaceMethods(links, {
             send(to, message, ...rest) {
@@ -57,12 +56,10 @@ class StallScenario extends Scenario {
           }),
       },
       // The pipeline of `writeColdKey` can fill a whole entry, which must fit into a frame.
-      { frameBytesMax: 384 * 1024 },
-      0,
-      undefined,
-      { store: { cacheBytesMax: 64 * 1024 } },
-      2,
-    );
+      log: { frameBytesMax: 384 * 1024 },
+      sizes: { store: { cacheBytesMax: 64 * 1024 } },
+      shards: 2,
+    });
     this.faults = faults;
     for (const host of this.cluster.hosts)
       Object.assign(host.node!.env, {

@@ -70,8 +70,10 @@ test("a check that throws aborts its transaction, and ends neither the client's 
 });
 
 test("a scan that throws gets an error, and a streamed reply that throws closes its connection", () => {
-  const scenario = new Scenario(1n, undefined, {}, 0, undefined, {
-    replies: { ...LARGE_REPLY_LIMITS, largeBytes: 4096 },
+  const scenario = new Scenario(1n, {
+    sizes: {
+      replies: { ...LARGE_REPLY_LIMITS, largeBytes: 4096 },
+    },
   });
   ask(scenario, "setrange a 8192 x");
   vi.spyOn(Glob.prototype, "matches").mockImplementation(fail);

@@ -6,15 +6,15 @@
 import { latin1Bytes } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/execution/commands";
 import { Failure, type Request, show, showReply } from "./checkers/model/index.ts";
-import { Cluster } from "./cluster.ts";
-import type { EngineKind } from "./engine/index.ts";
-import { PlantedException, type Sabotage } from "./node/index.ts";
+import { Harness } from "./harness.ts";
+import { reliableNetwork } from "./network/index.ts";
+import { PlantedException } from "./node/index.ts";
+import type { DriverOptions } from "./run-options.ts";
 import { type Outcome, Requester } from "./workload/index.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
 export const THROWING_REQUESTS = "throwing-requests";
 
-const KIB = 1024;
 /** Each account is in a shard of its own. */
 const ACCOUNTS = ["a", "b", "c"];
 const CLIENTS = 4;
@@ -23,11 +23,6 @@ const PIPELINE_REQUESTS = 5;
 const PHASE_MS = 2_500;
 const WAIT_MS = 30_000;
 const AUDIT: Request = ACCOUNTS.map((account) => ["get", account]);
-
-interface Options {
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
 
 function fail(): never {
   throw new PlantedException("planted mistake");
@@ -51,7 +46,7 @@ const MISTAKES: Readonly<Record<string, Partial<CommandSpec>>> = {
 };
 
 /** Returns the number of operations. */
-export function playThrowingRequests(world: World, options: Options): number {
+export function playThrowingRequests(world: World, options: DriverOptions): number {
   const originals = Object.entries(MISTAKES).map(([name, mistake]) => {
     const spec = commandByName(latin1Bytes(name)) as CommandSpec;
     const original = { ...spec };
@@ -101,44 +96,29 @@ function check(request: Request, outcome: Outcome): void {
     throw new Violation("a request that throws has no effect", detail);
 }
 
-class ThrowingRun {
-  readonly #world: World;
-  readonly #cluster: Cluster;
+class ThrowingRun extends Harness {
   #operations = 0;
   #audits = 0;
 
-  constructor(world: World, { engine = "memory", sabotage }: Options) {
-    this.#world = world;
-    this.#cluster = new Cluster(world, {
-      nodes: 3,
+  constructor(world: World, { engine, sabotage }: DriverOptions) {
+    super(world, {
       shards: ACCOUNTS.length,
-      network: {
-        latencyMs: [0.1, 3],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
+      network: reliableNetwork(0.1, 3),
       diskWriteMs: [0.1, 5],
-      engineMs: [0.02, 1],
       engine,
       sabotage,
     });
   }
 
   play(): number {
-    const world = this.#world;
+    const world = this.world;
     const random = world.random.stream(THROWING_REQUESTS);
-    this.#cluster.start();
+    this.cluster.start();
     world.run(2 * PHASE_MS);
     for (let client = 0; client < CLIENTS; client += 1) this.#startClient(random.stream(`client ${client}`));
     for (let crashes = 0; crashes < CRASHES; crashes += 1) {
       this.#runPhase(random);
-      const host = random.pick(this.#cluster.hosts);
+      const host = random.pick(this.hosts);
       host.process?.crash("power");
       this.#runPhase(random);
       host.start();
@@ -148,15 +128,13 @@ class ThrowingRun {
   }
 
   #runPhase(random: Random): void {
-    const world = this.#world;
-    world.run(world.nowMs + random.between(0, PHASE_MS));
+    this.runFor(random.between(0, PHASE_MS));
     const before = this.#audits;
-    world.run(world.nowMs + WAIT_MS, () => this.#audits > before);
-    if (this.#audits === before) throw new Violation("the coordinator goes on", `no audit within ${WAIT_MS} ms`);
+    this.waitUntil("an audit", () => this.#audits > before, { invariant: "the coordinator goes on", msMax: WAIT_MS });
   }
 
   #startClient(random: Random): void {
-    const requester = new Requester({ world: this.#world, hosts: this.#cluster.hosts, isLimited: false }, random, 0);
+    const requester = new Requester({ world: this.world, hosts: this.hosts, isLimited: false }, random, 0);
     const send = (): void => {
       const requests = Array.from({ length: PIPELINE_REQUESTS }, () => drawRequest(random));
       requester.send(requests, (outcomes) => {
@@ -165,7 +143,7 @@ class ThrowingRun {
           this.#operations += 1;
           if (requests[at] === AUDIT && typeof outcome !== "string") this.#audits += 1;
         }
-        this.#world.after(random.between(0, 200), send);
+        this.world.after(random.between(0, 200), send);
       });
     };
     send();

@@ -133,7 +133,7 @@ export class Restore {
   #await<Result>(start: (done: (result: Result) => void) => void): Result {
     const results: Result[] = [];
     start((result) => results.push(result));
-    this.#world.run(this.#world.nowMs + WAIT_MS_MAX, () => results.length > 0);
+    this.#world.runFor(WAIT_MS_MAX, () => results.length > 0);
     if (results.length === 0) throw new Violation(RESTORABLE, `${this.#name} waits for its store for ever`);
     return results[0] as Result;
   }

@@ -28,7 +28,7 @@ function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
     const flush = store.flush();
     if (flushes > 0) store.wait(() => flush.done);
   }
-  store.world.run(store.world.nowMs + random.between(0, 6));
+  store.world.runFor(random.between(0, 6));
   store.process.crash(kind);
 }
 

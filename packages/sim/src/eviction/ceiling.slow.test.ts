@@ -1,4 +1,3 @@
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { expect, test } from "vitest";
 import { ask } from "../testing/ask.ts";
 import { Scenario } from "../testing/scenario.ts";
@@ -10,7 +9,7 @@ const BYTES_MAX = CEILING * (1.1 + 3 / 256) + 2 * 1_100;
 const VOLATILE = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"];
 
 function start(policy: string): Scenario {
-  const scenario = new Scenario(108n, undefined, {}, 0, NEW_DIRECTORY, {}, 3);
+  const scenario = new Scenario(108n, { shards: 3 });
   expect(ask(scenario, 0, `config set max-data-size ${CEILING} maxmemory-policy ${policy}`)).toBe("OK");
   scenario.runFor(3_500);
   return scenario;

@@ -190,7 +190,7 @@ export class EvictionWorkload implements Workload {
       () => this.#hasSettings({ ...settings, maxDataSize: 0 }),
       statuses,
     );
-    this.#world.run(this.#world.nowMs + 1_000);
+    this.#world.runFor(1_000);
   }
 
   /** Writes until it gets OOM or has sent the whole ceiling again, and checks the bound of docs/inside/eviction.md. */
@@ -224,7 +224,7 @@ export class EvictionWorkload implements Workload {
 
   #await(invariant: string, isReached: () => boolean, situation: () => unknown): void {
     const world = this.#world;
-    for (const endMs = world.nowMs + LIVENESS_MS; !isReached(); world.run(world.nowMs + POLL_MS))
+    for (const endMs = world.nowMs + LIVENESS_MS; !isReached(); world.runFor(POLL_MS))
       if (world.nowMs > endMs) throw new Violation(invariant, JSON.stringify(situation()));
   }
 

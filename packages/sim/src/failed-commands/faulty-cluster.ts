@@ -1,39 +1,28 @@
 import { type GroupId, latin1 } from "sherd/core/base";
+import type { PeerLinks } from "sherd/core/env";
 import { type CommandSpec } from "sherd/core/execution/commands";
 import { decodeMessage, type PeerMessage } from "sherd/core/replication/messages";
 import type { Replica } from "sherd/core/replication/replica";
 import { type Argv, Failure, type Seen } from "../checkers/model/index.ts";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
 import { Launcher } from "../faults/index.ts";
+import { drawEngine, Harness, KIB, type Setup } from "../harness.ts";
 import { Appenders, Commits, slotOfTag } from "../lost-quorum/index.ts";
 import { withoutHistory } from "../network/index.ts";
-import { PlantedException, replaceMethods, type Sabotage, type SimHost, type SimProcess } from "../node/index.ts";
+import { PlantedException, replaceMethods, type SimHost, type SimProcess } from "../node/index.ts";
 import { shardOf } from "../plan.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
-import { type Random, Violation, type World } from "../world/index.ts";
+import type { Random, World } from "../world/index.ts";
 
-const KIB = 1024;
-const STEP_MS_MAX = 120_000;
-const POLL_MS = 100;
+const PATIENCE = { invariant: "a failed command is contained", msMax: 120_000, pollMs: 100 };
 const FAULT_EVERY_MS = [500, 4_000] as const;
 
 /** APPEND fails on the faulty hosts if it has this argument. */
 export const POISON = "poison";
 
-export interface Options {
-  readonly seed: bigint;
-  readonly nodes: number;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
-
 /** A cluster of three shards with a planted mistake, its clients, and random faults. */
-export class FaultyCluster {
-  readonly world: World;
+export class FaultyCluster extends Harness {
   readonly random: Random;
-  readonly cluster: Cluster;
-  readonly hosts: readonly SimHost[];
   readonly clients: Appenders;
   /** The shard of the hash tag `a`. */
   readonly group: GroupId;
@@ -46,17 +35,25 @@ export class FaultyCluster {
   readonly #launcher: Launcher;
   #calls = 0;
 
-  constructor(world: World, { nodes, engine, sabotage }: Options) {
-    this.world = world;
-    this.random = world.random.stream("failed commands");
+  constructor(world: World, { nodes, engine = drawEngine(world), sabotage }: DriverOptions) {
+    const random = world.random.stream("failed commands");
     const commits = new Commits(world);
-    const rate = this.random.pick([0, 0.005]);
-    this.cluster = new Cluster(world, {
+    const rate = random.pick([0, 0.005]);
+    const setup: Setup = {
       nodes,
       shards: 3,
-      sabotage: { ...sabotage, ...this.#hooks() },
+      sabotage: {
+        ...sabotage,
+        commands:
+          (commandOf, _wallMs, { process }) =>
+          (opcode) => {
+            const spec = commandOf(opcode);
+            return spec?.name === "append" ? this.#withMistake(spec, process) : spec;
+          },
+        links: (links, { process }) => this.#withDrops(links, process),
+      },
       watch: (name) => commits.watch(name),
-      engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
+      engine,
       network: {
         latencyMs: [0.1, 5],
         lossProbability: rate,
@@ -68,10 +65,10 @@ export class FaultyCluster {
         log: { directory: "log", segmentBytes: 128 * KIB, frameBytesMax: 64 * KIB, retainedBytesMax: 256 * KIB },
         store: { cacheBytesMax: 256 * KIB },
       },
-      diskWriteMs: [0.1, 2],
       engineMs: [0.02, 2],
-    });
-    this.hosts = this.cluster.hosts;
+    };
+    super(world, setup, PATIENCE);
+    this.random = random;
     this.group = shardOf(this.cluster.plan, slotOfTag("a"));
     this.clients = new Appenders(world, this.hosts);
     this.#launcher = new Launcher(world, this.hosts);
@@ -79,26 +76,14 @@ export class FaultyCluster {
     this.#scheduleFault();
   }
 
-  #hooks(): Sabotage {
-    return {
-      commands:
-        (commandOf, _wallMs, { process }) =>
-        (opcode) => {
-          const spec = commandOf(opcode);
-          return spec?.name === "append" ? this.#withMistake(spec, process) : spec;
-        },
-      links: (links, { process }) =>
-        replaceMethods(links, {
-          send: (to, message, ...options) => {
-            const isLost = this.drops?.(
-              decodeMessage(withoutHistory(message)),
-              process.name,
-              this.hosts.find(({ info }) => info.id === to),
-            );
-            if (isLost !== true) links.send(to, message, ...options);
-          },
-        }),
-    };
+  #withDrops(links: PeerLinks, { name }: SimProcess): PeerLinks {
+    return replaceMethods(links, {
+      send: (to, message, ...options) => {
+        const receiver = this.hosts.find(({ info }) => info.id === to);
+        if (this.drops?.(decodeMessage(withoutHistory(message)), name, receiver) !== true)
+          links.send(to, message, ...options);
+      },
+    });
   }
 
   #withMistake(spec: CommandSpec, process: SimProcess): CommandSpec {
@@ -148,27 +133,6 @@ export class FaultyCluster {
     return node?.replicaOf(this.group);
   }
 
-  runFor(ms: number): void {
-    this.world.run(this.world.nowMs + ms);
-  }
-
-  /** `isReached` may send commands. */
-  readonly until = (what: string, isReached: () => boolean, msMax: number = STEP_MS_MAX): void => {
-    const untilMs = this.world.nowMs + msMax;
-    while (!isReached()) {
-      this.runFor(POLL_MS);
-      if (this.world.nowMs <= untilMs) continue;
-      const problems = this.hosts.map(
-        ({ name, node }) =>
-          `${name}: ${node
-            ?.status()
-            .problems.map(({ text }) => text)
-            .join("; ")}`,
-      );
-      throw new Violation("a failed command is contained", `not reached: ${what}. ${problems.join(" | ")}`);
-    }
-  };
-
   /** Sends the commands on a new connection. Returns the last reply, or undefined if the connection breaks. */
   call(host: SimHost, ...commands: readonly Argv[]): Seen | undefined {
     let reply: Seen | undefined;
@@ -192,7 +156,7 @@ export class FaultyCluster {
   /** Repeats the commands until they succeed. */
   insist(...commands: readonly Argv[]): Seen | undefined {
     let reply: Seen | undefined;
-    this.until(commands.join(" "), () => {
+    this.waitUntil(commands.join(" "), () => {
       reply = this.call(this.random.pick(this.running), ...commands);
       return reply !== undefined && !(reply instanceof Failure);
     });

@@ -24,7 +24,7 @@ test("an exception that was not planted fails the simulation", () => {
       return spec?.name === "set" ? { ...spec, run } : spec;
     },
   };
-  const scenario = new Scenario(1n, sabotage);
+  const scenario = new Scenario(1n, { sabotage });
   scenario.send(scenario.leader(), "set", "key");
   expect(() => scenario.runFor(1_000)).toThrow(/a node does not throw.*a real bug/);
 });

@@ -5,9 +5,9 @@ import { membersOf } from "sherd/core/replication/cluster";
 import { MessageTag } from "sherd/core/replication/messages";
 import { type Argv, Failure, type Seen, showReply } from "../checkers/model/index.ts";
 import { PlantedException, type SimHost } from "../node/index.ts";
-import { Recovery } from "../recovery.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { Violation, type World } from "../world/index.ts";
-import { FaultyCluster, type Options, POISON } from "./faulty-cluster.ts";
+import { FaultyCluster, POISON } from "./faulty-cluster.ts";
 
 export const FAILED_COMMANDS = "failed-commands";
 
@@ -27,7 +27,7 @@ const isError = (reply: Seen | undefined, words: string): boolean =>
 
 function leaderOf(run: FaultyCluster): SimHost {
   const find = (): SimHost | undefined => run.hosts.find((host) => run.replicaAt(host)?.leads);
-  run.until("a leader", () => find() !== undefined);
+  run.waitUntil("a leader", () => find() !== undefined);
   return find() as SimHost;
 }
 
@@ -41,7 +41,7 @@ function poison(run: FaultyCluster, faulty: readonly SimHost[]): void {
 /** Returns the LSN. */
 function awaitStop(run: FaultyCluster, hosts: readonly SimHost[] = run.running): Lsn {
   const lsns = (): Lsn[] => hosts.flatMap((host) => run.replicaAt(host)?.commandStop?.failed.lsn ?? []);
-  run.until("the replicas stop", () => lsns().length === hosts.length, STOP_MS_MAX);
+  run.waitUntil("the replicas stop", () => lsns().length === hosts.length, { msMax: STOP_MS_MAX });
   return lsns()[0] as Lsn;
 }
 
@@ -50,7 +50,7 @@ const resume = (run: FaultyCluster, host: SimHost, step: string, lsn: Lsn): Seen
 
 /** Asks until the command is skipped, or is refused with these words. */
 function skip(run: FaultyCluster, lsn: Lsn, refusal?: string): void {
-  run.until("a decision on the skip", () => {
+  run.waitUntil("a decision on the skip", () => {
     const host = run.random.pick(run.running);
     const outcome = resume(run, host, "outcome", lsn);
     if (outcome === "decided" || outcome === "fencing") return outcome === "decided";
@@ -61,7 +61,7 @@ function skip(run: FaultyCluster, lsn: Lsn, refusal?: string): void {
 
 function retryWithFix(run: FaultyCluster, lsn: Lsn): void {
   run.faulty = [];
-  run.until("every replica goes on", () => {
+  run.waitUntil("every replica goes on", () => {
     for (const host of run.running) if (run.replicaAt(host)?.commandStop !== undefined) resume(run, host, "retry", lsn);
     return run.running.every((host) => (run.replicaAt(host)?.stateMachine.applied.lsn ?? 0) > lsn);
   });
@@ -69,7 +69,7 @@ function retryWithFix(run: FaultyCluster, lsn: Lsn): void {
 
 function checkContained(run: FaultyCluster): void {
   run.endRandomFaults();
-  run.until("all nodes are ready", () => run.running.every(({ node }) => node?.status().ready));
+  run.waitUntil("all nodes are ready", () => run.running.every(({ node }) => node?.status().ready));
   const processes = run.running.map(({ process }) => process);
   const requests = [
     `get ${KEY}`,
@@ -81,7 +81,7 @@ function checkContained(run: FaultyCluster): void {
     "flushall",
   ];
   for (const request of requests) {
-    run.until(`a quick error for ${request} that names the cause`, () => {
+    run.waitUntil(`a quick error for ${request} that names the cause`, () => {
       const sentMs = run.world.nowMs;
       const reply = run.call(run.random.pick(run.running), request.split(" "));
       return isError(reply, "APPEND at LSN") && run.world.nowMs - sentMs < QUICK_MS;
@@ -89,7 +89,7 @@ function checkContained(run: FaultyCluster): void {
   }
   run.insist(["multi"], ["set", "{b}x", "1"], ["set", "{c}x", "1"], ["exec"]);
   const logStarts = run.running.map(({ node }) => node?.log.stats.writtenBytes ?? 0);
-  run.until("the WAL is truncated although a replica has stopped", () => {
+  run.waitUntil("the WAL is truncated although a replica has stopped", () => {
     run.insist(["set", "{b}filler", "x".repeat(20_000)]);
     return run.running.every(({ node }, at) => {
       const writtenBytes = (node?.log.stats.writtenBytes ?? 0) - (logStarts[at] as number);
@@ -106,7 +106,7 @@ function checkContained(run: FaultyCluster): void {
 /** The leader applies and acknowledges the command. The others stop, and do not hear that they could be rebuilt. */
 function poisonFollowers(run: FaultyCluster): { leader: SimHost; lsn: Lsn } {
   run.clients.stop();
-  run.until("idle clients", () => run.clients.areIdle);
+  run.waitUntil("idle clients", () => run.clients.areIdle);
   const leader = leaderOf(run);
   run.drops = ({ tag }, from) => tag === MessageTag.stopReports && from === leader.name;
   poison(
@@ -135,7 +135,7 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     const lsn = awaitStop(run);
     skip(run, lsn);
     const file = skippedFileOf(run.group, lsn);
-    run.until("the command is saved", () => run.hosts.some(({ disk }) => disk.paths().includes(file)));
+    run.waitUntil("the command is saved", () => run.hosts.some(({ disk }) => disk.paths().includes(file)));
     return false;
   },
   "a replica that has applied the skipped command returns": (run) => {
@@ -181,7 +181,7 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
     poison(run, run.running);
     awaitStop(run);
     run.switchOn(healthy);
-    run.until("the stopped replicas are rebuilt", () => {
+    run.waitUntil("the stopped replicas are rebuilt", () => {
       const copies = run.hosts
         .flatMap((host) => run.replicaAt(host) ?? [])
         .filter(({ corruption, applied }) => corruption === undefined && applied > 0);
@@ -205,7 +205,7 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
   },
   "a step of two-phase commit fails": (run) => {
     run.clients.stop();
-    run.until("idle clients", () => run.clients.areIdle);
+    run.waitUntil("idle clients", () => run.clients.areIdle);
     // All replicas apply the `finish` of the last batch first, so that they stop at the same one.
     run.runFor(1_000);
     const { prototype } = ParticipantFeature;
@@ -237,12 +237,12 @@ const SCENARIOS: Readonly<Record<string, (run: FaultyCluster) => boolean>> = {
 };
 
 function checkOutcome(run: FaultyCluster, hasEffect: boolean): void {
-  const { world, hosts, clients, until } = run;
+  const { world, hosts, clients } = run;
   const [here, there] = ["{a}copy", "{b}copy"].map((key) => run.insist(["get", key]));
   check(here === there, "a cross-shard transaction is atomic", [here ?? null, there ?? null]);
   const value = run.insist(["get", KEY]);
   check(value === (hasEffect ? BEFORE + POISON : BEFORE), "a failed command takes effect once, or is skipped", value);
-  until("all replicas serve", () =>
+  run.waitUntil("all replicas serve", () =>
     hosts.every((host) => {
       const isComplete = host.node !== undefined && membersOf(host.node.map, run.group).length === hosts.length;
       return isComplete && run.replicaAt(host)?.serves && host.node?.status().ready;
@@ -252,23 +252,23 @@ function checkOutcome(run: FaultyCluster, hasEffect: boolean): void {
   for (const { process } of hosts) process?.crash("power");
   const sinceMs = world.nowMs;
   clients.start();
-  until("all clients are served", () => clients.areServedSince(sinceMs, 1));
+  run.waitUntil("all clients are served", () => clients.areServedSince(sinceMs, 1));
   clients.stop();
-  until("idle clients", () => clients.areIdle);
-  clients.check({ atMs: 0, keptUntilMs: () => 0, areShardsComplete: true, isCoordinatorComplete: true }, until);
-  const recovery = new Recovery(world, run.cluster, () => hosts);
-  recovery.awaitUnlocked();
-  recovery.awaitEqualReplicas();
-  recovery.compareReplicas();
-  until("the records are deleted", () =>
+  run.waitUntil("idle clients", () => clients.areIdle);
+  clients.check(
+    { atMs: 0, keptUntilMs: () => 0, areShardsComplete: true, isCoordinatorComplete: true },
+    (what, isReached) => run.waitUntil(what, isReached),
+  );
+  run.checkReplicas();
+  run.waitUntil("the records are deleted", () =>
     hosts.every(({ disk }) => !disk.paths().some((path) => /^failed-.*json$/.test(path))),
   );
 }
 
 /** Returns the number of requests. Consecutive seeds take each scenario in turn. Throws a `Violation`. */
-export function playFailedCommands(world: World, options: Options): number {
+export function playFailedCommands(world: World, options: DriverOptions): number {
   const run = new FaultyCluster(world, options);
-  run.until("a ready cluster", () => run.hosts.every(({ node }) => node?.status().ready));
+  run.waitUntil("a ready cluster", () => run.hosts.every(({ node }) => node?.status().ready));
   run.insist(["set", KEY, BEFORE]);
   run.clients.start();
   run.runFor(run.random.between(500, 2_000));

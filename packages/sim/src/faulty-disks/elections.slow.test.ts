@@ -16,5 +16,5 @@ test.each([400, 500, 1_800])("a shard elects and keeps a leader although all syn
   writeFor(20);
   expect(elections.length).toBe(before);
   scenario.leader().process!.crash("process");
-  scenario.waitUntil("another leader", () => scenario.leaders().length === 1, 45_000);
+  scenario.waitUntil("another leader", () => scenario.leaders().length === 1, { msMax: 45_000 });
 });

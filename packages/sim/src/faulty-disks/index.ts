@@ -1,3 +1,3 @@
 /** Runs in which one kind of disk operation hangs or is slow. Unlike the other profiles, they check service during the fault. */
-export { Load } from "./load.ts";
+export { finishLoads, Load } from "./load.ts";
 export { FAULTY_DISKS, leadsReturningGroup, playFaultyDisks, SITUATIONS } from "./run.ts";

@@ -16,6 +16,12 @@ interface Timing {
   error?: string;
 }
 
+/** Ends the clients, and returns the number of their requests. */
+export function finishLoads(loads: readonly Load[]): number {
+  for (const load of loads) load.finish();
+  return loads.reduce((sum, { timings }) => sum + timings.length, 0);
+}
+
 /** A client of one node that reads and writes its own keys in all shards, and records how long each request takes. */
 export class Load {
   readonly timings: Timing[] = [];

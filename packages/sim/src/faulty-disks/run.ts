@@ -1,12 +1,10 @@
 import { META_GROUP } from "sherd/core/base";
 import type { DiskOperationKind } from "sherd/core/env";
-import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
-import { Recovery } from "../recovery.ts";
+import { drawEngine, Harness, KIB, NO_COMPARISON, RECOVERS, type Setup, situationOf } from "../harness.ts";
+import type { SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { Load } from "./load.ts";
+import { finishLoads, Load } from "./load.ts";
 
 export const FAULTY_DISKS = "faulty-disks";
 
@@ -22,25 +20,16 @@ export const SITUATIONS = [
   "all stores are slow",
 ] as const;
 
-const KIB = 1024;
 /** A request may wait for PROMPT_MS, from these times after the fault on. */
 const HANG_MS_MAX = 4_500;
 const SLOWDOWN_MS_MAX = 20_000;
 const PROMPT_MS = 250;
+const PATIENCE = { invariant: RECOVERS, msMax: 60_000 };
 const SERVES = "a shard with a healthy quorum serves in bounded time";
 const SETTLE = "leaders settle on slow disks";
 const READINESS = "only a stuck disk fails readiness";
 
-interface Options {
-  readonly seed: bigint;
-  readonly nodes: number;
-  readonly shards: number;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
-
-/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playFaultyDisks = (world: World, options: Options): number => new Run(world, options).play(options.seed);
+export const playFaultyDisks = (world: World, options: DriverOptions): number => new Run(world, options).play();
 
 const leads = ({ node }: SimHost): boolean => [...(node?.replicas() ?? [])].some((replica) => replica.leads);
 /** Whether the node leads a group that comes back to it after a fault, which the meta group does not. */
@@ -49,59 +38,42 @@ export const leadsReturningGroup = ({ node }: SimHost): boolean =>
 const reports = ({ node }: SimHost, reason: string): boolean =>
   node?.inspect().problems.some(({ kind }) => kind === reason) === true;
 
-class Run {
-  readonly #world: World;
-  readonly #random: Random;
-  readonly #cluster: Cluster;
+class Run extends Harness {
+  readonly #random: Random = this.world.random.stream(FAULTY_DISKS);
   #loads: readonly Load[] = [];
 
-  constructor(world: World, { nodes, shards, engine, sabotage }: Options) {
-    this.#world = world;
-    this.#random = world.random.stream(FAULTY_DISKS);
-    this.#cluster = new Cluster(world, {
+  constructor(world: World, { nodes, shards, engine = drawEngine(world), sabotage }: DriverOptions) {
+    const setup: Setup = {
       nodes: Math.max(3, nodes),
       shards,
       sabotage,
-      comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
-      engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
-      network: {
-        latencyMs: [0.1, 2],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 4096 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 16 * KIB, memtableBytesMax: 128 * KIB, flushBytes: 32 * KIB },
-      },
-      diskWriteMs: [0.1, 2],
-      engineMs: [0.02, 1],
-    });
+      comparison: NO_COMPARISON,
+      engine,
+      log: { segmentBytes: 4096 * KIB },
+      sizes: { store: { cacheBytesMax: 16 * KIB, memtableBytesMax: 128 * KIB, flushBytes: 32 * KIB } },
+    };
+    super(world, setup, PATIENCE);
   }
 
-  play(seed: bigint): number {
-    const { hosts } = this.#cluster;
-    this.#cluster.start();
-    this.#runFor(3_000);
-    this.#loads = hosts.map((host) => new Load(this.#world, host));
-    this.#runFor(this.#random.between(5_000, 7_000));
-    const situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1) as (typeof SITUATIONS)[number];
+  play(): number {
+    const { hosts } = this;
+    this.cluster.start();
+    this.runFor(3_000);
+    this.#loads = hosts.map((host) => new Load(this.world, host));
+    this.runFor(this.#random.between(5_000, 7_000));
+    const situation = situationOf(this.world, SITUATIONS);
     const victim = this.#random.pick(hosts.filter(leadsReturningGroup));
-    this.#world.trace.event(`fault: ${situation} (${victim.name})`);
-    this.#world.coverage.count(`fault: ${situation}`);
+    this.world.trace.event(`fault: ${situation} (${victim.name})`);
+    this.world.coverage.count(`fault: ${situation}`);
     this.#situations[situation](victim);
     for (const host of hosts) {
       host.heal();
       if (!host.alive) host.start();
     }
-    for (const load of this.#loads) load.finish();
-    const recovery = new Recovery(this.#world, this.#cluster, () => hosts);
-    recovery.awaitService();
-    recovery.awaitUnlocked();
-    recovery.awaitEqualReplicas();
-    recovery.compareReplicas();
-    return this.#loads.reduce((sum, { timings }) => sum + timings.length, 0);
+    const requests = finishLoads(this.#loads);
+    this.recovery.awaitService();
+    this.checkReplicas();
+    return requests;
   }
 
   readonly #situations: Readonly<Record<(typeof SITUATIONS)[number], (victim: SimHost) => void>> = {
@@ -111,7 +83,7 @@ class Run {
     "WAL writes hang": (victim) => this.#hang(victim, "WAL write"),
     "one WAL is slow": (victim) => {
       this.#slowDown([victim], "WAL write", 300);
-      this.#runFor(SLOWDOWN_MS_MAX);
+      this.runFor(SLOWDOWN_MS_MAX);
       this.#checkServiceWithout(victim, 10_000);
       this.#checkReports(victim, "disk-slow");
     },
@@ -121,13 +93,13 @@ class Run {
         throw new Violation(SETTLE, `${victim.name} led again after ${firstMs} ms, and then after ${secondMs} ms`);
     },
     "all WALs are slow": () => {
-      this.#slowDown(this.#cluster.hosts, "WAL write", this.#random.pick([100, 300, 430, 800]));
+      this.#slowDown(this.hosts, "WAL write", this.#random.pick([100, 300, 430, 800]));
       this.#checkSettled(25_000);
-      const blamed = this.#cluster.hosts.find((host) => reports(host, "disk-slow"));
+      const blamed = this.hosts.find((host) => reports(host, "disk-slow"));
       if (blamed !== undefined) throw new Violation(SETTLE, `${blamed.name} takes its disk for the slowest`);
     },
     "all stores are slow": () => {
-      this.#slowDown(this.#cluster.hosts, "store write", 3_500);
+      this.#slowDown(this.hosts, "store write", 3_500);
       this.#checkSettled(25_000);
     },
   };
@@ -135,16 +107,16 @@ class Run {
   #hang(victim: SimHost, kind: DiskOperationKind): void {
     const { operations } = victim.disk;
     operations.delays.set(kind, () => Number.POSITIVE_INFINITY);
-    this.#await(`a ${kind} hangs`, () => operations.isLate);
+    this.waitUntil(`a ${kind} hangs`, () => operations.isLate);
     if (this.#random.chance(0.3)) for (const load of this.#loads) load.readsOnly = true;
-    this.#runFor(HANG_MS_MAX);
+    this.runFor(HANG_MS_MAX);
     this.#checkServiceWithout(victim, 3_000);
     this.#checkReports(victim, "disk-stuck");
     this.#checkServiceWithout(victim, 5_000);
     // A node whose WAL hangs has exited by now.
     if (kind === "WAL write") return;
     for (const { group } of victim.node?.replicas() ?? []) {
-      for (const { node, process } of this.#cluster.hosts) {
+      for (const { node, process } of this.hosts) {
         const target = victim.node?.replicaOf(group)?.id;
         if (target !== undefined && node?.replicaOf(group)?.leads === true)
           process?.run(() => node.raft.transferLeader(group, target));
@@ -152,22 +124,22 @@ class Run {
     }
     this.#checkNeverLeads(victim, 2_000);
     victim.heal();
-    this.#await(`${victim.name} leads again`, () => leads(victim));
+    this.waitUntil(`${victim.name} leads again`, () => leads(victim));
   }
 
   /** Slows the WAL until the node leads nothing. Returns the time from the end of that fault until it leads again. */
   #measureReturn(victim: SimHost): number {
     this.#slowDown([victim], "WAL write", 200);
-    this.#await(`${victim.name} leads nothing`, () => !leads(victim));
+    this.waitUntil(`${victim.name} leads nothing`, () => !leads(victim));
     victim.heal();
-    const healedMs = this.#world.nowMs;
-    this.#await(`${victim.name} leads again`, () => leads(victim));
-    return this.#world.nowMs - healedMs;
+    const healedMs = this.world.nowMs;
+    this.waitUntil(`${victim.name} leads again`, () => leads(victim));
+    return this.world.nowMs - healedMs;
   }
 
   #checkServiceWithout(victim: SimHost, forMs: number): void {
-    const fromMs = this.#world.nowMs;
-    this.#runFor(forMs);
+    const fromMs = this.world.nowMs;
+    this.runFor(forMs);
     for (const load of this.#loads) {
       const complaint = load.host === victim ? undefined : load.complaintSince(fromMs, PROMPT_MS);
       if (complaint !== undefined) throw new Violation(SERVES, complaint);
@@ -176,12 +148,12 @@ class Run {
   }
 
   #checkNeverLeads(victim: SimHost, forMs: number): void {
-    this.#world.run(this.#world.nowMs + forMs, () => leads(victim));
+    this.world.runFor(forMs, () => leads(victim));
     if (leads(victim)) throw new Violation("a node with a faulty disk does not lead", `${victim.name} leads`);
   }
 
   #checkReports(victim: SimHost, reason: "disk-slow" | "disk-stuck"): void {
-    for (const host of this.#cluster.hosts) {
+    for (const host of this.hosts) {
       const status = host.node?.inspect();
       const detail = `${host.name} reports ${JSON.stringify(status?.problems)}`;
       if (!reports(host, host === victim ? reason : "peer-disk"))
@@ -191,11 +163,11 @@ class Run {
   }
 
   #checkSettled(afterMs: number): void {
-    const { hosts, elections } = this.#cluster;
-    this.#runFor(afterMs);
+    const { hosts, elections } = this.cluster;
+    this.runFor(afterMs);
     const before = elections.length;
     for (let second = 0; second < 30; second += 1) {
-      this.#runFor(1_000);
+      this.runFor(1_000);
       if (elections.length > before) throw new Violation(SETTLE, "a leader has changed");
       if (hosts.some((host) => reports(host, "no-leader"))) throw new Violation(SETTLE, "a group has no leader");
       if (hosts.some((host) => reports(host, "disk-stuck")))
@@ -205,14 +177,5 @@ class Run {
 
   #slowDown(hosts: readonly SimHost[], kind: DiskOperationKind, meanMs: number): void {
     for (const { disk } of hosts) disk.operations.delays.set(kind, () => meanMs * this.#random.between(0.8, 1.2));
-  }
-
-  #await(what: string, isReached: () => boolean): void {
-    this.#world.run(this.#world.nowMs + 60_000, isReached);
-    if (!isReached()) throw new Violation("the cluster recovers after the faults", `${what}: not within a minute`);
-  }
-
-  #runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
   }
 }

@@ -35,7 +35,7 @@ test.each<[string, (leader: SimHost) => void]>([
 });
 
 test.each([0, 1])("a leader can be drained while the disk of follower %i is stuck", (follower) => {
-  const scenario = new Scenario(2_000n, undefined, {}, 1);
+  const scenario = new Scenario(2_000n, { spares: 1 });
   const leader = scenario.leader();
   const [joining] = scenario.cluster.spares as [SimHost];
   stall(scenario, [scenario.others(leader)[follower]!]);
@@ -78,8 +78,10 @@ test("a leader does not count on a follower whose disk is stuck", () => {
 });
 
 test("a former leader whose store hangs forwards writes once its own proposals have timed out", () => {
-  const scenario = new Scenario(2_000n, undefined, {}, 0, undefined, {
-    store: { cacheBytesMax: 16_384, memtableBytesMax: 131_072, flushBytes: 32_768 },
+  const scenario = new Scenario(2_000n, {
+    sizes: {
+      store: { cacheBytesMax: 16_384, memtableBytesMax: 131_072, flushBytes: 32_768 },
+    },
   });
   const leader = scenario.leader();
   const write = (kind: "set" | "append") =>

@@ -2,11 +2,12 @@ import { type GroupId, slot } from "sherd/core/base";
 import { encodeFence, SET_FENCE } from "sherd/core/execution/commands";
 import { ShardStateMachine } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { type Argv, Failure, showReply } from "../checkers/model/index.ts";
-import { Cluster } from "../cluster.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
-import type { Program, Received } from "../transactions/index.ts";
+import { Harness, KIB, RECOVERS } from "../harness.ts";
+import { reliableNetwork } from "../network/index.ts";
+import type { SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
+import type { Program } from "../transactions/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { playDemotions } from "./demotion.ts";
@@ -16,10 +17,9 @@ import type { Stage } from "./stage.ts";
 
 export const FENCE = "fence";
 
-const KIB = 1024;
 const ROUNDS = 3;
 const WRITERS = 4;
-const PATIENCE_MS = 120_000;
+const PATIENCE = { invariant: RECOVERS, msMax: 120_000 };
 /** A fault lasts up to 4 s, and an election may follow it. */
 const SETTLE_MS = 8_000;
 /** The second byte of a Raft message is its type. */
@@ -28,20 +28,14 @@ const REPORTS_MAX = 240;
 const WRITE_IF_PERMITTED = "if redis.call('get', KEYS[2]) then redis.call('set', KEYS[1], KEYS[1]) end";
 const HOLDS = "no write is acknowledged beyond the fence";
 const LIFTED = "a lifted fence refuses no write";
-const RECOVERS = "the cluster recovers after the faults";
 /** These connections pass their node's check, like the clients of a node with an old cluster map. */
 const SETUP = [
   ["sherd.standby", "writer"],
   ["sherd.option", "atomic-multi-key-commands", "yes"],
 ];
 
-interface Options {
-  readonly seed: bigint;
-  readonly sabotage?: Sabotage;
-}
-
 /** Returns the number of checked replies. Throws a `Violation` if an invariant is broken. */
-export function playFence(world: World, options: Options): number {
+export function playFence(world: World, options: DriverOptions): number {
   const run = new Run(world, options);
   const { prototype } = ShardStateMachine;
   const apply = Reflect.get(prototype, "apply");
@@ -58,10 +52,8 @@ export function playFence(world: World, options: Options): number {
 }
 
 /** Every write adds new keys, so the number of keys shows a write even if its reply is lost. */
-class Run {
-  readonly #world: World;
-  readonly #random: Random;
-  readonly #cluster: Cluster;
+class Run extends Harness {
+  readonly #random: Random = this.world.random.stream(FENCE);
   /** Each shard's number of keys after each entry, by index. */
   readonly #keyCounts: Map<GroupId, Map<number, number>> = new Map();
   /** Each change of the phase creates a new object. */
@@ -69,32 +61,12 @@ class Run {
   #writes = 0;
   #checked = 0;
 
-  constructor(world: World, { sabotage = {} }: Options) {
-    this.#world = world;
-    this.#random = world.random.stream(FENCE);
-    this.#cluster = new Cluster(world, {
-      nodes: 3,
-      shards: 2,
-      sabotage,
-      network: {
-        latencyMs: [0.1, 10],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
-      diskWriteMs: [0.1, 10],
-      engineMs: [0.02, 1],
-      newDirectoryLevels: NEW_DIRECTORY,
-    });
+  constructor(world: World, { sabotage = {} }: DriverOptions) {
+    super(world, { shards: 2, sabotage, network: reliableNetwork(0.1, 10), diskWriteMs: [0.1, 10] }, PATIENCE);
   }
 
   onApplied(machine: ShardStateMachine): void {
-    const replicas = this.#cluster.hosts.flatMap(({ node }) => [...(node?.replicas() ?? [])]);
+    const replicas = this.hosts.flatMap(({ node }) => [...(node?.replicas() ?? [])]);
     const group = replicas.find(({ stateMachine }) => stateMachine === machine)?.group;
     if (group === undefined || machine.applied.commandsApplied > 0) return;
     const counts = this.#keyCounts.get(group) ?? new Map<number, number>();
@@ -103,13 +75,13 @@ class Run {
   }
 
   play(): number {
-    this.#cluster.start();
-    this.#runFor(5_000);
+    this.cluster.start();
+    this.runFor(5_000);
     const writers = Array.from({ length: WRITERS }, (_, at) => this.#startWriter(`writer-${at}`));
     for (let round = 0; round < ROUNDS; round += 1) this.#playRound(round);
     this.#awaitChecks();
     this.#phase = { name: "over" };
-    awaitRunners(this.#world, writers);
+    awaitRunners(this.world, writers);
     this.#interruptLift();
     const checked = this.#checked + this.#playLoads() + playOpenings(this.#stage);
     playDemotions(this.#stage);
@@ -118,14 +90,14 @@ class Run {
 
   get #stage(): Stage {
     return {
-      world: this.#world,
+      world: this.world,
       random: this.#random,
-      hosts: this.#cluster.hosts,
+      hosts: this.hosts,
       ask: (command, setup) => this.#ask(command, setup),
       injectFault: () => this.#injectFault(),
-      settle: () => this.#runFor(SETTLE_MS),
+      settle: () => this.runFor(SETTLE_MS),
       restartAll: () => this.#restartAll(),
-      waitFor: (what, isReached) => this.#await(what, isReached),
+      waitFor: (what, isReached) => this.waitUntil(what, isReached),
     };
   }
 
@@ -135,7 +107,7 @@ class Run {
     let isEdited = false;
     const edit = (): void => {
       if (isEdited) return;
-      const { process, node } = this.#random.pick(this.#cluster.hosts);
+      const { process, node } = this.#random.pick(this.hosts);
       process?.run(() => {
         node?.components.mapChanges.edit(
           (map) => (isEdited ? undefined : { expected: map.version, settings: { readOnly: false }, standby: null }),
@@ -145,19 +117,19 @@ class Run {
         );
         node?.requestIteration();
       });
-      this.#world.after(1_000, edit);
+      this.world.after(1_000, edit);
     };
     edit();
-    this.#await("the edit of the map", () => isEdited);
+    this.waitUntil("the edit of the map", () => isEdited);
     this.#ask(["set", "after the lift", "v"]);
   }
 
   /** Returns the number of checked reads. Keys move during the second load, and all nodes restart during the last. */
   #playLoads(): number {
-    const readers = new LoadReaders(this.#world, this.#cluster.hosts);
+    const readers = new LoadReaders(this.world, this.hosts);
     for (let round = 0; round < ROUNDS; round += 1) {
       const releaseMaps = this.#delayMaps();
-      this.#world.after(this.#random.between(0, 250), () => this.#injectFault());
+      this.world.after(this.#random.between(0, 250), () => this.#injectFault());
       if (round === 0) this.#ask(["sherd.standby", "begin"]);
       this.#ask(["sherd.standby", "report", "0"]);
       // A late duplicate of this command must not write after the load, so the round's permit is deleted with the keys.
@@ -166,7 +138,7 @@ class Run {
       for (const key of PARTIAL_KEYS) this.#ask(["eval", WRITE_IF_PERMITTED, "2", key, permit]);
       if (round === 1) this.#ask(["cluster", "reshard", "3"]);
       if (round === ROUNDS - 1) this.#restartAll();
-      this.#runFor(500);
+      this.runFor(500);
       this.#injectFault();
       this.#ask(["del", permit, ...PARTIAL_KEYS]);
       releaseMaps();
@@ -174,11 +146,11 @@ class Run {
       for (let reports = 0; readers.served < wanted; reports += 1) {
         if (reports === REPORTS_MAX) throw new Violation(RECOVERS, "reads still fail after the load");
         this.#ask(["sherd.standby", "report", "1"]);
-        this.#runFor(500);
+        this.runFor(500);
       }
     }
     readers.isOver = true;
-    awaitRunners(this.#world, readers.runners);
+    awaitRunners(this.world, readers.runners);
     return readers.served;
   }
 
@@ -195,7 +167,7 @@ class Run {
     const release = (): void => {
       isDelayed = false;
     };
-    this.#world.after(3_000, release);
+    this.world.after(3_000, release);
     return release;
   }
 
@@ -212,8 +184,8 @@ class Run {
     this.#sendDelayedLift(oldVersion - 1);
     if (round === 0) this.#ask(["cluster", "reshard", "3"]);
     this.#injectFault();
-    this.#await("the end of the moves", () =>
-      this.#cluster.hosts.every(({ node }) => node !== undefined && node.map.reshard === undefined),
+    this.waitUntil("the end of the moves", () =>
+      this.hosts.every(({ node }) => node !== undefined && node.map.reshard === undefined),
     );
     if (round === ROUNDS - 1) this.#restartAll();
     this.#awaitChecks();
@@ -240,7 +212,7 @@ class Run {
 
   #change(command: Argv, name: "open" | "fenced"): unknown {
     this.#phase = { name: "changing" };
-    this.#world.after(this.#random.between(0, 250), () => this.#injectFault());
+    this.world.after(this.#random.between(0, 250), () => this.#injectFault());
     const reply = this.#ask(command);
     this.#phase = { name };
     return reply;
@@ -256,20 +228,17 @@ class Run {
   }
 
   #injectFault(): void {
-    const { network, hosts } = this.#cluster;
+    const { network, hosts } = this.cluster;
     const host = this.#random.pick(hosts);
     const { process, info } = host;
     const kind = this.#random.pick(["crash", "pause", "isolate", "slow"] as const);
     if (process === undefined || !process.alive || process.paused) return;
-    this.#world.trace.event(`fault: ${kind} ${host.name}`);
+    this.world.trace.event(`fault: ${kind} ${host.name}`);
     if (kind === "crash") process.crash("power");
     if (kind === "pause") process.pause();
-    for (const other of hosts.filter((one) => one !== host)) {
-      if (kind === "slow") network.slow(info.id, other.info.id, 150, KIB);
-      if (kind === "isolate") network.block(info.id, other.info.id);
-      if (kind === "isolate") network.block(other.info.id, info.id);
-    }
-    this.#world.after(this.#random.between(200, 4_000), () => {
+    if (kind === "isolate") this.isolate(host);
+    if (kind === "slow") for (const other of this.others(host)) network.slow(info.id, other.info.id, 150, KIB);
+    this.world.after(this.#random.between(200, 4_000), () => {
       network.heal();
       if (process.alive && process.paused) process.resume();
       if (!host.alive) host.start();
@@ -279,21 +248,17 @@ class Run {
   /** After a flush, a node must find the fence in its rows. */
   #restartAll(): void {
     this.#ask(["sherd.snapshot", "open"]);
-    this.#runFor(500);
-    for (const host of this.#cluster.hosts) {
+    this.runFor(500);
+    for (const host of this.hosts) {
       host.process?.crash("power");
       host.start();
     }
   }
 
   #startWriter(name: string): ProgramRunner {
-    const runner = new ProgramRunner(
-      this.#world,
-      { name, setup: SETUP, next: () => this.#write() },
-      () => this.#cluster.hosts,
-    );
+    const runner = new ProgramRunner(this.world, { name, setup: SETUP, next: () => this.#write() }, () => this.hosts);
     const again = (): void => {
-      if (this.#phase.name !== "over") runner.run(() => this.#world.after(this.#random.between(0, 40), again));
+      if (this.#phase.name !== "over") runner.run(() => this.world.after(this.#random.between(0, 40), again));
     };
     again();
     return runner;
@@ -320,42 +285,18 @@ class Run {
     this.#checked += 1;
   }
 
-  /** Repeats an idempotent command on any node until it succeeds. */
   #ask(command: Argv, setup: readonly Argv[] = SETUP): unknown {
-    let last: Received | undefined;
-    const isDone = (): boolean => last !== undefined && !(last.reply instanceof Failure);
-    function* next(): Program {
-      last = (yield { commands: [command] })?.[0];
-    }
-    const runner = new ProgramRunner(
-      this.#world,
-      { name: `operator-${this.#writes}`, setup, next },
-      () => this.#cluster.hosts,
-    );
-    const again = (): void => runner.run(() => void (isDone() || this.#world.after(100, again)));
-    again();
-    this.#await(command.join(" "), isDone);
-    runner.disconnect();
-    return last?.reply;
+    return this.repeatUntilDone(`operator-${this.#writes}`, setup, [command]);
   }
 
   #liveHost(): SimHost {
     const isLive = ({ node }: SimHost): boolean => node !== undefined;
-    this.#await("a node", () => this.#cluster.hosts.some(isLive));
-    return this.#random.pick(this.#cluster.hosts.filter(isLive));
+    this.waitUntil("a node", () => this.hosts.some(isLive));
+    return this.#random.pick(this.hosts.filter(isLive));
   }
 
   #awaitChecks(): void {
     const wanted = this.#checked + 30;
-    this.#await(`replies while ${this.#phase.name}`, () => this.#checked >= wanted);
-  }
-
-  #await(what: string, isReached: () => boolean): void {
-    this.#world.run(this.#world.nowMs + PATIENCE_MS, isReached);
-    if (!isReached()) throw new Violation(RECOVERS, `${what}: not within ${PATIENCE_MS} ms`);
-  }
-
-  #runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
+    this.waitUntil(`replies while ${this.#phase.name}`, () => this.#checked >= wanted);
   }
 }

@@ -1,8 +1,8 @@
 import { checkQueue, type Take } from "../checkers/index.ts";
-import type { Cluster } from "../cluster.ts";
 import { ScriptedClient } from "../cut-off/index.ts";
+import type { Harness } from "../harness.ts";
 import type { SimHost } from "../node/index.ts";
-import { Violation, type World } from "../world/index.ts";
+import { Violation } from "../world/index.ts";
 
 const WAKES = "no client stays blocked while its key has an element";
 const ONCE = "blocked clients get each element once";
@@ -37,16 +37,14 @@ const KINDS: readonly { wait: string; each: number; push(elements: readonly stri
 /** Situations in which so many clients are blocked on a key that they take its elements concurrently. */
 export class Crowds {
   readonly clients: ScriptedClient[] = [];
-  readonly #world: World;
-  readonly #cluster: Cluster;
+  readonly #run: Harness;
   /** It leads all groups. */
   readonly #leader: SimHost;
   readonly #follower: SimHost;
 
-  constructor(world: World, cluster: Cluster) {
-    this.#world = world;
-    this.#cluster = cluster;
-    [this.#leader, this.#follower] = cluster.hosts as [SimHost, SimHost];
+  constructor(run: Harness) {
+    this.#run = run;
+    [this.#leader, this.#follower] = run.hosts as [SimHost, SimHost];
   }
 
   serveEachKind(): void {
@@ -71,7 +69,7 @@ export class Crowds {
     const [leaving, staying, reserves] = [this.#follower, this.#leader, this.#leader].map((host) =>
       this.#block(CROWD / 3, "blpop a 0", [host]),
     ) as [ScriptedClient[], ScriptedClient[], ScriptedClient[]];
-    this.#cluster.network.slow(this.#leader.info.id, this.#follower.info.id, 200, 1024 * 1024);
+    this.#run.cluster.network.slow(this.#leader.info.id, this.#follower.info.id, 200, 1024 * 1024);
     this.#send(this.#leader, ...pushTo("a")(elementsOf(leaving.length + staying.length)));
     this.#await("the workers on the leader's node", PROMPTLY_MS, () => staying.every(isServed));
     if (reserves.some(isServed)) throw new Violation(ONCE, "a worker got an element that was on offer to another");
@@ -81,10 +79,10 @@ export class Crowds {
 
   /** Each worker gets an element or an error, and no element is lost or taken twice. */
   crashLeader(): void {
-    const workers = this.#block(LARGE_CROWD, "blpop a 0", this.#cluster.hosts.slice(1));
+    const workers = this.#block(LARGE_CROWD, "blpop a 0", this.#run.hosts.slice(1));
     const elements = elementsOf(LARGE_CROWD);
     const producer = this.#send(this.#follower, ...pushTo("a")(elements));
-    const servedBefore = 1 + this.#world.random.stream("crowd").below(LARGE_CROWD / 2);
+    const servedBefore = 1 + this.#run.world.random.stream("crowd").below(LARGE_CROWD / 2);
     const isDue = (): boolean => isServed(producer) && workers.filter(isServed).length >= servedBefore;
     this.#await("the first workers", PROMPTLY_MS, isDue);
     this.#leader.process?.crash("power");
@@ -101,9 +99,9 @@ export class Crowds {
     checkQueue({ key: "a", pushes: [{ elements, outcome: "done" }], takes, left: elementsIn(witness), target: [] });
   }
 
-  #block(count: number, line: string, hosts: readonly SimHost[] = this.#cluster.hosts): ScriptedClient[] {
+  #block(count: number, line: string, hosts: readonly SimHost[] = this.#run.hosts): ScriptedClient[] {
     const workers = Array.from({ length: count }, (_, at) => this.#send(hosts[at % hosts.length] as SimHost, line));
-    this.#world.run(this.#world.nowMs + 150);
+    this.#run.runFor(150);
     return workers;
   }
 
@@ -113,19 +111,18 @@ export class Crowds {
     const before = entries();
     this.#send(this.#leader, "multi", ...lines, "exec");
     this.#await(what, PROMPTLY_MS, isDone);
-    this.#world.run(this.#world.nowMs + 100);
+    this.#run.runFor(100);
     const added = entries() - before;
     if (added > entriesMax) throw new Violation(TOGETHER, `${what}: ${added} entries instead of ${entriesMax}`);
   }
 
   #send(host: SimHost, ...lines: readonly string[]): ScriptedClient {
-    const client = new ScriptedClient(this.#world, host);
+    const client = new ScriptedClient(this.#run.world, host);
     this.clients.push(client);
     return client.send(...lines);
   }
 
-  #await(what: string, ms: number, isReached: () => boolean): void {
-    this.#world.run(this.#world.nowMs + ms, isReached);
-    if (!isReached()) throw new Violation(WAKES, `${what}: not within ${ms} ms`);
+  #await(what: string, msMax: number, isReached: () => boolean): void {
+    this.#run.waitUntil(what, isReached, { invariant: WAKES, msMax });
   }
 }

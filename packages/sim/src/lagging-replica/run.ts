@@ -1,8 +1,8 @@
 import { assert, DISK_RESERVE_BYTES, groupId } from "sherd/core/base";
 import type { Node } from "sherd/core/node";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
-import { Cluster } from "../cluster.ts";
+import { Harness, KIB, situationOf } from "../harness.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import type { Program } from "../transactions/index.ts";
 import { ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -17,7 +17,6 @@ export const INVARIANTS = {
   files: "the WAL gives its surplus files back under load",
 } as const;
 
-const KIB = 1024;
 const SHARDS = [groupId(1), groupId(2)] as const;
 const KEYS = 400;
 const VALUE_BYTES = 4 * KIB;
@@ -28,45 +27,35 @@ const LOG = {
   absentBytesMax: 512 * KIB,
   floorBytesPerSecond: 12 * KIB,
 } as const;
-const FAULTLESS = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
 /** Three nodes with data, one of which is down. The other two each have a client that never stops writing. */
-class Run {
+class Run extends Harness {
   /** What the clients try to write together, in bytes per second. */
   rate: number = 2_000 * KIB;
   writes = 0;
   copies = 0;
   readonly problems: Set<string> = new Set();
-  readonly cluster: Cluster;
   readonly lagging: SimHost;
-  readonly others: readonly SimHost[];
-  readonly random: Random;
-  readonly #world: World;
+  readonly peers: readonly SimHost[];
+  readonly random: Random = this.world.random.stream(LAGGING_REPLICA);
   /** Values are parts of this text, so that they hardly compress. */
   readonly #text: string;
   #mayFail = true;
   #copiesMax = 0;
 
   constructor(world: World, sabotage: Sabotage | undefined) {
-    this.#world = world;
-    this.random = world.random.stream(LAGGING_REPLICA);
-    this.#text = Array.from({ length: 16 * KIB }, () => this.random.between(1, 2).toString(36).slice(2, 10)).join("");
-    this.cluster = new Cluster(world, {
-      nodes: 3,
+    super(world, {
       shards: SHARDS.length,
       sabotage: { ...sabotage, node: (node, ...rest) => this.#countCopies(sabotage?.node?.(node, ...rest) ?? node) },
-      network: { latencyMs: [0.1, 2], ...FAULTLESS },
       sizes: { log: LOG, store: { cacheBytesMax: 4_096 * KIB, snapshotChunkBytes: 8 * KIB } },
-      diskWriteMs: [0.1, 2],
-      engineMs: [0.02, 1],
-      newDirectoryLevels: NEW_DIRECTORY,
     });
-    for (const { clocks } of this.cluster.hosts) clocks.isExact = true;
+    this.#text = Array.from({ length: 16 * KIB }, () => this.random.between(1, 2).toString(36).slice(2, 10)).join("");
+    for (const { clocks } of this.hosts) clocks.isExact = true;
     this.cluster.start();
     this.runFor(4_000);
-    this.lagging = this.random.pick(this.cluster.hosts);
-    this.others = this.cluster.hosts.filter((host) => host !== this.lagging);
-    for (const host of this.others) this.#startClient(host);
+    this.lagging = this.random.pick(this.hosts);
+    this.peers = this.others(this.lagging);
+    for (const host of this.peers) this.#startClient(host);
     this.write(KEYS * VALUE_BYTES);
     this.lagging.process?.crash("power");
     this.runFor(3_000);
@@ -74,8 +63,8 @@ class Run {
 
   #startClient(host: SimHost): void {
     const client = { name: host.name, setup: [["select", "0"]], next: () => this.#set() };
-    const runner = new ProgramRunner(this.#world, client, () => [host]);
-    const next = (): void => runner.run(() => this.#world.after((2_000 * VALUE_BYTES) / this.rate, next));
+    const runner = new ProgramRunner(this.world, client, () => [host]);
+    const next = (): void => runner.run(() => this.world.after((2_000 * VALUE_BYTES) / this.rate, next));
     next();
   }
 
@@ -91,7 +80,7 @@ class Run {
   write(bytes: number): void {
     const until = this.writes + bytes / VALUE_BYTES;
     this.rate = 400 * KIB;
-    this.#world.run(this.#world.nowMs + 60_000, () => this.writes >= until);
+    this.world.runFor(60_000, () => this.writes >= until);
     this.rate = 8 * KIB;
   }
 
@@ -105,19 +94,15 @@ class Run {
     return node;
   }
 
-  runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
-  }
-
   /** Sizes the other nodes' disks so that their WALs may grow to about this size. */
   setRoom(bytes: number): void {
-    for (const { disk } of this.others) disk.capacityBytes = DISK_RESERVE_BYTES + 2 * bytes;
+    for (const { disk } of this.peers) disk.capacityBytes = DISK_RESERVE_BYTES + 2 * bytes;
   }
 
   /** Starts the lagging node behind slow links. Rates are in KiB/s. */
   comeBack(linkRate: number, clientRate: number, copiesMax: number): void {
     const bytesPerMs = linkRate * this.random.between(0.95, 1.1);
-    for (const { info } of this.others) this.cluster.network.slow(info.id, this.lagging.info.id, 0, bytesPerMs);
+    for (const { info } of this.peers) this.cluster.network.slow(info.id, this.lagging.info.id, 0, bytesPerMs);
     this.rate = clientRate * KIB;
     this.#copiesMax = copiesMax;
     this.#mayFail = false;
@@ -130,7 +115,7 @@ class Run {
     do {
       if (writes.push(this.writes) > seconds) throw new Violation(invariant, `not within ${seconds} s`);
       this.runFor(1_000);
-      for (const { node } of this.others) for (const { kind } of node?.status().problems ?? []) this.problems.add(kind);
+      for (const { node } of this.peers) for (const { kind } of node?.status().problems ?? []) this.problems.add(kind);
       if (this.copies > this.#copiesMax) throw new Violation(INVARIANTS.copies, `${this.copies} copies have begun`);
       const rate = ((this.writes - (writes.at(-20) ?? Number.NEGATIVE_INFINITY)) * VALUE_BYTES) / 20;
       // The floor includes the WAL's own bytes, and the limit oscillates around it.
@@ -141,12 +126,12 @@ class Run {
   /** Waits until each shard's replica has had all that the others had applied a second earlier. */
   untilCurrent(): void {
     const appliedOn = ({ node }: SimHost): number[] => SHARDS.map((group) => node?.replicaOf(group)?.applied ?? 0);
-    let due = appliedOn(this.others[0] as SimHost);
+    let due = appliedOn(this.peers[0] as SimHost);
     const behind = new Set(SHARDS.keys());
     this.until(INVARIANTS.current, 240, () => {
       for (const [at, applied] of appliedOn(this.lagging).entries())
         if (applied >= (due[at] as number)) behind.delete(at);
-      due = appliedOn(this.others[0] as SimHost);
+      due = appliedOn(this.peers[0] as SimHost);
       return behind.size === 0;
     });
   }
@@ -156,7 +141,7 @@ class Run {
 export const SITUATIONS: Readonly<Record<string, (run: Run) => void>> = {
   "a node reboots, and so does a leader"(run) {
     run.write(280 * KIB);
-    const leader = run.others.find(({ node }) => node?.replicaOf(SHARDS[0])?.leads) as SimHost;
+    const leader = run.peers.find(({ node }) => node?.replicaOf(SHARDS[0])?.leads) as SimHost;
     leader.process?.crash("power");
     leader.start();
     run.runFor(5_000);
@@ -205,15 +190,13 @@ export const SITUATIONS: Readonly<Record<string, (run: Run) => void>> = {
 };
 
 /** Returns the number of writes. Throws a `Violation` if an invariant is broken. */
-export function playLaggingReplica(world: World, { seed, sabotage }: { seed: bigint; sabotage?: Sabotage }): number {
-  const situations = Object.entries(SITUATIONS);
-  const situation = situations.at(Number(seed % BigInt(situations.length)) - 1);
-  assert(situation !== undefined, "every seed has a situation");
-  world.coverage.count(`fault: ${situation[0]}`);
+export function playLaggingReplica(world: World, { sabotage }: DriverOptions): number {
+  const [name, play] = situationOf(world, Object.entries(SITUATIONS));
+  world.coverage.count(`fault: ${name}`);
   const run = new Run(world, sabotage);
-  situation[1](run);
+  play(run);
   run.comeBack(10_000, 30, run.copies);
   const filesOf = ({ disk }: SimHost): number => disk.paths().filter((path) => path.endsWith(".segment")).length;
-  run.until(INVARIANTS.files, 30, () => run.others.every((host) => filesOf(host) <= 6));
+  run.until(INVARIANTS.files, 30, () => run.peers.every((host) => filesOf(host) <= 6));
   return run.writes;
 }

@@ -8,19 +8,17 @@ import {
   metaGroupSize,
   placeGroups,
 } from "sherd/core/replication/cluster";
-import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { Cluster } from "../cluster.ts";
+import { Harness, KIB, NO_COMPARISON, RECOVERS, type Setup } from "../harness.ts";
+import { reliableNetwork } from "../network/index.ts";
 import type { SimHost } from "../node/index.ts";
 import { Operator } from "../operator.ts";
 import { makePlan } from "../plan.ts";
-import { Violation, World } from "../world/index.ts";
+import { World } from "../world/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const ZONES = 3;
 const COPIES = 3;
-const KIB = 1024;
-const POLL_MS = 250;
-const LIVENESS_MS = 120_000;
+const PATIENCE = { invariant: RECOVERS, msMax: 120_000, pollMs: 250 };
 /** Balancing is over when the map has not changed for this long. */
 const SETTLED_MS = 4_000;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
@@ -46,11 +44,8 @@ function planOf({ nodes: count, shards }: Shape, machines: readonly string[], zo
 }
 
 /** A cluster of many nodes in three zones, with the operator's procedures. It has no random faults. */
-export class LargeCluster {
-  readonly world: World;
-  readonly traffic: Traffic = new Traffic();
-  readonly cluster: Cluster;
-  hosts: readonly SimHost[];
+export class LargeCluster extends Harness {
+  readonly traffic: Traffic;
 
   constructor(seed: bigint, shape: Shape) {
     const numbers = Array.from({ length: shape.nodes + shape.spares }, (_, at) =>
@@ -58,31 +53,22 @@ export class LargeCluster {
     );
     const machines = numbers.map((machine) => `machine-${machine + 1}`);
     const zones = numbers.map((machine) => `zone-${(machine % ZONES) + 1}`);
-    this.world = new World(seed);
-    this.world.eventsMax *= shape.nodes;
-    this.cluster = new Cluster(this.world, {
+    const traffic = new Traffic();
+    const setup: Setup = {
       ...shape,
       plan: planOf(shape, machines, zones),
       machines,
       zones,
-      sabotage: { links: (links) => this.traffic.watch(links) },
-      comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
-      network: {
-        latencyMs: [0.1, 1],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        // A change of the membership lists all replicas, and several changes can share an entry.
-        log: { directory: "log", segmentBytes: 4096 * KIB, frameBytesMax: 2048 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
+      sabotage: { links: (links) => traffic.watch(links) },
+      comparison: NO_COMPARISON,
+      network: reliableNetwork(0.1, 1),
+      // A change of the membership lists all replicas, and several changes can share an entry.
+      log: { segmentBytes: 4096 * KIB, frameBytesMax: 2048 * KIB },
       diskWriteMs: [0.1, 1],
-      engineMs: [0.02, 1],
-    });
-    this.hosts = this.cluster.hosts;
+    };
+    super(new World(seed), setup, PATIENCE);
+    this.traffic = traffic;
+    this.world.eventsMax *= shape.nodes;
     for (const host of [...this.hosts, ...this.cluster.spares]) host.setClockRate(1);
   }
 
@@ -98,12 +84,12 @@ export class LargeCluster {
 
   bootstrap(): void {
     this.start(this.hosts);
-    this.until("a coordinator", () => this.hosts.every(({ node }) => node?.map.coordinator !== undefined));
+    this.waitUntil("a coordinator", () => this.hosts.every(({ node }) => node?.map.coordinator !== undefined));
   }
 
   start(hosts: readonly SimHost[]): void {
     for (const host of hosts) host.start();
-    this.until("ready nodes", () => hosts.every(({ node }) => node?.status().ready === true));
+    this.waitUntil("ready nodes", () => hosts.every(({ node }) => node?.status().ready === true));
   }
 
   /** Adds the spares, and waits until they have their share of the replicas. */
@@ -116,12 +102,12 @@ export class LargeCluster {
         (draft) => admitNode(draft, info, CLAIM),
         () => {},
       );
-    this.until("the admissions", () => operator.open === 0);
+    this.waitUntil("the admissions", () => operator.open === 0);
     for (const spare of spares) spare.plan = emptyMap(this.map.clusterId);
     this.hosts = [...this.hosts, ...spares];
     this.start(spares);
     let [version, changedMs] = [0, 0];
-    this.until("balanced replicas", () => {
+    this.waitUntil("balanced replicas", () => {
       if (this.map.version !== version) [version, changedMs] = [this.map.version, this.world.nowMs];
       return this.world.nowMs - changedMs >= SETTLED_MS && this.#isBalanced();
     });
@@ -132,14 +118,14 @@ export class LargeCluster {
     for (const { process } of hosts) process?.crash("power");
     const ids = new Set<NodeId | undefined>(this.running.map(({ info }) => info.id));
     const groups = [META_GROUP, ...allShardsOf(this.map).map(({ group }) => group)];
-    this.until("new leaders", () =>
+    this.waitUntil("new leaders", () =>
       this.running.every(({ node }) => groups.every((group) => ids.has(node?.components.hints.reachableLeader(group)))),
     );
   }
 
   /** Stops the hosts as SIGTERM does, and starts them again. */
   restart(hosts: readonly SimHost[]): void {
-    this.until("the transfer of the leaders", () => {
+    this.waitUntil("the transfer of the leaders", () => {
       let led = 0;
       for (const { process, node } of hosts)
         process?.run(() => {
@@ -149,19 +135,6 @@ export class LargeCluster {
     });
     for (const { process } of hosts) process?.crash("process");
     this.start(hosts);
-  }
-
-  runFor(ms: number): void {
-    this.world.run(this.world.nowMs + ms);
-  }
-
-  until(what: string, isReached: () => boolean): void {
-    for (const untilMs = this.world.nowMs + LIVENESS_MS; !isReached(); this.runFor(POLL_MS)) {
-      if (this.world.nowMs < untilMs) continue;
-      const problems = new Set(this.hosts.flatMap(({ node }) => node?.status().problems.map(({ text }) => text) ?? []));
-      const detail = `${what}: not within ${LIVENESS_MS} ms. ${[...problems].join(" ")}`;
-      throw new Violation("the cluster recovers after the faults", detail);
-    }
   }
 
   /** Every shard has one replica in each zone, and the nodes of a zone differ by at most one shard or one replica. */

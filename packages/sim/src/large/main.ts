@@ -72,7 +72,9 @@ phase("rolling restart", () => {
 });
 phase("verification", () => {
   writers.verify();
-  large.until("a status without problems", () => large.hosts.every(({ node }) => node?.status().problems.length === 0));
+  large.waitUntil("a status without problems", () =>
+    large.hosts.every(({ node }) => node?.status().problems.length === 0),
+  );
   return { verified: writers.acknowledged.length };
 });
 large.lose(large.hosts.slice(-1));

@@ -1,10 +1,9 @@
 import { firstLevelOf, type GroupId, LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
 import { NEW_DIRECTORY, placementsOf } from "sherd/core/replication/cluster";
-import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { Cluster } from "../cluster.ts";
-import { Load } from "../faulty-disks/index.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
-import { Recovery } from "../recovery.ts";
+import { finishLoads, Load } from "../faulty-disks/index.ts";
+import { Harness, KIB, NO_COMPARISON, situationOf } from "../harness.ts";
+import type { SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { RollingUpgrade } from "../upgrade.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
@@ -21,60 +20,37 @@ export const SITUATIONS = [
 ] as const;
 type Situation = (typeof SITUATIONS)[number];
 
-const KIB = 1024;
 const OLDER_LEVEL = firstLevelOf("pacesLeaderReturn") - 1;
 /** Transfers that start together end within this time of each other. */
 const GAP_MS_MIN = 25;
 const IN_TIME = "leaderships return in bounded time";
 
-interface Options {
-  readonly seed: bigint;
-  readonly nodes: number;
-  readonly shards: number;
-  readonly sabotage?: Sabotage;
-}
-
-/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playLeaderReturn = (world: World, options: Options): number => new Run(world, options).play();
+export const playLeaderReturn = (world: World, options: DriverOptions): number => new Run(world, options).play();
 
 const ledBy = ({ node }: SimHost): number => [...(node?.replicas() ?? [])].filter(({ leads }) => leads).length;
 
-class Run {
-  readonly #world: World;
-  readonly #random: Random;
+class Run extends Harness {
+  readonly #random: Random = this.world.random.stream(LEADER_RETURN);
   readonly #situation: Situation;
-  readonly #cluster: Cluster;
   readonly #victim: SimHost;
   readonly #peers: readonly SimHost[];
   /** The groups whose leaderships return to the victim. */
   readonly #due: readonly GroupId[];
 
-  constructor(world: World, { seed, nodes, shards, sabotage }: Options) {
-    this.#world = world;
-    this.#random = world.random.stream(LEADER_RETURN);
-    this.#situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1) as Situation;
-    const isMixed = this.#situation === "the peers run an older release";
-    this.#cluster = new Cluster(world, {
+  constructor(world: World, { nodes, shards, sabotage }: DriverOptions) {
+    const situation = situationOf(world, SITUATIONS);
+    const isMixed = situation === "the peers run an older release";
+    super(world, {
       nodes: Math.max(3, nodes),
       shards: Math.max(shards, 3 * Math.max(3, nodes)),
       sabotage,
-      comparison: { ...COMPARISON_LIMITS, intervalMs: 0 },
-      network: {
-        latencyMs: [0.1, 2],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 4096 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 16 * KIB, memtableBytesMax: 128 * KIB, flushBytes: 32 * KIB },
-      },
-      diskWriteMs: [0.1, 2],
-      engineMs: [0.02, 1],
+      comparison: NO_COMPARISON,
+      log: { segmentBytes: 4096 * KIB },
+      sizes: { store: { cacheBytesMax: 16 * KIB, memtableBytesMax: 128 * KIB, flushBytes: 32 * KIB } },
       newDirectoryLevels: isMixed ? RollingUpgrade.createdAt(OLDER_LEVEL) : NEW_DIRECTORY,
     });
-    const { hosts, plan } = this.#cluster;
+    this.#situation = situation;
+    const { hosts, plan } = this.cluster;
     for (const host of hosts) {
       // The disk monitor would keep the leaders from a lagging node by itself.
       host.monitorsDisk = false;
@@ -82,26 +58,23 @@ class Run {
     }
     const masters = hosts.filter(({ info }) => info.id === plan.metaReplicas[0]?.node);
     this.#victim = this.#random.pick(this.#situation === "the node was the Sentinel master" ? masters : hosts);
-    this.#peers = hosts.filter((host) => host !== this.#victim);
+    this.#peers = this.others(this.#victim);
     this.#due = placementsOf(plan).flatMap(({ group, replicas }) =>
       group !== META_GROUP && replicas[0]?.node === this.#victim.info.id ? group : [],
     );
   }
 
   play(): number {
-    this.#cluster.start();
-    this.#runFor(3_000);
-    const loads = this.#peers.map((host) => new Load(this.#world, host));
-    this.#runFor(1_000);
-    this.#world.coverage.count(`restart: ${this.#situation}`);
+    this.cluster.start();
+    this.runFor(3_000);
+    const loads = this.#peers.map((host) => new Load(this.world, host));
+    this.runFor(1_000);
+    this.world.coverage.count(`restart: ${this.#situation}`);
     this.#restart();
     this.#situations[this.#situation]();
-    for (const load of loads) load.finish();
-    const recovery = new Recovery(this.#world, this.#cluster, () => this.#cluster.hosts);
-    recovery.awaitUnlocked();
-    recovery.awaitEqualReplicas();
-    recovery.compareReplicas();
-    return loads.reduce((sum, { timings }) => sum + timings.length, 0);
+    const requests = finishLoads(loads);
+    this.checkReplicas();
+    return requests;
   }
 
   readonly #situations: Readonly<Record<Situation, () => void>> = {
@@ -110,7 +83,7 @@ class Run {
       // The node stores its entries, which is all that its leaders see, but soon has no room to apply them.
       const { delays } = this.#victim.disk.operations;
       for (const kind of ["store read", "store write"] as const) delays.set(kind, () => Number.POSITIVE_INFINITY);
-      this.#runFor(6_000);
+      this.runFor(6_000);
       if (ledBy(this.#victim) > 0)
         throw new Violation("a restarted node leads only once it keeps up", `${this.#victim.name} leads`);
       this.#victim.heal();
@@ -122,9 +95,9 @@ class Run {
       this.#checkReturn();
     },
     "the peers shut down": () => {
-      this.#runFor(1_000);
+      this.runFor(1_000);
       for (const { node } of this.#peers) if (node !== undefined) node.components.eligibility.shuttingDown = true;
-      this.#runFor(600);
+      this.runFor(600);
       for (const { node, process } of this.#peers) process?.run(() => node?.components.leadership.transferAll());
       this.#await("the transfers of a shutdown", 500, () => this.#hasAll());
     },
@@ -134,7 +107,7 @@ class Run {
       const term = master?.term;
       this.#checkReturn();
       // The peers balance their leaders without invitations once the return is over.
-      this.#runFor(6_000);
+      this.runFor(6_000);
       if (master?.leads !== true || master.term !== term)
         throw new Violation("a healthy leader of the meta group stays", `the leader of term ${term} has given way`);
     },
@@ -143,7 +116,7 @@ class Run {
   #restart(): void {
     const victim = this.#victim;
     victim.process?.crash(this.#random.pick(["process", "power"] as const));
-    this.#runFor(this.#random.between(4_000, 5_000));
+    this.runFor(this.#random.between(4_000, 5_000));
     victim.releaseLevel = LEVEL_NEWEST;
     victim.start();
     this.#await("the start", 5_000, () => victim.node !== undefined);
@@ -152,7 +125,7 @@ class Run {
   #checkReturn(): void {
     let [led, lastMs] = [0, Number.NEGATIVE_INFINITY];
     this.#await("all transfers", 8_000 + 150 * this.#due.length, () => {
-      const { nowMs } = this.#world;
+      const { nowMs } = this.world;
       const gained = ledBy(this.#victim) - led;
       if (gained > 1 || (gained === 1 && nowMs - lastMs < GAP_MS_MIN))
         throw new Violation("leaderships return one at a time", `${this.#victim.name} got several after ${led}`);
@@ -167,13 +140,8 @@ class Run {
   }
 
   #await(what: string, msMax: number, isReached: () => boolean): void {
-    const startMs = this.#world.nowMs;
-    this.#world.run(startMs + msMax, isReached);
-    if (!isReached()) throw new Violation(IN_TIME, `${what}: not within ${msMax} ms`);
-    this.#world.trace.event(`${what} took ${Math.round(this.#world.nowMs - startMs)} ms`);
-  }
-
-  #runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
+    const startMs = this.world.nowMs;
+    this.waitUntil(what, isReached, { invariant: IN_TIME, msMax });
+    this.world.trace.event(`${what} took ${Math.round(this.world.nowMs - startMs)} ms`);
   }
 }

@@ -51,7 +51,7 @@ export class RecoveryOperator {
       if (outcome?.kind === "recovered" || outcome?.kind === "unneeded") return;
       if (disturbed > 0 && this.#random.chance(CANCEL_PROBABILITY))
         world.coverage.count(`recover --cancel: ${this.#runCommand("cancel", true)?.kind ?? "killed"}`);
-      world.run(world.nowMs + this.#random.between(0, 1_000));
+      world.runFor(this.#random.between(0, 1_000));
     }
     throw new Violation("a recovery ends", `not within ${RECOVERY_MS_MAX} ms: ${JSON.stringify(outcome)}`);
   }
@@ -76,7 +76,7 @@ export class RecoveryOperator {
         this.plan = step.plan;
         step.result = true;
       } else {
-        world.run(world.nowMs + POLL_MS);
+        world.runFor(POLL_MS);
         step.result = world.nowMs < untilMs;
       }
     }
@@ -104,7 +104,7 @@ export class RecoveryOperator {
     });
     if (connection === undefined) return { refusal: "it cannot be reached" };
     connection.send(encode(["cluster", "recover", ...args]));
-    world.run(world.nowMs + REPLY_MS_MAX, () => answer !== undefined);
+    world.runFor(REPLY_MS_MAX, () => answer !== undefined);
     connection.close();
     return answer ?? { refusal: "no reply" };
   }

@@ -15,14 +15,14 @@ import {
   setReplicaCount,
 } from "sherd/core/replication/cluster";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
+import { Harness, type Setup } from "../harness.ts";
 import { Appenders } from "../lost-quorum/index.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Operator } from "../operator.ts";
 import { makePlan } from "../plan.ts";
 import { drawProfile } from "../profile.ts";
 import { compareReplicas } from "../replica-states.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { RollingUpgrade } from "../upgrade.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { PlacementChecker } from "./placement-checker.ts";
@@ -41,31 +41,23 @@ const SHARDS = 2;
 /** If all of these moved at once, one of the three new nodes would exceed its limit. */
 const GROWTH_SHARDS = 3 * MOVES_PER_NODE_MAX + 4;
 const COPIES = 3;
-const KIB = 1024;
 const DAY_MS = 86_400_000;
 const REPLACE_AFTER_MS = 10_000;
 /** This is long enough for the controller to make a move, or for nodes to follow a majority of the clocks. */
 const REACTION_MS = 6_000;
-const LIVENESS_MS = 90_000;
-const POLL_MS = 50;
+const PATIENCE = { invariant: "the cluster survives the loss of a machine", msMax: 90_000, pollMs: 50 };
 const SERVED_WRITES = 2;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 type Situation = (typeof SITUATIONS)[number] | typeof GROWTH | typeof REPLICA_COUNT;
 
-interface Options {
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
-
-/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playMachines = (world: World, options: Options): number => new Run(world, options).play();
+export const playMachines = (world: World, options: DriverOptions): number => new Run(world, options).play();
 
 /** Like `playMachines`, for three machines with many shards that each get a second node. */
-export const playGrowth = (world: World, options: Options): number => new Run(world, options, GROWTH).play();
+export const playGrowth = (world: World, options: DriverOptions): number => new Run(world, options, GROWTH).play();
 
 /** Like `playMachines`, for five machines whose operator changes the number of replicas. */
-export const playReplicaCount = (world: World, options: Options): number =>
+export const playReplicaCount = (world: World, options: DriverOptions): number =>
   new Run(world, options, REPLICA_COUNT).play();
 
 /** A plan without machines, which puts each group on consecutive nodes. */
@@ -84,18 +76,14 @@ function newPlan(machines: readonly string[], shardCount: number): ClusterMap {
   return { ...plan, nodes, shards, metaReplicas: replicasOf(shardCount) };
 }
 
-class Run {
-  readonly #world: World;
-  readonly #random: Random;
+class Run extends Harness {
+  readonly #random: Random = this.world.random.stream(MACHINES);
   readonly #situation: Situation;
-  readonly #cluster: Cluster;
   readonly #placement: PlacementChecker;
   readonly #clients: Appenders;
   readonly #operator: Operator;
-  /** The members that are neither lost nor removed. */
-  #hosts: readonly SimHost[];
 
-  constructor(world: World, { engine, sabotage }: Options, situation?: Situation) {
+  constructor(world: World, { engine, sabotage }: DriverOptions, situation?: Situation) {
     const grows = situation === GROWTH;
     const runs = SITUATIONS.length * LAYOUTS.length;
     const turn = Number((world.seed + BigInt(runs - 1)) % BigInt(runs));
@@ -104,11 +92,9 @@ class Run {
     const shards = grows ? GROWTH_SHARDS : SHARDS;
     const spares = grows ? machines : [NEW_MACHINE, NEW_MACHINE, NEW_MACHINE];
     const profile = drawProfile(world.random.stream("profile"), MACHINES);
-    this.#world = world;
-    this.#random = world.random.stream(MACHINES);
-    this.#situation = situation ?? (SITUATIONS[turn % SITUATIONS.length] as Situation);
-    const isOld = this.#situation === "upgrade";
-    this.#cluster = new Cluster(world, {
+    const chosen = situation ?? (SITUATIONS[turn % SITUATIONS.length] as Situation);
+    const isOld = chosen === "upgrade";
+    const setup: Setup = {
       nodes: machines.length,
       shards,
       spares: spares.length,
@@ -119,29 +105,25 @@ class Run {
       comparison: COMPARISON_LIMITS,
       engine: engine ?? profile.engine,
       network: profile.network,
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
-      diskWriteMs: [0.1, 2],
       engineMs: [0.02, 2],
-    });
-    this.#hosts = this.#cluster.hosts;
-    const all = [...this.#hosts, ...this.#cluster.spares];
+    };
+    super(world, setup, PATIENCE);
+    this.#situation = chosen;
+    const all = [...this.hosts, ...this.cluster.spares];
     for (const host of all) {
       host.setClockRate(1);
       if (isOld) host.releaseLevel = OLD_LEVEL;
     }
-    this.#placement = new PlacementChecker(all, this.#cluster.plan);
-    this.#clients = new Appenders(world, this.#hosts);
-    this.#operator = new Operator(world, this.#random, () => this.#hosts);
+    this.#placement = new PlacementChecker(all, this.cluster.plan);
+    this.#clients = new Appenders(world, this.hosts);
+    this.#operator = new Operator(world, this.#random, () => this.hosts);
   }
 
   play(): number {
-    this.#cluster.start();
+    this.cluster.start();
     this.#awaitReady();
-    this.#serve(this.#hosts);
-    this.#world.coverage.count(`machines: ${this.#situation}`);
+    this.#serve(this.hosts);
+    this.world.coverage.count(`machines: ${this.#situation}`);
     this.#situations[this.#situation]();
     this.#awaitSpread();
     this.#outage(this.#pickMachine());
@@ -155,7 +137,7 @@ class Run {
       isCoordinatorComplete: true,
     };
     this.#clients.check(nothingLost, (what, isReached) => this.#until(what, isReached));
-    compareReplicas(this.#hosts, (what, isRead) => this.#until(what, isRead));
+    compareReplicas(this.hosts, (what, isRead) => this.#until(what, isRead));
     return this.#clients.operations;
   }
 
@@ -167,27 +149,27 @@ class Run {
       const lost = this.#pickMachine();
       this.#lose(lost);
       for (const { name } of lost) this.#order(`replace ${name}`, (draft) => replaceNode(draft, name, () => false));
-      this.#runFor(REACTION_MS);
-      for (const [at, { name }] of lost.entries()) this.#join(this.#cluster.spares[at] as SimHost, name);
+      this.#pause(REACTION_MS);
+      for (const [at, { name }] of lost.entries()) this.#join(this.cluster.spares[at] as SimHost, name);
       this.#awaitDeparture(lost);
     },
     reshard: () => this.#outage(this.#pickMachine(), (others) => this.#addShard(this.#random.pick(others))),
     upgrade: () => this.#upgrade(),
     "long outage": () => {
       this.#order("heal automatically", (draft) => replaceAfter(draft, REPLACE_AFTER_MS));
-      this.#outage(this.#pickMachine(), () => this.#runFor(REPLACE_AFTER_MS + REACTION_MS));
+      this.#outage(this.#pickMachine(), () => this.#pause(REPLACE_AFTER_MS + REACTION_MS));
     },
     removal: () => {
       const removed = this.#pickMachine();
       const isDead = this.#random.chance(0.5);
       if (isDead) this.#lose(removed);
-      for (const spare of this.#cluster.spares.slice(0, 2)) this.#join(spare, spare.name);
-      this.#hosts = this.#without(removed);
+      for (const spare of this.cluster.spares.slice(0, 2)) this.#join(spare, spare.name);
+      this.hosts = this.others(...removed);
       for (const { name, info } of removed)
         this.#order(`remove ${name}`, (draft) =>
           draft.map.nodes.has(info.id) ? drainNode(draft, name, "removed") : undefined,
         );
-      this.#runFor(this.#random.between(0, REACTION_MS));
+      this.#pause(this.#random.between(0, REACTION_MS));
       if (!isDead) this.#outage(this.#pickMachine());
       this.#awaitDeparture(removed);
     },
@@ -197,18 +179,18 @@ class Run {
   #grow(): void {
     const placement = this.#placement;
     const disturbUntil = (what: string, isReached: () => boolean): void => {
-      this.#runFor(this.#random.between(0, REACTION_MS / 2));
+      this.#pause(this.#random.between(0, REACTION_MS / 2));
       this.#outage(this.#pickMachine());
       this.#until(what, () => placement.isSpread && isReached(), "replicas converge to the planned placement");
     };
     const shardsOn = ({ info }: SimHost): number =>
       placement.map.shards.filter(({ replicas }) => replicas.some(({ node }) => node === info.id)).length;
-    for (const spare of this.#cluster.spares) this.#join(spare, spare.name);
+    for (const spare of this.cluster.spares) this.#join(spare, spare.name);
     this.#until("parallel moves", () => placement.checkMoves() > 1);
-    disturbUntil("even nodes", () => this.#hosts.every((host) => shardsOn(host) >= GROWTH_SHARDS / 2 - 1));
+    disturbUntil("even nodes", () => this.hosts.every((host) => shardsOn(host) >= GROWTH_SHARDS / 2 - 1));
     this.#order("rebalance the replicas", (draft) => {
       const { targets } = planCopysets(draft.map);
-      if (targets.length > 0) this.#world.coverage.count("machines: moves into copysets");
+      if (targets.length > 0) this.world.coverage.count("machines: moves into copysets");
       draft.set({ targets });
       return undefined;
     });
@@ -220,7 +202,7 @@ class Run {
       this.#clients.start();
       this.#order(`replicas ${count}`, (draft) => setReplicaCount(draft, count));
       this.#placement.replicas = count;
-      this.#runFor(this.#random.between(0, REACTION_MS / 2));
+      this.#pause(this.#random.between(0, REACTION_MS / 2));
       this.#clients.stop();
     };
     this.#placement.metaReplicas = 5;
@@ -230,9 +212,9 @@ class Run {
     });
     this.#awaitSpread();
     const first = this.#pickMachine();
-    const { machine } = this.#random.pick(this.#without(first)).info;
-    this.#outage([...first, ...this.#hosts.filter(({ info }) => info.machine === machine)], (others) => {
-      this.#runFor(REACTION_MS);
+    const { machine } = this.#random.pick(this.others(...first)).info;
+    this.#outage([...first, ...this.hosts.filter(({ info }) => info.machine === machine)], (others) => {
+      this.#pause(REACTION_MS);
       change(this.#random.pick([1, 2, 3]));
       const isRunning = (node: NodeId): boolean => others.some(({ info }) => info.id === node);
       const isDone = (): boolean =>
@@ -249,46 +231,46 @@ class Run {
   }
 
   #setLargestClockAhead(): void {
-    const wrong = this.#hosts.filter(({ info }) => info.machine === "a");
+    const wrong = this.hosts.filter(({ info }) => info.machine === "a");
     for (const { clocks } of wrong) clocks.wallOffsetMs += DAY_MS;
     if (this.#random.chance(0.5)) this.#restart(wrong);
-    this.#runFor(REACTION_MS);
-    this.#serve(this.#hosts);
-    const limitMs = (this.#without(wrong)[0]?.node?.env.wallMs() ?? 0) + REACTION_MS;
-    const misled = this.#hosts.find(({ node }) => (node?.components.clock.timeMs() ?? 0) > limitMs);
+    this.#pause(REACTION_MS);
+    this.#serve(this.hosts);
+    const limitMs = (this.others(...wrong)[0]?.node?.env.wallMs() ?? 0) + REACTION_MS;
+    const misled = this.hosts.find(({ node }) => (node?.components.clock.timeMs() ?? 0) > limitMs);
     if (misled !== undefined)
       throw new Violation("one machine cannot set the time", `${misled.name} follows the clock of machine a`);
     for (const { clocks } of wrong) clocks.wallOffsetMs -= DAY_MS;
   }
 
   #upgrade(): void {
-    for (const host of this.#hosts) {
+    for (const host of this.hosts) {
       host.releaseLevel = LEVEL_NEWEST;
       this.#restart([host]);
     }
     if ([...this.#placement.map.nodes.values()].some(({ machine }) => machine !== undefined))
       throw new Violation("no release receives a format level that it cannot read", "the map has machines too early");
-    const upgrade = new RollingUpgrade(this.#world, this.#hosts, false);
-    this.#until("the upgrade", () => upgrade.ask(this.#random.pick(this.#hosts), []));
+    const upgrade = new RollingUpgrade(this.world, this.hosts, false);
+    this.#until("the upgrade", () => upgrade.ask(this.#random.pick(this.hosts), []));
   }
 
   #addShard({ node, process }: SimHost): void {
     const order = { kind: "shards", count: SHARDS + 1 } as const;
     // Placement treats a machine as running until its links have timed out.
     this.#until("a silent machine", () =>
-      this.#hosts.some(({ info }) => info.id !== node?.id && node?.isUp(info.id) === false),
+      this.hosts.some(({ info }) => info.id !== node?.id && node?.isUp(info.id) === false),
     );
-    this.#runFor(REACTION_MS);
+    this.#pause(REACTION_MS);
     this.#until("a new shard", () => {
       if (node?.map.reshard === undefined) process?.run(() => node?.reshard({ order }, () => {}));
-      this.#runFor(1_000);
+      this.#pause(1_000);
       return this.#placement.map.shards.length > SHARDS && this.#placement.map.reshard === undefined;
     });
   }
 
   /** The machine loses its power or its network under load. The others must go on serving. */
   #outage(machine: readonly SimHost[], meanwhile?: (others: readonly SimHost[]) => void): void {
-    const { network, hosts, spares } = this.#cluster;
+    const { network, hosts, spares } = this.cluster;
     const isCrash = this.#random.chance(0.5);
     this.#beginFault(isCrash ? "crash" : "partition", machine);
     const outside = [...hosts, ...spares].filter((host) => !machine.includes(host));
@@ -299,8 +281,8 @@ class Run {
         network.block(other.info.id, info.id);
       }
     }
-    this.#serve(this.#without(machine));
-    meanwhile?.(this.#without(machine));
+    this.#serve(this.others(...machine));
+    meanwhile?.(this.others(...machine));
     network.heal();
     if (isCrash) for (const host of machine) host.start();
     this.#awaitReady();
@@ -310,16 +292,16 @@ class Run {
   #lose(machine: readonly SimHost[]): void {
     this.#beginFault("loss", machine);
     for (const { process } of machine) process?.crash("power");
-    this.#hosts = this.#without(machine);
-    this.#serve(this.#hosts);
+    this.hosts = this.others(...machine);
+    this.#serve(this.hosts);
   }
 
   #beginFault(kind: string, machine: readonly SimHost[]): void {
-    this.#clients.use(this.#hosts);
+    this.#clients.use(this.hosts);
     this.#clients.start();
-    this.#runFor(this.#random.between(100, 400));
-    this.#world.coverage.count(`fault: ${kind} of a machine`);
-    this.#world.trace.event(`fault: ${kind} of ${machine.map(({ name }) => name).join()}`);
+    this.#pause(this.#random.between(100, 400));
+    this.world.coverage.count(`fault: ${kind} of a machine`);
+    this.world.trace.event(`fault: ${kind} of ${machine.map(({ name }) => name).join()}`);
   }
 
   #restart(hosts: readonly SimHost[]): void {
@@ -332,7 +314,7 @@ class Run {
     this.#order(`let ${spare.name} in as ${name}`, (draft) => admitNode(draft, { ...spare.info, name }, CLAIM));
     spare.plan = emptyMap(this.#placement.map.clusterId);
     spare.start();
-    this.#hosts = [...this.#hosts, spare];
+    this.hosts = [...this.hosts, spare];
   }
 
   #order(what: string, make: ChangeMembers): void {
@@ -342,7 +324,7 @@ class Run {
 
   /** Runs the clients until each has had some writes acknowledged. */
   #serve(hosts: readonly SimHost[]): void {
-    const [clients, sinceMs] = [this.#clients, this.#world.nowMs];
+    const [clients, sinceMs] = [this.#clients, this.world.nowMs];
     clients.moveTo(hosts);
     clients.start();
     this.#until("writes", () => clients.areServedSince(sinceMs, SERVED_WRITES));
@@ -351,16 +333,12 @@ class Run {
   }
 
   #pickMachine(): SimHost[] {
-    const machine = this.#random.pick([...new Set(this.#hosts.map(({ info }) => info.machine))]);
-    return this.#hosts.filter(({ info }) => info.machine === machine);
-  }
-
-  #without(hosts: readonly SimHost[]): SimHost[] {
-    return this.#hosts.filter((host) => !hosts.includes(host));
+    const machine = this.#random.pick([...new Set(this.hosts.map(({ info }) => info.machine))]);
+    return this.hosts.filter(({ info }) => info.machine === machine);
   }
 
   #awaitReady(): void {
-    this.#until("ready nodes", () => this.#hosts.every(({ node }) => node?.status().ready === true));
+    this.#until("ready nodes", () => this.hosts.every(({ node }) => node?.status().ready === true));
   }
 
   #awaitDeparture(hosts: readonly SimHost[]): void {
@@ -372,23 +350,21 @@ class Run {
     this.#awaitReady();
   }
 
-  #runFor(ms: number): void {
-    const untilMs = this.#world.nowMs + ms;
-    this.#until("a pause", () => this.#world.nowMs >= untilMs);
+  #pause(ms: number): void {
+    const untilMs = this.world.nowMs + ms;
+    this.#until("a pause", () => this.world.nowMs >= untilMs);
   }
 
-  #until(what: string, isReached: () => boolean, invariant = "the cluster survives the loss of a machine"): void {
-    const world = this.#world;
-    for (const untilMs = world.nowMs + LIVENESS_MS; !isReached(); this.#placement.check()) {
-      if (world.nowMs >= untilMs) {
-        const problems = this.#hosts.map(({ name, node }) => `${name}: ${JSON.stringify(node?.status().problems)}`);
-        throw new Violation(
-          invariant,
-          `${what}: not within ${LIVENESS_MS} ms. ${this.#placement.describe()}. ${problems.join(" ")}`,
-        );
-      }
+  /** Checks the placement after each step of the wait. */
+  #until(what: string, isReached: () => boolean, invariant: string = PATIENCE.invariant): void {
+    let hasRun = false;
+    const poll = (): boolean => {
+      if (hasRun) this.#placement.check();
+      hasRun = true;
+      if (isReached()) return true;
       if (this.#situation === GROWTH) this.#placement.checkMoves();
-      world.run(world.nowMs + POLL_MS);
-    }
+      return false;
+    };
+    this.waitUntil(what, poll, { invariant, describe: () => this.#placement.describe() });
   }
 }

@@ -5,22 +5,15 @@ import type { CheckProgress } from "sherd/core/execution/state-machine";
 import type { Node } from "sherd/core/node";
 import { comparisonOf, type Mismatch, requestCheck } from "sherd/core/replication/cluster";
 import type { Replica } from "sherd/core/replication/replica";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
-import { NO_CHECKS, replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
+import { drawEngine, Harness, KIB, type Setup } from "../harness.ts";
+import { reliableNetwork } from "../network/index.ts";
+import { NO_CHECKS, replaceMethods, type SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { slotOf } from "../workload/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
-const KIB = 1024;
 const SHARD = groupId(1);
-const POLL_MS = 20;
-const WAIT_MS = 60_000;
-
-export interface MismatchOptions {
-  readonly seed: bigint;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
+const PATIENCE = { msMax: 60_000, pollMs: 20 };
 
 export const replicaOn = (host: SimHost): Replica | undefined => host.node?.replicaOf(SHARD);
 
@@ -30,22 +23,17 @@ export function expectEqual(invariant: string, found: unknown, expected: unknown
 }
 
 /** A cluster with one shard of several ranges. Background checks are off until `setInterval` is called. */
-export class MismatchRun {
-  readonly hosts: readonly SimHost[];
-  readonly random: Random;
+export class MismatchRun extends Harness {
+  readonly random: Random = this.world.random.stream("mismatch");
   /** By the node's name, what it takes a command's last argument for if that is "25". */
   readonly mistakes: Map<string, string> = new Map();
   /** The nodes that flip a bit when they next write the key "flipped" to their engine. */
   readonly flipsBit: Set<string> = new Set();
   operations = 0;
-  readonly #world: World;
 
-  constructor(world: World, { engine, sabotage }: MismatchOptions, nodes: number) {
-    this.#world = world;
-    this.random = world.random.stream("mismatch");
-    const cluster = new Cluster(world, {
+  constructor(world: World, { engine = drawEngine(world), sabotage }: DriverOptions, nodes: number) {
+    const setup: Setup = {
       nodes,
-      shards: 1,
       watch: () => NO_CHECKS,
       mayDiffer: true,
       comparison: {
@@ -56,20 +44,9 @@ export class MismatchRun {
         missingMs: 1_000,
         answerMs: 2_000,
       },
-      network: {
-        latencyMs: [0.1, 3],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
+      network: reliableNetwork(0.1, 3),
       diskWriteMs: [0.1, 1],
-      engineMs: [0.02, 1],
-      engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
+      engine,
       sabotage: {
         ...sabotage,
         engine: (opened, { process }) => this.#withFlippedBits(opened, process.name),
@@ -78,9 +55,9 @@ export class MismatchRun {
           (opcode) =>
             this.#plant(commandOf(opcode), process.name),
       },
-    });
-    this.hosts = cluster.hosts;
-    cluster.start();
+    };
+    super(world, setup, PATIENCE);
+    this.cluster.start();
     this.runFor(3_000);
     for (let at = 0; at < 30; at += 1) this.send("set", `key${this.random.u32()}`, "value");
   }
@@ -110,14 +87,11 @@ export class MismatchRun {
   }
 
   get leader(): SimHost {
-    const find = (): SimHost | undefined => this.hosts.find((host) => replicaOn(host)?.leads);
-    this.await("a quorum elects a leader", () => find() !== undefined);
-    return find() as SimHost;
+    return this.leaderOf(SHARD);
   }
 
   get followers(): [SimHost, SimHost, ...SimHost[]] {
-    const { leader } = this;
-    return this.hosts.filter((host) => host !== leader) as [SimHost, SimHost];
+    return this.others(this.leader) as [SimHost, SimHost];
   }
 
   get progress(): CheckProgress {
@@ -133,7 +107,7 @@ export class MismatchRun {
     const replies: Reply[] = [];
     this.operations += 1;
     host.process?.run(() => request(host.node as Node, (reply) => void replies.push(reply)));
-    this.await("every request gets a reply", () => replies.length > 0);
+    this.waitUntil("every request gets a reply", () => replies.length > 0);
     if (replies[0]?.type === "error") throw new Violation("the cluster serves", replies[0].text);
     return replies[0] as Reply;
   }
@@ -163,7 +137,7 @@ export class MismatchRun {
   verify(): CheckProgress {
     const before = this.progress.endedRequest;
     this.ask((node, complete) => node.changeComparison(requestCheck(0), complete));
-    this.await("a requested check ends", () => this.progress.endedRequest > before);
+    this.waitUntil("a requested check ends", () => this.progress.endedRequest > before);
     return this.progress;
   }
 
@@ -180,22 +154,11 @@ export class MismatchRun {
     const isHealthy = (host: SimHost): boolean =>
       host.node?.inspect().problems.every(({ kind }) => kind === "replica-mismatch") === true &&
       replicaOn(host)?.stateMachine.applied.confState.voters.length === this.hosts.length;
-    this.await("all replicas serve again", () => this.hosts.every(isHealthy));
+    this.waitUntil("all replicas serve again", () => this.hosts.every(isHealthy));
   }
 
   restart(...hosts: readonly SimHost[]): void {
     for (const host of hosts) host.process?.crash("power");
     for (const host of hosts) host.start();
-  }
-
-  runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
-  }
-
-  await(invariant: string, holds: () => boolean, pollMs: number = POLL_MS): void {
-    for (let waitedMs = 0; !holds(); waitedMs += pollMs) {
-      if (waitedMs >= WAIT_MS) throw new Violation(invariant, `not within ${WAIT_MS} ms`);
-      this.runFor(pollMs);
-    }
   }
 }

@@ -1,7 +1,8 @@
 import { acknowledgeMismatches } from "sherd/core/replication/cluster";
 import type { SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import type { World } from "../world/index.ts";
-import { expectEqual, type MismatchOptions, MismatchRun, replicaOn } from "./run.ts";
+import { expectEqual, MismatchRun, replicaOn } from "./run.ts";
 
 export const MISMATCH = "mismatch";
 
@@ -27,7 +28,7 @@ export const MISMATCH_SITUATIONS: readonly Situation[] = [
 ];
 
 /** Returns the number of operations. */
-export function playMismatch(world: World, options: MismatchOptions): number {
+export function playMismatch(world: World, options: DriverOptions): number {
   const { nodes = 3, play } = MISMATCH_SITUATIONS[
     Number(options.seed % BigInt(MISMATCH_SITUATIONS.length))
   ] as Situation;
@@ -60,17 +61,17 @@ function expectRepaired(run: MismatchRun, ...read: readonly string[]): void {
 
 /** The first difference has been seen, and the recheck is just being proposed. */
 function awaitDifference(run: MismatchRun): void {
-  run.await(
+  run.waitUntil(
     "a difference is found",
     () => run.hosts.some(({ node }) => node?.components.comparison.counts.differences),
-    1,
+    { pollMs: 1 },
   );
 }
 
 function wrongSum(run: MismatchRun, wrong: SimHost): void {
   add25(run, wrong);
   run.setInterval(3_600);
-  run.await("the minority stops serving", () => replicaOn(wrong)?.serves !== true);
+  run.waitUntil("the minority stops serving", () => replicaOn(wrong)?.serves !== true);
   expectRepaired(run, "get", "sum");
   const saved = run.hosts.map((host) => run.savedValues(host));
   expectEqual(
@@ -136,14 +137,14 @@ function absentReplica(run: MismatchRun): void {
 
 function interruptedCheck(run: MismatchRun): void {
   run.setInterval(3_600);
-  run.await("a check makes progress", () => run.progress.rows > 32);
+  run.waitUntil("a check makes progress", () => run.progress.rows > 32);
   const { rows } = run.progress;
   // The progress must come from the rows, not from a replay of the log.
   run.runFor(100);
   for (const { process, store } of run.hosts) process?.run(() => store?.flushToTables(() => {}));
   run.runFor(100);
   run.restart(...run.hosts);
-  run.await("a check ends", () => {
+  run.waitUntil("a check ends", () => {
     expectEqual("a check does not start again", run.progress.rows >= rows, true);
     return run.progress.endedAtMs > 0;
   });
@@ -178,7 +179,7 @@ function crashDuringRepair(run: MismatchRun): void {
   awaitDifference(run);
   run.runFor(run.random.between(0, 60));
   run.restart(...run.random.pick([[run.leader], [wrong], [run.random.pick(run.hosts)], run.hosts]));
-  run.await("the minority is replaced", () => (replicaOn(wrong)?.id ?? id) !== id);
+  run.waitUntil("the minority is replaced", () => (replicaOn(wrong)?.id ?? id) !== id);
   expectRepaired(run, "get", "sum");
   expectEqual("the rebuild is listed", run.mismatches.at(-1)?.nodes, [wrong.name]);
 }
@@ -194,9 +195,9 @@ function overwritten(run: MismatchRun): void {
   const applied = replica?.applied;
   const { node, process } = run.leader;
   process?.run(() => node?.changeSettings({ replicaCheckInterval: 3_600 }, () => {}));
-  run.await("a range is pinned", () => replica?.applied !== applied, 0.2);
+  run.waitUntil("a range is pinned", () => replica?.applied !== applied, { pollMs: 0.2 });
   run.send("set", key, "new");
-  run.await("a check ends", () => run.progress.completeAtMs > 0);
+  run.waitUntil("a check ends", () => run.progress.completeAtMs > 0);
   expectListed(run, "transient", [wrong], []);
   expectEqual("only a confirmed difference is repaired", idsOf(run), ids);
 }

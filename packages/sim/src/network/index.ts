@@ -16,4 +16,4 @@
  */
 export { SimConnection } from "./connection.ts";
 export { faultyLinks, withoutHistory } from "./messages.ts";
-export { type NetworkOptions, SimNetwork } from "./network.ts";
+export { type NetworkOptions, reliableNetwork, SimNetwork } from "./network.ts";

@@ -2,10 +2,9 @@ import { concatBytes, type NodeId, nodeId } from "sherd/core/base";
 import type { Connection, ConnectionHandler, Network } from "sherd/core/env";
 import { expect, test } from "vitest";
 import { World } from "../world/index.ts";
-import { SimNetwork } from "./index.ts";
+import { reliableNetwork, SimNetwork } from "./index.ts";
 
 const [A, B] = [nodeId("a".repeat(40)), nodeId("b".repeat(40))];
-const QUIET = { lossProbability: 0, reorderProbability: 0, duplicateProbability: 0, lateProbability: 0 };
 
 /** A process that records what it receives. */
 class Ears implements ConnectionHandler {
@@ -43,7 +42,7 @@ class Scene {
 
   constructor(seed = 1n) {
     this.world = new World(seed);
-    this.network = new SimNetwork(this.world, [A, B], { latencyMs: [1, 5], ...QUIET });
+    this.network = new SimNetwork(this.world, [A, B], reliableNetwork(1, 5));
     this.here = this.bind(A, "a:1");
     this.listen("b:1");
   }
@@ -66,7 +65,7 @@ class Scene {
   }
 
   pass(ms: number): void {
-    this.world.run(this.world.nowMs + ms);
+    this.world.runFor(ms);
   }
 }
 

@@ -20,6 +20,15 @@ export interface NetworkOptions {
   readonly sendBufferBytes?: number | undefined;
 }
 
+/** A network that only delays messages, by a one-way latency in this range. */
+export const reliableNetwork = (...latencyMs: readonly [minMs: number, maxMs: number]): NetworkOptions => ({
+  latencyMs,
+  lossProbability: 0,
+  reorderProbability: 0,
+  duplicateProbability: 0,
+  lateProbability: 0,
+});
+
 /** The probability that dialling an unused address fails with an error instead of silence. */
 const NO_ROUTE_PROBABILITY = 0.5;
 

@@ -14,7 +14,7 @@ import { POOR_LINKS, SITUATIONS } from "./index.ts";
 const stateOf = ({ node }: SimHost) => node!.inspect().networkHealth.state;
 
 function newScenario(spares = 0): Scenario {
-  const scenario = new Scenario(2_000n, undefined, {}, spares);
+  const scenario = new Scenario(2_000n, { spares });
   for (const { clocks } of scenario.cluster.hosts) clocks.isExact = true;
   return scenario;
 }
@@ -65,13 +65,16 @@ test("a deliberate bug is found: the quorum check ignores the peers' full links"
 function replacesDeafLeader(): boolean {
   let deaf: SimHost | undefined;
   const scenario = new Scenario(2_000n, {
-    links: (links) =>
-      replaceMethods(links, {
-        hasSent: (to, mark) => deaf === undefined && links.hasSent(to, mark),
-        send(to, message, ...rest) {
-          if (to !== deaf?.info.id || decodeMessage(message).tag !== MessageTag.raft) links.send(to, message, ...rest);
-        },
-      }),
+    sabotage: {
+      links: (links) =>
+        replaceMethods(links, {
+          hasSent: (to, mark) => deaf === undefined && links.hasSent(to, mark),
+          send(to, message, ...rest) {
+            if (to !== deaf?.info.id || decodeMessage(message).tag !== MessageTag.raft)
+              links.send(to, message, ...rest);
+          },
+        }),
+    },
   });
   deaf = scenario.leader();
   scenario.send(deaf, "set", "key");

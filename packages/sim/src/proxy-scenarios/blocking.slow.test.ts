@@ -150,7 +150,7 @@ test("a shutdown delivers the replies in flight, starts no pop, and closes its s
   producer.send("INCR n", "HGETALL h", "INCR n");
   run.proxy.beginShutdown();
   wire.break();
-  site.waitUntil("the end", () => run.proxy.isDrained, 500);
+  site.waitUntil("the end", () => run.proxy.isDrained, { msMax: 500 });
   expect([worker.replies, producer.replies, blocked.replies]).toEqual([["[jobs a]"], ["1", "[]", "2"], []]);
   expect([worker, producer, blocked, run.connect()].every(({ isClosed }) => isClosed)).toBe(true);
   expect(admin.ask("LRANGE jobs 0 -1")).toEqual(["[b]"]);

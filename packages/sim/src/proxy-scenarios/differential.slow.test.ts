@@ -62,7 +62,7 @@ describe.each([
       client.received = "";
       send();
       client.send("RESET", "ECHO end");
-      site.waitUntil("the end", () => client.received.endsWith(END), 60_000);
+      site.waitUntil("the end", () => client.received.endsWith(END), { msMax: 60_000 });
       client.events!.onClose();
       return client.received;
     };

@@ -186,7 +186,7 @@ test("a shutdown does not close a client between WATCH and EXEC, and starts no W
   run.runFor(100);
   client.send("MULTI", "INCR n", "EXEC", "GET n", "WATCH n");
   expect([client.take(5), client.isClosed]).toEqual([["OK", "QUEUED", "[1]", "1"], true]);
-  site.waitUntil("the end", () => run.proxy.isDrained, 1_500);
+  site.waitUntil("the end", () => run.proxy.isDrained, { msMax: 1_500 });
 });
 
 test("a round keeps nothing without authentication, even if its commands are open to all", () => {

@@ -122,7 +122,7 @@ export class Proxies {
     const { world } = this.#stage;
     const isDrained = (): boolean => this.#proxies.every((proxy) => proxy.isDrained);
     for (const proxy of this.#proxies) proxy.beginShutdown();
-    world.run(world.nowMs + LIVENESS_MS, isDrained);
+    world.runFor(LIVENESS_MS, isDrained);
     if (!isDrained()) throw new Violation("every request gets a reply", "a proxy does not finish its shutdown");
     for (const proxy of this.#proxies) proxy.close();
   }

@@ -24,10 +24,11 @@ const script = (text: string, ...keys: string[]): string[] => [
 ];
 
 function start(options: Partial<ClusterOptions> = {}) {
-  const scenario = new Scenario(97n, undefined, {}, 0, undefined, {}, options.shards ?? 1, () => ({
+  const scenario = new Scenario(97n, {
+    shards: options.shards ?? 1,
     serverInfoOf: () => ({ respPortMode: "single" }),
     ...options,
-  }));
+  });
   const { world, cluster } = scenario;
   const open = (host: SimHost, isClusterPort = false) => {
     const replies: string[] = [];
@@ -35,7 +36,7 @@ function start(options: Partial<ClusterOptions> = {}) {
       for (const one of commands) connection.send(encodeCommand(typeof one === "string" ? one.split(" ") : one));
     };
     const take = (count: number): string[] => {
-      scenario.waitUntil("the replies", () => replies.length >= count, 20_000);
+      scenario.waitUntil("the replies", () => replies.length >= count, { msMax: 20_000 });
       return replies.splice(0, count);
     };
     const ask = (...commands: Command[]): string => {
@@ -214,7 +215,7 @@ test("without a quorum, no message is acknowledged, and subscribers are closed a
   expect(open(second).ask("PUBLISH c m")).toContain("INDETERMINATE");
   for (let round = 0; round < 2; round += 1) {
     const subscriber = subscribe(second);
-    scenario.waitUntil("the subscriber is closed", () => subscriber.isClosed, 10_500);
+    scenario.waitUntil("the subscriber is closed", () => subscriber.isClosed, { msMax: 10_500 });
   }
   expect(open(second).ask("MULTI", "PUBLISH c m", "EXEC")).toContain("INDETERMINATE");
 });

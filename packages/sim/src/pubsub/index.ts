@@ -68,8 +68,7 @@ export class PubSubWorkload implements Workload, Ledger {
   finish(): void {
     const { world } = this.#stage;
     const untilMs = world.nowMs + SETTLING_MS;
-    while (world.nowMs < untilMs && this.#subscribers.some(({ missing }) => missing.length > 0))
-      world.run(world.nowMs + CHECK_MS);
+    while (world.nowMs < untilMs && this.#subscribers.some(({ missing }) => missing.length > 0)) world.runFor(CHECK_MS);
     for (const subscriber of this.#subscribers) subscriber.check();
     for (const { isAcknowledged, isPromised } of this.messages.values())
       if (isAcknowledged && isPromised) world.coverage.count("message acknowledged with the preset's promise");

@@ -11,7 +11,7 @@ const admission = { ...ADMISSION_LIMITS, freeReadBytes: ROW_WORK_BYTES, expensiv
 
 // The first write keeps its admitted cost until the read has finished, and the second write waits for that cost.
 test("a read between an escalated write and a write that waits for admission causes no deadlock", () => {
-  const scenario = new Scenario(1n, undefined, {}, 0, undefined, { admission }, 3);
+  const scenario = new Scenario(1n, { sizes: { admission }, shards: 3 });
   const { world, cluster } = scenario;
   // The keys a, b and c are in three shards. The read is queued on the leader of b.
   const host = scenario.leader();

@@ -26,7 +26,7 @@ function leaveBehind(scenario: Scenario): { leader: SimHost; behind: SimHost; ot
 
 // Found by seed 506: positions of snapshots were known only from flushes of the process that sends them.
 test("a leader that has applied nothing since its start catches up the only other replica", () => {
-  const scenario = new Scenario(1n, undefined, SMALL_LOG);
+  const scenario = new Scenario(1n, { log: SMALL_LOG });
   const { leader, behind, other } = leaveBehind(scenario);
   other.process?.crash("process");
   scenario.runFor(1_000);
@@ -60,7 +60,7 @@ test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate 
         real.send(to, sent);
       },
     });
-  const scenario = new Scenario(2n, { links }, SMALL_LOG);
+  const scenario = new Scenario(2n, { sabotage: { links }, log: SMALL_LOG });
   const { behind } = leaveBehind(scenario);
   behind.start();
   const installed = (): boolean => scenario.world.coverage.of("log: snapshot installed") > 0;
@@ -94,7 +94,7 @@ test("a cluster of three does not bootstrap until every node has been contacted"
   // A node that has completed one handshake need not be reachable again.
   third.process?.crash("power");
   first.process?.crash("power");
-  world.run(world.nowMs + 5_000);
+  world.runFor(5_000);
   expect(leaders()).toEqual([]);
   first.start();
   world.run(120_000, () => leaders().length > 0);

@@ -83,7 +83,7 @@ function leaveBehind(scenario: Scenario, stall: Stall, group: GroupId): void {
   scenario.changeMembers(n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));
   write(scenario, n1, 2);
   separate(scenario, n3, [n1, n2, n4]);
-  scenario.world.run(scenario.world.nowMs + 30_000, () => !n1.node!.map.nodes.has(n2.info.id));
+  scenario.world.runFor(30_000, () => !n1.node!.map.nodes.has(n2.info.id));
   expect(n4.node!.replicaOf(group)!.stateMachine.applied.confState).toMatchObject({ learners: [], votersOutgoing: [] });
   write(scenario, n1, 200);
   scenario.waitUntil("the log is compacted", () => n1.node!.log.first(group) > n3.node!.log.last(group) + 1);
@@ -97,7 +97,7 @@ const CASES = Object.entries(GROUPS).flatMap(([name, group]) => RESTARTS.map((re
 test.each(CASES)("$name: a queued membership entry is not applied on top of a snapshot, $restart", (given) => {
   const { group, restart } = given;
   const stall = new Stall(group);
-  const scenario = new Scenario(4n, stall.sabotage, SMALL_LOG, 1);
+  const scenario = new Scenario(4n, { sabotage: stall.sabotage, log: SMALL_LOG, spares: 1 });
   const [n1, , n3, n4] = [...scenario.cluster.hosts, ...scenario.cluster.spares] as [
     SimHost,
     SimHost,

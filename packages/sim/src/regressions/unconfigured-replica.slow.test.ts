@@ -8,7 +8,7 @@ const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** Begins to move the replicas of n2 to a new node. */
 function startMove() {
-  const scenario = new Scenario(4n, undefined, {}, 1);
+  const scenario = new Scenario(4n, { spares: 1 });
   const [first, leaving] = scenario.cluster.hosts as [SimHost, SimHost];
   const [joining] = scenario.cluster.spares as [SimHost];
   scenario.changeMembers(first, (draft) => admitNode(draft, joining.info, CERTIFIED));

@@ -1,9 +1,10 @@
 import { assert, groupId, REQUEST_MS_MAX } from "sherd/core/base";
 import { Role } from "sherd/core/raft";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import type { Argv } from "../checkers/model/index.ts";
 import { Cluster } from "../cluster.ts";
+import { Harness, KIB, situationOf } from "../harness.ts";
 import type { Sabotage, SimHost } from "../node/index.ts";
+import type { DriverOptions } from "../run-options.ts";
 import type { Program } from "../transactions/index.ts";
 import { ProgramRunner } from "../workload/program-runner.ts";
 import { Violation, type World } from "../world/index.ts";
@@ -14,7 +15,6 @@ export const RESENDS = "resends";
 /** Consecutive seeds, from 1 on, play these in turn. */
 export const SITUATIONS = ["requests wait", "appends wait", "replies wait", "cross-shard writes wait"] as const;
 
-const KIB = 1024;
 /** With so few values, each takes longer to cross a link than the timer that resends. */
 const CLIENTS = 6;
 const VALUE_BYTES = 900 * KIB;
@@ -25,25 +25,11 @@ const NO_ERROR = "a full link only slows its clients down";
 const valueFor = (key: string): string => key.padEnd(VALUE_BYTES);
 
 function startCluster(world: World, sabotage: Sabotage): Cluster {
-  const cluster = new Cluster(world, {
-    nodes: 3,
-    shards: 2,
-    sabotage,
-    network: {
-      latencyMs: [0.1, 2],
-      lossProbability: 0,
-      reorderProbability: 0,
-      duplicateProbability: 0,
-      lateProbability: 0,
-    },
-    sizes: { log: { directory: "log", segmentBytes: 32 * KIB * KIB }, store: { cacheBytesMax: 64 * KIB * KIB } },
-    diskWriteMs: [0.1, 2],
-    engineMs: [0.02, 1],
-    newDirectoryLevels: NEW_DIRECTORY,
-  });
+  const sizes = { log: { directory: "log", segmentBytes: 32 * KIB * KIB }, store: { cacheBytesMax: 64 * KIB * KIB } };
+  const { cluster } = new Harness(world, { shards: 2, sabotage, sizes });
   for (const { clocks } of cluster.hosts) clocks.isExact = true;
   cluster.start();
-  world.run(world.nowMs + 6_000);
+  world.runFor(6_000);
   return cluster;
 }
 
@@ -61,7 +47,7 @@ function runAll(world: World, host: SimHost, commands: readonly Argv[], afterEve
     }
     new ProgramRunner(world, { name, setup, next }, () => [host]).run(() => {});
   }
-  world.run(world.nowMs + 6 * REQUEST_MS_MAX, () => {
+  world.runFor(6 * REQUEST_MS_MAX, () => {
     afterEvent?.();
     return left === 0;
   });
@@ -69,8 +55,8 @@ function runAll(world: World, host: SimHost, commands: readonly Argv[], afterEve
 }
 
 /** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export function playResends(world: World, { seed, sabotage }: { seed: bigint; sabotage?: Sabotage }): number {
-  const situation = SITUATIONS.at(Number(seed % BigInt(SITUATIONS.length)) - 1);
+export function playResends(world: World, { sabotage }: DriverOptions): number {
+  const situation = situationOf(world, SITUATIONS);
   const counter = new ResendCounter();
   const { hosts, network } = startCluster(world, { ...sabotage, links: (links) => counter.observe(links) });
   // The hash tag "b" is in the first shard, and "a" in the second.
@@ -81,7 +67,7 @@ export function playResends(world: World, { seed, sabotage }: { seed: bigint; sa
   if (situation === "replies wait") {
     runAll(world, entry, commands);
     // The send windows have grown on the unlimited links, and shrink in a pause.
-    world.run(world.nowMs + 1_000);
+    world.runFor(1_000);
     commands = keys.map((key) => ["get", key]);
   } else if (situation === "cross-shard writes wait") {
     commands = keys.map((key) => ["mset", key, valueFor(key), `{a}${key}`, "v"]);

@@ -103,6 +103,6 @@ test("the indexes survive a recovery from a lost quorum", () => {
   const launcher = new Launcher(run.world, [survivor]);
   new RecoveryOperator(run.world, [survivor]).recover(lost.map(({ name }) => name));
   launcher.endFaults();
-  run.waitUntil("the service", () => survivor.node?.status().ready === true, 30_000);
+  run.waitUntil("the service", () => survivor.node?.status().ready === true, { msMax: 30_000 });
   expect([run.count(), run.ask("HSET d:new t b"), run.count("@t:{b}")]).toEqual(["[[30]]", "1", "[[1]]"]);
 });

@@ -34,7 +34,7 @@ function rowsUnder(world: World, host: SimHost, prefixes: readonly Uint8Array[],
     const to = Uint8Array.of(...from, 0xff, 0xff, 0xff, 0xff);
     host.process?.run(() => host.engine?.range({ from, to, rowsMax, bytesMax: 2 ** 20, values: true }, add));
   }
-  world.run(world.nowMs + READ_MS_MAX, () => found.length === prefixes.length);
+  world.runFor(READ_MS_MAX, () => found.length === prefixes.length);
   if (found.length < prefixes.length) throw new Violation("replicas can be read", `${host.name} does not answer`);
   return found.flat();
 }

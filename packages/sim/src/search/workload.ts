@@ -267,7 +267,7 @@ export class SearchWorkload implements Workload {
       const sinceMs = firstSeenMs.get(leak) ?? world.nowMs;
       if (world.nowMs - sinceMs > LIVENESS_MS) throw new Violation("an index leaves nothing behind", leak);
       firstSeenMs.set(leak, sinceMs);
-      world.run(world.nowMs + POLL_MS);
+      world.runFor(POLL_MS);
     }
   }
 
@@ -298,7 +298,7 @@ export class SearchWorkload implements Workload {
     for (const replica of replicas)
       this.#searchReplica(host, replica, searchForAll(index, "all"), (reply) => replies.push(reply));
     const isAnswered = (): boolean => replies.length === replicas.length;
-    this.#world.run(this.#world.nowMs + LIVENESS_MS / 2, isAnswered);
+    this.#world.runFor(LIVENESS_MS / 2, isAnswered);
     const error = replies.find(({ type }) => type === "error");
     if (isAnswered() && error === undefined) return undefined;
     // A late drop may have removed the index.
@@ -322,7 +322,7 @@ export class SearchWorkload implements Workload {
     const endMs = world.nowMs + LIVENESS_MS;
     for (let left = problem(); left !== undefined; left = problem()) {
       if (world.nowMs > endMs) throw new Violation(invariant, `after ${LIVENESS_MS} ms, ${left}`);
-      world.run(world.nowMs + POLL_MS);
+      world.runFor(POLL_MS);
     }
   }
 

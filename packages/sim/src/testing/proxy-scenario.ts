@@ -5,6 +5,7 @@ import type { Connection, ConnectionHandler } from "sherd/core/env";
 import { PROXY_TICK_MS, type ProxyOptions, type ProxySite, RedisProxy } from "sherd/core/proxy";
 import { type ClusterSettings, PRESET_SETTINGS } from "sherd/core/replication/cluster";
 import type { ClientSocket, Connection as NodeConnection } from "sherd/core/service/connection";
+import type { Patience } from "../harness.ts";
 import type { SimHost, SimProcess, Sizes } from "../node/index.ts";
 import { makePlan } from "../plan.ts";
 import { Scenario } from "./scenario.ts";
@@ -151,7 +152,7 @@ export class TestClient implements ClientSocket {
   }
 
   take(count: number, timeoutMs = 20_000): string[] {
-    this.#site.waitUntil(`${count} replies`, () => this.replies.length >= count || this.isClosed, timeoutMs);
+    this.#site.waitUntil(`${count} replies`, () => this.replies.length >= count || this.isClosed, { msMax: timeoutMs });
     return this.replies.splice(0, count);
   }
 
@@ -216,10 +217,7 @@ export class ProxiedSite implements ProxySite {
             .subarray(0, count),
       },
     });
-    this.scenario = new Scenario(beside?.world ?? 97n, undefined, LOG, 0, undefined, limits, shards, () => ({
-      plan,
-      serverInfoOf,
-    }));
+    this.scenario = new Scenario(beside?.world ?? 97n, { log: LOG, sizes: limits, shards, plan, serverInfoOf });
     this.world = this.scenario.world;
     this.hosts = this.scenario.cluster.hosts;
     this.resolved = this.hosts;
@@ -234,8 +232,8 @@ export class ProxiedSite implements ProxySite {
     },
   };
 
-  waitUntil(what: string, reached: () => boolean, timeoutMs?: number): void {
-    this.scenario.waitUntil(what, reached, timeoutMs);
+  waitUntil(what: string, reached: () => boolean, patience?: Partial<Patience>): void {
+    this.scenario.waitUntil(what, reached, patience);
   }
 
   /** Connects a client to a node, without the proxy. */

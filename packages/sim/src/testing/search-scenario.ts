@@ -1,6 +1,5 @@
 import { type CoverageProbe, concatBytes, observeCoverage } from "sherd/core/base";
 import { INDEX_LIMITS, type IndexLimits, type ShardIndexes, Task } from "sherd/core/execution/indexing";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { onTestFinished } from "vitest";
 import { type Argv, type Seen, showReply } from "../checkers/model/index.ts";
 import type { ClusterOptions } from "../cluster.ts";
@@ -54,7 +53,7 @@ export class SearchScenario extends Scenario {
     const scans = { count: 0 };
     const allSizes = { ...sizes, indexes: { ...TINY_LIMITS, ...limits } };
     const hooks = { ...watching(scans), ...sabotage };
-    super(1n, hooks, sizes?.log, 0, NEW_DIRECTORY, allSizes, 1, () => ({ nodes: 1, ...cluster }));
+    super(1n, { nodes: 1, sabotage: hooks, sizes: allSizes, ...cluster });
     this.scans = scans;
     observeCoverage((name) => this.world.coverage.count(name));
     onTestFinished(() => observeCoverage(undefined));
@@ -83,7 +82,7 @@ export class SearchScenario extends Scenario {
     connection.send(concatBytes(commands.map((one) => encode(typeof one === "string" ? one.split(" ") : one))));
     /** Returns the replies, of which some are missing after a crash. */
     const wait = (): Seen[] => {
-      this.waitUntil("the replies", () => replies.length === commands.length || connection.broken, 40_000);
+      this.waitUntil("the replies", () => replies.length === commands.length || connection.broken, { msMax: 40_000 });
       connection.close();
       return replies;
     };

@@ -1,6 +1,5 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { TickClock } from "sherd/core/node";
-import { NEW_DIRECTORY } from "sherd/core/replication/cluster";
 import { onTestFinished } from "vitest";
 import { shown } from "../../../server/src/core/execution/commands/testing/rows.ts";
 import { patched } from "../bugs/cross-shard-bugs.ts";
@@ -18,7 +17,7 @@ const install = (hooks: Sabotage): void => onTestFinished(hooks.patch!());
 export class SteadyScenario extends Scenario {
   constructor(hooks?: Sabotage, limits: Partial<Sizes> = {}) {
     install(patched(Random, () => ({ between: (low, high) => (low + high) / 2, chance: () => false })));
-    super(1n, hooks, {}, 0, NEW_DIRECTORY, limits, 3);
+    super(1n, { sabotage: hooks, sizes: limits, shards: 3 });
   }
 
   stopTicks(): void {

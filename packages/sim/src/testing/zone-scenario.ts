@@ -1,6 +1,7 @@
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import type { TrafficLimits } from "sherd/core/replication/leadership";
 import { patched } from "../bugs/cross-shard-bugs.ts";
+import { reliableNetwork } from "../network/index.ts";
 import type { Sabotage } from "../node/index.ts";
 import { NO_CHECKS } from "../node/watcher.ts";
 import { Random } from "../world/index.ts";
@@ -45,18 +46,15 @@ const nothing = (): void => {};
 export class ZoneScenario extends Scenario {
   constructor(shards: number) {
     const limits = { store: { cacheBytesMax: 64 * MIB }, traffic: SHORT_WINDOWS };
-    super(1n, undefined, { segmentBytes: 8 * MIB }, 0, undefined, limits, shards, () => ({
+    super(1n, {
+      log: { segmentBytes: 8 * MIB },
+      sizes: limits,
+      shards,
       watch: () => ({ ...NO_CHECKS }),
       diskWriteMs: SYNC_MS,
       engineMs: [0.02, 0.02],
-      network: {
-        latencyMs: ONE_WAY_MS,
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-    }));
+      network: reliableNetwork(...ONE_WAY_MS),
+    });
     const { hosts } = this.cluster;
     const offsetMs = Math.max(...hosts.map(({ clocks }) => clocks.wallOffsetMs));
     for (const { clocks } of hosts) clocks.wallOffsetMs = offsetMs;

@@ -19,7 +19,7 @@ const POLL_MS = 2;
 
 /** Runs the cluster until the clients have ended their work. Call it once the cluster has recovered. */
 export function awaitRunners(world: World, runners: readonly ProgramRunner[]): void {
-  world.run(world.nowMs + 2 * LIVENESS_MS, () => runners.every(({ isBusy }) => !isBusy));
+  world.runFor(2 * LIVENESS_MS, () => runners.every(({ isBusy }) => !isBusy));
   const stuck = runners.find(({ isBusy }) => isBusy);
   if (stuck !== undefined) throw new Violation("the cluster recovers after the faults", stuck.situation);
 }

@@ -52,6 +52,10 @@ export class World {
     this.#queue.push(this.#nowMs + delayMs, event);
   }
 
+  runFor(ms: number, enough?: () => boolean): void {
+    this.run(this.#nowMs + ms, enough);
+  }
+
   /** Runs events until virtual time reaches `untilMs`, or until `enough` returns true. */
   run(untilMs: number, enough: () => boolean = () => false): void {
     while (!enough()) {

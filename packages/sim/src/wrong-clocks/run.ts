@@ -1,18 +1,17 @@
 import { META_GROUP } from "sherd/core/base";
 import { PREPARE } from "sherd/core/execution/state-machine";
 import { COMPARISON_LIMITS } from "sherd/core/replication/comparison";
-import { Cluster } from "../cluster.ts";
-import type { EngineKind } from "../engine/index.ts";
-import type { Sabotage, SimHost } from "../node/index.ts";
-import { Recovery } from "../recovery.ts";
+import { drawEngine, Harness } from "../harness.ts";
+import { reliableNetwork } from "../network/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Resharding } from "../resharding.ts";
+import type { DriverOptions } from "../run-options.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
-import { type Random, Violation, type World } from "../world/index.ts";
+import type { Random, World } from "../world/index.ts";
 import { ExpiringKeys, START_MS, Timeline } from "./expiring-keys.ts";
 
 export const WRONG_CLOCKS = "wrong-clocks";
 
-const KIB = 1024;
 const DAY_MS = 86_400_000;
 const THINK_MS = [0, 300] as const;
 /** Every node follows a step of the majority within three leader hints and a tick. */
@@ -20,82 +19,55 @@ const NOTICE_MS = 1_800;
 const REPAIR_MS_MAX = 20_000;
 const FAULTS_PER_RUN = 2;
 
-interface Options {
-  readonly seed: bigint;
-  readonly nodes: number;
-  readonly shards: number;
-  readonly engine?: EngineKind | undefined;
-  readonly sabotage?: Sabotage;
-}
+export const playWrongClocks = (world: World, options: DriverOptions): number =>
+  new Run(world, options).play(options.seed);
 
-/** Returns the number of requests. Throws a `Violation` if an invariant is broken. */
-export const playWrongClocks = (world: World, options: Options): number => new Run(world, options).play(options.seed);
-
-class Run {
-  readonly #world: World;
-  readonly #random: Random;
-  readonly #cluster: Cluster;
-  readonly #timeline: Timeline;
+class Run extends Harness {
+  readonly #random: Random = this.world.random.stream(WRONG_CLOCKS);
+  readonly #timeline: Timeline = new Timeline(this.world);
   #isOver = false;
   #requests = 0;
 
-  constructor(world: World, { seed, nodes, shards, engine, sabotage }: Options) {
-    this.#world = world;
-    this.#random = world.random.stream(WRONG_CLOCKS);
-    this.#timeline = new Timeline(world);
-    this.#cluster = new Cluster(world, {
+  constructor(world: World, { seed, nodes, shards, engine = drawEngine(world), sabotage }: DriverOptions) {
+    super(world, {
       nodes,
       shards,
       sabotage,
       // Frequent comparisons keep flushing the memtable, which would hide mistakes with keys that are only there.
       ...(seed % 2n === 1n && { comparison: COMPARISON_LIMITS }),
-      engine: engine ?? (world.random.stream("engine").chance(0.3) ? "leveldb" : "memory"),
-      network: {
-        latencyMs: [0.1, 5],
-        lossProbability: 0,
-        reorderProbability: 0,
-        duplicateProbability: 0,
-        lateProbability: 0,
-      },
-      sizes: {
-        log: { directory: "log", segmentBytes: 512 * KIB, frameBytesMax: 256 * KIB },
-        store: { cacheBytesMax: 1024 * KIB },
-      },
-      diskWriteMs: [0.1, 2],
+      engine,
+      network: reliableNetwork(0.1, 5),
       engineMs: [0.02, 2],
     });
   }
 
   play(seed: bigint): number {
-    const { hosts, handovers } = this.#cluster;
+    const { hosts, handovers } = this.cluster;
     for (const host of hosts) host.setClockRate(1);
     this.#setClocks(hosts, 0);
-    this.#cluster.start();
-    this.#runFor(2_000);
+    this.cluster.start();
+    this.runFor(2_000);
     const clients = [false, false, false, true].map((isCrossShard, at) => this.#startClient(`ttl-${at}`, isCrossShard));
-    const moves = this.#random.chance(0.3) ? new Resharding(this.#world, handovers, () => hosts, undefined) : undefined;
+    const moves = this.#random.chance(0.3) ? new Resharding(this.world, handovers, () => hosts, undefined) : undefined;
     moves?.start();
     const faults = Object.entries(this.#faults);
     for (let count = 0; count < FAULTS_PER_RUN; count += 1) {
-      this.#runFor(2_500);
+      this.runFor(2_500);
       // Consecutive seeds begin with each fault in turn.
       const at = count === 0 ? Number(seed % BigInt(faults.length)) : this.#random.below(faults.length);
       const [name, inject] = faults[at] as [string, () => void];
-      this.#world.trace.event(`fault: ${name}`);
-      this.#world.coverage.count(`fault: ${name}`);
+      this.world.trace.event(`fault: ${name}`);
+      this.world.coverage.count(`fault: ${name}`);
       inject();
     }
-    this.#runFor(2_500);
+    this.runFor(2_500);
     this.#isOver = true;
     moves?.end();
-    awaitRunners(this.#world, clients);
+    awaitRunners(this.world, clients);
     moves?.finish(hosts);
     for (const client of clients) client.run(() => client.disconnect());
-    awaitRunners(this.#world, clients);
-    const recovery = new Recovery(this.#world, this.#cluster, () => hosts);
-    recovery.awaitUnlocked();
-    recovery.awaitEqualReplicas();
-    recovery.compareReplicas();
+    awaitRunners(this.world, clients);
+    this.checkReplicas();
     return this.#requests;
   }
 
@@ -104,9 +76,9 @@ class Run {
     "a minority of the clocks jumps": () => {
       for (const errorMs of [DAY_MS, -DAY_MS]) {
         this.#setClocks(this.#split().minority, errorMs);
-        this.#runFor(3_000);
-        this.#setClocks(this.#cluster.hosts, 0);
-        this.#runFor(NOTICE_MS);
+        this.runFor(3_000);
+        this.#setClocks(this.hosts, 0);
+        this.runFor(NOTICE_MS);
       }
     },
     "a majority of the clocks jumps ahead": () => this.#jumpMajority(DAY_MS),
@@ -116,29 +88,29 @@ class Run {
       this.#jumpMajority(DAY_MS, () => {
         release = this.#holdPrepares();
       });
-      this.#runFor(2_000);
+      this.runFor(2_000);
       release();
     },
   };
 
   #jumpMajority(errorMs: number, meanwhile?: () => void): void {
-    const { hosts } = this.#cluster;
+    const { hosts } = this;
     const period = { fromMs: this.#timeline.nowMs, untilMs: Number.POSITIVE_INFINITY, isAhead: errorMs > 0 };
     this.#timeline.wrongPeriods.push(period);
     // Active expiry would often delete the expired keys before the repair has to.
     const activeExpiry = this.#random.chance(0.3);
     for (const { node } of hosts) if (node !== undefined) node.activeExpiry = activeExpiry;
     this.#setClocks(this.#random.chance(0.5) ? hosts : this.#split().majority, errorMs);
-    this.#runFor(this.#random.between(meanwhile === undefined ? 0 : NOTICE_MS, 4_000));
+    this.runFor(this.#random.between(meanwhile === undefined ? 0 : NOTICE_MS, 4_000));
     meanwhile?.();
-    this.#runFor(1_000);
+    this.runFor(1_000);
     this.#setClocks(hosts, 0);
     period.untilMs = this.#timeline.nowMs + NOTICE_MS;
-    this.#runFor(NOTICE_MS + this.#random.between(0, 1_500));
+    this.runFor(NOTICE_MS + this.#random.between(0, 1_500));
     if (meanwhile === undefined && this.#random.chance(0.5)) {
       const victim = this.#random.pick(hosts);
       victim.process?.crash("power");
-      this.#runFor(500);
+      this.runFor(500);
       victim.start();
     }
     // A batch whose prepare is held back may keep its locks, and the repair has to wait for those.
@@ -151,33 +123,32 @@ class Run {
             applied.logTimeMs < this.#timeline.nowMs + NOTICE_MS,
         ),
       );
-    this.#world.run(this.#world.nowMs + REPAIR_MS_MAX, isRepaired);
-    if (!isRepaired()) throw new Violation("log time comes back", `not within ${REPAIR_MS_MAX} ms`);
+    this.waitUntil("log time comes back", isRepaired, { msMax: REPAIR_MS_MAX });
   }
 
   /** The cluster is off for longer than any TTL. A bare majority starts again, and one of its clocks is wrong. */
   #startWithWrongClock(): void {
-    const { hosts } = this.#cluster;
+    const { hosts } = this;
     const { majority, minority } = this.#split();
     for (const { process } of hosts) process?.crash("power");
     this.#timeline.frozenUntilMs = Number.POSITIVE_INFINITY;
-    this.#runFor(500);
+    this.runFor(500);
     this.#timeline.skippedMs += DAY_MS / 4;
     this.#setClocks(hosts, 0);
     if (minority.length > 0) this.#setClocks(majority.slice(0, 1), this.#random.pick([DAY_MS, -DAY_MS]));
     for (const host of majority) host.start();
-    this.#runFor(6_000);
+    this.runFor(6_000);
     for (const host of minority) host.start();
-    this.#runFor(2 * NOTICE_MS);
+    this.runFor(2 * NOTICE_MS);
     this.#timeline.frozenUntilMs = this.#timeline.nowMs;
-    this.#runFor(2_000);
+    this.runFor(2_000);
     this.#setClocks(hosts, 0);
   }
 
   /** Delays the coordinator's `prepare` messages until the returned function is called. */
   #holdPrepares(): () => void {
     const releases: (() => void)[] = [];
-    for (const { node, process } of this.#cluster.hosts) {
+    for (const { node, process } of this.hosts) {
       if (node === undefined) continue;
       const { routing } = node.components;
       const route = routing.route.bind(routing);
@@ -193,20 +164,20 @@ class Run {
   }
 
   #startClient(name: string, isCrossShard: boolean): ProgramRunner {
-    const keys = new ExpiringKeys(name, this.#world, this.#timeline);
+    const keys = new ExpiringKeys(name, this.world, this.#timeline);
     const setup = [["sherd.option", "atomic-multi-key-commands", "yes"]];
     const next = () => (this.#isOver ? keys.audit(isCrossShard) : keys.next(isCrossShard));
-    const runner = new ProgramRunner(this.#world, { name, setup, next }, () => this.#cluster.hosts);
+    const runner = new ProgramRunner(this.world, { name, setup, next }, () => this.hosts);
     const repeat = (): void => {
       this.#requests += 1;
-      this.#world.after(runner.random.between(...THINK_MS), () => this.#isOver || runner.run(repeat));
+      this.world.after(runner.random.between(...THINK_MS), () => this.#isOver || runner.run(repeat));
     };
     repeat();
     return runner;
   }
 
   #split(): { majority: SimHost[]; minority: SimHost[] } {
-    const { hosts } = this.#cluster;
+    const { hosts } = this;
     const first = this.#random.below(hosts.length);
     const minority = [...hosts.slice(first), ...hosts.slice(0, first)];
     return { majority: minority.splice(0, (hosts.length >> 1) + 1), minority };
@@ -214,9 +185,5 @@ class Run {
 
   #setClocks(hosts: readonly SimHost[], errorMs: number): void {
     for (const { clocks } of hosts) clocks.wallOffsetMs = START_MS + this.#timeline.skippedMs + errorMs;
-  }
-
-  #runFor(ms: number): void {
-    this.#world.run(this.#world.nowMs + ms);
   }
 }

@@ -184,7 +184,7 @@ export class WorkingStore {
   /** Runs until `reached` returns true or the process exits. */
   wait(reached: () => boolean): void {
     const over = (): boolean => reached() || !this.process.alive;
-    this.world.run(this.world.nowMs + TIME_MS, over);
+    this.world.runFor(TIME_MS, over);
     if (!over()) throw new Error("it takes too long");
   }
 }
