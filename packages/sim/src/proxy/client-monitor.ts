@@ -15,7 +15,7 @@ const WITHOUT_SESSION = /^INDETERMINATE .*: it cannot be repeated, because its s
 /** The reply of a read in a round whose writes have an unknown outcome, which is judged with their replies. */
 const LOST_WITH_WRITES = /^CLUSTERDOWN The reply was lost with those of the writes/;
 /** The commands of the simulator's clients that have an effect, but cannot be numbered. */
-const UNREPEATABLE: ReadonlySet<string> = new Set(["config"]);
+const UNREPEATABLE: ReadonlySet<string> = new Set(["config", "ft.dropindex dd"]);
 
 /** What the monitor needs to know about the proxy and the run. */
 export interface Circumstances {
@@ -54,9 +54,10 @@ export class ClientMonitor {
   onInput(bytes: Uint8Array): void {
     for (const command of this.#commands.push(bytes.slice())) {
       if (this.#open.length === 0 && !this.#hasFailed) this.#sinceMs = this.#circumstances.world.nowMs;
-      const name = wordOf((command as RespValue[])[0]);
+      const words = command as RespValue[];
+      const name = wordOf(words[0]);
       this.#isSubscriber ||= name.endsWith("subscribe");
-      this.#open.push(name);
+      this.#open.push(name === "ft.dropindex" && wordOf(words[2]) === "dd" ? "ft.dropindex dd" : name);
     }
   }
 
