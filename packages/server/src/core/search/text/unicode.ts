@@ -8,7 +8,7 @@ export const CharacterClass = {
   separator: 1,
   /** An emoji or another symbol, which is a word by itself. */
   symbol: 2,
-  /** Of a script without spaces, such as Chinese, Japanese or Thai. It is a word by itself, so that a phrase finds any real word. */
+  /** Chinese, Japanese and Thai have no spaces. Each such character is a word, so that a phrase finds any real word. */
   unspaced: 3,
   /** Such as a soft hyphen, a variation selector or a skin tone. */
   ignored: 4,
