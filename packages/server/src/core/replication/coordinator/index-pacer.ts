@@ -20,6 +20,8 @@ export class IndexPacer {
   readonly #services: Pick<BatchLoopServices, "deps" | "shards">;
   /** The keys of the next range for each destination. Sizes on disk would leave out the latest writes. */
   readonly #rangeKeys: Map<GroupId, number> = new Map();
+  /** The destinations that were still building when the last wait ended. Their next wait says nothing about its range. */
+  readonly #stillBuilding: Set<GroupId> = new Set();
 
   constructor(services: Pick<BatchLoopServices, "deps" | "shards">) {
     this.#services = services;
@@ -32,8 +34,8 @@ export class IndexPacer {
     return this.#rangeKeys.get(to) ?? moveLimits.firstIndexedRangeKeys;
   }
 
-  /** Call this after a handover. `keys` is what `keysMaxOf` returned, and `wasCut` says that a limit has ended the range. */
-  *awaitBuild(job: TransferJob, keys: number, wasCut: boolean): Task<void> {
+  /** Call this after a handover. `keys` is what `keysMaxOf` returned, and `isFull` says that the range had that many. */
+  *awaitBuild(job: TransferJob, keys: number, isFull: boolean): Task<void> {
     const { env } = this.#services.deps;
     const startMs = env.monotonicMs();
     while (env.monotonicMs() < startMs + WAIT_MS_MAX && (yield* this.#isBuilding(job))) {
@@ -42,8 +44,11 @@ export class IndexPacer {
       yield () => env.monotonicMs() >= untilMs;
     }
     const buildMs = env.monotonicMs() - startMs;
+    const wasBuilding = this.#stillBuilding.delete(job.to);
+    if (buildMs >= WAIT_MS_MAX) this.#stillBuilding.add(job.to);
+    if (wasBuilding) return;
     if (buildMs > SLOW_BUILD_MS) this.#rangeKeys.set(job.to, Math.ceil(keys / 2));
-    else if (buildMs < QUICK_BUILD_MS && wasCut) this.#rangeKeys.set(job.to, 2 * keys);
+    else if (buildMs < QUICK_BUILD_MS && isFull) this.#rangeKeys.set(job.to, 2 * keys);
   }
 
   *#isBuilding({ to, range }: TransferJob): Task<boolean> {
@@ -55,5 +60,6 @@ export class IndexPacer {
   /** Call this when nothing is left to move. The next moves may have other data, or destinations without slots. */
   reset(): void {
     this.#rangeKeys.clear();
+    this.#stillBuilding.clear();
   }
 }

@@ -53,7 +53,7 @@ export class SlotMover {
         continue;
       }
       const keysMax = pacer.keysMaxOf(job);
-      const shortened = yield* this.#shorten(job, keysMax);
+      const { shortened, isFull } = yield* this.#shorten(job, keysMax);
       this.transfer = new SlotTransfer(this.#services, shortened, this.#rateLimit, () =>
         this.#isStillPlanned(shortened),
       );
@@ -61,7 +61,7 @@ export class SlotMover {
       this.transfer = undefined;
       changes.markChanged();
       // The wait begins when the map shows the handover.
-      if (isDone && keysMax !== undefined) build = pacer.awaitBuild(shortened, keysMax, shortened !== job);
+      if (isDone && keysMax !== undefined) build = pacer.awaitBuild(shortened, keysMax, isFull);
       if (isDone) continue;
       coverageProbe("move: transfer failed");
       this.#services.counts.failedTransfers += 1;
@@ -82,22 +82,25 @@ export class SlotMover {
 
   /**
    * Shortens the range of a move to about `rangeBytes` or `keysMax`. If the source does not report its sizes, the whole range moves.
+   * `isFull` says that the range has reached `keysMax`.
    */
-  *#shorten(job: TransferJob, keysMax = Number.POSITIVE_INFINITY): Task<TransferJob> {
+  *#shorten(job: TransferJob, keysMax = Number.POSITIVE_INFINITY): Task<{ shortened: TransferJob; isFull: boolean }> {
     const { deps, shards } = this.#services;
     const { from, to } = job.range;
-    if (job.from === undefined || from === to) return job;
+    const whole = { shortened: job, isFull: false };
+    if (job.from === undefined || from === to) return whole;
     const message = { group: job.from, spec: SLOT_STATS, slot: from as Slot, args: [encodeLastSlot(to)] };
     const stats = yield* shards.sendOutsideBatch(message);
-    if (stats === undefined) return job;
+    if (stats === undefined) return whole;
     let bytesLeft = (deps.moveLimits ?? MOVE_LIMITS).rangeBytes;
     let keysLeft = keysMax;
     for (const [at, { diskBytes, keys }] of decodeSlotStats(stats).entries()) {
       bytesLeft -= diskBytes;
       keysLeft -= keys;
-      if (bytesLeft <= 0 || keysLeft <= 0) return { ...job, range: { from, to: from + at } };
+      if (bytesLeft <= 0 || keysLeft <= 0)
+        return { shortened: { ...job, range: { from, to: from + at } }, isFull: keysLeft <= 0 };
     }
-    return job;
+    return whole;
   }
 
   /** Returns false if the operator has cancelled the move, or has changed the target layout. */
