@@ -13,7 +13,7 @@ const NODE = "node-1";
 /** The smallest budget, in which fixed costs weigh most. */
 const BUDGET_MIB = 384;
 const DATA_BYTES = Number(process.env["SHERD_TEST_DATA_MIB"] ?? 1_024) * MIB;
-/** docs/run/operations.md states this size. */
+/** docs/run/scaling.md states this size. */
 const LOG_MIB_MAX = 384;
 /** Each size gets an equal part of the data. They cover rows in the arena, and values that have their own buffer. */
 const VALUE_SIZES = [1_000, 4_000, 30_000, 500_000];
