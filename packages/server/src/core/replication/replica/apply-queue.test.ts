@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
-import { index, PREFETCH_ENTRIES, SherdError, slot, term } from "../../base/index.ts";
+import { index, latin1Bytes, PREFETCH_ENTRIES, SherdError, slot, term } from "../../base/index.ts";
 import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
 import type { Keyspace, RowKey, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
+import { flush, makeKeyspace } from "../../storage/store/testing/steps.ts";
+import { row, World as StoreWorld, slotOf } from "../../storage/store/testing/world.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 
 const key = (name: string): RowKey => ({ slot: slot(0), key: name });
@@ -116,6 +118,29 @@ test("appended entries are prefetched only while rows are being missed, and thei
   world.looked = 0;
   for (let at = 3; at < 3 + 2 * PREFETCH_ENTRIES; at += 1) world.queue.prefetch(entry(at));
   expect(world.looked).toBe(PREFETCH_ENTRIES);
+});
+
+test("the prefetch of an entry that needs none of its many rows keeps no pins, and does not stop expiry's fetches", () => {
+  const rows = Array.from({ length: 5_000 }, (_, at) => ({ slot: slotOf(`k${at}`), key: `k${at}` }));
+  const before = new StoreWorld();
+  before.open(0);
+  const written = makeKeyspace(before);
+  for (const one of rows) written.put(one.slot, latin1Bytes(one.key), row("v".repeat(4_000)));
+  written.setAppliedIndex(index(1));
+  flush(before);
+  const world = before.crash();
+  world.open(0, world.engine, { cacheBytesMax: 0, fetchedBytesMax: 16 * 1024 * 1024 });
+  const [keyspace] = world.store.keyspaces;
+  const queue = new ApplyQueue(world.store, keyspace, { rowsToPrefetch: () => rows }, () => undefined);
+
+  queue.wait(rows.slice(0, 1));
+  queue.prefetch(entry(2));
+  world.runUntilIdle();
+  queue.push([entry(2)]);
+  queue.applied(index(2));
+  world.runUntilIdle();
+  expect(world.store.stats.pinnedBytes).toBe(0);
+  world.get((done) => keyspace.fetch(rows.slice(-1), done, "background"));
 });
 
 test("a closed queue keeps nothing pinned, even if rows arrive later, and returns the entries not fully applied", () => {
