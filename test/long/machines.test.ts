@@ -115,6 +115,12 @@ class Machines {
   }
 }
 
+/** A command prints the progress of the nodes that it waits for, if they take long enough. */
+const withoutProgress = ({ code, output }: Awaited<ReturnType<typeof sherd>>) => ({
+  code,
+  output: output.replaceAll(/^\S+ has received .* entries behind\..*\n/gm, ""),
+});
+
 /** Each kind of port has room for three nodes per host. */
 async function portFlags(): Promise<string[]> {
   const first = await freePortRange(15);
@@ -195,7 +201,7 @@ test("under load, a fourth machine joins, lost ones are replaced, and one is rem
   const known = ["--host", first.host, "--http-port", `${first.httpPort}`];
   const grow = async (name: string): Promise<void> => {
     const grown = await sherd("cluster", "grow", "--machines", machines.addresses(), "--storage-loc", "demo");
-    expect(grown).toEqual({ code: 0, output: `Added and ready: demo/${name}\n` });
+    expect(withoutProgress(grown)).toEqual({ code: 0, output: `Added and ready: demo/${name}\n` });
   };
   await grow("node-4");
 
@@ -239,7 +245,7 @@ test("hosts go from two nodes to three, one host is restarted, and one is lost a
     output: expect.stringContaining("ready: demo/node-7, demo/node-8, demo/node-9"),
   });
   await waitUntilSpread(first, 9);
-  expect(await machines.restartFirst()).toEqual({
+  expect(withoutProgress(await machines.restartFirst())).toEqual({
     code: 0,
     output: "demo/node-1: ready\ndemo/node-4: ready\ndemo/node-7: ready\n",
   });
