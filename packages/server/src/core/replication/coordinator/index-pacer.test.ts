@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
 import { INDEX_STATES } from "../../execution/state-machine/index.ts";
+import type { BatchLoopServices } from "./batch-loop-services.ts";
+import type { TransferJob } from "./chunk-copier.ts";
 import { IndexPacer } from "./index-pacer.ts";
 
-const JOB = { from: 1, to: 2, range: { from: 0, to: 99 } };
+const JOB = { from: 1, to: 2, range: { from: 0, to: 99 } } as TransferJob;
 
 /** Returns a function that hands over one range, whose destination then builds for `buildMs`, and returns the next limit. */
 function handovers() {
@@ -16,10 +18,10 @@ function handovers() {
         return [nowMs < builtAtMs ? INDEX_STATES.indexOf("building") : -1];
       },
     },
-  });
-  return (buildMs, isFull = true) => {
+  } as unknown as BatchLoopServices);
+  return (buildMs: number, isFull = true) => {
     builtAtMs = nowMs + buildMs;
-    for (const isReady of pacer.awaitBuild(JOB, pacer.keysMaxOf(JOB), isFull)) while (!isReady()) nowMs += 10;
+    for (const isReady of pacer.awaitBuild(JOB, pacer.keysMaxOf(JOB) as number, isFull)) while (!isReady()) nowMs += 10;
     return pacer.keysMaxOf(JOB);
   };
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { index, latin1Bytes, PREFETCH_ENTRIES, SherdError, slot, term } from "../../base/index.ts";
 import type { StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
-import type { Keyspace, RowKey, ScannedKey, ScannedKeys } from "../../storage/store/index.ts";
+import type { Keyspace, RowKey, ScannedKey, ScannedKeys, Store } from "../../storage/store/index.ts";
 import { flush, makeKeyspace } from "../../storage/store/testing/steps.ts";
 import { row, World as StoreWorld, slotOf } from "../../storage/store/testing/world.ts";
 import { ApplyQueue } from "./apply-queue.ts";
@@ -130,8 +130,14 @@ test("the prefetch of an entry that needs none of its many rows keeps no pins, a
   flush(before);
   const world = before.crash();
   world.open(0, world.engine, { cacheBytesMax: 0, fetchedBytesMax: 16 * 1024 * 1024 });
-  const [keyspace] = world.store.keyspaces;
-  const queue = new ApplyQueue(world.store, keyspace, { rowsToPrefetch: () => rows }, () => undefined);
+  const store = world.store as Store;
+  const keyspace = store.keyspaces[0] as Keyspace;
+  const queue = new ApplyQueue(
+    store,
+    keyspace,
+    { rowsToPrefetch: () => rows } as unknown as StateMachine,
+    () => undefined,
+  );
 
   queue.wait(rows.slice(0, 1));
   queue.prefetch(entry(2));
@@ -139,7 +145,7 @@ test("the prefetch of an entry that needs none of its many rows keeps no pins, a
   queue.push([entry(2)]);
   queue.applied(index(2));
   world.runUntilIdle();
-  expect(world.store.stats.pinnedBytes).toBe(0);
+  expect(store.stats.pinnedBytes).toBe(0);
   world.get((done) => keyspace.fetch(rows.slice(-1), done, "background"));
 });
 
