@@ -52,7 +52,7 @@ function storedLeakOf(world: World, host: SimHost, keptRoots: readonly number[])
 }
 
 /** Describes something that a node without indexes and searches should not have. */
-export function leakOf(world: World, host: SimHost, checksPins = true): string | undefined {
+export function leakOf(world: World, host: SimHost): string | undefined {
   const { node, store } = host;
   if (node === undefined || store === undefined) return "no process";
   const unused = new IndexResources(() => new Uint8Array(0));
@@ -76,5 +76,5 @@ export function leakOf(world: World, host: SimHost, checksPins = true): string |
     const [leak] = Object.entries(leaks).find(([, exists]) => exists) ?? [];
     if (leak !== undefined) return leak;
   }
-  return checksPins && store.stats.pinnedBytes > 0 ? "pinned rows" : storedLeakOf(world, host, keptRoots);
+  return store.stats.pinnedBytes > 0 ? "pinned rows" : storedLeakOf(world, host, keptRoots);
 }

@@ -277,10 +277,8 @@ export class SearchWorkload implements Workload {
       .flatMap(searchableOn)
       .flatMap(({ indexes }) => (indexes?.source.ownership.report.owned.length === 0 ? [] : (indexes?.statuses ?? [])));
     for (const index of NAMES) if (names.some(({ name }) => name === index)) this.#run(hosts, () => this.#drop(index));
-    // Prefetches wait while the cache is over its limit. In the tightest caches, their own pins keep it there.
-    const checksPins = this.#stage.profile.sizes.store.fetchedBytesMax === undefined;
     for (const host of hosts) {
-      const leak = leakOf(this.#world, host, checksPins);
+      const leak = leakOf(this.#world, host);
       if (leak !== undefined) return `${host.name} has ${leak}`;
     }
     return undefined;

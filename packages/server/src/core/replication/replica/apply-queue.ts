@@ -1,7 +1,7 @@
 import { coverageProbe, type Index, PREFETCH_ENTRIES, SherdError } from "../../base/index.ts";
 import { type KeysToList, type StateMachine } from "../../execution/state-machine/index.ts";
 import { type Entry, EntryKind } from "../../raft/index.ts";
-import type { FetchBudget, FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
+import type { FetchPriority, Keyspace, Pins, RowToFetch, Store } from "../../storage/store/index.ts";
 import { listKeys } from "./all-keys.ts";
 
 /**
@@ -10,11 +10,6 @@ import { listKeys } from "./all-keys.ts";
  */
 const LOOK_AHEAD_BYTES_MAX: number = 4 * 1024 * 1024;
 const PINNED_LOOK_AHEADS_MAX = 16;
-/**
- * The rows of one entry are prefetched up to this size. A prefetch waits while the cache is over its limit, so its own
- * pins must never be enough to keep the cache there.
- */
-const PREFETCH_BYTES_MAX: number = 4 * 1024 * 1024;
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
 interface PinnedRows {
@@ -94,7 +89,7 @@ export class ApplyQueue {
       this.#entriesToPrefetch = PREFETCH_ENTRIES;
       const pinned = this.#prefetched.get(entry.index) ?? noPinnedRows();
       this.#prefetched.set(entry.index, pinned);
-      this.#fetch(pinned, rows, "ahead", { bytesLeft: PREFETCH_BYTES_MAX });
+      this.#fetch(pinned, rows, "ahead");
     } catch (error) {
       // An entry that cannot be decoded may never be committed. If it is, applying it stops the replica.
       if (!(error instanceof SherdError)) throw error;
@@ -223,7 +218,7 @@ export class ApplyQueue {
     return left;
   }
 
-  #fetch(pinned: PinnedRows, rows: readonly RowToFetch[], urgency: FetchPriority, budget?: FetchBudget): void {
+  #fetch(pinned: PinnedRows, rows: readonly RowToFetch[], urgency: FetchPriority): void {
     pinned.waiting += 1;
     const arrived = (pins: Pins): void => {
       pinned.waiting -= 1;
@@ -231,7 +226,7 @@ export class ApplyQueue {
       pinned.pins.push(pins);
       if (pinned === this.#commandRows) this.#onRowsReady();
     };
-    this.#keyspace.fetch(rows, arrived, urgency, budget);
+    this.#keyspace.fetch(rows, arrived, urgency);
   }
 }
 

@@ -167,7 +167,7 @@ describe("an engine read stops at its byte limit", () => {
     const cold = new Cold(many(9, value), { cacheBytesMax: 0, fetchedBytesMax: 1_000 });
     const ended: string[] = [];
     const needs = keys.map((key) => need(key));
-    cold.keyspace.fetch(needs, () => ended.push("ahead"), "ahead");
+    cold.keyspace.fetch(needs, () => ended.push("background"), "background");
     while (cold.inflight === 0) cold.world.step();
     cold.keyspace.fetch([need("k8")], () => ended.push("now"));
     cold.world.runUntilIdle();
@@ -249,32 +249,44 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
     }
   }
 
-  test("urgent fetches proceed one at a time, and prefetches wait", () => {
+  test("urgent fetches proceed one at a time, and background fetches wait", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
     crowded.world.runUntilIdle();
-    crowded.ask("ahead", "ahead", 10, 13);
+    crowded.ask("background", "background", 10, 13);
     crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held"]);
     crowded.ask("first", "now", 4, 7);
     crowded.ask("second", "now", 7, 10);
     crowded.world.runUntilIdle();
     expect(crowded.ended).toEqual(["held", "first", "second"]);
-    // The prefetched row is now needed urgently.
+    // The rows of the background fetch are now needed urgently.
     crowded.ask("due", "now", 10, 13);
     crowded.world.runUntilIdle();
-    expect(crowded.ended).toEqual(["held", "first", "second", "ahead", "due"]);
+    expect(crowded.ended).toEqual(["held", "first", "second", "background", "due"]);
   });
 
   test("waiting fetches proceed when others are released", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
     crowded.world.runUntilIdle();
-    crowded.ask("ahead", "ahead", 10, 13);
+    crowded.ask("background", "background", 10, 13);
     crowded.world.runUntilIdle();
     crowded.pins.get("held")?.release();
     crowded.world.runUntilIdle();
-    expect(crowded.ended).toEqual(["held", "ahead"]);
+    expect(crowded.ended).toEqual(["held", "background"]);
+  });
+
+  test("a prefetch ends without the rows that no urgent fetch needs, although it holds the only pins", () => {
+    const crowded = new Crowded();
+    crowded.ask("held", "now", 0, 4);
+    crowded.world.runUntilIdle();
+    crowded.ask("ahead", "ahead", 0, 13);
+    crowded.ask("due", "now", 12, 13);
+    crowded.pins.get("held")?.release();
+    crowded.world.runUntilIdle();
+    expect(crowded.ended).toEqual(["held", "ahead", "due"]);
+    expect(["k11", "k12"].map((key) => peek(crowded.keyspace, key)?.length)).toEqual([undefined, value.length]);
   });
 });
 

@@ -150,8 +150,8 @@ interface EngineRead {
  * - A caller that needs many values either gives a budget, or fetches their metadata first to learn their total size.
  * - An engine read stops after the value with which it reaches `readBytes`.
  * - Pinned rows can push the cache beyond its limit. When it is `bytesOverMax` beyond, and eviction can free nothing
- *   more, fetches run one at a time: only the oldest one with priority `now` proceeds. Prefetches can safely wait,
- *   because an entry fetches its rows again with `now` when it is applied.
+ *   more, fetches run one at a time: only the oldest one with priority `now` proceeds. Prefetches end without their
+ *   remaining rows, which an entry fetches with `now` when it is applied.
  */
 export class Fetches {
   readonly #env: Env;
@@ -304,6 +304,7 @@ export class Fetches {
   runIteration(evicting: boolean): void {
     const overLimit = this.#rows.arena.cacheBytes > this.cacheBytesMax + this.#bytesOverMax;
     if (overLimit) coverageProbe("store: fetches wait for memory");
+    if (overLimit && !evicting) this.#abandonPrefetches();
     const factor = this.areSlow ? OVERLAP_FACTOR : 1;
     const readsMax = overLimit ? 1 : factor * FETCH_READS_IN_FLIGHT_MAX;
     while (this.#reads.length < readsMax && !(overLimit && evicting)) {
@@ -315,6 +316,17 @@ export class Fetches {
     if (ready.length === 0) return;
     this.#ready = [];
     for (const fetch of ready) completeFetch(fetch);
+  }
+
+  /** A prefetch must not wait for memory, because its own pins may be what keeps the cache over its limit. */
+  #abandonPrefetches(): void {
+    const { ahead } = this.#queues;
+    for (let request = ahead.first; request !== undefined; request = ahead.first) {
+      ahead.shift();
+      if (request.started || request.priority === "now") continue;
+      request.started = true;
+      this.#complete(request, this.#ready);
+    }
   }
 
   /** Takes the requests for the next engine read. With `oneFetch`, they all belong to the oldest `now` fetch. */
@@ -384,7 +396,7 @@ export class Fetches {
       this.#queues[priority].putBack(requests.filter((request) => request.priority === priority));
   }
 
-  /** Finishes a request whose row, or absence, is now in memory, and pins the row for every waiting fetch. */
+  /** Finishes a request, and pins its row for every waiting fetch if the row is in memory. */
   #complete(request: RowRequest, complete: Fetch[]): void {
     const requests = this.#requests.get(request.keyIndex);
     if (requests?.get(request.name) === request) requests.delete(request.name);

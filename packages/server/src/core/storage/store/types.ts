@@ -277,13 +277,13 @@ export interface Keyspace {
    * if all rows were in memory. It is never called for a corrupt keyspace. The fetches of one event-loop iteration
    * share engine reads.
    *
-   * `priority` defaults to `now`. A fetch with `ahead` can wait for as long as memory is short, so fetch a row again
-   * with `now` once it is needed.
+   * `priority` defaults to `now`. A fetch with `background` can wait for as long as memory is short.
    *
-   * After `done`, the caller must check its rows, and fetch again if one is missing. That can happen in three cases:
+   * After `done`, the caller must check its rows, and fetch again if one is missing. That can happen in four cases:
    * - The row was overwritten meanwhile, and its new version, which is not pinned, was evicted.
    * - The key does not exist, and the key index is incomplete in its slot.
    * - `budget` was used up, after which the fetch starts no further engine read.
+   * - Memory is short, and the most urgent fetch that wanted the row had the priority `ahead`.
    */
   fetch(rows: readonly RowToFetch[], done: (pins: Pins) => void, priority?: FetchPriority, budget?: FetchBudget): void;
   /**
