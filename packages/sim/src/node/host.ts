@@ -82,6 +82,8 @@ export interface SimHostOptions {
 /** A proxy, as its clients see it. */
 export interface HostProxy {
   readonly process: SimProcess;
+  /** How often it has moved to another node. */
+  readonly nodeChanges: number;
   accept(socket: ClientSocket): Pick<Connection, "onData" | "onClose"> | undefined;
 }
 

@@ -59,6 +59,10 @@ export class SimProxy implements HostProxy, Circumstances {
     tick();
   }
 
+  get nodeChanges(): number {
+    return this.#proxy?.counts.nodeChanges ?? 0;
+  }
+
   #observe(): void {
     if (this.world.nowMs - this.#readyMs >= this.pauseMsMax) this.#expiredMs = this.world.nowMs;
   }

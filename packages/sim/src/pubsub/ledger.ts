@@ -7,7 +7,10 @@ export interface Message {
   readonly sentMs: number;
   /** The promise of the preset held when the message was sent. */
   readonly isPromised: boolean;
-  /** The message before this one that its connection has sent by PUBLISH, which must arrive first if it is acknowledged. */
+  /**
+   * The message before this one that its connection has sent by PUBLISH, which must arrive first if it is acknowledged.
+   * It becomes undefined when the connection's proxy moves, because the messages of two nodes have no order.
+   */
   readonly after: Message | undefined;
   /** How often it may arrive. A PUBLISH runs with each attempt of its client or proxy, and a script only once. */
   copiesMax: number;

@@ -38,7 +38,8 @@ export class Publisher {
   #host: SimHost | undefined;
   #connection: ClientConnection | undefined;
   #onReply: (reply: Reply | undefined) => void = () => {};
-  #lastPublished: Message | undefined;
+  /** Returns the connection's last message of PUBLISH, unless its proxy has moved since. */
+  #lastPublished: (() => Message | undefined) | undefined;
   #session: string | undefined;
   #sequence = 1;
   #count = 0;
@@ -145,17 +146,22 @@ export class Publisher {
 
   #message(byPublish: boolean): Message {
     this.#count += 1;
+    const previous = byPublish ? this.#lastPublished : undefined;
     const message = {
       text: `${this.#name}:${this.#count}`,
       sentMs: this.#world.nowMs,
       isPromised: this.#usesProxy
         ? this.#ledger.isPromisedThroughProxy
         : this.#ledger.isPromisedOn(this.#host as SimHost),
-      after: byPublish ? this.#lastPublished : undefined,
+      get after() {
+        return previous?.();
+      },
       copiesMax: 1,
       isAcknowledged: false,
     };
-    if (byPublish) this.#lastPublished = message;
+    const proxy = this.#usesProxy ? this.#host?.proxy : undefined;
+    const nodeChanges = proxy?.nodeChanges;
+    if (byPublish) this.#lastPublished = () => (proxy?.nodeChanges === nodeChanges ? message : undefined);
     this.#ledger.messages.set(message.text, message);
     return message;
   }
