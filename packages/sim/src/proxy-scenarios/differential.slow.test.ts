@@ -17,18 +17,16 @@ const { sequenceOf, words } = plain;
 const call = (name: string, ...args: (string | fc.Arbitrary<string>)[]) =>
   plain.call(name, ...args.map((arg) => (typeof arg === "string" ? fc.constant(arg) : arg)));
 const key = fc.constantFrom(...plain.KEYS);
-const control = fc.oneof(
+const control = [
   { weight: 4, arbitrary: call("multi") },
   { weight: 4, arbitrary: call("exec") },
   call("discard"),
-  call("exec", "x"),
   call("select", words("0 1")),
   call("ping"),
   call("publish", "channel", "message"),
   call("dbsize"),
   call("flushdb"),
   call("swapdb", "0", "1"),
-  call("get"),
   call("eval", "return redis.call('incr', KEYS[1])", "1", key),
   call("eval", "return {1, 2}", words("0 x 3")),
   call("eval_ro", "return redis.call('get', KEYS[1])", "1", key),
@@ -36,13 +34,18 @@ const control = fc.oneof(
   call("rpush", key, "element"),
   call("incr", key),
   call("get", key),
-);
+];
+/** These abort a transaction, and a sequence with an aborted transaction loses no reply. */
+const refused = [call("exec", "x"), call("get")];
 const FAMILIES = {
   strings: sequenceOf(fc.oneof(plain.strings, plain.counters, plain.keys, plain.bitmaps, plain.bitfields)),
   collections: sequenceOf(fc.oneof(values.lists, values.sets, values.sortedSets, values.hashes, values.others)),
   "other types": sequenceOf(fc.oneof(json, bloomFilters, geo, hyperloglogs, sorting)),
   streams: fc.oneof(streams, groupsOfConsumers),
-  "transactions and scripts": sequenceOf(control),
+  "transactions and scripts": fc.oneof(
+    { weight: 2, arbitrary: sequenceOf(fc.oneof(...control)) },
+    sequenceOf(fc.oneof(...control, ...refused)),
+  ),
 };
 
 /** These replies depend on the time or on random numbers. */
