@@ -58,10 +58,14 @@ export class SentinelPrimary {
     onDemotion(node, () => this.#announceReset());
   }
 
-  /** Returns the leader, or this node if it stands in for one. Otherwise there is only a `guess`. */
-  choose(): NodeInfo | undefined {
+  /**
+   * Returns the leader, or this node if it stands in for one. Otherwise there is only a `guess`. A client that keeps the
+   * answer gets the last leader in place of a stand-in, which may be cut off and then could not correct itself.
+   */
+  choose(keepsAnswer = false): NodeInfo | undefined {
     const leader = this.#followLeader();
     if (leader !== undefined || !this.#standsIn) return leader;
+    if (keepsAnswer && this.#announced !== undefined && this.#node.map.nodes.size > 1) return this.#announced;
     this.#hasNamedItself = true;
     return this.#remember(this.#node.map.nodes.get(this.#node.id));
   }

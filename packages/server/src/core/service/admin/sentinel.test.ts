@@ -134,6 +134,16 @@ test.each(["ioredis", "node-redis(tag)", "go-redis(,go1.25)", "jedis"])("%s is s
   expect(address()).toEqual([HOSTS[1], "6380"]);
 });
 
+test("during an election Jedis gets the last master, because it would stay with a node that is cut off", () => {
+  const { client, down, elect, after, subscriber, address, switched } = sentinel();
+  client.ask("CLIENT", "SETINFO", "LIB-NAME", "jedis");
+  down.add(hexId(2));
+  expect(address()).toEqual([HOSTS[1], "6380"]);
+  elect(3);
+  after(10);
+  expect(subscriber.take()).toEqual([switched(2, 3)]);
+});
+
 test("a node that stops naming itself tells its subscribers once to ask again", () => {
   const { down, after, application, address } = sentinel();
   down.add(hexId(2)).add(hexId(3));

@@ -28,6 +28,8 @@ const OTHER_NODES_KNOW = errorReply("IDONTKNOW", "This node knows no elected mas
  * a dead node until the real master changes.
  */
 const ASKS_NEXT_SENTINEL = /^(ioredis|node-redis|go-redis|jedis)\b/;
+/** Jedis adopts the answer of any sentinel to which it reconnects, and does not ask again when that master fails. */
+const KEEPS_ANSWER = /^jedis\b/;
 
 const isPrimaryName = (name: Uint8Array): boolean =>
   name.length === PRIMARY_NAME.length && latin1(name) === PRIMARY_NAME;
@@ -94,7 +96,8 @@ export function sentinelHandlers(sources: AdminSources): NodeHandlers<Caller> {
       isPrimaryName(name as Uint8Array) ? reply(caller) : otherwise;
   /** A demotion at format level 7 keeps the reply that it had then. */
   const lookUp = (caller: Caller, show: (shown: NamedNode) => Reply, atLevel7: Reply): Reply => {
-    const shown = primary.choose() ?? (ASKS_NEXT_SENTINEL.test(caller.libraryName) ? undefined : primary.guess());
+    const chosen = primary.choose(KEEPS_ANSWER.test(caller.libraryName));
+    const shown = chosen ?? (ASKS_NEXT_SENTINEL.test(caller.libraryName) ? undefined : primary.guess());
     if (shown !== undefined) return show(shown);
     if (!primary.isDemoted) return OTHER_NODES_KNOW;
     return node.map.otherSite === undefined ? atLevel7 : OTHER_SITE_KNOWS;
