@@ -109,7 +109,8 @@ export class Standby {
     if (this.#target === undefined || (this.#checkpoint as MirrorPoint).timeMs < base.fromMs)
       throw new Violation("a standby catches up", `${this.#name} has not reached ${base.fromMs}`);
     const input = inputOf(this.#timeline, base, this.#lastSegment);
-    const { store, shards } = this.#scratch.replayTo(input, { atMs: base.fromMs });
+    // Keys go on expiring after the base, although no client writes.
+    const { store, shards } = this.#scratch.replayTo(input, { atMs: (this.#checkpoint as MirrorPoint).timeMs });
     this.#compare(this.#target, this.#scratch.complete(MirrorView.pin(store, shards)), EQUALS_SOURCE);
     this.#count("drained");
   }
