@@ -12,6 +12,11 @@ const HIDDEN = /^(EXECABORT Transaction discarded because of: )?(INDETERMINATE|C
 const REFUSED_IN_DOUBT = /^INDETERMINATE .*: the node replies (MISCONF|OOM|CROSSSLOT) /;
 const FORGOTTEN_IN_DOUBT = /^INDETERMINATE .*: the node replies SESSION(UNKNOWN|ACKED) /;
 const WITHOUT_SESSION = /^INDETERMINATE .*: it cannot be repeated, because its session was refused with SESSIONLIMIT /;
+/** A cluster has no sessions until it has raised its format level, for which it must have seen all its nodes. */
+const BEFORE_SESSIONS =
+  /^INDETERMINATE .*: it cannot be repeated, because its session was refused with ERR SHERD_LEVEL_NOT_YET:/;
+/** With an outdated map, a write may go to a shard that never had its session, and the first refusal may be lost. */
+const IN_OTHER_SHARD = /^INDETERMINATE .*: the node replies SESSIONUNKNOWN session \d+ is not open here/;
 /** The reply of a read in a round whose writes have an unknown outcome, which is judged with their replies. */
 const LOST_WITH_WRITES = /^CLUSTERDOWN The reply was lost with those of the writes/;
 /** The commands of the simulator's clients that have an effect, but cannot be numbered. */
@@ -25,6 +30,7 @@ export interface Circumstances {
   readonly hasSmallSessions: boolean;
   /** Whether the proxy has lacked a serving node for the longest pause, at some time since `sinceMs`. */
   hasExpired(sinceMs: number): boolean;
+  haveSlotsMoved(): boolean;
   readonly isShuttingDown: boolean;
 }
 
@@ -89,6 +95,8 @@ export class ClientMonitor {
     if (REFUSED_IN_DOUBT.test(error)) return "write in doubt refused";
     if (this.#circumstances.hasSmallSessions && FORGOTTEN_IN_DOUBT.test(error)) return "small session limits reached";
     if (this.#circumstances.hasSmallSessions && WITHOUT_SESSION.test(error)) return "no session left";
+    if (BEFORE_SESSIONS.test(error)) return "no sessions yet";
+    if (IN_OTHER_SHARD.test(error) && this.#circumstances.haveSlotsMoved()) return "slots have moved";
     return this.#pauseExcuse;
   }
 

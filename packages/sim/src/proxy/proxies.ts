@@ -35,10 +35,17 @@ export class Proxies {
     const random = world.random.stream("proxies");
     this.#stage = stage;
     this.#sabotage = sabotage;
+    const haveSlotsMoved = (): boolean => stage.cluster.handovers.all.length > 0;
     this.#proxies = Array.from(
       { length: 1 + random.below(Math.min(2, stage.cluster.hosts.length)) },
       (_, at) =>
-        new SimProxy(world, `proxy-${at + 1}`, nodeId(`${at}`.padStart(40, "f")), hasSmallSessions(profile.sizes)),
+        new SimProxy(
+          world,
+          `proxy-${at + 1}`,
+          nodeId(`${at}`.padStart(40, "f")),
+          hasSmallSessions(profile.sizes),
+          haveSlotsMoved,
+        ),
     );
     const ids = this.#proxies.map(({ id }) => id);
     const nodes = hosts.map(({ info }) => info.id);

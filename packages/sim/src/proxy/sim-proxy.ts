@@ -18,6 +18,7 @@ export class SimProxy implements HostProxy, Circumstances {
   readonly process: SimProcess;
   readonly pauseMsMax: number;
   readonly hasSmallSessions: boolean;
+  readonly haveSlotsMoved: () => boolean;
   isShuttingDown = false;
   #proxy: RedisProxy | undefined;
   #clients = 0;
@@ -25,7 +26,7 @@ export class SimProxy implements HostProxy, Circumstances {
   /** The last time at which the proxy had not been ready for the longest pause. */
   #expiredMs: number = Number.NEGATIVE_INFINITY;
 
-  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean) {
+  constructor(world: World, name: string, id: NodeId, hasSmallSessions: boolean, haveSlotsMoved: () => boolean) {
     const random = world.random.stream(`limits of ${name}`);
     this.world = world;
     this.id = id;
@@ -34,6 +35,7 @@ export class SimProxy implements HostProxy, Circumstances {
       ? random.between(...SHORT_PAUSE_MS)
       : PROXY_LIMITS.pauseMsMax;
     this.hasSmallSessions = hasSmallSessions;
+    this.haveSlotsMoved = haveSlotsMoved;
   }
 
   start(network: Pick<Network, "dial">, hosts: readonly SimHost[]): void {
