@@ -277,6 +277,18 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
     expect(crowded.ended).toEqual(["held", "background"]);
   });
 
+  test("a background fetch proceeds when it holds the only pins", () => {
+    const crowded = new Crowded();
+    crowded.ask("held", "now", 0, 4);
+    crowded.world.runUntilIdle();
+    crowded.ask("background", "background", 0, 6);
+    crowded.world.runUntilIdle();
+    expect(crowded.ended).toEqual(["held"]);
+    crowded.pins.get("held")?.release();
+    crowded.world.runUntilIdle();
+    expect(crowded.ended).toEqual(["held", "background"]);
+  });
+
   test("a prefetch ends without the rows that no urgent fetch needs, although it holds the only pins", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);

@@ -38,6 +38,7 @@ class Fetch implements Pins {
   /** The number of this fetch's row requests that are not complete. */
   waiting = 0;
   budget: FetchBudget | undefined = undefined;
+  isBackground = false;
   #released = false;
 
   constructor(fetches: Fetches, number: number, lifecycle: Lifecycle, done: (pins: Pins) => void) {
@@ -50,7 +51,7 @@ class Fetch implements Pins {
   release(): void {
     assert(!this.#released, "pins are released once");
     this.#released = true;
-    this.#fetches.unpin(this.blocks);
+    this.#fetches.unpin(this);
   }
 }
 
@@ -151,7 +152,8 @@ interface EngineRead {
  * - An engine read stops after the value with which it reaches `readBytes`.
  * - Pinned rows can push the cache beyond its limit. When it is `bytesOverMax` beyond, and eviction can free nothing
  *   more, fetches run one at a time: only the oldest one with priority `now` proceeds. Prefetches end without their
- *   remaining rows, which an entry fetches with `now` when it is applied.
+ *   remaining rows, which an entry fetches with `now` when it is applied. Background fetches wait, unless they hold
+ *   all the pins, which nobody else would then release.
  */
 export class Fetches {
   readonly #env: Env;
@@ -178,6 +180,7 @@ export class Fetches {
   #requestCount = 0;
   /** The number of pins that fetches hold on arena blocks. */
   pinnedBlocks = 0;
+  #backgroundPins = 0;
   misses = 0;
 
   constructor(
@@ -212,6 +215,7 @@ export class Fetches {
     this.#fetchCount += 1;
     const fetch = new Fetch(this, this.#fetchCount, keyspace.lifecycle, done);
     fetch.budget = budget;
+    fetch.isBackground = priority === "background";
     for (const row of rows) {
       const database = keyspace.databases.forRead(row.slot);
       // A database that was never written has no keys.
@@ -263,6 +267,7 @@ export class Fetches {
     if (address < 0 || (metadataOnly !== true && rows.row(address) === undefined)) return false;
     fetch.blocks.push(rows.pin(address));
     this.pinnedBlocks += 1;
+    if (fetch.isBackground) this.#backgroundPins += 1;
     return true;
   }
 
@@ -292,9 +297,10 @@ export class Fetches {
     fetch.waiting += 1;
   }
 
-  unpin(blocks: readonly Block[]): void {
+  unpin({ blocks, isBackground }: Fetch): void {
     for (const block of blocks) this.#rows.unpin(block);
     this.pinnedBlocks -= blocks.length;
+    if (isBackground) this.#backgroundPins -= blocks.length;
     const { now, ahead, background } = this.#queues;
     const queued = now.length + ahead.length + background.length;
     if (queued > 0 || this.#rows.arena.cacheBytes > this.cacheBytesMax) this.#env.requestIteration();
@@ -329,7 +335,7 @@ export class Fetches {
     }
   }
 
-  /** Takes the requests for the next engine read. With `oneFetch`, they all belong to the oldest `now` fetch. */
+  /** Takes the requests for the next engine read. With `oneFetch`, they all belong to one fetch. */
   #takeRequests(oneFetch: boolean): RowRequest[] {
     const requests: RowRequest[] = [];
     while (requests.length < FETCH_KEYS_PER_READ_MAX) {
@@ -353,7 +359,8 @@ export class Fetches {
    */
   #chooseQueue(oneFetch: boolean, requests: number): RequestQueue {
     const { now, ahead, background } = this.#queues;
-    if (oneFetch) return now;
+    const hasOnlyBackgroundPins = this.#backgroundPins > 0 && this.#backgroundPins === this.pinnedBlocks;
+    if (oneFetch) return now.length === 0 && hasOnlyBackgroundPins ? background : now;
     if (ahead.length > 0) return ahead;
     // Background requests never start a second concurrent read, because the next urgent fetch would have to wait.
     return now.length === 0 && (requests > 0 || this.#reads.length === 0) ? background : now;

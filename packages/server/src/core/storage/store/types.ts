@@ -34,7 +34,7 @@ export interface RowToFetch extends RowKey {
 
 /**
  * The priority of a fetch, which reads rows from the engine into memory.
- * - `now`: a command is waiting. When memory is short, only these fetches proceed.
+ * - `now`: a command is waiting. When memory is short, the others give way to these fetches.
  * - `ahead`: a prefetch for a log entry that will be applied later.
  * - `background`: the fetch waits until the engine is idle, or shares an engine read with other fetches.
  */
@@ -277,7 +277,7 @@ export interface Keyspace {
    * if all rows were in memory. It is never called for a corrupt keyspace. The fetches of one event-loop iteration
    * share engine reads.
    *
-   * `priority` defaults to `now`. A fetch with `background` can wait for as long as memory is short.
+   * `priority` defaults to `now`. A fetch with `background` can wait for as long as the pins of others keep memory short.
    *
    * After `done`, the caller must check its rows, and fetch again if one is missing. That can happen in four cases:
    * - The row was overwritten meanwhile, and its new version, which is not pinned, was evicted.
