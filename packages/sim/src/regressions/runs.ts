@@ -4,6 +4,8 @@ import { PROBE_PREFIX, type RunOptions, runSeed } from "../run.ts";
 import { type Goal, problemOf } from "../seeds/index.ts";
 import {
   crashAfterInstall,
+  crashWhileCatchingUp,
+  flushesOnClusterPort,
   frequentTransfers,
   lateCoordinator,
   lateReplica,
@@ -100,6 +102,20 @@ export const regressions: readonly Regression[] = [
     run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
     timing: crashAfterInstall,
     reaches: [probe("restart: log reset to the store's applied index")],
+  },
+  {
+    name: "crash-while-catching-up",
+    what: "a node restarts with a commit index whose entries were in a torn frame",
+    run: { profile: "parts", engine: "memory", steps: 1_500 },
+    timing: crashWhileCatchingUp,
+    reaches: [probe("restart: commit index beyond the log's end")],
+  },
+  {
+    name: "flush-meets-locks",
+    what: "a FLUSHDB on the cluster port reaches a shard that a cross-shard batch has locked",
+    run: TRANSACTIONS,
+    timing: flushesOnClusterPort,
+    reaches: [probe("keyspace: clear or swap waits for locks")],
   },
   {
     name: "last-chunk-lost",

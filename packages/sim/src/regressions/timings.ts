@@ -13,7 +13,8 @@ import { decodeMessage, MessageTag, type PeerMessage } from "sherd/core/replicat
 import { decodeTransfer } from "sherd/core/replication/replica";
 import { patched } from "../bugs/index.ts";
 import { FAULT_FREE_REPLY_MS_MAX } from "../checkers/index.ts";
-import { isAboutSnapshotLease, replaceMethods, type Sabotage } from "../node/index.ts";
+import { isAboutSnapshotLease, replaceMethods, type Sabotage, SimHost } from "../node/index.ts";
+import { ClientConnection, encode } from "../workload/index.ts";
 
 /** Within this time, a client with a session is likely to connect to the node. */
 const CREATION_WAIT_MS = 5_000;
@@ -25,6 +26,14 @@ const TRANSFERS = 10;
 /** If no client has closed a snapshot by this time, the upgrade goes on without one. */
 const UPGRADE_WAIT_MS = 30_000;
 const CLOSE_DELAY_MS_MAX = 2_000;
+const FLUSHES = 40;
+const FLUSH_EVERY_MS = 100;
+/** Only fuzzing clients use this database, and they expect nothing of it. */
+const FLUSHED_DATABASE = "3";
+/** The final checks of a run expect no crash, and its faults last for longer than this. */
+const CATCH_UP_CRASHES_UNTIL_MS = 5_000;
+/** An append of this size often does not fit into the rest of a small frame. */
+const LARGE_APPEND_BYTES = 16 * 1024;
 
 /** One node's replica of the coordinator's group is created only when that node has forwarded a session's write. */
 export function lateReplica(): Sabotage {
@@ -212,3 +221,43 @@ export const lostNodeMessages = (): Sabotage =>
       ? message.forward.opcode === RECORD_PUBLISH.opcode
       : message.tag === MessageTag.nodePublished,
   );
+
+/** Each node often gets FLUSHDB on its cluster port, where the command goes to the shards and not to the coordinator. */
+export function flushesOnClusterPort(): Sabotage {
+  const hosts = new Map<string, SimHost>();
+  return {
+    ...patched(SimHost, ({ start }) => ({
+      start() {
+        hosts.set(this.name, this);
+        start.call(this);
+      },
+    })),
+    node(node, { world, process }) {
+      const random = world.random.stream(`flushes on ${process.name}`);
+      const flush = (): void => {
+        const handler = { onReply() {}, onBroken() {} };
+        const connection = ClientConnection.open(world, random, hosts.get(process.name) as SimHost, true, handler);
+        connection?.send(encode(["select", FLUSHED_DATABASE]));
+        connection?.send(encode(["flushdb"]));
+      };
+      for (let count = 1; count <= FLUSHES; count += 1) world.after(count * FLUSH_EVERY_MS, flush);
+      return node;
+    },
+  };
+}
+
+/** A host loses power in its second write after a large append of entries that are committed already. */
+export function crashWhileCatchingUp(): Sabotage {
+  return {
+    log: (log, { world, process }) =>
+      replaceMethods(log, {
+        append(group, hardState, entries, done) {
+          log.append(group, hardState, entries, done);
+          const isCommitted = (hardState?.commit ?? 0) > (entries[0]?.index ?? Number.POSITIVE_INFINITY);
+          const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
+          if (!isCommitted || bytes < LARGE_APPEND_BYTES || world.nowMs > CATCH_UP_CRASHES_UNTIL_MS) return;
+          process.crashAtRequest(2, "power", "disk write");
+        },
+      }),
+  };
+}
