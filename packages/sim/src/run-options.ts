@@ -1,6 +1,7 @@
 import type { EngineKind } from "./engine/index.ts";
 import type { ScenarioName } from "./lost-quorum/index.ts";
 import type { Sabotage } from "./node/index.ts";
+import type { WorkloadNames } from "./workload/index.ts";
 
 export interface RunOptions {
   readonly seed: bigint;
@@ -14,14 +15,14 @@ export interface RunOptions {
   readonly sabotage?: Sabotage;
   /** A key of `PROFILES`. Defaults to "default". */
   readonly profile?: string | undefined;
-  /** The names of the commands that the fuzzing clients send. Drawn from the seed by default. */
+  /** The optional workloads of the run. Drawn from the seed by default. */
+  readonly workloads?: WorkloadNames | undefined;
+  /** The commands that the fuzzing clients send. By default they are drawn, or with `workloads` there are none. */
   readonly commandNames?: readonly string[] | undefined;
   /** If true, the cluster starts at the newest format level. Otherwise that is drawn from the seed. */
   readonly startsNew?: boolean;
   /** Whether counters and clocks start just below their boundaries. Drawn from the seed by default. */
   readonly isOld?: boolean;
-  /** If false, a run with pipelines has no clients for the modes of `ordered-pipelines`. */
-  readonly hasOrderModes?: boolean;
   /** For the profile "lost-quorum": a scripted situation in which the nodes are lost. */
   readonly scenario?: ScenarioName | undefined;
   /** If set, only the faults with these ordinals are injected. */

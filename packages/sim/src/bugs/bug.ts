@@ -1,6 +1,7 @@
 import type { EngineKind } from "../engine/index.ts";
 import type { ScenarioName } from "../lost-quorum/index.ts";
 import type { Sabotage } from "../node/index.ts";
+import type { WorkloadNames } from "../workload/index.ts";
 import { USUAL } from "./command-names.ts";
 import type { Expectation } from "./expectation.ts";
 
@@ -17,14 +18,14 @@ export interface Bug {
   readonly profile: string;
   /** Defaults to the in-memory engine. */
   readonly engine?: EngineKind;
-  /** The commands that the fuzzing clients send in this bug's runs. Defaults to `USUAL`. */
+  /** The optional workloads of this bug's runs. There are none by default. */
+  readonly workloads?: WorkloadNames;
+  /** The commands that the fuzzing clients send in this bug's runs. Defaults to `USUAL`, or with `workloads` to none. */
   readonly commandNames?: readonly string[];
   /** The bug exists only at the newest format level, so its runs start there. */
   readonly startsNew?: true;
   /** The bug needs an old cluster. The runs of other bugs have a new one. */
   readonly isOld?: true;
-  /** The bug needs the clients for the modes of `ordered-pipelines`. */
-  readonly hasOrderModes?: true;
   /** For the profile "lost-quorum": the scripted situation that exposes the bug. */
   readonly scenario?: ScenarioName;
   /** The invariant that the bug breaks. Of a list, a run must violate one. No other failure counts as finding the bug. */
@@ -32,28 +33,27 @@ export interface Bug {
 }
 
 /** What a bug's runs have in common, with and without the bug. */
-export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "commandNames">> & {
+export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "workloads" | "commandNames">> & {
   readonly startsNew: boolean;
   readonly isOld: boolean;
-  readonly hasOrderModes: boolean;
   readonly scenario: ScenarioName | undefined;
 };
 
 export const settingOf = ({
   profile,
   engine = "memory",
-  commandNames = USUAL,
+  workloads,
+  commandNames = workloads === undefined ? USUAL : [],
   startsNew,
   isOld,
-  hasOrderModes,
   scenario,
 }: Bug): BugSetting => ({
   profile,
   engine,
+  workloads: workloads ?? [],
   commandNames,
   startsNew: startsNew === true,
   isOld: isOld === true,
-  hasOrderModes: hasOrderModes === true,
   scenario,
 });
 

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import { COMMANDS, OWN_CLIENTS } from "../workload/index.ts";
+import { regressions } from "../regressions/runs.ts";
+import { COMMANDS } from "../workload/index.ts";
 import { bugs, settingOf } from "./index.ts";
 
-test.each(bugs)("every command in the list of $name runs on a shard or has a dedicated client", (bug) => {
-  expect([...COMMANDS, ...OWN_CLIENTS]).toEqual(expect.arrayContaining([...settingOf(bug).commandNames]));
+test("bugs and regression runs list only commands that run on a shard", () => {
+  const runs = [...bugs.map(settingOf), ...regressions.map(({ run }) => run)];
+  const listed = runs.flatMap(({ commandNames = [] }) => commandNames);
+  expect(listed.filter((name) => !COMMANDS.includes(name))).toEqual([]);
 });

@@ -94,7 +94,7 @@ function pinnedLate(): Sabotage {
   };
 }
 
-const MIXED = { profile: "transactions", commandNames: ["multi", "set"], startsNew: true } as const;
+const MIXED = { profile: "transactions", workloads: ["transactions"], commandNames: ["set"], startsNew: true } as const;
 
 export const crossShardBugs: readonly Bug[] = [
   {
@@ -114,7 +114,8 @@ export const crossShardBugs: readonly Bug[] = [
         },
       })),
     profile: "transactions",
-    commandNames: ["multi", "rpush", "copy"],
+    workloads: ["transactions"],
+    commandNames: ["rpush", "copy"],
     startsNew: true,
     breaks: "every page belongs to exactly one value",
   },
@@ -123,7 +124,8 @@ export const crossShardBugs: readonly Bug[] = [
     what: "a leader does not notice that a watched key was created, so EXEC commits if the key has been deleted again",
     make: () => patched(ShardKeyHistory, () => ({ stored: () => undefined })),
     profile: "fault-free",
-    commandNames: ["set", "watch"],
+    workloads: ["silent-changes"],
+    commandNames: ["set"],
     startsNew: true,
     breaks: "EXEC aborts if a watched key has changed",
   },

@@ -5,7 +5,7 @@ import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
 /** These runs have no fuzzing clients, because each change of a library repairs the libraries of all shards. */
-const DEPLOYMENTS = { commandNames: ["multi"], startsNew: true } as const;
+const DEPLOYMENTS = { workloads: ["transactions"], startsNew: true } as const;
 
 /** A finish is delayed as by a slow link, so that more reads arrive before it. */
 const FINISH_DELAY_MS = 50;

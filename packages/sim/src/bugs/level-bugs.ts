@@ -41,7 +41,8 @@ export const levelBugs: readonly Bug[] = [
     what: "the coordinator sends rows of a new format level to a shard that has not reached it",
     make: () => coordinatorAhead,
     profile: "upgrade",
-    commandNames: ["set", "multi"],
+    workloads: ["transactions"],
+    commandNames: ["set"],
     breaks: "the coordinator uses only shards of its own format level",
   },
   {

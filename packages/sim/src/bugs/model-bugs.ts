@@ -73,7 +73,6 @@ const waitNotRenewed = keyWaits((request) => ({
   },
 }));
 
-/** LMOVE and BLPOP enable the clients that are checked against the model (`workload/modelled-clients.ts`). */
 const COLLECTIONS = ["lmove", "rpush"];
 const QUEUES = ["blpop", "rpush"];
 
@@ -84,6 +83,7 @@ export const modelBugs: readonly Bug[] = [
     what: "LTRIM keeps one element too many in a list that has pages",
     make: () => trimKeepsOneMore,
     profile: "crashes",
+    workloads: ["collections"],
     commandNames: COLLECTIONS,
     breaks: "collections and scripts behave as in Redis",
   },
@@ -92,6 +92,7 @@ export const modelBugs: readonly Bug[] = [
     what: "HINCRBY moves a field to the end of a small hash",
     make: () => incrementMovesField,
     profile: "crashes",
+    workloads: ["hash-order"],
     commandNames: ["hvals"],
     startsNew: true,
     breaks: "a small hash keeps its insertion order",
@@ -101,6 +102,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a script that fails midway loses what it has written",
     make: () => failedScriptUndone,
     profile: "crashes",
+    workloads: ["collections"],
     commandNames: COLLECTIONS,
     breaks: "collections and scripts behave as in Redis",
   },
@@ -109,6 +111,7 @@ export const modelBugs: readonly Bug[] = [
     what: "some blocking pops remove an element but return none",
     make: () => poppedElementLost,
     profile: "crashes",
+    workloads: ["queues"],
     commandNames: QUEUES,
     breaks: "blocked clients get each element once",
   },
@@ -117,6 +120,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a blocked client moves to the end of the queue when its node renews the wait with the leader",
     make: () => waitedTimeForgotten,
     profile: "fault-free",
+    workloads: ["queues"],
     commandNames: QUEUES,
     breaks: "the client that has waited longest is served first",
   },
@@ -125,6 +129,7 @@ export const modelBugs: readonly Bug[] = [
     what: "a node does not renew the wait of a client that is still blocked",
     make: () => waitNotRenewed,
     profile: "fault-free",
+    workloads: ["queues"],
     commandNames: QUEUES,
     breaks: "no client stays blocked while its key has an element",
   },

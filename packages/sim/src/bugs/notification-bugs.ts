@@ -7,7 +7,7 @@ import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 import { pubsubBugs } from "./pubsub-bugs.ts";
 
-const CACHES = { commandNames: ["client", "set"], startsNew: true } as const;
+const CACHES = { workloads: ["caches"], commandNames: ["set"], startsNew: true } as const;
 
 /** Bugs in pub/sub, keyspace notifications and client-side caching. */
 export const notificationBugs: readonly Bug[] = [

@@ -82,7 +82,7 @@ const unlockedWhenQueued = (): Sabotage =>
     },
   }));
 
-const QUIET = { profile: "fault-free", commandNames: ["multi"], startsNew: true } as const;
+const QUIET = { profile: "fault-free", workloads: ["transactions"], startsNew: true } as const;
 
 export const overlapBugs: readonly Bug[] = [
   {

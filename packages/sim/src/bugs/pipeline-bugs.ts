@@ -8,7 +8,7 @@ import { patched } from "./cross-shard-bugs.ts";
 import { provoked } from "./overlap-bugs.ts";
 
 /** With SHERD.OPTION and without MULTI, the only clients over several shards are those that send deep pipelines. */
-const PIPELINES = { profile: "transactions", commandNames: ["sherd.option"], startsNew: true } as const;
+const PIPELINES = { profile: "transactions", workloads: ["pipelines"], startsNew: true } as const;
 
 const onExecute = (execute: (node: Node, request: Request) => void): Sabotage => ({
   node: (node) => replaceMethods(node, { execute: (request) => execute(node, request) }),

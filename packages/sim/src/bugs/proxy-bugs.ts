@@ -2,6 +2,7 @@ import { latin1, latin1Bytes } from "sherd/core/base";
 import type { ConnectionHandler } from "sherd/core/env";
 import { Output, Upstream } from "sherd/core/proxy/client";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { WorkloadNames } from "../workload/index.ts";
 import { type Bug, withProfile } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
@@ -91,8 +92,8 @@ const givesUpEarly = (): Sabotage =>
     },
   }));
 
-const proxied = (...commandNames: string[]): Pick<Bug, "commandNames" | "startsNew"> => ({
-  commandNames: ["sherd.via", ...commandNames],
+const proxied = (...workloads: WorkloadNames): Pick<Bug, "workloads" | "startsNew"> => ({
+  workloads: ["proxies", ...workloads],
   startsNew: true,
 });
 
@@ -102,35 +103,35 @@ export const proxyBugs: readonly Bug[] = withProfile("crashes", [
     name: "proxy-renumbers-repeat",
     what: "the proxy repeats a write under a new sequence number",
     make: repeatRenumbered,
-    ...proxied("xadd"),
+    ...proxied("streams"),
     breaks: ["linearizability", "a delivered entry is pending until XACK"],
   },
   {
     name: "proxy-pops-unnumbered",
     what: "the proxy sends a blocking pop without a sequence number, and repeats it",
     make: popUnnumbered,
-    ...proxied("blpop"),
+    ...proxied("queues"),
     breaks: ["blocked clients get each element once", "no client stays blocked while its key has an element"],
   },
   {
     name: "proxy-forgets-watch",
     what: "a transaction commits although its WATCH was lost with a connection",
     make: watchForgotten,
-    ...proxied("watch"),
+    ...proxied("silent-changes"),
     breaks: ["EXEC aborts if a watched key has changed", "linearizability"],
   },
   {
     name: "proxy-splits-ordered-round",
     what: "the proxy splits the round of an ordered pipeline by shard, so that commands overtake each other",
     make: orderIgnored,
-    ...proxied("sherd.option"),
+    ...proxied("pipelines"),
     breaks: "strict serializability",
   },
   {
     name: "proxy-hides-gap",
     what: "a client's cache is not invalidated after its connection to the node was lost",
     make: gapNotInvalidated,
-    ...proxied("client"),
+    ...proxied("caches"),
     breaks: "no client keeps a stale value unnoticed",
   },
   {

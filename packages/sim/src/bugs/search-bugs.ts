@@ -273,6 +273,6 @@ const bugs: readonly Omit<Bug, "profile">[] = [
 export const searchBugs: readonly Bug[] = [...bugs, ...queryBugs].map((bug) => ({
   ...bug,
   profile: "everything",
-  commandNames: ["ft.search", ...(bug.commandNames ?? [])],
+  workloads: ["search", ...(bug.workloads ?? [])],
   startsNew: true,
 }));

@@ -97,9 +97,8 @@ const ignoresMoves = (): Sabotage => ({
 
 const BY_SLOT = {
   profile: "transactions",
-  commandNames: ["sherd.option"],
+  workloads: ["order-modes"],
   startsNew: true,
-  hasOrderModes: true,
   breaks: "strict serializability",
 } as const;
 

@@ -4,7 +4,7 @@ import { STANDBY_EXPIRY } from "../standby-expiry/index.ts";
 import type { Bug } from "./bug.ts";
 import { patched } from "./cross-shard-bugs.ts";
 
-const MIGRATIONS = { commandNames: ["multi", "sherd.expiry"], startsNew: true } as const;
+const MIGRATIONS = { workloads: ["transactions", "migrations"], startsNew: true } as const;
 
 export const suspensionBugs: readonly Bug[] = [
   {

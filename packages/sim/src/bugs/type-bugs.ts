@@ -73,6 +73,7 @@ export const typeBugs: readonly Bug[] = [
     what: "XREADGROUP with CLAIM measures idle times with the replica's clock instead of log time",
     make: () => wrapped("xreadgroup", claimingByOwnClock),
     profile: "fault-free",
+    workloads: ["streams"],
     commandNames: ["xadd", "xreadgroup", "xgroup|create"],
     startsNew: true,
     breaks: "replicas apply entries identically",

@@ -26,6 +26,8 @@ import {
   STREAM_KEY,
   slotOf,
   TransactionClients,
+  type WorkloadName,
+  type WorkloadNames,
 } from "../workload/index.ts";
 import { Violation, type World } from "../world/index.ts";
 
@@ -43,21 +45,21 @@ const MOVING_KEYS_PROBABILITY = 0.85;
  */
 const EARLY_HANDOVERS = 8;
 const EARLY_MS_MAX = 25_000;
-/** In a fixed command list, these ask for the workloads on JSON documents and Bloom filters. */
-const asksForBlobs = (name: string): boolean => name === "json.mget" || name === "bf.exists";
+const OVER_SEVERAL_SHARDS: WorkloadNames = ["transactions", "pipelines", "order-modes", "blobs"];
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
-/** A run with a fixed command list has the workloads over several shards if the list includes MULTI. */
-export const hasTransactions = ({ transactions }: Profile, { commandNames }: RunOptions): boolean =>
-  commandNames?.some((name) => name === "multi" || name === "sherd.option" || asksForBlobs(name)) ?? transactions;
+export const hasTransactions = ({ transactions }: Profile, { workloads }: RunOptions): boolean =>
+  workloads?.some((name) => OVER_SEVERAL_SHARDS.includes(name)) ?? transactions;
 
-/** With a fixed command list, slots move under these clients only in the profile that always moves them. */
-export const hasMoves = ({ moves, commands }: Profile, { commandNames, profile }: RunOptions): boolean =>
-  moves && (!commands || commandNames === undefined || profile === "moves");
+/** If a run lists its workloads, slots move under these clients only in the profile that always moves them. */
+export const hasMoves = ({ moves, commands }: Profile, { workloads, profile }: RunOptions): boolean =>
+  moves && (!commands || workloads === undefined || profile === "moves");
 
-/** A run with a fixed command list has proxies if the list includes SHERD.VIA. */
-export const hasProxies = ({ proxies }: Profile, { commandNames }: RunOptions): boolean =>
-  commandNames?.includes("sherd.via") ?? proxies;
+export const hasProxies = ({ proxies }: Profile, { workloads }: RunOptions): boolean =>
+  workloads?.includes("proxies") ?? proxies;
+
+const fuzzedCommandsOf = ({ commandNames, workloads }: RunOptions): RunOptions["commandNames"] =>
+  commandNames ?? (workloads === undefined ? undefined : []);
 
 /** The clients of `workload/` and `transactions/`, whose histories must be linearizable or strictly serializable. */
 export class CommandWorkload implements Workload {
@@ -78,7 +80,8 @@ export class CommandWorkload implements Workload {
   /** `foreignKeys` returns the keys that other workloads have used in database 0. */
   constructor(stage: Stage, options: RunOptions, firstLevel: Level, foreignKeys: () => Iterable<string>) {
     const { world, hosts, profile, cluster } = stage;
-    const [{ recorder }, { commandNames }] = [cluster, options];
+    const [{ recorder }, { workloads }] = [cluster, options];
+    const commandNames = fuzzedCommandsOf(options);
     this.#stage = stage;
     this.#options = options;
     this.#world = world;
@@ -87,13 +90,13 @@ export class CommandWorkload implements Workload {
     this.#foreignKeys = foreignKeys;
     this.#movingKeys = this.#movingKeyClients();
     const mayFlush = !hasTransactions(profile, options) && this.#movingKeys === undefined && !profile.archive;
-    this.#clients = makeClients(world, hosts, recorder, { ...profile, mayFlush, commandNames });
+    this.#clients = makeClients(world, hosts, recorder, { ...profile, mayFlush, workloads, commandNames });
     this.#modelled = new ModelledClients(world, {
       hosts,
       recorder,
       shardOf: (at) => cluster.handovers.ownerOf(at),
       isLimited: profile.sizes.command !== undefined,
-      commandNames,
+      workloads,
       others: this.#clients,
     });
     this.#transactions = this.#transactionClients();
@@ -102,16 +105,16 @@ export class CommandWorkload implements Workload {
   #transactionClients(): TransactionClients | undefined {
     const { sizes, isFaultFree } = this.#stage.profile;
     if (!hasTransactions(this.#stage.profile, this.#options)) return undefined;
-    const hasMigrations =
-      this.#options.commandNames?.includes("sherd.expiry") ?? this.#world.random.stream("has migrations").chance(0.3);
-    const hasPipelines =
-      this.#options.commandNames?.includes("sherd.option") ?? this.#world.random.stream("has pipelines").chance(0.5);
-    const hasBlobs =
-      this.#options.commandNames?.some(asksForBlobs) ?? this.#world.random.stream("has blobs").chance(0.4);
-    const omitsOthers = this.#options.commandNames?.includes("multi") === false;
+    const { workloads } = this.#options;
+    const has = (name: WorkloadName, probability: number): boolean =>
+      workloads?.includes(name) ?? this.#world.random.stream(`has ${name}`).chance(probability);
+    const hasMigrations = has("migrations", 0.3);
+    const hasPipelines = has("pipelines", 0.5);
+    const hasBlobs = has("blobs", 0.4);
+    const omitsOthers = workloads?.includes("transactions") === false;
     const clients = { hasPipelines, hasBlobs, omitsOthers, hasMigrations, movingSlot: this.#movingKeys?.slot };
     const modes = {
-      hasOrderModes: hasPipelines && (this.#options.hasOrderModes ?? true),
+      hasOrderModes: workloads?.includes("order-modes") ?? hasPipelines,
       hasMoves: hasMoves(this.#stage.profile, this.#options),
     };
     const options = { ...clients, ...modes, isLimited: sizes.command !== undefined, isFaultFree: isFaultFree };
@@ -120,7 +123,7 @@ export class CommandWorkload implements Workload {
 
   #movingKeyClients(): MovingKeyClients | undefined {
     const isDrawn = this.#world.random.stream("has moving keys").chance(MOVING_KEYS_PROBABILITY);
-    if (!hasMoves(this.#stage.profile, this.#options) || (!isDrawn && this.#options.commandNames === undefined))
+    if (!hasMoves(this.#stage.profile, this.#options) || (!isDrawn && this.#options.workloads === undefined))
       return undefined;
     const { recorder, handovers } = this.#stage.cluster;
     const isLimited = this.#stage.profile.sizes.command !== undefined;
@@ -219,7 +222,12 @@ export class CommandWorkload implements Workload {
     const { keys, surveys } = this.#recorder;
     // Each key without a history widens the range that DBSIZE may return.
     const hasOrderedKeys = this.#clients.some((client) => client instanceof HashOrderClient);
-    const otherKeys = [...fuzzedKeysOf(this.#options.commandNames), ...ATOMIC_KEYS, STREAM_KEY, ...this.#foreignKeys()];
+    const otherKeys = [
+      ...fuzzedKeysOf(fuzzedCommandsOf(this.#options)),
+      ...ATOMIC_KEYS,
+      STREAM_KEY,
+      ...this.#foreignKeys(),
+    ];
     checkSurveys(
       keys.map((key) => this.#recorder.of(key)),
       surveys,

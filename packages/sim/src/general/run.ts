@@ -30,9 +30,9 @@ const SPARES = 3;
 /** Handovers take much CPU time, and each restore from an archive repeats them. */
 const ARCHIVED_MOVE_EVERY_MS = [300, 2_000] as const;
 
-/** A run whose fixed command list includes FT.SEARCH has no other workload. */
-const changesFor = ({ commandNames }: RunOptions): Partial<ProfileKind> =>
-  commandNames?.includes("ft.search") === true ? { search: { alone: 1, beside: 0 } } : {};
+/** A run that lists searches has no other workload. */
+const changesFor = ({ workloads }: RunOptions): Partial<ProfileKind> =>
+  workloads?.includes("search") === true ? { search: { alone: 1, beside: 0 } } : {};
 
 /** See `RunResult`. */
 interface Findings {
@@ -83,7 +83,7 @@ export class GeneralRun {
 
     const proxies = hasProxies(profile, options);
     if (proxies) this.#proxies = new Proxies(stage, sabotage);
-    const searches = profile.search && new SearchWorkload(stage, options.commandNames);
+    const searches = profile.search && new SearchWorkload(stage, options.workloads);
     if (profile.commands)
       this.#commands = new CommandWorkload(stage, options, level, () => searches?.history.keys ?? []);
     this.#workloads = [

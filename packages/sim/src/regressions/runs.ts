@@ -29,13 +29,13 @@ export interface Regression {
 }
 
 const probe = (name: CoverageProbe): string => `${PROBE_PREFIX}${name}`;
-const TRANSACTIONS = { profile: "fault-free", commandNames: ["multi"], startsNew: true } as const;
+const TRANSACTIONS = { profile: "fault-free", workloads: ["transactions"], startsNew: true } as const;
 
 export const regressions: readonly Regression[] = [
   {
     name: "field-expiry-during-flush",
     what: "a field expiry changes during a flush",
-    run: { profile: "stragglers", commandNames: ["hvals"], startsNew: true },
+    run: { profile: "stragglers", workloads: ["hash-order"], commandNames: ["hvals"], startsNew: true },
     reaches: [probe("store: first field expiry changes during a flush"), probe("comparison: check complete")],
   },
   {
@@ -48,7 +48,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "snapshot-closed-during-upgrade",
     what: "a client closes a snapshot while a shard is behind the coordinator's format level",
-    run: { profile: "upgrade", commandNames: ["multi"] },
+    run: { profile: "upgrade", workloads: ["transactions"] },
     timing: upgradeDuringSnapshot,
     reaches: ["upgrade: snapshot renewed or closed at another level"],
   },
@@ -69,7 +69,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "several-pipelines-escalated",
     what: "several pipelines are escalated in a run with tiny limits and no faults",
-    run: { ...TRANSACTIONS, commandNames: ["multi", "sherd.option"], nodes: 5 },
+    run: { ...TRANSACTIONS, workloads: ["transactions", "pipelines", "order-modes"], nodes: 5 },
     reaches: [probe("pipeline: second pipeline escalated"), "run with tiny limits"],
   },
   {
@@ -81,25 +81,25 @@ export const regressions: readonly Regression[] = [
   {
     name: "hash-order-during-moves",
     what: "small hashes keep their insertion order while slots move",
-    run: { profile: "moves", commandNames: ["hvals"], startsNew: true },
+    run: { profile: "moves", workloads: ["hash-order"], commandNames: ["hvals"], startsNew: true },
     reaches: [probe("move: slots handed over"), "hash order: checked"],
   },
   {
     name: "join-after-corruption",
     what: "a node joins after a disk has lost rows",
-    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
     reaches: ["members: join after corruption"],
   },
   {
     name: "corruption-after-join",
     what: "a disk loses rows after a node has joined",
-    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
     reaches: ["members: corruption after a join"],
   },
   {
     name: "crash-after-install",
     what: "a node restarts with a snapshot that its WAL does not know",
-    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
     timing: crashAfterInstall,
     reaches: [probe("restart: log reset to the store's applied index")],
   },
@@ -120,7 +120,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "last-chunk-lost",
     what: "a snapshot ends without its last chunk",
-    run: { profile: "members", commandNames: ["hvals"], engine: "memory" },
+    run: { profile: "members", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
     timing: lostChunks,
     reaches: [probe("snapshot: chunk missing")],
   },
@@ -134,7 +134,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "session-expired-at-source",
     what: "a slot moves to a shard that has a client's session, from one in which it has expired",
-    run: { profile: "moves", commandNames: ["hvals"], engine: "memory" },
+    run: { profile: "moves", workloads: ["hash-order"], commandNames: ["hvals"], engine: "memory" },
     timing: sessionsExpiredAtSource,
     reaches: [probe("client session: unknown for a moved slot")],
   },

@@ -1,3 +1,4 @@
+import type { WorkloadName, WorkloadNames } from "../workload/index.ts";
 import type { Random } from "../world/index.ts";
 
 export type Metric = "l2" | "ip" | "cosine";
@@ -14,17 +15,16 @@ export interface Features {
   readonly aliases: boolean;
 }
 
-/** A run with a fixed command list has the features that it lists. FT.CREATE stands for the further types of fields. */
-export function drawFeatures(random: Random, commandNames: readonly string[] | undefined): Features {
-  const has = (command: string, probability: number): boolean =>
-    commandNames?.includes(command) ?? random.chance(probability);
+export function drawFeatures(random: Random, workloads: WorkloadNames | undefined): Features {
+  const has = (name: WorkloadName, probability: number): boolean =>
+    workloads?.includes(name) ?? random.chance(probability);
   return {
-    text: has("ft.create", 0.5),
-    vectors: has("ft.create", 0.4) ? random.pick(["l2", "l2", "ip", "cosine"] as const) : undefined,
-    geo: has("ft.create", 0.2),
-    aggregations: has("ft.aggregate", 0.4),
-    tagValues: has("ft.tagvals", 0.3),
-    alterations: has("ft.alter", 0.3),
-    aliases: has("ft.aliasupdate", 0.4),
+    text: has("search-further-fields", 0.5),
+    vectors: has("search-further-fields", 0.4) ? random.pick(["l2", "l2", "ip", "cosine"] as const) : undefined,
+    geo: has("search-further-fields", 0.2),
+    aggregations: has("search-aggregations", 0.4),
+    tagValues: has("search-tag-values", 0.3),
+    alterations: has("search-alterations", 0.3),
+    aliases: has("search-aliases", 0.4),
   };
 }

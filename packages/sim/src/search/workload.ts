@@ -8,6 +8,7 @@ import { type Argv, Failure, type Seen, showReply } from "../checkers/model/inde
 import type { SimHost, SimProcess } from "../node/index.ts";
 import type { Stage, Workload } from "../stage.ts";
 import type { Program, Received } from "../transactions/index.ts";
+import type { WorkloadNames } from "../workload/index.ts";
 import { slotOf } from "../workload/index.ts";
 import { awaitRunners, ProgramRunner } from "../workload/program-runner.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
@@ -56,12 +57,12 @@ export class SearchWorkload implements Workload {
   readonly #runners: ProgramRunner[] = [];
   #isStopped = false;
 
-  constructor(stage: Stage, commandNames: readonly string[] | undefined) {
+  constructor(stage: Stage, workloads: WorkloadNames | undefined) {
     const { world, hosts, profile } = stage;
     this.#stage = stage;
     this.#world = world;
     this.#random = world.random.stream("search");
-    this.#features = drawFeatures(world.random.stream("search features"), commandNames);
+    this.#features = drawFeatures(world.random.stream("search features"), workloads);
     this.#isAlone = profile.search === "alone";
     const slots = new Set(HASH_TAGS.map(slotOf));
     const isChecked = (slot: Slot, key?: string): boolean => key?.startsWith(KEY_PREFIX) ?? slots.has(hashSlotOf(slot));

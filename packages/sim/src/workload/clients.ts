@@ -9,6 +9,7 @@ import { HashOrderClient } from "./hash-order-client.ts";
 import { KeyspaceScanner } from "./keyspace-scanner.ts";
 import { SessionIntruder, SilentChangeWatcher } from "./level-3-clients.ts";
 import { MasterScanner } from "./master-scanner.ts";
+import type { WorkloadName, WorkloadNames } from "./names.ts";
 import { type Mixture, WORKLOADS, type Workload } from "./planned-operation.ts";
 import type { Recorder } from "./recorder.ts";
 import { RetryingClient } from "./retrying-client.ts";
@@ -26,10 +27,8 @@ export interface Load {
   readonly wideKeys: number;
   readonly longValueBytes: number;
   readonly longValueProbability: number;
-  /**
-   * The commands for the fuzzing clients. If set, the run has such a client unless the list has only `OWN_CLIENTS`.
-   * Drawn from the seed by default.
-   */
+  /** The optional workloads, and the commands of the fuzzing clients. Both are drawn from the seed by default. */
+  readonly workloads?: WorkloadNames | undefined;
   readonly commandNames?: readonly string[] | undefined;
 }
 
@@ -50,42 +49,17 @@ type SimClient =
 /** Each workload's weight comes from its own random stream, so adding a workload does not affect the others. */
 const drawWeight = (random: Random): number => (random.chance(0.6) ? random.fraction() : 0);
 
-/** Half of the runs have stream clients. A run with a fixed command list has them if the list includes XADD. */
-const hasStream = (random: Random, commandNames: Load["commandNames"]): boolean =>
-  commandNames === undefined ? random.chance(0.5) : commandNames.includes("xadd");
-
-/**
- * Some runs have clients that check atomic reads. A run with a fixed command list has them if the list includes GET.
- */
-const hasAtomicReads = (random: Random, commandNames: Load["commandNames"]): boolean =>
-  commandNames === undefined ? random.chance(0.3) : commandNames.includes("get");
-
-/** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
-export const OWN_CLIENTS: readonly string[] = [
-  "client",
-  "ft.aggregate",
-  "ft.aliasupdate",
-  "ft.alter",
-  "ft.create",
-  "ft.search",
-  "ft.tagvals",
-  "multi",
-  "sherd.expiry",
-  "sherd.once",
-  "sherd.option",
-  "sherd.via",
-  "watch",
-];
-
 /** Creates the clients of one run, with behaviour that is drawn from the seed. */
 export function makeClients(world: World, hosts: readonly SimHost[], recorder: Recorder, load: Load): SimClient[] {
   const random = world.random.stream("clients");
+  const has = (name: WorkloadName, stream: string, probability: number): boolean =>
+    load.workloads?.includes(name) ?? random.stream(stream).chance(probability);
   const weights = Object.fromEntries(
     WORKLOADS.map((workload) => [workload, drawWeight(random.stream(workload))]),
   ) as Record<Workload, number>;
   weights.registers = Math.max(weights.registers, 0.3);
   const surveys = random.chance(0.6);
-  const hasCaches = load.commandNames?.includes("client") ?? random.stream("caches").chance(0.3);
+  const hasCaches = has("caches", "caches", 0.3);
   const flushes = surveys && random.chance(0.4) && load.mayFlush && !hasCaches;
   // The checker of counters and appends assumes that their values are never reset.
   if (flushes) weights.counters = weights.lists = 0;
@@ -117,9 +91,7 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
   if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
   if (surveys) clients.push(new MasterScanner("k2", world, hosts, recorder));
   const hasFuzzers = random.chance(0.6) || load.commandNames !== undefined;
-  const vocabulary = vocabularyOf(
-    load.commandNames?.filter((name) => !OWN_CLIENTS.includes(name)) ?? drawCommandNames(random.stream("words")),
-  );
+  const vocabulary = vocabularyOf(load.commandNames ?? drawCommandNames(random.stream("words")));
   const fuzzers = hasFuzzers && vocabulary.commands.length > 0 ? 1 + random.below(2) : 0;
   for (let at = 1; at <= fuzzers; at += 1) {
     // SWAPDB and FLUSHDB invalidate all client-side caches, which would hide a stale value.
@@ -127,22 +99,22 @@ export function makeClients(world: World, hosts: readonly SimHost[], recorder: R
       Object.assign(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary), { replacesDatabases: !hasCaches }),
     );
   }
-  if (!flushes && hasStream(random.stream("stream"), load.commandNames)) {
+  if (!flushes && has("streams", "stream", 0.5)) {
     const habits = ["adds", "adds", "reads", "reads", "consumes", "consumes", "consumes"] as const;
     for (const [at, role] of habits.entries())
       clients.push(new StreamClient(`x${at + 1}`, role, world, hosts, recorder));
   }
-  if (hasAtomicReads(random.stream("whole"), load.commandNames)) {
+  if (has("atomic-reads", "whole", 0.3)) {
     for (const [at, role] of (["writes", "writes", "reads", "reads"] as const).entries())
       clients.push(new AtomicReadClient(`w${at + 1}`, role, world, hosts, recorder));
   }
-  if (load.commandNames?.includes("sherd.once") ?? random.stream("intruder").chance(0.3)) {
+  if (has("session-intruder", "intruder", 0.3)) {
     clients.push(new SessionIntruder("n1", world, hosts, recorder));
   }
-  if (load.commandNames?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
+  if (has("silent-changes", "silent changes", 0.3)) {
     clients.push(new SilentChangeWatcher("v1", world, hosts, recorder));
   }
-  if (load.commandNames?.includes("hvals") === true) clients.push(new HashOrderClient("o1", world, hosts, recorder));
+  if (load.workloads?.includes("hash-order") === true) clients.push(new HashOrderClient("o1", world, hosts, recorder));
   for (let at = 1; at <= load.retryingClients; at += 1) {
     clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
   }

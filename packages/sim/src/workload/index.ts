@@ -12,13 +12,14 @@
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
 export { call, interpretReply, slotOf } from "./call.ts";
-export { makeClients, OWN_CLIENTS } from "./clients.ts";
+export { makeClients } from "./clients.ts";
 export { COMMANDS, fuzzedKeysOf } from "./command-generator.ts";
 export { ClientConnection } from "./connection.ts";
 export { HashOrderClient, ORDERED_KEYS } from "./hash-order-client.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { MovingKeyClients } from "./moving-key-clients.ts";
+export type { WorkloadName, WorkloadNames } from "./names.ts";
 export { Recorder } from "./recorder.ts";
 export { encode, type Outcome, Requester } from "./requester.ts";
 export { STREAM_KEY, StreamClient } from "./stream-client.ts";

@@ -5,6 +5,7 @@ import { Violation, type World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
 import { CollectionClient } from "./collection-client.ts";
 import { KeyspaceScanner } from "./keyspace-scanner.ts";
+import type { WorkloadName, WorkloadNames } from "./names.ts";
 import { QueueRound } from "./queue-round.ts";
 import type { Recorder } from "./recorder.ts";
 import type { ClientDependencies } from "./requester.ts";
@@ -25,7 +26,7 @@ export interface ModelledOptions {
   /** Whether the run has tiny limits for commands. */
   readonly isLimited: boolean;
   /** See `Load`. */
-  readonly commandNames: readonly string[] | undefined;
+  readonly workloads: WorkloadNames | undefined;
   /**
    * The other clients. If one of them sends FLUSHALL, which the model does not support, the run has no modelled
    * clients.
@@ -33,11 +34,7 @@ export interface ModelledOptions {
   readonly others: readonly object[];
 }
 
-/**
- * The clients whose replies are checked against `checkers/model`. Their requests do not count as steps of the run. A
- * run with a fixed command list has collection clients if the list includes LMOVE, and blocked clients if it includes
- * BLPOP.
- */
+/** The clients whose replies are checked against `checkers/model`. Their requests do not count as steps of the run. */
 export class ModelledClients {
   readonly #dependencies: ClientDependencies;
   readonly #options: ModelledOptions;
@@ -53,14 +50,16 @@ export class ModelledClients {
   #isStopped = false;
 
   constructor(world: World, options: ModelledOptions) {
-    const { hosts, isLimited, commandNames, others } = options;
+    const { hosts, isLimited, workloads, others } = options;
     const isFlushed = others.some((client) => client instanceof KeyspaceScanner && client.flushes);
     this.#dependencies = { world, hosts, isLimited };
     this.#options = options;
-    const has = (name: string, probability: number): boolean =>
-      !isFlushed && (commandNames?.includes(name) ?? world.random.stream(`modelled ${name}`).chance(probability));
-    this.#users = Array.from({ length: has("lmove", 1) ? COLLECTION_CLIENTS : 0 }, (_, at) => this.#user(`m${at + 1}`));
-    this.#hasQueues = has("blpop", 0.5);
+    const has = (name: WorkloadName, stream: string, probability: number): boolean =>
+      !isFlushed && (workloads?.includes(name) ?? world.random.stream(stream).chance(probability));
+    this.#users = Array.from({ length: has("collections", "modelled lmove", 1) ? COLLECTION_CLIENTS : 0 }, (_, at) =>
+      this.#user(`m${at + 1}`),
+    );
+    this.#hasQueues = has("queues", "modelled blpop", 0.5);
   }
 
   #user(name: string): CollectionClient {

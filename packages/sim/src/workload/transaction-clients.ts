@@ -33,7 +33,7 @@ export interface TransactionOptions {
   readonly hasMoves: boolean;
   /** Some clients use JSON documents and Bloom filters. */
   readonly hasBlobs: boolean;
-  /** Only the clients of `hasPipelines` and `hasBlobs` run, so that they send more. */
+  /** Only the clients of `hasPipelines`, `hasOrderModes` and `hasBlobs` run, so that they send more. */
   readonly omitsOthers: boolean;
   /** The slot that moves most often, if there is one. */
   readonly movingSlot: Slot | undefined;
@@ -86,10 +86,9 @@ export class TransactionClients {
     if (options.hasOrderModes) this.#orderModes = orderModesOf(random, shared, options);
     const { clients, exporter, migrator, pipeliners } = this.#workloads;
     const others = options.omitsOthers ? [] : [...clients, exporter, ...(options.hasMigrations ? [migrator] : [])];
-    const hasPipeliners = options.hasPipelines && !(options.hasOrderModes && options.omitsOthers);
     this.#runners = [
       ...others,
-      ...(hasPipeliners ? pipeliners : []),
+      ...(options.hasPipelines ? pipeliners : []),
       ...(this.#blobs?.clients ?? []),
       ...(this.#orderModes?.clients ?? []),
       ...(options.hasMoves && this.#orderModes !== undefined ? [this.#orderModes.steadyWriter(random)] : []),

@@ -1,0 +1,28 @@
+/** The optional parts of a general run. A run either lists those that it has, or draws each from its seed. */
+export type WorkloadName =
+  // Clients on single slots
+  | "atomic-reads"
+  | "caches"
+  | "collections"
+  | "hash-order"
+  | "queues"
+  | "session-intruder"
+  | "silent-changes"
+  | "streams"
+  // Clients over several shards. Migrations, which suspend expiry, need "transactions".
+  | "blobs"
+  | "migrations"
+  | "order-modes"
+  | "pipelines"
+  | "transactions"
+  // A run that lists "search" has no other clients. The further fields are those for text, vectors and places.
+  | "search"
+  | "search-aggregations"
+  | "search-aliases"
+  | "search-alterations"
+  | "search-further-fields"
+  | "search-tag-values"
+  // The clients of the RESP port use proxies.
+  | "proxies";
+
+export type WorkloadNames = readonly WorkloadName[];
