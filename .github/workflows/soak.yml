@@ -21,7 +21,9 @@ jobs:
       - uses: ./.github/actions/setup-soak
       - uses: actions/cache/restore@v4
         with:
-          path: tmp/soak/round.json
+          path: |
+            tmp/soak/round.json
+            tmp/soak/seeds.generated.json
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: soak-
       - run: npm run -s soak -- --jobs 2 --skip-manual --minutes 240 | tee -a "$GITHUB_STEP_SUMMARY"
@@ -29,7 +31,9 @@ jobs:
       - if: ${{ always() }}
         uses: actions/cache/save@v4
         with:
-          path: tmp/soak/round.json
+          path: |
+            tmp/soak/round.json
+            tmp/soak/seeds.generated.json
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
       - if: ${{ failure() || cancelled() }} # A timeout cancels the job.
         uses: actions/upload-artifact@v4

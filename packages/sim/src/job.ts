@@ -13,9 +13,9 @@ export function optionsOf(job: Job): RunOptions {
   return {
     seed: BigInt(job.seed),
     steps: job.steps,
-    nodes: job.nodes,
-    shards: job.shards,
     ...(bug && { ...settingOf(bug), sabotage: hooksOf(job.withoutBug === true ? withoutBug(bug) : bug) }),
+    ...(job.nodes !== undefined && { nodes: job.nodes }),
+    ...(job.shards !== undefined && { shards: job.shards }),
     ...(job.profile !== undefined && { profile: job.profile }),
     ...(job.engine !== undefined && { engine: job.engine }),
     ...(job.isOld !== undefined && { isOld: job.isOld }),

@@ -8,18 +8,19 @@ import { PROFILES, profileInTurn, profileOf } from "./profiles.ts";
 import { goalOfRegression, regressionByName, regressions } from "./regressions/runs.ts";
 import { failureReport, lineOf, Summary } from "./report.ts";
 import { runSeed } from "./run.ts";
-import { updateSeeds } from "./seeds/index.ts";
+import { type Goal, HIT_RATE_MIN, measureHitRate, search } from "./seeds/index.ts";
 
 /** The interval between progress lines with `--minutes`. */
 const PROGRESS_MS = 10_000;
+const HIT_RATE_SEEDS = 12;
 
 const USAGE = `Usage: npm run sim -- [options]
 
 Runs a simulated cluster with injected faults and checks its invariants. The seed determines the run.
 
 Options:
-  --seed N          The first seed (default: 1; with --minutes, the current time).
-  --seeds N         Run N consecutive seeds (default: 1).
+  --seed N          The first seed (default: 1; with --minutes or --hit-rate, the current time).
+  --seeds N         Run N consecutive seeds (default: 1; with --hit-rate, ${HIT_RATE_SEEDS}).
   --minutes N       Run consecutive seeds for N minutes.
   --twice           Run each seed twice and check that the traces are identical.
   --workers N       The number of worker processes for several runs (default: one per core).
@@ -35,7 +36,9 @@ Options:
   --bug NAME        Inject a deliberate bug. "all" searches for a seed that finds each bug.
   --without-bug     With --bug NAME, use the options of the bug's runs, but do not inject it.
   --regression NAME Use the options of a regression run.
-  --update-seeds X  Search for seeds and cache them. X is "all", "bugs", "regressions", or names separated by commas.
+  --search GOALS    Search for a seed that reaches each goal, from --seed or from the seed of the last release.
+                    GOALS is "all", "bugs", "regressions", or their names separated by commas.
+  --hit-rate GOALS  Count the seeds that reach each goal, and fail if they are fewer than ${HIT_RATE_MIN * 100} %.
   --verbose         Print every event of a single run.
   --help            Print this text.
 
@@ -53,7 +56,7 @@ const readOptions = () =>
     options: {
       help: { type: "boolean", default: false },
       seed: { type: "string" },
-      seeds: { type: "string", default: "1" },
+      seeds: { type: "string" },
       steps: { type: "string" },
       nodes: { type: "string" },
       shards: { type: "string" },
@@ -68,7 +71,8 @@ const readOptions = () =>
       bug: { type: "string" },
       "without-bug": { type: "boolean", default: false },
       regression: { type: "string" },
-      "update-seeds": { type: "string" },
+      search: { type: "string" },
+      "hit-rate": { type: "string" },
       verbose: { type: "boolean", default: false },
     },
   }).values;
@@ -90,10 +94,11 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
-  if (values["update-seeds"] !== undefined) return update(values["update-seeds"]);
+  if (values.search !== undefined) return checkGoals(values.search, printSearch);
+  if (values["hit-rate"] !== undefined) return checkGoals(values["hit-rate"], printHitRate);
   if (values.bug === "all") return allBugs();
   if (values.minutes !== undefined) return series(job, minutesOf(values.minutes));
-  const seeds = count(values.seeds, "seeds");
+  const seeds = count(values.seeds ?? "1", "seeds");
   return seeds > 1 || values.twice ? series(job, seeds) : one(job);
 }
 
@@ -136,7 +141,31 @@ function allBugs(): number {
   return missed === 0 ? 0 : 1;
 }
 
-function update(choice: string): number {
+function printSearch(goal: Goal): boolean {
+  const { result, failure } = search(goal, values.seed === undefined ? undefined : BigInt(values.seed));
+  console.log(`${goal.name}: ${failure === undefined ? `seed ${result.seed}` : `FAILED, ${failure}`}`);
+  return failure === undefined;
+}
+
+function printHitRate(goal: Goal): boolean {
+  const first = BigInt(values.seed ?? Date.now());
+  const seeds = Number(values.seeds ?? HIT_RATE_SEEDS);
+  const before = process.cpuUsage();
+  const { hits, misses, failure } = measureHitRate(goal, first, seeds);
+  if (failure !== undefined) {
+    console.log(`${goal.name}: FAILED, ${failure}`);
+    return false;
+  }
+  const { user, system } = process.cpuUsage(before);
+  const cost = `${((user + system) / 1e6 / seeds).toFixed(1)} s of CPU time each`;
+  const isFrequent = hits.length >= seeds * HIT_RATE_MIN;
+  console.log(`${goal.name}: ${isFrequent ? "" : "RARE, "}${hits.length} of ${seeds} seeds from ${first}, ${cost}`);
+  for (const [miss, times] of misses) console.log(`  ${times} of ${seeds}: ${miss}`);
+  return isFrequent;
+}
+
+/** Checks every chosen goal, even after a failure, and returns the exit code. */
+function checkGoals(choice: string, check: (goal: Goal) => boolean): number {
   const groups = new Map([
     ["regressions", regressions.map(goalOfRegression)],
     ["bugs", bugs.map(goalOfBug)],
@@ -151,7 +180,7 @@ function update(choice: string): number {
     return 2;
   }
   const chosen = names.flatMap((name) => groups.get(name) ?? []);
-  return updateSeeds(all, chosen, console.log) ? 0 : 1;
+  return chosen.map(check).includes(false) ? 1 : 0;
 }
 
 interface Until {
@@ -222,7 +251,7 @@ function readJob(): Job {
   }
   if (values.minutes !== undefined) minutesOf(values.minutes);
   if (values.workers !== undefined) count(values.workers, "workers");
-  const several = values.minutes !== undefined || count(values.seeds, "seeds") > 1 || values.twice;
+  const several = values.minutes !== undefined || count(values.seeds ?? "1", "seeds") > 1 || values.twice;
   if (profile !== undefined && !(profile in PROFILES) && !(profile === "each" && several))
     throw new RangeError(`Unknown profile "${profile}".`);
   if (values.minimize && several)

@@ -3,7 +3,7 @@
 import { randomInt } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { BUG_NAMES, REGRESSION_NAMES } from "@sherd/sim/verdicts";
+import { BUG_NAMES, REGRESSION_NAMES, SeedCache } from "@sherd/sim/verdicts";
 import { currentRevision, longSuites } from "./checkout.ts";
 import { type Options, readOptions, USAGE } from "./options.ts";
 import { loadParts, type Release, readRelease, releaseRound } from "./release.ts";
@@ -79,14 +79,17 @@ async function work(round: Round, tasks: readonly Task[], { directory, jobs, min
   mkdirSync(directory, { recursive: true });
   const revision = currentRevision();
   const simulations = new Simulations();
+  const cache = new SeedCache(join(directory, "seeds.generated.json"), [...REGRESSION_NAMES, ...BUG_NAMES]);
   const untilMs = performance.now() + minutes * 60_000;
   let finished = 0;
   const run = async (task: Task): Promise<void> => {
     const log = join(directory, `${idOf(task)}.${task.attempts.length + 1}.log`);
     const startedMs = performance.now();
-    const result = await (isSimulation(task) ? simulations.run(task, log) : runVitest(task, log));
+    const firstSeed = isSimulation(task) ? cache.get(task.name) : undefined;
+    const result = await (isSimulation(task) ? simulations.run(task, log, firstSeed) : runVitest(task, log));
     const seconds = Math.round((performance.now() - startedMs) / 1_000);
-    task.attempts.push({ ...result, seconds, revision });
+    if (result.foundSeed !== undefined) cache.save(task.name, result.foundSeed);
+    task.attempts.push({ ...result, seconds, revision, firstSeed });
     saveRound(join(directory, PROGRESS_FILE), round);
     finished += 1;
     console.error(`[${finished}/${tasks.length}] ${result.status} ${idOf(task)} (${seconds} s) ${result.reason}`);

@@ -19,7 +19,7 @@ Options:
   --seeds N         The number of simulator seeds in a new round (default: ${SEEDS}).
   --only REGEXP     Run only the matching tasks of the last round, such as suite-upgrade, ^seed or ^bug.
   --jobs N          Run N suites and N simulations at a time (default: one per core).
-  --directory PATH  The directory for the progress and the logs (default: tmp/soak).
+  --directory PATH  The directory for the progress, the logs and the found seeds (default: tmp/soak).
   --release         Use the seeds in .ci/release.json instead of fresh ones. It needs the version of Node given there.
   --part I/N        With --release, run only part I of N, such as 2/8.
   --merge           With --release, run nothing, and report on the parts in the subdirectories of --directory.

@@ -10,12 +10,18 @@ const TITLES: Record<Kind, string> = {
   regression: "regression runs",
   bug: "deliberate bugs",
 };
+
+function commandOfSearch({ name, attempts }: Task): string {
+  const firstSeed = attempts.findLast(({ status }) => status === "failed")?.firstSeed;
+  return `npm run sim -- --search ${name}${firstSeed === undefined ? "" : ` --seed ${firstSeed}`}`;
+}
+
 const COMMANDS: Record<Kind, (task: Task) => string> = {
   suite: ({ name, propertySeed }) => `SHERD_PROPERTY_SEED=${propertySeed} npm run long -- test/long/${name}.test.ts`,
   properties: ({ name }) => `SHERD_PROPERTY_SEED=${name} npm test -- --project=unit --project=slow-unit`,
   seed: ({ name }) => commandOfSeed(Number(name)),
-  regression: ({ name }) => `npm run sim -- --update-seeds ${name}`,
-  bug: ({ name }) => `npm run long -- bugs -t 'bug ${name}$'`,
+  regression: commandOfSearch,
+  bug: commandOfSearch,
 };
 const REASON_CHARACTERS_MAX = 100;
 

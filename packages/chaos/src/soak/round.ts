@@ -10,12 +10,16 @@ export interface Result {
   readonly reason: string;
   /** The coverage probes that a simulation reached. */
   readonly probes?: readonly string[];
+  /** The seed with which a search has reached its goal. */
+  readonly foundSeed?: number | undefined;
 }
 
 export interface Attempt extends Result {
   readonly seconds: number;
   /** Identifies the code that ran. */
   readonly revision: string;
+  /** The seed at which a search began. */
+  readonly firstSeed?: number | undefined;
 }
 
 /** The unit of work. An interrupted task starts again from its beginning. */

@@ -22,10 +22,10 @@ export class Simulations {
   }
 
   /** Runs a simulation, and writes its report to the file `log`. The task fails if its worker dies. */
-  async run(task: Task, log: string): Promise<Result> {
+  async run(task: Task, log: string, firstSeed?: number): Promise<Result> {
     const worker = this.#idle.pop() ?? this.#start();
     const timer = setTimeout(() => worker.kill("SIGKILL"), TASK_MS_MAX);
-    const { failure, report, probes } = await new Promise<Verdict>((resolve) => {
+    const { failure, report, probes, foundSeed } = await new Promise<Verdict>((resolve) => {
       const onExit = (code: number | null, signal: string | null): void => {
         const reason = worker.killed ? "the run did not end" : `the worker exited with ${signal ?? code}`;
         resolve({ failure: reason, report: reason, probes: [] });
@@ -36,11 +36,11 @@ export class Simulations {
         this.#idle.push(worker);
         resolve(verdict as Verdict);
       });
-      worker.send(task);
+      worker.send({ ...task, firstSeed });
     });
     clearTimeout(timer);
     writeFileSync(log, `${report}\n`);
-    return { status: failure === undefined ? "passed" : "failed", reason: failure ?? "", probes };
+    return { status: failure === undefined ? "passed" : "failed", reason: failure ?? "", probes, foundSeed };
   }
 
   /** The caller must wait for its runs first. */

@@ -140,6 +140,11 @@ test("a worker that dies fails only its own task", async () => {
   expect(readFileSync(log, "utf8")).toBe("2\n");
 });
 
+test("a failed search is reproduced from the seed at which the soak began it", () => {
+  const task: Task = { ...seed("no-sync", { ...attempt("failed"), firstSeed: 17 }), kind: "bug" };
+  expect(tableOf([task])).toContain("`npm run sim -- --search no-sync --seed 17`");
+});
+
 test.each(["--minutes=soon", "--minutes=", "--seeds=0", "--jobs=1.5", "--part=1/2", "--merge"])(
   "%s is refused",
   (option) => {

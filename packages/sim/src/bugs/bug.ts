@@ -34,6 +34,8 @@ export interface Bug {
 
 /** What a bug's runs have in common, with and without the bug. */
 export type BugSetting = Required<Pick<Bug, "profile" | "engine" | "workloads" | "commandNames">> & {
+  readonly nodes: number;
+  readonly shards: number;
   readonly startsNew: boolean;
   readonly isOld: boolean;
   readonly scenario: ScenarioName | undefined;
@@ -48,6 +50,8 @@ export const settingOf = ({
   isOld,
   scenario,
 }: Bug): BugSetting => ({
+  nodes: 3,
+  shards: 2,
   profile,
   engine,
   workloads: workloads ?? [],

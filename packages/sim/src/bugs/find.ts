@@ -5,10 +5,10 @@ import { isExpected } from "./expectation.ts";
 
 /** The steps of the runs that search for bugs. Larger runs would find most bugs with the first seed. */
 export const BUG_STEPS = 1_000;
-const RUN = { steps: BUG_STEPS, nodes: 3, shards: 2 } as const;
 const CAUSE_CHARACTERS_MAX = 120;
 
-const run = (bug: Bug, seed: bigint): RunResult => runSeed({ ...RUN, seed, ...settingOf(bug), sabotage: hooksOf(bug) });
+const run = (bug: Bug, seed: bigint): RunResult =>
+  runSeed({ steps: BUG_STEPS, seed, ...settingOf(bug), sabotage: hooksOf(bug) });
 
 interface Control {
   readonly problem: string | undefined;

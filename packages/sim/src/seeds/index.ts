@@ -4,7 +4,9 @@
  *
  * Invariants
  * - The cache only says where a search begins. Every result comes from a run.
- * - Only `npm run sim -- --update-seeds` writes the cache.
+ * - Only the soak writes a cache, and only a release commits it.
  */
+
+export { SeedCache } from "./cache.ts";
+export { HIT_RATE_MIN, measureHitRate } from "./hit-rate.ts";
 export { type Goal, problemOf, type Search, search } from "./search.ts";
-export { updateSeeds } from "./update.ts";

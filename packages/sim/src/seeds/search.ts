@@ -1,5 +1,5 @@
 import type { RunResult } from "../run.ts";
-import { readSeeds } from "./cache.ts";
+import { releasedSeedOf } from "./cache.ts";
 
 /** A goal that needs more seeds than this needs other commands, faults or limits. */
 const SEEDS_MAX = 40;
@@ -23,9 +23,9 @@ export interface Search {
 export const problemOf = ({ violation, undecided }: RunResult): string | undefined =>
   violation?.message ?? (undecided > 0 ? "a history is too complex to check" : undefined);
 
-/** Runs consecutive seeds, from the cached one on, until one reaches the goal or fails. */
-export function search(goal: Goal, seeds: ReadonlyMap<string, number> = readSeeds()): Search {
-  const first = BigInt(seeds.get(goal.name) ?? 1);
+/** Runs consecutive seeds until one reaches the goal or fails. */
+export function search(goal: Goal, firstSeed: number | bigint = releasedSeedOf(goal.name)): Search {
+  const first = BigInt(firstSeed);
   const misses = new Set<string>();
   for (let seed = first; ; seed += 1n) {
     const result = goal.run(seed);

@@ -1,5 +1,5 @@
 import type { CoverageProbe } from "sherd/core/base";
-import { bugByName, bugs, controlOf, findBug } from "../bugs/index.ts";
+import { bugByName, bugs, controlOf, goalOfBug } from "../bugs/index.ts";
 import { commandOf, runJob, STEPS } from "../job.ts";
 import type { Job } from "../jobs.ts";
 import { PROFILES, profileOf } from "../profiles.ts";
@@ -14,6 +14,8 @@ export interface Verdict {
   readonly report: string;
   /** The coverage probes that were reached without a deliberate bug. */
   readonly probes: readonly CoverageProbe[];
+  /** The seed with which a search has reached its goal. */
+  readonly foundSeed?: number;
 }
 
 export const BUG_NAMES: readonly string[] = bugs.map(({ name }) => name);
@@ -51,20 +53,30 @@ export function checkSeed(seed: number): Verdict {
 }
 
 /** Checks that the simulator finds a deliberate bug, and that the same run passes without the bug. */
-export function checkBug(name: string): Verdict {
+export function checkBug(name: string, firstSeed?: number): Verdict {
   const bug = bugByName(name);
   if (bug === undefined) throw new RangeError(`Unknown bug "${name}".`);
-  const { result: found, failure } = findBug(bug);
+  const { result: found, failure } = search(goalOfBug(bug), firstSeed);
   if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}`, probes: [] };
   const probes = probesOf(controlOf(bug, found.seed).coverage.entries());
-  return { failure: undefined, report: `${name}: seed ${found.seed}: ${found.violation?.invariant}`, probes };
+  return {
+    failure: undefined,
+    report: `${name}: seed ${found.seed}: ${found.violation?.invariant}`,
+    probes,
+    foundSeed: Number(found.seed),
+  };
 }
 
 /** Checks that a regression run reaches its case and passes. Such runs reach the probes that random seeds rarely do. */
-export function checkRegression(name: string): Verdict {
+export function checkRegression(name: string, firstSeed?: number): Verdict {
   const regression = regressionByName(name);
   if (regression === undefined) throw new RangeError(`Unknown regression run "${name}".`);
-  const { result, failure } = search(goalOfRegression(regression));
+  const { result, failure } = search(goalOfRegression(regression), firstSeed);
   if (failure !== undefined) return { failure: failure.split("\n")[0], report: `${name}: ${failure}`, probes: [] };
-  return { failure: undefined, report: `${name}: seed ${result.seed}`, probes: probesOf(result.coverage.entries()) };
+  return {
+    failure: undefined,
+    report: `${name}: seed ${result.seed}`,
+    probes: probesOf(result.coverage.entries()),
+    foundSeed: Number(result.seed),
+  };
 }
