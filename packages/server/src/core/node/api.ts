@@ -60,6 +60,8 @@ export interface NodeApi {
   readonly listingScope: Pick<ListingScope, "nameMasters" | "slots" | "slotsOfScan">;
   /** Returns true if `node` is this node, or if this node has a connection to `node`. */
   isUp(node: NodeId): boolean;
+  /** The peers that are in a long command which they have announced, or have just finished one. */
+  readonly busyPeers: readonly NodeId[];
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
   isVoteOnly(node: NodeId, group: GroupId): boolean;
   /**

@@ -153,6 +153,10 @@ export class Node implements NodeApi {
     return this.components.listingScope;
   }
 
+  get busyPeers(): readonly NodeId[] {
+    return this.components.busyNodes.peers;
+  }
+
   isUp(node: NodeId): boolean {
     return this.components.hints.isUp(node);
   }

@@ -28,7 +28,14 @@
 export { abortCommand } from "../../storage/btree/index.ts";
 export { type AwaitedCommand, awaitReply, parseAwait } from "./awaited-command.ts";
 export { Packer, packer } from "./families/collections/packer.ts";
-export { type ConnectionState, type NodeView, proxyCommands, type Topology } from "./families/connection/proxy.ts";
+export {
+  type ConnectionState,
+  type NodeView,
+  proxyCommands,
+  type Topology,
+  VIEW_CONNECTIONS_MAX,
+  WAITS_FOR_NODE,
+} from "./families/connection/proxy.ts";
 export { closeSession, once, openSession } from "./families/connection/sessions.ts";
 export { deleteExpiredFields, prefetchExpiredFields } from "./families/hashes/expired-fields.ts";
 export { Hash } from "./families/hashes/hash-slow-path.ts";

@@ -69,6 +69,11 @@ export class BusyNodes {
     this.meter = new WorkMeter((comingBytes) => this.#onWork(comingBytes), clockCheckBytes);
   }
 
+  /** The peers that are in a pause which they have announced, or are recovering from one. */
+  get peers(): NodeId[] {
+    return [...this.#blockedPeers.keys(), ...this.#recoveringPeers.keys()];
+  }
+
   #onWork(comingBytes: number): void {
     const { env } = this.#deps;
     const nowMs = env.monotonicMs();

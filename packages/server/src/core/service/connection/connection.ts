@@ -276,6 +276,10 @@ export class Connection extends Client implements ScheduledWork {
     return this.replies.length > 0 || !this.replies.streamed.isEmpty || this.#intake.hasHeldCommand;
   }
 
+  override get waitsForNode(): boolean {
+    return (this.hasPendingCommands || this.#hasWaitingInput) && this.socket.pendingBytes === 0;
+  }
+
   override kill(): void {
     this.closeAfterReplies();
     this.#shared.closingSockets.destroy(this.socket);

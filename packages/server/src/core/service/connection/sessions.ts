@@ -4,11 +4,20 @@
  * then gets the stored reply instead of running again. SHERD.CLOSE deletes the session.
  */
 
-import { type GroupId, LEVEL_NEWEST, SLOT_COUNT, type Slot, slot as toSlot } from "../../base/index.ts";
+import {
+  type GroupId,
+  hashTagOfSlot,
+  LEVEL_NEWEST,
+  latin1Bytes,
+  SLOT_COUNT,
+  type Slot,
+  slot as toSlot,
+} from "../../base/index.ts";
 import {
   allCommands,
   arityFits,
   type CommandSpec,
+  commandByName,
   type ErrorReply,
   err,
   errorReply,
@@ -42,9 +51,14 @@ const CHANGES_DATA: readonly CommandSpec[] = allCommands
   .flatMap((spec) => spec.subcommands ?? spec)
   .filter(({ flags }) => flags.includes("write"));
 
-/** Whether the command opens or closes a session. */
+const PEXPIREAT = commandByName(latin1Bytes("pexpireat")) as CommandSpec;
+
+/** Whether the command opens or closes a session, or cancels one of its writes. */
 export const isSessionCommand = (spec: CommandSpec): boolean =>
-  spec.family === "sessions" || spec === proxyCommands.openSlot || spec === proxyCommands.closeSlot;
+  spec.family === "sessions" ||
+  spec === proxyCommands.openSlot ||
+  spec === proxyCommands.closeSlot ||
+  spec === proxyCommands.cancelSlot;
 
 /**
  * SHERD.ONCE deduplicates EXEC and the commands that run on a shard, which are those with an opcode. It also accepts:
@@ -109,6 +123,7 @@ export class SessionCommands {
     if (typeof slot !== "number") return slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
+    if (spec === proxyCommands.cancelSlot) return this.#cancellation({ spec, args }, slot, group);
     const command = shardSessionCommand(spec, args);
     if ("kind" in command) return command;
     if (spec === openSession && this.#mayHaveOutdatedSlotMap()) {
@@ -117,6 +132,20 @@ export class SessionCommands {
       return movedReply(slot, node.map.nodes.get(node.id)?.addresses);
     }
     return new SessionRequest(this.#client, { spec, args }, command, slot, group, timer.arrivalUs());
+  }
+
+  /**
+   * No expiry time is below 0, so this write changes nothing. Being an ordinary write, it follows a slot that has moved,
+   * and waits for a prepared cross-shard batch that has the same number.
+   */
+  #cancellation(sent: ShardCommand, slot: Slot, group: GroupId): InFlightRequest | Reply {
+    if (!arityFits(sent.spec, sent.args.length)) return wrongArity(sent.spec.name);
+    const [session, sequence] = sent.args.slice(1).map(numberOf);
+    if (session === undefined || sequence === undefined) return INVALID_NUMBER;
+    const command = { spec: PEXPIREAT, args: [hashTagOfSlot(slot), "0", "GT"].map(latin1Bytes) };
+    const request = new SessionRequest(this.#client, sent, command, slot, group, this.#shared.timer.arrivalUs());
+    request.sessionHeader = { session, sequence, ackedBelow: sequence, isFromClient: true };
+    return request;
   }
 
   /** The key only selects the shard. A client takes it from its first write, which may be a script with data in KEYS. */

@@ -158,6 +158,7 @@ const STARTED_BY_INTAKE: ReadonlySet<CommandSpec> = new Set([
   proxyCommands.round,
   proxyCommands.openSlot,
   proxyCommands.closeSlot,
+  proxyCommands.cancelSlot,
   ...Object.values(searchCommands).filter((spec) => !hasIndexHandler(spec)),
 ]);
 

@@ -3,8 +3,8 @@
 import { latin1 } from "../../../base/index.ts";
 import { bulkText, type ConnectionState, type Reply, SYNTAX_ERROR, word } from "../../../execution/commands/index.ts";
 import { originalIdOf } from "../../../replication/cluster/index.ts";
-import type { Tracker } from "../../tracking/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
+import { commandsToRestore } from "./proxied-state.ts";
 
 const TOKEN = /^[0-9a-z]{8,64}$/;
 const ADDRESS = /^([\d.]{7,15}|\[[\w:.%]{2,64}\]):(\d{1,5})$/;
@@ -22,6 +22,11 @@ export function via([given, ...options]: readonly Uint8Array[], client: Client, 
     const option = word(options[at] as Uint8Array);
     if (option === "password") {
       needsPassword = true;
+      continue;
+    }
+    // The client has written over an earlier connection. A script or a move of slots may have taken that to any shard.
+    if (option === "written") {
+      for (const { group } of shared.node.map.shards) client.recordWrite(group);
       continue;
     }
     at += 1;
@@ -44,6 +49,7 @@ function stateOf(token: string, client: Client, { node, access, closedProxied }:
     token,
     clusterId: originalIdOf(node.map),
     nodeId: node.id,
+    connection: `${client.id}:${token}`,
     isDemoted: node.map.demotedAt !== undefined,
     wasClosed: closedProxied.has(token),
     needsAuthentication: !client.isAuthenticated && !access.isAnonymousAccessUnknown,
@@ -56,31 +62,3 @@ function stateOf(token: string, client: Client, { node, access, closedProxied }:
     restore: client.selectFailed ? null : commandsToRestore(client),
   };
 }
-
-/** This must cover all state that RESET clears. It is here, so that a proxy of another release restores it too. */
-function commandsToRestore(client: Client): string[][] {
-  const { resp, name, knowsSherd, libraryName, libraryVersion, database, tracker } = client;
-  const hello = [...(name === "" ? [] : ["SETNAME", name]), ...(knowsSherd ? ["WITHPORTS"] : [])];
-  const option = (optionName: string, value: boolean | "slot" | undefined): string[] | false =>
-    value !== undefined && ["SHERD.OPTION", optionName, value === "slot" ? value : value ? "yes" : "no"];
-  return [
-    (resp === 3 || hello.length > 0) && ["HELLO", `${resp}`, ...hello],
-    libraryName !== "" && ["CLIENT", "SETINFO", "LIB-NAME", libraryName],
-    libraryVersion !== "" && ["CLIENT", "SETINFO", "LIB-VER", libraryVersion],
-    database !== 0 && ["SELECT", `${database}`],
-    client.isReadOnly && ["READONLY"],
-    option("atomic-multi-key-commands", client.atomicMultiKeyCommands),
-    option("ordered-pipelines", client.orderedPipelines),
-    client.isStandbyWriter && ["SHERD.STANDBY", "WRITER"],
-    tracker?.acceptsFullInvalidation === true && trackingCommandOf(tracker),
-  ].filter((command) => command !== false);
-}
-
-const trackingCommandOf = ({ options: { mode, isNoLoop }, prefixes }: Tracker): string[] => [
-  "CLIENT",
-  "TRACKING",
-  "ON",
-  ...(mode === "default" ? [] : [mode]),
-  ...(isNoLoop ? ["NOLOOP"] : []),
-  ...[...prefixes].flatMap((prefix) => ["PREFIX", prefix]),
-];

@@ -1,3 +1,4 @@
+import { latin1 } from "../../../base/index.ts";
 import {
   bulkText,
   err,
@@ -7,12 +8,15 @@ import {
   type Reply,
   SYNTAX_ERROR,
   type Topology,
+  VIEW_CONNECTIONS_MAX,
+  WAITS_FOR_NODE,
 } from "../../../execution/commands/index.ts";
 import { type ClusterMap, layoutOf, originalIdOf, pipelineOrderOf } from "../../../replication/cluster/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 
 /** Every proxy asks several times a second, so the node's status is collected at most once in this time. */
 const VERDICT_MS = 100;
+const CONNECTION_NAME_BYTES_MAX = 40;
 
 const ON_CLUSTER_PORT = err("this is the cluster port; give the proxy the RESP ports, which are 6379 by default");
 
@@ -31,9 +35,10 @@ export class ProxyView {
     this.#shared = shared;
   }
 
-  handle([known, ...rest]: readonly Uint8Array[], client: Client): Reply {
+  handle([known, connections, ...rest]: readonly Uint8Array[], client: Client): Reply {
     if (client.isOnClusterPort) return ON_CLUSTER_PORT;
-    if (rest.length > 0) return SYNTAX_ERROR;
+    if (rest.length > 0 || (connections?.length ?? 0) > VIEW_CONNECTIONS_MAX * CONNECTION_NAME_BYTES_MAX)
+      return SYNTAX_ERROR;
     const knownVersion = known === undefined ? -1n : parseInt64(known);
     if (knownVersion === undefined) return NOT_AN_INTEGER;
     const { node, access, serverInfo } = this.#shared;
@@ -56,8 +61,21 @@ export class ProxyView {
       isSingleMaster: serverInfo.respPortMode === "single" && serverInfo.reportedRole !== "elected",
       isOrdered: pipelineOrderOf(map) === true,
       topology: needsTopology ? topologyOf(map) : undefined,
+      busyNodes: node.busyPeers,
+      connections:
+        connections &&
+        latin1(connections)
+          .split(",")
+          .map((name) => this.#progressOf(name)),
     };
     return bulkText(JSON.stringify(view));
+  }
+
+  /** The name includes the token, so only a connection's own proxy can ask about it. */
+  #progressOf(name: string): number {
+    const [id, token = ""] = name.split(":");
+    const client = this.#shared.proxiedClient(Number(id), token);
+    return client?.waitsForNode === true ? WAITS_FOR_NODE : (client?.inputBytes ?? 0);
   }
 
   #verdict(): readonly string[] {

@@ -279,6 +279,8 @@ export abstract class Client implements RequestOwner, PubSubClient, TrackingClie
 
   /** Whether a command is in flight or waits to start, or a large reply is still being sent. */
   abstract get hasPendingCommands(): boolean;
+  /** Whether the node owes a reply, and is not waiting for the client to send or read more. */
+  abstract get waitsForNode(): boolean;
   /** Schedules the client to process its input at the end of this event-loop iteration. */
   abstract wake(): void;
   /** Called at the end of an event-loop iteration for which the client was scheduled. */

@@ -157,6 +157,11 @@ export class SharedState {
       .find((client) => client?.publicId === publicId);
   }
 
+  proxiedClient(id: number, token: string): Client | undefined {
+    const client = this.clients.get(id);
+    return client?.proxyToken === token ? client : undefined;
+  }
+
   remove(client: Client): void {
     this.clients.delete(client.id);
   }

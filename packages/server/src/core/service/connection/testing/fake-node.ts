@@ -283,6 +283,8 @@ export class FakeNode implements NodeApi {
   isVoteOnly(): boolean {
     return false;
   }
+  readonly busyPeers: readonly NodeId[] = [];
+
   isUp(_node: NodeId): boolean {
     return true;
   }

@@ -26,7 +26,16 @@ export interface NodeView {
   readonly isOrdered: boolean;
   /** It is left out for a connection that has not authenticated, and for one that knows this version of the map. */
   readonly topology?: Topology | undefined;
+  /** The peers that have announced a long command, and may be silent without having failed. Since 0.9.0. */
+  readonly busyNodes?: readonly string[] | undefined;
+  /** For each connection that was asked about: WAITS_FOR_NODE, or else the bytes that it has received. Since 0.9.0. */
+  readonly connections?: readonly number[] | undefined;
 }
+
+/** The node is working on a command of the connection, or holds one. */
+export const WAITS_FOR_NODE = -1;
+/** The names of this many connections fit into one argument of a client that has not authenticated. */
+export const VIEW_CONNECTIONS_MAX = 400;
 
 export interface Topology {
   /** The RESP ports of all nodes. */
@@ -41,6 +50,8 @@ export interface ConnectionState {
   readonly token: string;
   readonly clusterId: string;
   readonly nodeId: string;
+  /** The name by which SHERD.VIEW finds this connection. Since 0.9.0. */
+  readonly connection?: string | undefined;
   readonly isDemoted: boolean;
   /** The node has closed an earlier connection with this token on purpose, as for CLIENT KILL. */
   readonly wasClosed: boolean;
@@ -64,22 +75,22 @@ export interface ConnectionState {
 const OPEN_TO_ALL = { since: "", flags: ["noscript", "loading", "stale", "fast", "no_auth"] } as const;
 
 export const proxyCommands: Readonly<
-  Record<"view" | "via" | "round" | "openSlot" | "closeSlot" | "await", CommandSpec>
+  Record<"view" | "via" | "round" | "openSlot" | "closeSlot" | "cancelSlot" | "await", CommandSpec>
 > = {
   view: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.view",
-    syntax: "SHERD.VIEW [known-map-version]",
+    syntax: "SHERD.VIEW [known-map-version [connection,...]]",
     summary:
-      "Returns JSON that says whether the node serves and whether its cluster is writable. After authentication, it also has the nodes' addresses and the slots.",
+      "Returns JSON that says whether the node serves and whether its cluster is writable. After authentication, it also has the nodes' addresses and the slots. For the named connections, it says whether a command is in progress.",
     arity: -1,
   }),
   via: defineCommand("proxy", {
     ...OPEN_TO_ALL,
     name: "sherd.via",
-    syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD]",
+    syntax: "SHERD.VIA token [ADDRESS host:port] [PASSWORD] [WRITTEN]",
     summary:
-      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted.",
+      "Marks the connection as a proxy's, and returns its state as JSON. ADDRESS is shown as the client's. After PASSWORD, only users with a password are accepted. After WRITTEN, WAIT asks all shards.",
     arity: -2,
   }),
   round: defineCommand("proxy", {
@@ -102,6 +113,14 @@ export const proxyCommands: Readonly<
     name: "sherd.closeslot",
     syntax: "SHERD.CLOSESLOT slot session base",
     summary: "Works like SHERD.CLOSE on the slot's shard, for any user who may run some write command.",
+    arity: 4,
+  }),
+  cancelSlot: defineCommand("proxy", {
+    ...OPEN_TO_ALL,
+    name: "sherd.cancelslot",
+    syntax: "SHERD.CANCELSLOT slot session number",
+    summary:
+      "Uses up the number with a write that changes nothing, for any user who may run some write command. It returns 0, or the stored reply of the write that had the number.",
     arity: 4,
   }),
   await: defineCommand("connection", {
