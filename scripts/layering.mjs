@@ -209,7 +209,7 @@ const mayImport = {
     "connection/transactions",
   ],
   console: ["commands", "acl", "cluster", "node", "statistics", "connection"],
-  proxy: ["env", "commands", "resp", "connection"],
+  proxy: ["env", "commands", "resp", "state-machine", "connection"],
 };
 /** The same for the folders outside core. */
 const outer = {

@@ -10,14 +10,15 @@ function pauseAfter(fault: (run: ProxyScenario) => void): number {
   expect(node).toBe(run.site.scenario.leader());
   fault(run);
   expect(client.ask("INCR n")).toEqual(["2"]);
-  expect(run.node).not.toBe(node);
-  return run.site.world.nowMs - fromMs;
+  const pauseMs = run.site.world.nowMs - fromMs;
+  run.site.waitUntil("a move", () => run.node !== node, { msMax: 4_000 - pauseMs });
+  return pauseMs;
 }
 
 test("the proxy leaves a leader that is killed, hangs or is cut off", () => {
   expect(pauseAfter(({ node }) => node.process!.crash("process"))).toBeLessThan(500);
-  expect(pauseAfter(({ node }) => node.process!.pause())).toBeLessThan(2_000);
-  expect(pauseAfter(({ node, site }) => site.scenario.isolate(node))).toBeLessThan(4_000);
+  expect(pauseAfter(({ node }) => node.process!.pause())).toBeLessThan(900);
+  expect(pauseAfter(({ node, site }) => site.scenario.isolate(node))).toBeLessThan(1_500);
 });
 
 test("the proxy stays with a slow node if no other answers", () => {

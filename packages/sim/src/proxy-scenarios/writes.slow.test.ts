@@ -96,7 +96,8 @@ test.each([
   run.runFor(500);
   wire.break();
   expect(kindsOf(client.take(3))).toEqual(["-INDETERMINATE", "-CLUSTERDOWN", "-INDETERMINATE"]);
-  expect(site.wires.at(-1)!.sent).toContain("SHERD.CLOSESLOT");
+  expect(site.wires.some(({ sent }) => sent.includes("SHERD.CANCELSLOT"))).toBe(true);
+  expect(run.proxy.status.cancellations).toBe(0);
   expect(client.ask("GET n")).toEqual(["2"]);
 });
 

@@ -57,7 +57,7 @@ export class Wire implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    const copy = bytes.slice();
+    const copy = this.#site.edit === undefined ? bytes.slice() : latin1Bytes(this.#site.edit(latin1(bytes)));
     this.sent += latin1(copy);
     this.#site.onWrite?.(this, latin1(copy));
     if (this.delayed === undefined) this.#toNode(() => this.#served?.onData(copy));
@@ -193,6 +193,8 @@ export class ProxiedSite implements ProxySite {
   readonly seeds: ProxySite["seeds"];
   readonly wires: Wire[] = [];
   onWrite: ((wire: Wire, text: string) => void) | undefined;
+  /** Changes what the proxy writes. */
+  edit: ((text: string) => string) | undefined;
   /** The hosts to which the names lead. */
   resolved: readonly SimHost[];
 
@@ -259,6 +261,18 @@ export class ProxiedSite implements ProxySite {
     };
   }
 
+  /** Keeps the next write with this text from reaching its node until `Wire.deliver`, and returns its connection. */
+  delayRequest(text: string, send: () => void): Wire {
+    let delayed: Wire | undefined;
+    this.before(text, (wire) => {
+      wire.delayed = [];
+      delayed = wire;
+    });
+    send();
+    this.waitUntil(`a write of ${text}`, () => delayed !== undefined);
+    return delayed as Wire;
+  }
+
   /** Lets the next write with this text take effect, loses its reply, and returns its connection. */
   loseReply(text: string, send: () => void): Wire {
     let lost: Wire | undefined;
@@ -317,6 +331,13 @@ export class ProxyScenario {
     this.site.waitUntil("another node", () => this.node !== node && this.proxy.status.isReady);
     this.runFor(1_500);
     return node;
+  }
+
+  /** Returns the simulated time that the action takes. */
+  timeOf(action: () => void): number {
+    const fromMs = this.site.world.nowMs;
+    action();
+    return this.site.world.nowMs - fromMs;
   }
 
   runFor(ms: number): void {

@@ -225,11 +225,14 @@ export const COVERAGE_PROBES = [
   "failed command: skipped",
   "upgrade: format level raised",
   "proxy: connection restored",
+  "proxy: hedge won",
   "proxy: round sent singly",
   "proxy: round split by shard",
   "proxy: silent node left",
   "proxy: watch lost",
+  "proxy: write in doubt cancelled",
   "proxy: write in doubt resolved",
+  "proxy: write waits for an earlier one",
 ] as const;
 export type CoverageProbe = (typeof COVERAGE_PROBES)[number];
 

@@ -3,6 +3,9 @@ import type { Env, Network } from "../env/index.ts";
 /** The interval at which the host must call `RedisProxy.tick`. */
 export const PROXY_TICK_MS = 20;
 
+/** The most hedged requests in flight. Each takes a file descriptor. */
+export const HEDGES_MAX = 64;
+
 export interface ProxyLimits {
   /** Further clients are refused. A client that has disconnected counts until its writes have completed. */
   readonly clientsMax: number;
@@ -45,8 +48,12 @@ export interface ProxyStatus {
   readonly nodesKnown: number;
   readonly clients: number;
   readonly blockedClients: number;
-  /** The clients whose commands are being repeated, or wait for a node. */
+  /** The clients whose commands are being repeated, or have had no reply for 300 ms. Blocked clients do not count. */
   readonly pausedClients: number;
+  /** For how long the most unlucky of those has waited. */
+  readonly longestWaitMs: number;
+  /** The writes in doubt that are being cancelled. */
+  readonly cancellations: number;
   readonly sessions: number;
   readonly bufferedBytes: number;
   /** Undefined until a node has answered. */
@@ -62,6 +69,14 @@ export class ProxyCounts {
   rounds = 0;
   /** Attempts that failed and were followed by another. */
   repeats = 0;
+  /** Requests that were also sent through another node, and those of them whose result came first. */
+  hedges = 0;
+  hedgesWon = 0;
+  /** Connections to a node that were closed at their exchange's deadline. */
+  timeouts = 0;
+  /** Clients that have left with a write or a pop in flight, and the time for which they had waited. */
+  abandoned = 0;
+  abandonedWaitMs = 0;
   nodeChanges = 0;
   siteChanges = 0;
   /** Requests whose outcome stayed unknown. */

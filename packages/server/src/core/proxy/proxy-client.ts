@@ -1,10 +1,12 @@
 import type { ConnectionState } from "../execution/commands/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
-import { Input, Output, type Shared, type Task, Upstream } from "./client/index.ts";
+import { Input, Output, PendingWrites, type Shared, type Task, Upstream } from "./client/index.ts";
 import { type Caller, runNextJob } from "./jobs/index.ts";
 
-/** With more input waiting than this, the socket is paused. */
+/** With more input waiting than this, the socket is paused until all of it has run. */
 const BACKLOG_BYTES_PAUSE = 1024 * 1024;
+/** A client that leaves after this long without a reply has probably timed out. An earlier one did not want a reply. */
+const TIMEOUT_MS_MIN = 200;
 
 /** The events of a client's socket. */
 export interface ProxyClient {
@@ -24,6 +26,7 @@ export class Client implements ProxyClient, Caller {
   readonly input: Input = new Input();
   readonly output: Output;
   readonly upstream: Upstream;
+  readonly writes: PendingWrites;
   readonly address: string;
   ending: Caller["ending"];
   mustFinish = false;
@@ -42,6 +45,13 @@ export class Client implements ProxyClient, Caller {
   /** The proxy is stopping, and the input ends as soon as the client watches no key. */
   #isToDrain = false;
   #isSocketPaused = false;
+  /** All input has been answered. */
+  #isIdle = false;
+  /** For how long the current job has waited, counted from its first tick. */
+  #waitedMs: number | undefined;
+  /** The client has left after a long wait for the current job, or during a pop. */
+  #hasTimedOut = false;
+  #isAbandoned = false;
 
   /** `onDone` is called when the client has no work left, and its socket is closed or closing. */
   constructor(shared: Shared, socket: ClientSocket, onDone: (client: Client) => void) {
@@ -49,6 +59,7 @@ export class Client implements ProxyClient, Caller {
     this.address = socket.remoteAddress;
     this.output = new Output(socket);
     this.upstream = new Upstream(shared, this, socket.remoteAddress);
+    this.writes = new PendingWrites(shared, this, this.input);
     this.#socket = socket;
     this.#onDone = onDone;
     this.#task = this.#serve();
@@ -66,6 +77,39 @@ export class Client implements ProxyClient, Caller {
     return !this.isBlocked && this.input.bufferedBytes > 0;
   }
 
+  /** For how long the client has waited for a reply. A blocking command's wait for an element does not count. */
+  get waitedMs(): number {
+    return this.#waitedMs ?? 0;
+  }
+
+  get #isWaiting(): boolean {
+    return !this.#isIdle && !this.isBlocked && !this.output.isBackedUp;
+  }
+
+  tick(elapsedMs: number): void {
+    if (this.#isIdle) return;
+    if (!this.#isWaiting || this.input.bufferedBytes === 0) this.#waitedMs = undefined;
+    else this.#waitedMs = this.#waitedMs === undefined ? 0 : this.#waitedMs + elapsedMs;
+    this.#updateClaim();
+    this.upstream.tick(elapsedMs);
+  }
+
+  /** A client that does not read its replies has not closed its socket, and must not hold up the others. */
+  #updateClaim(): void {
+    const { writes } = this;
+    if (this.#isDone || this.#isIdle || this.output.isBackedUp) writes.release();
+    else if (this.ending === "ended") writes.claimAsAbandoned();
+    else if (this.isBlocked) writes.release();
+    // A paused socket does not report that it was closed.
+    else if (this.#isSocketPaused || this.waitedMs >= this.shared.order.overdueMs) writes.claimAsOverdue();
+  }
+
+  awaitInput(): void {
+    this.#isIdle = true;
+    this.#waitedMs = undefined;
+    this.writes.resetWait();
+  }
+
   *#serve(): Task {
     const { input, output, upstream } = this;
     while (!this.#isClosing) {
@@ -77,18 +121,32 @@ export class Client implements ProxyClient, Caller {
       } else if (output.isBackedUp) yield;
       else if (input.peek() !== undefined) {
         yield* runNextJob(this);
-        this.mustFinish = false;
-        this.#readsAfterEnd = this.ending === "ended";
-        input.takenBytes = 0;
+        this.#onJobEnd();
       } else if (this.ending !== undefined) return;
-      else yield upstream.pause.end();
+      else {
+        upstream.pause.end();
+        yield this.awaitInput();
+      }
     }
+  }
+
+  #onJobEnd(): void {
+    if (this.mustFinish) {
+      this.shared.order.onWriteDone(this.waitedMs);
+      this.writes.resetWait();
+    }
+    this.mustFinish = false;
+    this.#waitedMs = undefined;
+    this.#readsAfterEnd = this.ending === "ended";
+    this.input.forgetTaken();
+    if (this.input.parser.unauthenticated) this.writes.renew();
   }
 
   /** Runs the client until it has to wait. */
   resume(): void {
     if (this.#isRunning || this.#isDone) return;
     this.#isRunning = true;
+    this.#isIdle = false;
     const isDone = this.#isOver() || this.#task.next().done === true || this.#isOver();
     this.#isRunning = false;
     if (isDone) this.#finish();
@@ -100,9 +158,18 @@ export class Client implements ProxyClient, Caller {
    * from here as well, although those of any other client that has disconnected do.
    */
   #isOver(): boolean {
-    const isPaused = this.upstream.pause.isActive || this.shared.sites.active?.choice.isSilent === true;
+    const { active, detour } = this.shared.sites;
+    const hasNoNode = active?.choice.isSilent === true && detour === undefined;
+    const isPaused = this.#isAbandoned || this.upstream.pause.isActive || hasNoNode;
     if (!isPaused || !this.mayBeGone) return this.#isClosing && !this.mustFinish;
     if (this.isUrgent) this.dismiss("it has closed its side during a pause, so its remaining commands are dropped");
+    return true;
+  }
+
+  abandonIfTimedOut(): boolean {
+    if (!this.#hasTimedOut || !this.mayBeGone) return false;
+    this.#isAbandoned = true;
+    this.resume();
     return true;
   }
 
@@ -111,11 +178,14 @@ export class Client implements ProxyClient, Caller {
     output.flush();
     upstream.link?.setPaused(output.isBackedUp);
     // Some clients write a whole pipeline before they read, and a blocked client's disconnect must be noticed.
-    const pauses = input.backlogBytes > BACKLOG_BYTES_PAUSE && !output.isBackedUp && !this.isBlocked && !this.#isDone;
-    if (pauses === this.#isSocketPaused || output.isClosed) return;
-    this.#isSocketPaused = pauses;
-    if (pauses) this.#socket.pause();
-    else this.#socket.resume();
+    const isBacklogged = this.#isSocketPaused || input.backlogBytes > BACKLOG_BYTES_PAUSE;
+    const pauses = isBacklogged && this.#isWaiting && !this.#isDone;
+    if (pauses !== this.#isSocketPaused && !output.isClosed) {
+      this.#isSocketPaused = pauses;
+      if (pauses) this.#socket.pause();
+      else this.#socket.resume();
+    }
+    this.#updateClaim();
   }
 
   #finish(): void {
@@ -140,9 +210,25 @@ export class Client implements ProxyClient, Caller {
 
   /** Ends the input. A blocking command stops waiting. */
   end(ending: NonNullable<Caller["ending"]>): void {
+    if (this.ending !== "ended" && ending === "ended" && !this.#isDone) this.#onLeft();
     if (this.ending !== "ended") this.ending = ending;
     if (this.isBlocked) this.upstream.drop();
     this.resume();
+  }
+
+  #onLeft(): void {
+    const { counts, log, env } = this.shared;
+    const waitedMs = Math.round(this.waitedMs);
+    this.#hasTimedOut = waitedMs >= TIMEOUT_MS_MIN || this.input.taken[0]?.kind === "blocking";
+    if (!this.mustFinish) return;
+    counts.abandoned += 1;
+    counts.abandonedWaitMs += waitedMs;
+    const message =
+      "a client has left with a write or a pop in flight, so a resend may run twice, or a popped element may be lost; if it has timed out, raise its timeout";
+    // Clients that never wait for a reply must not hide those that time out.
+    const key = waitedMs === 0 ? "left" : "timed out";
+    const command = this.input.taken.find(({ mayWrite }) => mayWrite)?.spec?.name;
+    log.log(env.monotonicMs(), "warn", key, message, { client: this.address, command, waitedMs });
   }
 
   close(): void {
@@ -167,15 +253,12 @@ export class Client implements ProxyClient, Caller {
 
   /** Closes a connection that leads to a former node. With `isGraceful`, a request in flight may complete first. */
   leaveNode(isGraceful: boolean): void {
-    const { upstream } = this;
-    const mayStay =
-      upstream.target === this.shared.sites.target || (isGraceful && upstream.isInFlight && !this.isBlocked);
-    if (!mayStay) upstream.drop();
+    this.upstream.leaveFormerNode(isGraceful && !this.isBlocked);
     this.resume();
   }
 
   onState({ needsAuthentication }: ConnectionState): void {
-    this.input.parser.unauthenticated = needsAuthentication;
+    this.input.setAuthenticated(!needsAuthentication);
   }
 
   // --- Events of the socket
@@ -183,6 +266,7 @@ export class Client implements ProxyClient, Caller {
   onData(chunk: Uint8Array): void {
     if (this.#isDone || this.#isClosing || this.ending !== undefined) return;
     this.input.push(chunk);
+    this.writes.onInput();
     if (this.upstream.isInFlight) this.flush();
     else this.resume();
   }

@@ -1,6 +1,6 @@
 import { RateLimitedLog } from "../base/index.ts";
 import type { ClientSocket } from "../service/connection/index.ts";
-import { Handshakes, type Shared } from "./client/index.ts";
+import { Handshakes, HEDGE_AFTER_MS, HedgeBudget, type Shared } from "./client/index.ts";
 import {
   PROXY_LIMITS,
   PROXY_TICK_MS,
@@ -9,8 +9,9 @@ import {
   type ProxyOptions,
   type ProxyStatus,
 } from "./options.ts";
+import { WriteOrder } from "./order/index.ts";
 import { Client, type ProxyClient } from "./proxy-client.ts";
-import { type Change, Sites } from "./sites/index.ts";
+import { Cancellations, type Change, Sites } from "./sites/index.ts";
 
 /** A longer gap between two ticks is a stall of this process, which says nothing about the nodes. */
 const TICK_GAP_MS_MAX = 5 * PROXY_TICK_MS;
@@ -47,13 +48,18 @@ export class RedisProxy {
       requiresPassword = false,
     } = options;
     this.#tickedMs = env.monotonicMs();
+    const log = new RateLimitedLog(env);
+    const sites = new Sites(env, options, counts, (change) => this.#onChange(change));
     this.#shared = {
       env,
       counts,
       requiresPassword,
-      log: new RateLimitedLog(env),
+      log,
       limits: { clientsMax, bufferBytesMax, pauseMsMax },
-      sites: new Sites(env, options, counts, (change) => this.#onChange(change)),
+      sites,
+      order: new WriteOrder(),
+      cancellations: new Cancellations(env, log, sites),
+      hedges: new HedgeBudget(),
       sleepers: new Set(),
       handshakes: new Handshakes(),
     };
@@ -73,13 +79,18 @@ export class RedisProxy {
   }
 
   tick(): void {
-    const { env, sites, sleepers, limits } = this.#shared;
+    const { env, sites, sleepers, limits, order, hedges, cancellations } = this.#shared;
     const nowMs = env.monotonicMs();
-    sites.tick(Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX), limits.pauseMsMax);
+    const elapsedMs = Math.min(nowMs - this.#tickedMs, TICK_GAP_MS_MAX);
+    sites.tick(elapsedMs, limits.pauseMsMax);
     this.#tickedMs = nowMs;
     if (nowMs >= this.#graceEndsMs) this.#onChange("abrupt");
     if (nowMs >= this.#inputEndsMs) for (const client of this.#clients) client.end("draining");
     this.#noticeSilence();
+    order.tick();
+    hedges.tick(elapsedMs);
+    for (const client of this.#clients) client.tick(elapsedMs);
+    cancellations.tick(elapsedMs);
     const sleeping = [...sleepers];
     sleepers.clear();
     for (const client of sleeping) client.resume();
@@ -96,6 +107,9 @@ export class RedisProxy {
   get status(): ProxyStatus {
     const { problem, active, target, all } = this.#shared.sites;
     const clients = [...this.#clients];
+    const paused = clients.filter(
+      ({ upstream, isBlocked, waitedMs }) => !isBlocked && (upstream.pause.isActive || waitedMs >= HEDGE_AFTER_MS),
+    );
     return {
       isReady: problem === undefined && !this.#isShuttingDown,
       problem: this.#isShuttingDown ? "the proxy is shutting down" : problem,
@@ -104,7 +118,9 @@ export class RedisProxy {
       nodesKnown: active?.nodesKnown ?? 0,
       clients: clients.length,
       blockedClients: clients.filter(({ isBlocked }) => isBlocked).length,
-      pausedClients: clients.filter(({ upstream, isBlocked }) => upstream.pause.isActive && !isBlocked).length,
+      pausedClients: paused.length,
+      longestWaitMs: paused.reduce((longest, { waitedMs }) => Math.max(longest, waitedMs), 0),
+      cancellations: this.#shared.cancellations.size,
       sessions: all.reduce((sum, { sessions }) => sum + sessions.size, 0),
       bufferedBytes: this.#bufferedBytes,
       clusterNeedsPassword: active?.view?.needsPassword,
@@ -121,9 +137,9 @@ export class RedisProxy {
   /** After `beginShutdown`: all clients have finished, and their sessions are closed. */
   get isDrained(): boolean {
     const emptyMs = this.#tickedMs - this.#emptySinceMs;
-    return (
-      emptyMs >= CLOSE_SESSIONS_MS || (emptyMs >= 0 && !this.#shared.sites.all.some((site) => site.hasSessionsToClose))
-    );
+    const { sites, cancellations } = this.#shared;
+    const hasWork = cancellations.size > 0 || sites.all.some((site) => site.hasSessionsToClose);
+    return emptyMs >= (hasWork ? CLOSE_SESSIONS_MS : 0);
   }
 
   /** Closes all connections at once. The host must not call `tick` afterwards. */
@@ -131,6 +147,7 @@ export class RedisProxy {
     this.#isShuttingDown = true;
     for (const client of this.#clients) client.kill();
     for (const site of this.#shared.sites.all) site.close();
+    this.#shared.cancellations.close();
   }
 
   #onChange(change: Change): void {

@@ -43,8 +43,18 @@ export const PROXY: readonly MetricDefinition<ProxyScrape>[] = [
   ),
   gauge(
     "sherd_proxy_paused_clients",
-    "Clients whose commands wait for a node that can serve them.",
+    "Clients whose commands wait for a node that can serve them, or have had no reply for 300 ms.",
     ({ status }) => status.pausedClients,
+  ),
+  gauge(
+    "sherd_proxy_longest_wait_seconds",
+    "The longest time for which a paused client has waited so far.",
+    ({ status }) => status.longestWaitMs / 1_000,
+  ),
+  gauge(
+    "sherd_proxy_pending_cancellations",
+    "Writes with an unknown outcome that are being cancelled. Later writes on their keys wait.",
+    ({ status }) => status.cancellations,
   ),
   gauge("sherd_proxy_sessions", "Sessions that the proxy has open in the cluster.", ({ status }) => status.sessions),
   gauge(
@@ -66,6 +76,19 @@ export const PROXY: readonly MetricDefinition<ProxyScrape>[] = [
   count("commands", "commands", "Commands that clients have sent."),
   count("rounds", "rounds", "Numbered requests, each of which carries one or more commands."),
   count("repeats", "repeats", "Requests that were sent again after a failure."),
+  count("hedges", "hedges", "Requests that had no reply in time, and were also sent through another node."),
+  count("hedges_won", "hedgesWon", "Hedged requests that the other node answered first."),
+  count(
+    "connection_timeouts",
+    "timeouts",
+    "Connections to a node that were replaced because they had lost a request or its reply.",
+  ),
+  count("abandoned_requests", "abandoned", "Clients that disconnected with a write or a pop in flight."),
+  counter(
+    "sherd_proxy_abandoned_wait_seconds_total",
+    "The time for which those clients had waited, in steps of 20 ms.",
+    ({ counts }) => counts.abandonedWaitMs / 1_000,
+  ),
   count("node_changes", "nodeChanges", "Times that the proxy has moved to another node."),
   count("site_changes", "siteChanges", "Times that the proxy has moved between the primary and the standby."),
   count(

@@ -1,6 +1,8 @@
 import type { RateLimitedLog } from "../../base/index.ts";
 import type { ProxyCounts, ProxyEnv, ProxyLimits } from "../options.ts";
-import type { Sites } from "../sites/index.ts";
+import type { WriteOrder } from "../order/index.ts";
+import type { Cancellations, Sites } from "../sites/index.ts";
+import type { HedgeBudget } from "./hedge-budget.ts";
 
 /** A part of a client's work that may wait for input, for a node or for time. */
 export type Task<Result = void> = Generator<void, Result, void>;
@@ -11,6 +13,10 @@ export interface Waiter {
   readonly isUrgent: boolean;
   /** It has disconnected, or has closed its side and may not be reading any more. */
   readonly mayBeGone: boolean;
+  /** It waits in SHERD.AWAIT or WAIT. */
+  readonly isBlocked: boolean;
+  /** Call this before more is done for a stalled job. If it returns true, the job ends at its next yield. */
+  abandonIfTimedOut(): boolean;
   resume(): void;
 }
 
@@ -21,6 +27,9 @@ export interface Shared {
   readonly limits: ProxyLimits;
   readonly counts: ProxyCounts;
   readonly sites: Sites;
+  readonly order: WriteOrder;
+  readonly cancellations: Cancellations;
+  readonly hedges: HedgeBudget;
   readonly requiresPassword: boolean;
   /** The clients that wait for time to pass. The next tick removes and resumes each. */
   readonly sleepers: Set<Waiter>;

@@ -1,30 +1,76 @@
 import { latin1 } from "../../base/index.ts";
 import type { ConnectionState } from "../../execution/commands/index.ts";
-import { type Frame, jsonOf, startsWith } from "../wire/index.ts";
+import { type Frame, isError, isOwnError, jsonOf, startsWith } from "../wire/index.ts";
+
+const NONE: readonly never[] = [];
+
+export interface ExchangeOptions {
+  /** The connection's state follows the replies. The caller must pass it to `adopt` if it keeps the commands' effects. */
+  readonly readsState?: boolean;
+  /** Gets each reply as it arrives. Each command must have been sent in one piece. */
+  readonly take?: (reply: Frame) => void;
+  /**
+   * The commands may be sent through two nodes at once. `costly` ones are not while a healthy node says that it works on
+   * them. The caller must consider `otherAttempts` if they write.
+   */
+  readonly hedging?: "cheap" | "costly" | undefined;
+  /** Returns the commands that another connection needs before these, such as the start of their transaction. */
+  readonly prelude?: (() => readonly Uint8Array[]) | undefined;
+  readonly isHandshake?: boolean;
+}
 
 /** The replies to the commands of one write to a node. */
 export class Exchange {
   /** The replies that have arrived, unless `take` gets them. There are fewer than expected if the connection was lost. */
-  readonly replies: Frame[] = [];
+  replies: Frame[] = [];
+  /** The replies, so far, of the attempts that have lost a race with a hedge. Those without one may still run. */
+  otherAttempts: readonly (readonly Frame[])[] = NONE;
   /** What has arrived between the last expected reply and the state: confirmations of subscriptions, and messages. */
   readonly extras: Frame[] = [];
   /** The reply to the SHERD.VIA that ends the exchange, if there is one. */
   state: ConnectionState | undefined;
   heldBytes = 0;
+  readonly options: ExchangeOptions;
+  readonly #request: readonly Uint8Array[];
+  readonly #count: number;
+  readonly #token: string;
   #repliesLeft: number;
-  /** The start of the state's JSON, while that is awaited. */
-  #statePrefix: string | undefined;
-  readonly #take: ((reply: Frame) => void) | undefined;
 
-  /** With `token`, the connection's state follows the `count` replies. */
-  constructor(count: number, token: string | undefined, take: ((reply: Frame) => void) | undefined) {
+  /** `request` has `count` commands, not counting the SHERD.VIA with this `token` that reads the state. */
+  constructor(request: readonly Uint8Array[], count: number, token: string, options: ExchangeOptions) {
+    this.#request = request;
+    this.#count = count;
     this.#repliesLeft = count;
-    this.#statePrefix = token && `{"token":"${token}"`;
-    this.#take = take;
+    this.#token = token;
+    this.options = options;
+  }
+
+  /** What a hedge must send. */
+  get unanswered(): readonly Uint8Array[] {
+    return this.options.take === undefined ? this.#request : this.#request.slice(this.#count - this.#repliesLeft);
+  }
+
+  /** The number of replies after which a hedge has won or lost. */
+  get decidingCount(): number {
+    return this.options.take === undefined ? this.#count + Number(this.options.readsState === true) : 1;
+  }
+
+  /** Whether these replies hold for all attempts. A refusal says nothing about the others. */
+  isResult(replies: readonly Frame[]): boolean {
+    const error = replies.find(isError);
+    return error === undefined || (replies.length === 1 && this.options.prelude === undefined && isOwnError(error));
+  }
+
+  /** Sets the first attempt's replies aside. The caller must then add those of the hedge that has won. */
+  restartWith(winner: readonly Frame[]): void {
+    this.otherAttempts = [...this.otherAttempts.filter((replies) => replies !== winner), this.replies];
+    this.#repliesLeft += this.replies.length;
+    this.replies = [];
+    this.state = undefined;
   }
 
   get isComplete(): boolean {
-    return this.#repliesLeft === 0 && this.#statePrefix === undefined;
+    return this.#repliesLeft === 0 && (this.options.readsState !== true || this.state !== undefined);
   }
 
   /** Returns false if the frame is a message that the client can have at once. `known` is the last known state. */
@@ -32,14 +78,13 @@ export class Exchange {
     if (this.#repliesLeft > 0) {
       if (isMessage(frame, known)) return false;
       this.#repliesLeft -= 1;
-      if (this.#take !== undefined) {
-        this.#take(frame);
+      if (this.options.take !== undefined) {
+        this.options.take(frame);
         return true;
       }
       this.replies.push(frame);
-    } else if (startsWith(frame, "$") && startsWith(frame, this.#statePrefix as string, frame.indexOf(LF) + 1)) {
+    } else if (startsWith(frame, "$") && startsWith(frame, `{"token":"${this.#token}"`, frame.indexOf(LF) + 1)) {
       this.state = jsonOf<ConnectionState>(frame);
-      this.#statePrefix = undefined;
     } else this.extras.push(frame);
     this.heldBytes += frame.length;
     return true;

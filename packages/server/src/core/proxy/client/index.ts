@@ -1,6 +1,7 @@
 /**
  * client: the parts of one client of the proxy. `Input` parses its commands, `Output` writes its replies, and `Upstream`
- * keeps a connection to the proxy's node, in the state that the client has given it.
+ * keeps a connection to the proxy's node, in the state that the client has given it. `Watchdog` gives each exchange
+ * on that connection a deadline, and hedges it. `PendingWrites` orders the client's writes with those of other clients.
  *
  * Whatever waits is a generator (`Task`). It yields until its condition holds, and the client resumes it after every
  * event, so it must check the condition again.
@@ -9,7 +10,10 @@
  */
 
 export type { Shared, Task } from "./context.ts";
+export type { Exchange, ExchangeOptions } from "./exchange.ts";
 export { Handshakes } from "./handshakes.ts";
+export { HEDGE_AFTER_MS, HedgeBudget } from "./hedge-budget.ts";
 export { Input } from "./input.ts";
 export { Output } from "./output.ts";
+export { PendingWrites } from "./pending-writes.ts";
 export { Upstream } from "./upstream.ts";

@@ -1,49 +1,116 @@
+import { concatBytes } from "../../base/index.ts";
 import { err } from "../../execution/commands/index.ts";
 import { type InputBudget, Parsed, RequestParser } from "../../execution/resp/index.ts";
+import { type Footprint, footprintOf, UNKNOWN_FOOTPRINT } from "../order/index.ts";
 import { type Command, commandOf, refusedCommand } from "../wire/index.ts";
 
 /** The parser needs no budget of its own, because the proxy limits all buffers together. */
 const UNLIMITED: InputBudget = { reserve: () => true, release: () => undefined };
 
-/** A client's commands that have not started. They are parsed only when they are needed. */
+/** More input than this is not parsed ahead to find its keys. A socket is paused well before. */
+const LOOK_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
+/** A client logs in with one of its first jobs. One that has not by then cannot hold up other clients' writes. */
+const JOBS_BEFORE_LOGIN_MAX = 3;
+
+/** A client's commands that have not completed. They are parsed only when they are needed. */
 export class Input {
   readonly parser: RequestParser = new RequestParser(UNLIMITED);
-  /** The size of the input that the parser has not got yet. */
-  backlogBytes = 0;
-  /** The size of the commands that the current job has taken. */
+  /** The commands that the current job has taken. */
+  taken: Command[] = [];
+  /** One of those must be sent to the proxy's node. */
+  isPinned = false;
   takenBytes = 0;
+  #parsedBytes = 0;
+  /** The size of the input that the parser has not got yet. */
+  #unparsedBytes = 0;
+  /** The first input, until the client has logged in. The parser cannot look ahead then, because its limits will change. */
+  #beforeLogin: { readonly chunks: Uint8Array[]; bytes: number; jobs: number } | undefined = {
+    chunks: [],
+    bytes: 0,
+    jobs: 0,
+  };
   /** The backlog is `#chunks` from `#firstChunk` on. */
   #chunks: Uint8Array[] = [];
   #firstChunk = 0;
   /** The commands that are parsed but not taken, with the next one last. */
   #parsed: Command[] = [];
 
+  /** The size of the input that waits for a job. */
+  get backlogBytes(): number {
+    return this.#unparsedBytes + this.#parsedBytes;
+  }
+
   get bufferedBytes(): number {
     return this.backlogBytes + this.takenBytes + this.parser.bufferedBytes + this.parser.spareBytes;
+  }
+
+  setAuthenticated(isAuthenticated: boolean): void {
+    this.parser.unauthenticated = !isAuthenticated;
+    if (isAuthenticated) this.#beforeLogin = undefined;
   }
 
   /** Takes ownership of the chunk. */
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);
-    this.backlogBytes += chunk.length;
+    this.#unparsedBytes += chunk.length;
+    const kept = this.#beforeLogin;
+    if (kept === undefined || kept.bytes > LOOK_AHEAD_BYTES_MAX / 2) return;
+    kept.chunks.push(chunk);
+    kept.bytes += chunk.length;
   }
 
   /** Returns the next command without taking it, or undefined if it has not arrived completely. */
   peek(): Command | undefined {
-    if (this.#parsed.length === 0) this.#parse();
+    const next = this.#parsed.length === 0 ? this.#parse() : undefined;
+    if (next !== undefined) this.#parsed.push(next);
     return this.#parsed[this.#parsed.length - 1];
   }
 
   /** Takes the command that `peek` has returned. */
   take(): Command {
     const command = this.#parsed.pop() as Command;
+    this.#parsedBytes -= command.bytes.length;
     this.takenBytes += command.bytes.length;
+    this.taken.push(command);
+    this.isPinned ||= command.isPinned;
     return command;
   }
 
   /** Returns commands that were taken and have not run. */
   putBack(commands: readonly Command[]): void {
     this.#parsed.push(...[...commands].reverse());
+    for (const { bytes } of commands) this.#parsedBytes += bytes.length;
+  }
+
+  /** The commands that were taken have completed, or will never run. */
+  forgetTaken(): void {
+    this.taken = [];
+    this.takenBytes = 0;
+    this.isPinned = false;
+    const kept = this.#beforeLogin;
+    if (kept === undefined) return;
+    kept.jobs += 1;
+    if (kept.jobs >= JOBS_BEFORE_LOGIN_MAX && this.parser.unauthenticated) this.#beforeLogin = undefined;
+  }
+
+  /** Returns the keys of the writes that have arrived and not completed, or undefined if there are none. */
+  footprint(): Footprint | undefined {
+    if (this.#beforeLogin !== undefined) {
+      const copy = new Input();
+      copy.setAuthenticated(true);
+      copy.push(concatBytes(this.#beforeLogin.chunks));
+      return copy.footprint();
+    }
+    if (this.parser.unauthenticated) return undefined;
+    if (this.#unparsedBytes > LOOK_AHEAD_BYTES_MAX) return UNKNOWN_FOOTPRINT;
+    const commands = this.#parsed.reverse();
+    while ((commands.at(-1) ?? this.taken.at(-1))?.kind !== "last") {
+      const next = this.#parse();
+      if (next === undefined) break;
+      commands.push(next);
+    }
+    this.#parsed = commands.reverse();
+    return footprintOf([...this.taken, ...commands]);
   }
 
   clear(): void {
@@ -51,17 +118,23 @@ export class Input {
     this.#chunks = [];
     this.#firstChunk = 0;
     this.#parsed = [];
-    this.backlogBytes = 0;
-    this.takenBytes = 0;
+    this.#unparsedBytes = 0;
+    this.#parsedBytes = 0;
+    this.#beforeLogin = undefined;
+    this.forgetTaken();
   }
 
-  #parse(): void {
+  #parse(): Command | undefined {
     const { parser } = this;
     let result = parser.next();
     while (result === Parsed.needsInput && this.#refill()) result = parser.next();
-    if (result === Parsed.command) this.#parsed.push(commandOf(parser));
-    else if (result !== Parsed.needsInput)
-      this.#parsed.push(refusedCommand(err(parser.errorText), result === Parsed.protocolError ? "last" : "read"));
+    if (result === Parsed.needsInput) return undefined;
+    const command =
+      result === Parsed.command
+        ? commandOf(parser)
+        : refusedCommand(err(parser.errorText), result === Parsed.protocolError ? "last" : "read");
+    this.#parsedBytes += command.bytes.length;
+    return command;
   }
 
   #refill(): boolean {
@@ -73,7 +146,7 @@ export class Input {
       this.#chunks = this.#chunks.slice(this.#firstChunk);
       this.#firstChunk = 0;
     }
-    this.backlogBytes -= chunk.length;
+    this.#unparsedBytes -= chunk.length;
     this.parser.push(chunk);
     return true;
   }

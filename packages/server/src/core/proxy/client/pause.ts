@@ -43,11 +43,11 @@ export class Pause {
     const nowMs = env.monotonicMs();
     this.#sinceMs = Math.min(this.#sinceMs, nowMs);
     if (nowMs >= untilMs || nowMs - Math.min(this.#sinceMs, sites.downSinceMs) >= limits.pauseMsMax) return false;
-    const { target } = sites;
+    const { route: target } = sites;
     const dueMs = Math.min(untilMs, nowMs + this.#delayMs);
     this.#delayMs = Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_FIRST, 2 * this.#delayMs));
     // A client that may be gone is dropped during a pause, which needs a yield.
-    while (this.#client.mayBeGone || (env.monotonicMs() < dueMs && sites.target === target)) yield this.wakeAtTick();
+    while (this.#client.mayBeGone || (env.monotonicMs() < dueMs && sites.route === target)) yield this.wakeAtTick();
     yield* this.#awaitLeader(
       target,
       Math.min(untilMs, nowMs + LEADERLESS_DELAY_MS_MAX, this.#sinceMs + limits.pauseMsMax),
@@ -65,9 +65,9 @@ export class Pause {
     const { env, sites } = this.#shared;
     const kind = this.lastError && errorKindOf(this.lastError);
     if (target === undefined || (kind !== "CLUSTERDOWN" && kind !== "INDETERMINATE")) return;
-    const leaderless = (): number => target.site.choice.current?.view?.shardsWithoutLeader ?? 0;
+    const leaderless = (): number => target.site.choice.viewOf(target.address)?.shardsWithoutLeader ?? 0;
     for (const before = leaderless(); before > 0 && leaderless() === before; yield this.wakeAtTick())
-      if (sites.target !== target || env.monotonicMs() >= untilMs) return;
+      if (sites.route !== target || env.monotonicMs() >= untilMs) return;
   }
 
   wakeAtTick(): void {

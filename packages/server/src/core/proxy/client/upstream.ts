@@ -2,19 +2,33 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { coverageProbe, latin1Bytes } from "../../base/index.ts";
 import type { ConnectionState } from "../../execution/commands/index.ts";
 import type { Target } from "../sites/index.ts";
-import { type Frame, isError, isRetryable, jsonOf, Link, type LinkHandler, lineOf, startsWith } from "../wire/index.ts";
+import {
+  addressText,
+  type Frame,
+  isError,
+  isRetryable,
+  Link,
+  type LinkHandler,
+  lineOf,
+  startsWith,
+} from "../wire/index.ts";
 import type { Shared, Task, Waiter } from "./context.ts";
-import { Exchange } from "./exchange.ts";
+import { Exchange, type ExchangeOptions } from "./exchange.ts";
+import { Greeting } from "./greeting.ts";
+import type { Hedge } from "./hedge.ts";
+import type { Input } from "./input.ts";
 import type { Output } from "./output.ts";
 import { Pause } from "./pause.ts";
+import { Watchdog, type Watched } from "./watchdog.ts";
 
-/** A connection that has not opened after this time is replaced. */
-const OPEN_MS_MAX = 10_000;
+const HANDSHAKE: ExchangeOptions = { isHandshake: true, hedging: "cheap" };
+const UNHEDGED: ExchangeOptions = {};
 const INVALIDATE_ALL = latin1Bytes(">2\r\n$10\r\ninvalidate\r\n_\r\n");
 const TCP_ADDRESS = /^([\d.]{7,15}|\[[\w:.%]{2,64}\]):\d{1,5}$/;
 
 /** What the connection needs of its client. */
 export interface UpstreamOwner extends Waiter {
+  readonly input: Input;
   readonly output: Output;
   /** Writes the output, and applies backpressure. */
   flush(): void;
@@ -24,7 +38,9 @@ export interface UpstreamOwner extends Waiter {
 }
 
 /** One client's connection to the proxy's node. After a loss, `connect` opens another with the same state. */
-export class Upstream implements LinkHandler {
+export class Upstream implements LinkHandler, Watched {
+  readonly token: string;
+  readonly via: Uint8Array;
   readonly pause: Pause;
   /** The state of the connection after the client's last command that changed it. Undefined before the first connection. */
   state: ConnectionState | undefined;
@@ -33,6 +49,8 @@ export class Upstream implements LinkHandler {
   link: Link | undefined;
   /** The node to which `link` leads. */
   target: Target | undefined;
+  greeted: ConnectionState | undefined;
+  hasWritten = false;
   /** The first key that the client watches. */
   watchedKey: Uint8Array | undefined;
   /** A connection that had some of the watched keys is gone. */
@@ -45,21 +63,24 @@ export class Upstream implements LinkHandler {
   #isUnusable = false;
   #isReady = false;
   #exchange: Exchange | undefined;
+  #watchdog: Watchdog | undefined;
+  /** The commands for the next exchange. */
+  #request: Uint8Array[] = [];
+  /** The number of exchanges in a row that have met their deadline. */
+  #timeouts = 0;
   readonly #shared: Shared;
   readonly #owner: UpstreamOwner;
-  readonly #token: string;
-  readonly #via: Uint8Array;
 
   constructor(shared: Shared, owner: UpstreamOwner, address: string) {
     this.#shared = shared;
     this.#owner = owner;
     this.pause = new Pause(shared, owner);
-    this.#token = Array.from({ length: 3 }, () => shared.env.random32().toString(36).padStart(7, "0")).join("");
+    this.token = Array.from({ length: 3 }, () => shared.env.random32().toString(36).padStart(7, "0")).join("");
     const options = [
       ...(TCP_ADDRESS.test(address) ? ["ADDRESS", address] : []),
       ...(shared.requiresPassword ? ["PASSWORD"] : []),
     ];
-    this.#via = encodeCommand(["SHERD.VIA", this.#token, ...options]);
+    this.via = encodeCommand(["SHERD.VIA", this.token, ...options]);
   }
 
   get isInFlight(): boolean {
@@ -67,12 +88,30 @@ export class Upstream implements LinkHandler {
   }
 
   get bufferedBytes(): number {
-    return (this.link?.bufferedBytes ?? 0) + (this.#exchange?.heldBytes ?? 0);
+    const hedge = this.#watchdog?.hedge;
+    const hedgeBytes = hedge === undefined ? 0 : hedge.heldBytes + hedge.link.bufferedBytes;
+    return (this.link?.bufferedBytes ?? 0) + (this.#exchange?.heldBytes ?? 0) + hedgeBytes;
   }
 
-  /** Whether the connection is usable, and leads to the proxy's current node. */
+  get jobBytes(): number {
+    return this.#owner.input.takenBytes;
+  }
+
+  /** The client may use only the proxy's node, because of its current commands, or state that it would lose elsewhere. */
+  get isPinned(): boolean {
+    const { state } = this;
+    if (this.#owner.input.isPinned || this.watchedKey !== undefined || this.#isUnusable) return true;
+    return state !== undefined && (state.isTracking || state.closesAtGap || state.restore === null);
+  }
+
+  /** Whether the connection is usable, and leads to a node that the client may use. */
   get isCurrent(): boolean {
-    return this.#isReady && this.target === this.#shared.sites.target;
+    return this.#isReady && this.#hasCurrentTarget;
+  }
+
+  get #hasCurrentTarget(): boolean {
+    const { target, detour } = this.#shared.sites;
+    return this.target === target || (detour !== undefined && this.target === detour && !this.isPinned);
   }
 
   /** Waits until commands can be sent. Returns false after the longest pause, at `untilMs`, or if the state is lost. */
@@ -88,22 +127,42 @@ export class Upstream implements LinkHandler {
 
   /** Adds a command to the next exchange. `connect` must have succeeded, without a yield since. */
   send(bytes: Uint8Array): void {
-    this.link?.add(bytes);
+    this.#request.push(bytes);
   }
 
   /**
-   * Writes the commands, and waits for `count` replies or the loss of the connection. With `readsState`, it then asks for
-   * the connection's state, which the caller must pass to `adopt` if it keeps the commands' effects.
+   * Writes the commands, and waits for `count` replies, the loss of the connection, or the deadline. If a hedge wins,
+   * `link` and `target` have changed afterwards.
    */
-  *exchange(count: number, readsState = false, take?: (reply: Frame) => void): Task<Exchange> {
-    const { link } = this;
-    const exchange = new Exchange(count, readsState ? this.#token : undefined, take);
-    if (readsState) link?.add(this.#via);
-    link?.flush();
+  *exchange(count: number, options: ExchangeOptions = UNHEDGED): Task<Exchange> {
+    const request = this.#request;
+    this.#request = [];
+    if (options.readsState === true) request.push(this.via);
+    const exchange = new Exchange(request, count, this.token, options);
+    for (const bytes of request) this.link?.add(bytes);
+    this.link?.flush();
     this.#exchange = exchange;
-    while (!exchange.isComplete && link?.isClosed === false) yield;
-    this.#exchange = undefined;
+    try {
+      while (this.link?.isClosed === false && (!exchange.isComplete || this.#watchdog?.awaitsHedge === true)) yield;
+    } finally {
+      this.#watchdog?.end();
+      this.#watchdog = undefined;
+      this.#exchange = undefined;
+    }
+    if (exchange.isComplete && options !== HANDSHAKE) this.#timeouts = 0;
     return exchange;
+  }
+
+  tick(elapsedMs: number): void {
+    if (this.#exchange === undefined) return;
+    this.#watchdog ??= new Watchdog(this.#shared, this.#owner, this, this.#exchange, this.#timeouts);
+    this.#watchdog.tick(elapsedMs);
+  }
+
+  /** Closes the connections that lead to a former node. With `mayFinish`, an exchange in flight may complete first. */
+  leaveFormerNode(mayFinish: boolean): void {
+    if (this.#watchdog?.hedge?.target.site !== this.#shared.sites.target?.site) this.#watchdog?.endHedge();
+    if (!this.#hasCurrentTarget && !(mayFinish && this.isInFlight)) this.drop();
   }
 
   adopt(state: ConnectionState): void {
@@ -116,7 +175,9 @@ export class Upstream implements LinkHandler {
     // CLIENT CACHING applied to the first attempt only.
     this.isCacheInDoubt = true;
     this.pause.lastError = error ?? this.pause.lastError;
-    return yield* this.pause.backOff();
+    const mayContinue = yield* this.pause.backOff();
+    if (this.target !== this.#shared.sites.route && !this.isPinned) this.drop();
+    return mayContinue;
   }
 
   forgetWatches(): void {
@@ -154,6 +215,7 @@ export class Upstream implements LinkHandler {
     const wasReady = this.#isReady;
     link?.close();
     this.link = undefined;
+    this.greeted = undefined;
     this.#isReady = false;
     if (!wasReady || state === undefined) return;
     this.isWatchLost = this.watchedKey !== undefined;
@@ -166,34 +228,25 @@ export class Upstream implements LinkHandler {
 
   /** A node that is not the expected one must not get any command, so the handshake is never pipelined with them. */
   *#open(): Task {
-    const { env, sites } = this.#shared;
-    const { target } = sites;
-    if (target === undefined || this.#isUnusable) return;
-    const link = new Link(target.site.network, target.address, this);
-    const restore = (this.state?.restore ?? []).map((words) => encodeCommand(words.map(latin1Bytes)));
-    const commands = [this.#via, ...(this.login === undefined ? [] : [this.login]), ...restore];
-    const exchange = new Exchange(commands.length, undefined, undefined);
-    this.link = link;
-    this.target = target;
-    this.#exchange = exchange;
-    for (const command of commands) link.add(command);
-    for (const untilMs = env.monotonicMs() + OPEN_MS_MAX; !exchange.isComplete && !link.isClosed; yield) {
-      if (link.isOpen) continue;
-      this.pause.wakeAtTick();
-      if (env.monotonicMs() > untilMs) link.close();
-    }
-    this.#exchange = undefined;
-    const [first, ...others] = exchange.replies;
-    const state = first && jsonOf<ConnectionState>(first);
-    if (state === undefined) return first && this.#onRefused(first);
-    if (state.clusterId !== target.site.view?.clusterId || (state.isDemoted && sites.hasStandby)) return;
+    const { sites } = this.#shared;
+    const dialed = this.isPinned ? sites.target : sites.route;
+    if (dialed === undefined || this.#isUnusable) return;
+    const greeting = new Greeting(this);
+    this.link = new Link(dialed.site.network, dialed.address, this);
+    this.target = dialed;
+    for (const command of greeting.commands) this.send(command);
+    const { replies } = yield* this.exchange(greeting.commands.length, HANDSHAKE);
+    const { target } = this;
+    const state = greeting.stateIn(replies, target, sites);
+    if (state === undefined) return replies[0] && this.#onRefused(replies[0]);
     if (state.nodeId !== target.nodeId && target === sites.target) target.site.choice.markBalanced();
     if (state.wasClosed) this.#owner.dismiss("the node has closed it, as for CLIENT KILL or a timeout");
-    const error = others.find(isError);
+    const error = greeting.errorIn(replies);
     if (error !== undefined && !isRetryable(error, false))
       return this.abandon(`its state cannot be restored: ${lineOf(error)}`);
     this.pause.lastError = error ?? this.pause.lastError;
-    if (error !== undefined || link.isClosed) return;
+    if (error !== undefined || this.link?.isClosed !== false) return;
+    this.greeted = state;
     if (this.state === undefined) this.adopt(state);
     else coverageProbe("proxy: connection restored");
     this.#isReady = true;
@@ -212,10 +265,36 @@ export class Upstream implements LinkHandler {
     this.abandon("the node has too many clients");
   }
 
+  // --- Events of the watchdog
+
+  onHedgeWon({ link, target, greeted, replies }: Hedge): void {
+    this.link?.close();
+    this.link = link;
+    this.target = target;
+    this.greeted = greeted;
+    link.handler = this;
+    this.#exchange?.restartWith(replies);
+    for (const reply of replies) this.onFrame(reply);
+  }
+
+  onDeadline(silentMs: number): void {
+    const { log, env, counts } = this.#shared;
+    this.#timeouts += 1;
+    counts.timeouts += 1;
+    const message =
+      "a connection to a node is replaced, because a request or its reply was lost; a firewall may have dropped it";
+    log.log(env.monotonicMs(), "warn", "deadline", message, {
+      address: this.target && addressText(this.target.address),
+      silentMs: Math.round(silentMs),
+    });
+    this.onClose();
+  }
+
   // --- Events of the link
 
   onFrame(frame: Frame): void {
     const exchange = this.#exchange;
+    this.#watchdog?.onFrame();
     // The frames of a handshake belong to a connection that has no subscriptions yet.
     if (exchange?.add(frame, this.#isReady ? this.state : undefined) !== true) this.#owner.output.push(frame);
     else if (exchange.isComplete) this.#owner.resume();

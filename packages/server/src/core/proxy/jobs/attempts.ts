@@ -1,7 +1,8 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { coverageProbe, INPUT_MEMORY_FULL_TEXT, latin1Bytes, type Slot, slot as toSlot } from "../../base/index.ts";
+import { assert, coverageProbe, latin1Bytes, REQUEST_MS_MAX, type Slot, slot as toSlot } from "../../base/index.ts";
 import { errorReply, slotOfKey } from "../../execution/commands/index.ts";
-import type { Task } from "../client/index.ts";
+import type { Exchange, ExchangeOptions, Task } from "../client/index.ts";
+import { footprintOf } from "../order/index.ts";
 import type { Session, Target } from "../sites/index.ts";
 import {
   type Command,
@@ -9,6 +10,7 @@ import {
   errorKindOf,
   type Frame,
   isError,
+  isOwnError,
   isRetryable,
   lineOf,
   startsWith,
@@ -21,16 +23,13 @@ const ONCE_WORDS = 4;
 const BASE_MIN = 2 ** 32;
 const BASE_HIGH_BITS_MASK = 2 ** 17 - 1;
 
-/** The errors with which a command on keys fails after it has run. The session stores them like any reply. */
-const RESULTS: ReadonlySet<string> = new Set(["ERR", "WRONGTYPE", "BUSYGROUP", "NOGROUP", "BUSYKEY", "INVALIDOBJ"]);
-/** Whether the error is the command's own. A node can give any other without asking the session. */
-const isResult = (error: Frame): boolean =>
-  RESULTS.has(errorKindOf(error) as string) &&
-  !startsWith(error, "-ERR SHERD_") &&
-  !startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
 /** A request exceeds these limits only while it runs, so the session stores the error, even for a transaction. */
 const isOverLimits = (error: Frame): boolean =>
   startsWith(error, "-ERR SHERD_TRANSACTION_TOO_COSTLY:") || startsWith(error, "-ERR SHERD_VALUES_TOO_LARGE:");
+
+/** Whether the reply shows that its attempt had no effect. */
+const isRefusal = (reply: Frame | undefined): boolean =>
+  reply !== undefined && isError(reply) && !["INDETERMINATE", "SESSIONACKED"].includes(errorKindOf(reply) as string);
 
 /**
  * - `final`: the reply is true for all attempts.
@@ -43,13 +42,13 @@ export type Verdict = "final" | "repeat" | "unknown";
 type Protection = "read" | "numbered" | "neverRepeated";
 
 /** A session does not cover the local commands of a transaction, so one that is unrepeatable decides for all. */
-export function protectionOf(commands: readonly Command[]): Protection {
+function protectionOf(commands: readonly Command[]): Protection {
   if (commands.some(({ kind }) => kind === "unrepeatable")) return "neverRepeated";
   return commands.some(({ mayWrite }) => mayWrite) ? "numbered" : "read";
 }
 
 /** The slot whose shard keeps the session of these commands. Commands without keys run in that of slot 0. */
-export function sessionSlotOf(commands: readonly Command[], watchedKey?: Uint8Array): Slot {
+function sessionSlotOf(commands: readonly Command[], watchedKey?: Uint8Array): Slot {
   const key = commands.find(({ firstKey }) => firstKey !== undefined)?.firstKey ?? watchedKey;
   return key === undefined ? toSlot(0) : slotOfKey(key);
 }
@@ -60,7 +59,11 @@ export class Attempts {
   isInDoubt = false;
   /** The reason for the verdict `repeat`, if it was a node's error. */
   error: Frame | undefined;
+  readonly #commands: readonly Command[];
+  readonly #slot: Slot;
   #protection: Protection;
+  /** An attempt has been sent, and not judged. */
+  #isInFlight = false;
   #session: Session | undefined;
   /** The shard does not know a session of the pool, whose map must be outdated. */
   #needsNewSession = false;
@@ -70,9 +73,18 @@ export class Attempts {
   #why = "no node has answered in time";
   readonly #caller: Caller;
 
-  constructor(caller: Caller, protection: Protection) {
+  /** `commands` are those that the request runs. */
+  constructor(caller: Caller, commands: readonly Command[], watchedKey?: Uint8Array) {
     this.#caller = caller;
-    this.#protection = protection;
+    this.#commands = commands;
+    this.#protection = protectionOf(commands);
+    this.#slot = sessionSlotOf(commands, watchedKey);
+  }
+
+  /** A shard runs a numbered request once, however long it takes, but a read each time. */
+  get hedging(): ExchangeOptions["hedging"] {
+    if (this.#protection === "neverRepeated") return undefined;
+    return this.isNumbered || this.#commands.length === 0 ? "cheap" : "costly";
   }
 
   get isNumbered(): boolean {
@@ -80,30 +92,31 @@ export class Attempts {
   }
 
   /** Whether an attempt can be sent at once. Otherwise the caller must run `prepare`. */
-  borrow(slot: Slot): boolean {
+  borrow(): boolean {
     if (!this.isNumbered) return true;
     const { sessions } = (this.#caller.upstream.target as Target).site;
     if (!this.isInDoubt && this.#session?.pool !== sessions) {
       this.release();
-      this.#session = this.#needsNewSession ? undefined : sessions.borrow(slot);
+      this.#session = this.#needsNewSession ? undefined : sessions.borrow(this.#slot, this);
     }
     return this.#session?.pool === sessions;
   }
 
   /** Opens a session. Returns undefined if the attempt can then be sent. */
-  *prepare(slot: Slot): Task<Verdict | undefined> {
+  *prepare(): Task<Verdict | undefined> {
     if (this.isInDoubt) return this.#unknown("the proxy has moved to another site, which does not know its session");
     const { upstream, shared } = this.#caller;
     const { site } = upstream.target as Target;
     const base = BASE_MIN + (shared.env.random32() & BASE_HIGH_BITS_MASK) * 2 ** 32 + shared.env.random32();
     const pool = site.sessions;
-    upstream.send(encodeCommand(["SHERD.OPENSLOT", `${slot}`, `${base}`]));
-    const [reply] = (yield* upstream.exchange(1)).replies;
+    upstream.send(encodeCommand(["SHERD.OPENSLOT", `${this.#slot}`, `${base}`]));
+    // A second session that a hedge opens is never used, and expires.
+    const [reply] = (yield* upstream.exchange(1, { hedging: "cheap" })).replies;
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") return this.#repeat(undefined);
     if (isRetryable(reply, false)) return this.#repeat(reply);
     if (kind === undefined) {
-      this.#session = pool.add(lineOf(reply), base, slot, shared.env.monotonicMs());
+      this.#session = pool.add(lineOf(reply), base, this.#slot, this, shared.env.monotonicMs());
       this.#needsNewSession = false;
       site.sessionLogin = upstream.login;
     } else {
@@ -128,8 +141,13 @@ export class Attempts {
   send(bytes: Uint8Array, wordCount: number): void {
     const { upstream, shared } = this.#caller;
     const session = this.#session;
-    if (this.#protection !== "read") this.#caller.mustFinish = true;
+    this.#isInFlight = true;
+    if (this.#protection !== "read") {
+      this.#caller.mustFinish = true;
+      upstream.hasWritten ||= this.#commands.some(({ changesData }) => changesData);
+    }
     if (session === undefined) return upstream.send(bytes);
+    assert(session.owner === this, "only its owner numbers a request in a session");
     // The shard may have stored a refusal under the last number.
     if (!this.isInDoubt) {
       session.sequence += 1;
@@ -146,11 +164,18 @@ export class Attempts {
     upstream.send(bytes.subarray(bytes.indexOf(LF) + 1));
   }
 
+  /** Call this first when the exchange has ended. `at` is the place of the reply to the command passed to `send`. */
+  onExchangeEnd({ otherAttempts }: Exchange, at: number): void {
+    this.#isInFlight = false;
+    for (const replies of otherAttempts) this.isInDoubt ||= this.isNumbered && !isRefusal(replies[at]);
+  }
+
   /**
    * Judges an attempt. `reply` is that of the command passed to `send`, or undefined if the connection was lost.
    * `queueReplies` are those of a transaction's earlier commands.
    */
   judge(reply: Frame | undefined, queueReplies: readonly Frame[] = []): Verdict {
+    assert(!this.#isInFlight, "the other attempts of an exchange are considered before its reply");
     if (reply !== undefined && !isError(reply)) return this.#final();
     const kind = reply && errorKindOf(reply);
     if (reply === undefined || kind === "INDETERMINATE") {
@@ -166,13 +191,13 @@ export class Attempts {
     if (!this.isNumbered) return this.#final();
     if (kind === "SESSIONFULL") return this.#repeat(undefined);
     if (kind === "SESSIONUNKNOWN" && !this.isInDoubt) {
-      this.#session?.pool.retire(this.#session);
+      this.#session?.pool.retire(this.#session, this);
       this.#session = undefined;
       this.#needsNewSession = true;
       return this.#repeat(undefined);
     }
     // A transaction's result is an array or null. Even its ERR may be a refusal, for example because of its size.
-    const endsDoubt = isOverLimits(reply) || (queueReplies.length === 0 && isResult(reply));
+    const endsDoubt = isOverLimits(reply) || (queueReplies.length === 0 && isOwnError(reply));
     const isUnknown = kind === "SESSIONACKED" || (this.isInDoubt && !endsDoubt);
     if (!isUnknown) return this.#final();
     const cause = kind === "EXECABORT" ? (queueReplies.find(isError) ?? reply) : reply;
@@ -180,15 +205,15 @@ export class Attempts {
   }
 
   /**
-   * Closes the session after the verdict `unknown`, so that a late attempt cannot overwrite the client's next write. If
-   * this fails too, the pool closes the session later.
+   * Cancels the request after the verdict `unknown`, so that the client can find out by a read what has happened. If that
+   * takes too long, the cancellation goes on without the client.
    */
-  *fence(slot: Slot): Task {
-    const { upstream } = this.#caller;
+  *fence(): Task {
+    const { upstream, shared } = this.#caller;
     const session = this.#session;
-    if (!upstream.isCurrent || session === undefined || session.pool !== upstream.target?.site.sessions) return;
-    upstream.send(encodeCommand(["SHERD.CLOSESLOT", `${slot}`, session.id, `${session.base}`]));
-    yield* upstream.exchange(1);
+    const untilMs = shared.env.monotonicMs() + REQUEST_MS_MAX;
+    this.release();
+    while (session?.owner !== undefined && shared.env.monotonicMs() < untilMs) yield upstream.pause.wakeAtTick();
   }
 
   /** Ends the request after the verdict `unknown` or the longest pause, and returns the reply for its writes. */
@@ -206,9 +231,19 @@ export class Attempts {
   release(): void {
     const session = this.#session;
     this.#session = undefined;
-    const { upstream, shared } = this.#caller;
-    if (this.isInDoubt || upstream.isInFlight) session?.pool.retire(session);
-    else session?.pool.giveBack(session, shared.env.monotonicMs());
+    if (session === undefined) return;
+    if (this.isInDoubt || this.#isInFlight) this.#cancel(session);
+    else session.pool.giveBack(session, this, this.#caller.shared.env.monotonicMs());
+  }
+
+  /** A late attempt must not overwrite a later write, so all writes on the request's keys wait until none can run. */
+  #cancel(session: Session): void {
+    const { order, cancellations } = this.#caller.shared;
+    const footprint = footprintOf(this.#commands);
+    const onDone = order.claimForAll(footprint);
+    const cancellation = { session, slot: this.#slot, onDone };
+    session.pool.handOver(session, this, cancellation);
+    cancellations.add(cancellation, this.#caller.upstream.login);
   }
 
   #final(): Verdict {

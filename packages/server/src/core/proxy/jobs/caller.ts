@@ -1,4 +1,4 @@
-import type { Input, Output, Shared, Upstream } from "../client/index.ts";
+import type { Input, Output, PendingWrites, Shared, Upstream } from "../client/index.ts";
 
 /** The client for which a job runs. */
 export interface Caller {
@@ -6,6 +6,7 @@ export interface Caller {
   readonly input: Input;
   readonly output: Output;
   readonly upstream: Upstream;
+  readonly writes: PendingWrites;
   /** No more input will come: the client has closed its side (`ended`), or the proxy is stopping (`draining`). */
   readonly ending: "ended" | "draining" | undefined;
   /** The job has sent a write whose reply the client lacks. Closing the client now could make it send the write again. */
@@ -16,6 +17,8 @@ export interface Caller {
   isBusyWorker: boolean;
   /** For this many jobs, lookups do not join rounds, because their replies have been large. */
   jobsWithoutLookups: number;
+  /** The job has answered all input. It must yield the result, and is resumed when there is more. */
+  awaitInput(): void;
   /** Starts no further job, and closes the socket after the replies. */
   close(): void;
 }

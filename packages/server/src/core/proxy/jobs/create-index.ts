@@ -21,7 +21,7 @@ export function* runCreations(caller: Caller, first: Command): Task {
   const existing = new Set<string>();
   if (upstream.isCurrent) {
     upstream.send(LIST);
-    const [list] = (yield* upstream.exchange(1)).replies;
+    const [list] = (yield* upstream.exchange(1, { hedging: "cheap" })).replies;
     if (list !== undefined && !isError(list)) for (const name of elementsOf(list)) existing.add(latin1(bulkOf(name)));
   }
   for (const command of commands) {

@@ -11,6 +11,7 @@ import type { Caller } from "./caller.ts";
 export function* runReads(caller: Caller, commands: readonly Command[]): Task {
   const { upstream, shared } = caller;
   const isWait = commands[0]?.kind === "wait";
+  const hedging = isWait ? undefined : commands.every(({ kind }) => kind === "lookup") ? "cheap" : "costly";
   let done = 0;
   let failure: Frame | undefined;
   const take = (reply: Frame): void => {
@@ -28,7 +29,7 @@ export function* runReads(caller: Caller, commands: readonly Command[]): Task {
     failure = undefined;
     for (let at = done; at < commands.length; at += 1) upstream.send((commands[at] as Command).bytes);
     caller.isBlocked = isWait;
-    yield* upstream.exchange(commands.length - done, false, take);
+    yield* upstream.exchange(commands.length - done, { take, hedging });
     caller.isBlocked = false;
     if (done === commands.length) {
       upstream.pause.end();

@@ -4,11 +4,11 @@
  */
 
 import { encodeCommand } from "@sherd/client/protocol";
-import { coverageProbe, type Slot } from "../../base/index.ts";
+import { coverageProbe } from "../../base/index.ts";
 import { noEffectError, slotOfKey } from "../../execution/commands/index.ts";
-import type { Task } from "../client/index.ts";
+import type { Exchange, Task } from "../client/index.ts";
 import { type Command, causeOf, elementsOf, errorFrame, errorKindOf, type Frame, isError } from "../wire/index.ts";
-import { Attempts, protectionOf, sessionSlotOf, type Verdict } from "./attempts.ts";
+import { Attempts, type Verdict } from "./attempts.ts";
 import { deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
@@ -25,7 +25,6 @@ export class Part {
   /** The commands of the current request, and its attempts. */
   #request: readonly Command[] = [];
   #attempts: Attempts | undefined;
-  #slot: Slot | undefined;
   /** A transaction of all commands has failed as a whole, so they are sent one by one. */
   #isSingly = false;
 
@@ -42,15 +41,9 @@ export class Part {
     if (this.#attempts === undefined) {
       const from = this.replies.length;
       this.#request = this.#isSingly ? this.commands.slice(from, from + 1) : this.commands;
-      this.#attempts = new Attempts(this.#caller, protectionOf(this.#request));
-      this.#slot = sessionSlotOf(this.#request);
+      this.#attempts = new Attempts(this.#caller, this.#request);
     }
     return this.#attempts;
-  }
-
-  /** The slot of the current request's session. `attempts` must have been read. */
-  get slot(): Slot {
-    return this.#slot as Slot;
   }
 
   /**
@@ -78,13 +71,15 @@ export class Part {
     return request.length + 2;
   }
 
-  /** Handles the replies to `send`, of which some are missing if the connection was lost. */
-  settle(replies: readonly Frame[]): Verdict {
+  /** Handles the replies to `send`, which begin at `from`. Some are missing if the connection was lost. */
+  settle(exchange: Exchange, from: number): Verdict {
     const { attempts } = this;
     const request = this.#request;
     const isTransaction = this.#isTransaction;
-    const reply = replies[isTransaction ? request.length + 1 : 0];
-    const queueReplies = reply !== undefined && isError(reply) ? replies.slice(0, -1) : [];
+    const at = from + (isTransaction ? request.length + 1 : 0);
+    attempts.onExchangeEnd(exchange, at);
+    const reply = exchange.replies[at];
+    const queueReplies = reply !== undefined && isError(reply) ? exchange.replies.slice(from, at) : [];
     const refused = queueReplies.filter(isError);
     // The node has discarded the transaction for a passing reason, such as a change of the user's rules.
     const isReadOnly = reply !== undefined && causeOf(refused[0] ?? reply) === "READONLY";
@@ -125,10 +120,12 @@ export class Part {
  * returns false.
  */
 export function* runParts(caller: Caller, parts: readonly Part[], mayAttempt?: () => boolean): Task {
-  const { upstream } = caller;
+  const { upstream, writes } = caller;
   try {
     for (let open = parts; open.length > 0; open = open.filter(({ isDone }) => !isDone)) {
-      let mayContinue = upstream.isCurrent || (yield* upstream.connect());
+      const mayHaveToWait = writes.mayHaveToWait && !open.some(({ attempts }) => attempts.isInDoubt);
+      let mayContinue = !mayHaveToWait || (yield* writes.awaitTurn(upstream));
+      mayContinue &&= upstream.isCurrent || (yield* upstream.connect());
       if (mayAttempt?.() === false) return;
       const failed = mayContinue ? yield* attempt(caller, open, mayAttempt) : undefined;
       if (failed !== undefined) mayContinue = yield* upstream.retry(failed.attempts.error);
@@ -143,19 +140,27 @@ export function* runParts(caller: Caller, parts: readonly Part[], mayAttempt?: (
 /** Makes one attempt for each part. Returns a part that has to be repeated, if there is one. */
 function* attempt({ upstream }: Caller, parts: readonly Part[], mayAttempt?: () => boolean): Task<Part | undefined> {
   for (const part of parts) {
-    const verdict = part.attempts.borrow(part.slot) ? undefined : yield* part.attempts.prepare(part.slot);
+    const verdict = part.attempts.borrow() ? undefined : yield* part.attempts.prepare();
     if (verdict === "unknown") part.giveUp();
     if (verdict !== undefined) return verdict === "repeat" ? part : undefined;
   }
   if (mayAttempt?.() === false) return undefined;
   const counts = parts.map((part) => part.send());
-  const { replies } = yield* upstream.exchange(counts.reduce((sum, count) => sum + count));
+  const hedging = parts.every(({ attempts }) => attempts.hedging !== undefined)
+    ? parts[0]?.attempts.hedging
+    : undefined;
+  const exchange = yield* upstream.exchange(
+    counts.reduce((sum, count) => sum + count),
+    { hedging },
+  );
   let failed: Part | undefined;
+  let from = 0;
   for (const [at, part] of parts.entries()) {
-    const verdict = part.settle(replies.splice(0, counts[at]));
+    const verdict = part.settle(exchange, from);
+    from += counts[at] as number;
     if (verdict === "repeat") failed = part;
     if (verdict !== "unknown") continue;
-    yield* part.attempts.fence(part.slot);
+    yield* part.attempts.fence();
     part.giveUp();
   }
   return failed;

@@ -61,7 +61,7 @@ function* changeState(
   const { upstream } = caller;
   while (yield* upstream.connect()) {
     for (const { bytes } of commands) upstream.send(bytes);
-    const exchange = yield* upstream.exchange(replyCount, true);
+    const exchange = yield* upstream.exchange(replyCount, { readsState: true, hedging: "cheap" });
     const error = [...exchange.replies, ...exchange.extras].find((reply) => isRetryable(reply, false));
     if (exchange.state !== undefined && error === undefined) {
       upstream.pause.end();

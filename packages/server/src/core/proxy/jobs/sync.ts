@@ -13,7 +13,7 @@ export function* runSync(caller: Caller, sync: Command): Task {
   const link = upstream.link as Link;
   link.isRaw = true;
   link.add(sync.bytes);
-  for (; !link.isClosed && caller.ending === undefined; yield) {
+  for (; !link.isClosed && caller.ending === undefined; yield caller.awaitInput()) {
     // The size of the commands stays counted, so a client that sends without end is disconnected.
     while (input.peek() !== undefined)
       for (const { bytes } of gather(caller, [], BATCH_COMMANDS_MAX, () => true)) link.add(bytes);

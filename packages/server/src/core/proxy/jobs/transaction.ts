@@ -10,7 +10,7 @@ import {
   type Link,
   REFUSED_BYTES,
 } from "../wire/index.ts";
-import { Attempts, protectionOf, sessionSlotOf, type Verdict } from "./attempts.ts";
+import { Attempts, type Verdict } from "./attempts.ts";
 import { BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, deliver } from "./batch.ts";
 import type { Caller } from "./caller.ts";
 
@@ -51,7 +51,7 @@ class Transaction {
       for (let batch = this.#gather([this.#multi]); ; batch = this.#gather([])) {
         if (batch.length > 0) yield* this.#send(batch);
         else if (caller.input.peek() !== undefined || caller.ending !== undefined) return;
-        else yield;
+        else yield caller.awaitInput();
         if (this.#isOver) return caller.upstream.clearCacheIfInDoubt();
         while (caller.output.isBackedUp) yield;
       }
@@ -75,14 +75,14 @@ class Transaction {
 
   /** Sends the batch until it has final replies, or has failed for too long. */
   *#send(batch: readonly Command[]): Task {
-    const { upstream } = this.#caller;
+    const { upstream, writes } = this.#caller;
     const isExec = nameOf(batch.at(-1)) === "exec";
-    const attempts = new Attempts(
-      this.#caller,
-      isExec && !this.#isAborted ? protectionOf([...this.#queued, ...batch]) : "read",
-    );
+    const runs = isExec && !this.#isAborted;
+    const attempts = new Attempts(this.#caller, runs ? [...this.#queued, ...batch] : [], upstream.watchedKey);
+    this.#attempts?.release();
     this.#attempts = attempts;
-    while (upstream.isCurrent || (yield* upstream.connect())) {
+    const hasTurn = !runs || !writes.mayHaveToWait || (yield* writes.awaitTurn(upstream));
+    while (hasTurn && (upstream.isCurrent || (yield* upstream.connect()))) {
       const verdict = yield* this.#attempt(batch, attempts);
       if (verdict === "final") return upstream.pause.end();
       if (verdict === "unknown" || !(yield* upstream.retry(attempts.error))) break;
@@ -104,8 +104,7 @@ class Transaction {
     const last = batch.at(-1) as Command;
     const isExec = nameOf(last) === "exec";
     const all = isExec ? [...this.#queued, ...batch] : [];
-    const slot = sessionSlotOf(all, upstream.watchedKey);
-    const failure = attempts.borrow(slot) ? undefined : yield* attempts.prepare(slot);
+    const failure = attempts.borrow() ? undefined : yield* attempts.prepare();
     if (failure !== undefined) return failure;
     const opening = this.#link === upstream.link ? [] : this.#opening();
     const fresh = batch[0] === this.#multi ? batch.slice(1) : batch;
@@ -114,8 +113,13 @@ class Transaction {
       if (isExec && command === last) attempts.send(last.bytes, last.args.length + 1);
       else upstream.send(command.bytes);
     }
-    const readsState = all.some(changesState);
-    const exchange = yield* upstream.exchange(opening.length + fresh.length, readsState);
+    const count = opening.length + fresh.length;
+    const exchange = yield* upstream.exchange(count, {
+      readsState: all.some(changesState),
+      hedging: attempts.hedging,
+      prelude: opening.length === 0 ? () => this.#opening() : undefined,
+    });
+    attempts.onExchangeEnd(exchange, count - 1);
     const { replies } = exchange;
     const reply = exchange.isComplete ? replies.at(-1) : undefined;
     this.#link = isExec ? undefined : upstream.link;
@@ -123,7 +127,7 @@ class Transaction {
       // The node has forgotten the watched keys, so a repetition must not commit.
       upstream.isWatchLost = upstream.watchedKey !== undefined;
       const verdict = attempts.judge(reply, replies);
-      if (verdict === "unknown") yield* attempts.fence(slot);
+      if (verdict === "unknown") yield* attempts.fence();
       if (verdict !== "final") return verdict;
     } else {
       attempts.error = replies.find((each) => isRetryable(each, shared.sites.hasStandby));
@@ -173,7 +177,7 @@ class Transaction {
   #abort(): void {
     this.#isAborted = true;
     this.#queued = [];
-    this.#caller.input.takenBytes = 0;
+    this.#caller.input.forgetTaken();
   }
 
   #end(endsWatches: boolean): void {

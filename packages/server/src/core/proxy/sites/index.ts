@@ -7,10 +7,12 @@
  * - It uses only nodes with the site's cluster id.
  * - It never uses a standby that has not been promoted, and never returns to a site that it has left unless that site
  *   has been promoted again.
- * - A session is lent to one request at a time, and returns to the pool only if no attempt is in doubt.
+ * - A session has one owner at a time, and returns to the pool only if no attempt is in doubt.
  *
  * It does not: know about clients.
  */
 
+export { Cancellations } from "./cancellations.ts";
+export type { ConnectionCheck } from "./probe.ts";
 export type { Session } from "./session-pool.ts";
 export { type Change, Sites, type Target } from "./sites.ts";

@@ -1,6 +1,6 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import type { Network } from "../../env/index.ts";
-import type { NodeView } from "../../execution/commands/index.ts";
+import { type ConnectionState, type NodeView, VIEW_CONNECTIONS_MAX } from "../../execution/commands/index.ts";
 import {
   type Address,
   addressText,
@@ -13,6 +13,8 @@ import {
 } from "../wire/index.ts";
 
 const PROBE_MS = 250;
+/** The interval while there are connections to ask about. */
+const CHECKING_PROBE_MS = 40;
 /** A view of the largest cluster is far smaller. */
 const REPLY_BYTES_MAX = 4 * 1024 * 1024;
 const TEXT_SHOWN_MAX = 200;
@@ -23,6 +25,11 @@ const CLOSE_TEXTS = {
   ended: "it has closed the connection",
   malformed: "it does not speak the Redis protocol",
 } as const;
+
+export interface ConnectionCheck {
+  /** Gets the connection's element of `NodeView.connections`. */
+  onAnswer(answer: number): void;
+}
 
 export interface ProbeOwner {
   /** The version of the map whose topology is known, or -1. */
@@ -51,6 +58,9 @@ export class Probe implements LinkHandler {
   readonly #owner: ProbeOwner;
   readonly #link: Link;
   #awaited: "login" | "view" | undefined;
+  /** The checks for the next questions, by connection, and those of the question in flight. */
+  readonly #checks: Map<string, ConnectionCheck> = new Map();
+  #askedChecks: ConnectionCheck[] = [];
 
   constructor(network: Pick<Network, "dial">, address: Address, owner: ProbeOwner, earlierFailure?: string) {
     this.earlierFailure = earlierFailure;
@@ -66,7 +76,26 @@ export class Probe implements LinkHandler {
     if (this.#awaited === undefined) this.idleMs += elapsedMs;
     else this.silentMs += elapsedMs;
     if (this.#link.bufferedBytes > REPLY_BYTES_MAX) this.onClose("malformed");
-    if (this.idleMs >= PROBE_MS) this.ask();
+    if (this.idleMs >= (this.#checks.size > 0 ? CHECKING_PROBE_MS : PROBE_MS)) this.ask();
+  }
+
+  /** Asks soon whether the node works on a command of the connection. There is no answer if this node cannot tell. */
+  check({ nodeId, connection }: ConnectionState, check: ConnectionCheck): void {
+    const canAnswer = this.failure === undefined && this.view?.nodeId === nodeId && this.view.busyNodes !== undefined;
+    if (canAnswer && connection !== undefined) this.#checks.set(connection, check);
+  }
+
+  /** Returns the argument that names the connections, if there are any. */
+  #takeChecks(): string[] {
+    const names: string[] = [];
+    this.#askedChecks = [];
+    for (const [name, check] of this.#checks) {
+      if (names.length === VIEW_CONNECTIONS_MAX) break;
+      this.#checks.delete(name);
+      names.push(name);
+      this.#askedChecks.push(check);
+    }
+    return names.length === 0 ? [] : [names.join(",")];
   }
 
   /** Asks for a view now, unless a question is in flight. With `login`, it authenticates first. */
@@ -78,7 +107,7 @@ export class Probe implements LinkHandler {
       this.login = login;
       this.#link.add(login);
     }
-    this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`]));
+    this.#link.add(encodeCommand(["SHERD.VIEW", `${this.#owner.knownVersion}`, ...this.#takeChecks()]));
     this.#link.flush();
   }
 
@@ -102,6 +131,7 @@ export class Probe implements LinkHandler {
     this.#awaited = undefined;
     this.silentMs = 0;
     this.view = view;
+    for (const [at, answer] of (view.connections ?? []).entries()) this.#askedChecks[at]?.onAnswer(answer);
     this.#owner.onView(this, view);
   }
 

@@ -1,11 +1,13 @@
-import type { Slot } from "../../base/index.ts";
+import { encodeCommand } from "@sherd/client/protocol";
+import { assert, SESSION_IDLE_MS, type Slot } from "../../base/index.ts";
 import type { Topology } from "../../execution/commands/index.ts";
+import { sessionIdOfBase } from "../../execution/state-machine/index.ts";
 
 /** An idle session is closed after this time, together with the reply that it still stores. */
 const IDLE_MS_MAX = 60_000;
-/** A shard that gets new slots trusts only sessions of the last 15 minutes for them, so older ones are replaced. */
-const AGE_MS_MAX = 10 * 60_000;
-/** A session that cannot be closed expires after 30 minutes, so more than these need not be remembered. */
+/** A shard that gets new slots trusts only sessions younger than half of SESSION_IDLE_MS for them, so older ones are replaced. */
+const AGE_MS_MAX = SESSION_IDLE_MS / 3;
+/** A session that cannot be closed expires by itself, so more than these need not be remembered. */
 const RETIRED_MAX = 10_000;
 
 export interface Session {
@@ -20,7 +22,12 @@ export interface Session {
   /** The last sequence number that was used. */
   sequence: number;
   returnedMs: number;
+  /** Who may use the session: its pool while it is idle, and nobody once it is retired. */
+  owner: object | undefined;
 }
+
+const closeCommand = (slot: number, id: string | number, base: number): Uint8Array =>
+  encodeCommand(["SHERD.CLOSESLOT", `${slot}`, `${id}`, `${base}`]);
 
 /**
  * The idle sessions of one site, by shard. A session belongs to no user, and no client ever sees its numbers, so all
@@ -32,7 +39,7 @@ export class SessionPool {
   #slots: Topology["slots"] = [];
   /** Each list has the most recently returned session last. */
   readonly #idle: Map<number, Session[]> = new Map();
-  #retired: Session[] = [];
+  readonly #retired: Session[] = [];
 
   get hasRetired(): boolean {
     return this.#retired.length > 0;
@@ -58,12 +65,19 @@ export class SessionPool {
     return this.#slots.length > 1;
   }
 
-  borrow(slot: Slot): Session | undefined {
-    return this.#idle.get(this.shardOf(slot))?.pop();
+  borrow(slot: Slot, owner: object): Session | undefined {
+    const session = this.#idle.get(this.shardOf(slot))?.pop();
+    if (session !== undefined) this.handOver(session, this, owner);
+    return session;
+  }
+
+  handOver(session: Session, from: object, to: object | undefined): void {
+    assert(session.pool === this && session.owner === from, "only its owner hands a session over");
+    session.owner = to;
   }
 
   /** Records a session that the caller has opened. It counts as borrowed. */
-  add(id: string, base: number, slot: Slot, nowMs: number): Session {
+  add(id: string, base: number, slot: Slot, owner: object, nowMs: number): Session {
     this.size += 1;
     return {
       pool: this,
@@ -74,20 +88,23 @@ export class SessionPool {
       openedMs: nowMs,
       sequence: base,
       returnedMs: nowMs,
+      owner,
     };
   }
 
   /** The caller must be sure that no attempt with the session's last number can still take effect. */
-  giveBack(session: Session, nowMs: number): void {
-    if (nowMs - session.openedMs > AGE_MS_MAX) return this.retire(session);
+  giveBack(session: Session, owner: object, nowMs: number): void {
+    if (nowMs - session.openedMs > AGE_MS_MAX) return this.retire(session, owner);
+    this.handOver(session, owner, this);
     session.returnedMs = nowMs;
     const idle = this.#idle.get(session.shard);
     if (idle === undefined) this.#idle.set(session.shard, [session]);
     else idle.push(session);
   }
 
-  /** Gives up a borrowed session. Closing it stops the attempts that are still on their way. */
-  retire(session: Session): void {
+  /** Gives up a session, which is closed later. */
+  retire(session: Session, owner: object): void {
+    this.handOver(session, owner, undefined);
     this.size -= 1;
     if (this.#retired.length < RETIRED_MAX) this.#retired.push(session);
   }
@@ -96,17 +113,28 @@ export class SessionPool {
   expire(nowMs: number): void {
     for (const [shard, idle] of this.#idle) {
       const firstKept = idle.findIndex(({ returnedMs }) => nowMs - returnedMs < IDLE_MS_MAX);
-      for (const session of idle.splice(0, firstKept < 0 ? idle.length : firstKept)) this.retire(session);
+      for (const session of idle.splice(0, firstKept < 0 ? idle.length : firstKept)) this.retire(session, this);
       if (idle.length === 0) this.#idle.delete(shard);
     }
   }
 
-  /** Returns the arguments of SHERD.CLOSESLOT for each retired session, and forgets them. */
-  takeRetired(): string[][] {
-    const retired = this.#retired;
-    this.#retired = [];
-    // The session's own slot may have moved, but the session stays in the shard that opened it.
-    const slotOf = ({ shard, slot }: Session): number => this.#slots.find((range) => range[2] === shard)?.[0] ?? slot;
-    return retired.map((session) => [`${slotOf(session)}`, session.id, `${session.base}`]);
+  /** Returns the commands that close the retired sessions, and forgets them. */
+  takeRetired(): Uint8Array[] {
+    return this.#retired.splice(0).map((session) => this.#commandToClose(session));
+  }
+
+  /** Returns the commands that close the session in its own shard, and any copy that has moved with `slot`. */
+  commandsToCloseCopies(session: Session, slot: Slot): Uint8Array[] {
+    const { id, base } = session;
+    return [
+      this.#commandToClose(session),
+      closeCommand(slot, id, base),
+      closeCommand(slot, sessionIdOfBase(base), base),
+    ];
+  }
+
+  /** The session's own slot may have moved, but the session stays in the shard that opened it. */
+  #commandToClose({ shard, slot, id, base }: Session): Uint8Array {
+    return closeCommand(this.#slots.find((range) => range[2] === shard)?.[0] ?? slot, id, base);
   }
 }

@@ -1,27 +1,29 @@
-import { encodeCommand } from "@sherd/client/protocol";
-import { REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Network } from "../../env/index.ts";
-import { type Address, Link, type LinkHandler } from "../wire/index.ts";
+import { type Address, type Frame, Link, type LinkHandler } from "../wire/index.ts";
 
 /**
- * Closes sessions over a connection of its own, because a shard without a leader would hold up a probe or a client. It
- * makes one attempt: a session that stays open expires by itself.
+ * Sends commands of the proxy itself, once. They get a connection of their own, because a shard without a leader would
+ * hold up a probe or a client.
  */
-export class SessionCloser implements LinkHandler {
+export class SideRequest implements LinkHandler {
   readonly #link: Link;
-  #repliesLeft: number;
-  #elapsedMs = 0;
+  readonly #count: number;
+  readonly #onEnd: ((replies: readonly Frame[]) => void) | undefined;
+  readonly #replies: Frame[] = [];
+  #leftMs: number;
 
+  /** `onEnd` gets fewer replies than there are commands if the connection is lost, or the time has run out. */
   constructor(
     network: Pick<Network, "dial">,
     node: Address,
-    login: Uint8Array | undefined,
-    sessions: readonly string[][],
+    commands: readonly Uint8Array[],
+    timeoutMs: number,
+    onEnd?: (replies: readonly Frame[]) => void,
   ) {
-    const commands = sessions.map((args) => encodeCommand(["SHERD.CLOSESLOT", ...args]));
     this.#link = new Link(network, node, this);
-    this.#repliesLeft = commands.length + (login === undefined ? 0 : 1);
-    if (login !== undefined) this.#link.add(login);
+    this.#count = commands.length;
+    this.#leftMs = timeoutMs;
+    this.#onEnd = onEnd;
     for (const command of commands) this.#link.add(command);
   }
 
@@ -30,16 +32,22 @@ export class SessionCloser implements LinkHandler {
   }
 
   tick(elapsedMs: number): void {
-    this.#elapsedMs += elapsedMs;
-    if (this.#elapsedMs > REQUEST_MS_MAX) this.onClose();
+    this.#leftMs -= elapsedMs;
+    if (this.#leftMs < 0 && !this.isDone) this.onClose();
   }
 
-  onFrame(): void {
-    this.#repliesLeft -= 1;
-    if (this.#repliesLeft === 0) this.onClose();
+  /** Ends the request without calling `onEnd`. */
+  close(): void {
+    this.#link.close();
+  }
+
+  onFrame(frame: Frame): void {
+    this.#replies.push(frame);
+    if (this.#replies.length === this.#count) this.onClose();
   }
 
   onClose(): void {
-    this.#link.close();
+    this.close();
+    this.#onEnd?.(this.#replies);
   }
 }

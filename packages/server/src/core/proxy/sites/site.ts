@@ -1,13 +1,13 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import { RateLimitedLog } from "../../base/index.ts";
+import { RateLimitedLog, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { Network } from "../../env/index.ts";
 import type { NodeView } from "../../execution/commands/index.ts";
 import type { ProxyEnv, ProxySite } from "../options.ts";
 import { type Address, addressText } from "../wire/index.ts";
 import { type ChoiceOwner, NodeChoice, PATIENCE_MS } from "./node-choice.ts";
 import { Probe, type ProbeOwner } from "./probe.ts";
-import { SessionCloser } from "./session-closer.ts";
 import { SessionPool } from "./session-pool.ts";
+import { SideRequest } from "./side-request.ts";
 
 /** Retired sessions are collected for this long, so that one connection closes many. */
 const CLOSE_INTERVAL_MS = 1_000;
@@ -42,7 +42,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
   readonly #listener: SiteListener;
   #ownLogin: Uint8Array | undefined;
   #clientLogin: Uint8Array | undefined;
-  #closer: SessionCloser | undefined;
+  #closer: SideRequest | undefined;
   #sinceCloseMs = 0;
   #ageMs = 0;
 
@@ -101,7 +101,9 @@ export class Site implements ProbeOwner, ChoiceOwner {
     const { current, isServing } = this.choice;
     this.sessions.expire(nowMs);
     if (current === undefined || !isServing || !this.sessions.hasRetired || this.#closer?.isDone === false) return;
-    this.#closer = new SessionCloser(this.network, current.address, this.sessionLogin, this.sessions.takeRetired());
+    // One attempt is enough, because a session that stays open expires by itself.
+    const commands = [...(this.sessionLogin ? [this.sessionLogin] : []), ...this.sessions.takeRetired()];
+    this.#closer = new SideRequest(this.network, current.address, commands, REQUEST_MS_MAX);
   }
 
   /** A client has authenticated with this AUTH command, so the proxy can use it too. */
@@ -113,7 +115,7 @@ export class Site implements ProbeOwner, ChoiceOwner {
   close(): void {
     this.choice.current?.close();
     this.choice.endSearch();
-    this.#closer?.onClose();
+    this.#closer?.close();
   }
 
   // --- For the probes and the choice of a node

@@ -1,10 +1,14 @@
 import { RateLimitedLog } from "../../base/index.ts";
 import type { ProxyCounts, ProxyEnv, ProxyOptions } from "../options.ts";
-import type { Address } from "../wire/index.ts";
+import { type Address, addressText } from "../wire/index.ts";
 import { PATIENCE_MS } from "./node-choice.ts";
+import type { Probe } from "./probe.ts";
 import { Site, type SiteListener } from "./site.ts";
 
-/** The node to which clients connect. It is a new object after each change. */
+/** A detour ends when the proxy's node has been healthy for this long. A leader without a quorum steps down sooner. */
+const DETOUR_MS = 2_000;
+
+/** A node to which clients connect. It is a new object after each change. */
 export interface Target {
   readonly site: Site;
   readonly address: Address;
@@ -19,6 +23,15 @@ export interface Target {
  */
 export type Change = "graceful" | "abrupt" | "dataLost";
 
+/** Returns the target for the probe's node, which is one of `known` if possible. */
+const targetOf = (
+  site: Site,
+  { address, name, view }: Probe,
+  known: readonly (Target | undefined)[],
+): Target | undefined =>
+  known.find((each) => each?.site === site && each.nodeId === view?.nodeId && addressText(each.address) === name) ??
+  (view && { site, address, nodeId: view.nodeId });
+
 const isWritable = (site: Site): boolean => site.isReachable && site.view?.isReadOnly === false;
 
 /** The site has handed over to another, or is waiting to take over. An operator's `read-only` alone does not say so. */
@@ -31,6 +44,8 @@ export class Sites implements SiteListener {
   active: Site | undefined;
   /** Undefined while no node answers, and during a switch of sites. */
   target: Target | undefined;
+  /** The node through which a hedged request has just won. New connections go there, unless their client is pinned. */
+  detour: Target | undefined;
   /** Since when no node has served. It is infinite while one does. */
   downSinceMs: number;
   readonly #env: ProxyEnv;
@@ -43,6 +58,11 @@ export class Sites implements SiteListener {
   #hasSwitched = false;
   /** For how long the other site has been promoted while this one is read-only but not demoted. */
   #switchingMs = 0;
+  /** The node that has last been chosen for a hedged request. */
+  #spare: Target | undefined;
+  #detourLeftMs = 0;
+  /** The clients of a former detour have not been told yet. */
+  #hasDetourEnded = false;
 
   constructor(env: ProxyEnv, { site, standby }: ProxyOptions, counts: ProxyCounts, onChange: (change: Change) => void) {
     this.#env = env;
@@ -59,6 +79,53 @@ export class Sites implements SiteListener {
   /** READONLY may mean that a switch of sites has begun, so writes are held. */
   get hasStandby(): boolean {
     return this.all.length > 1;
+  }
+
+  /** The node for a request that may use any. */
+  get route(): Target | undefined {
+    return this.detour ?? this.target;
+  }
+
+  /** Returns another node of the same site that answers, like `NodeChoice.spare`. */
+  alternativeTo(slow: Target, mayLackLeader: boolean): Target | undefined {
+    const { target, detour } = this;
+    if (target?.site !== slow.site) return undefined;
+    const { choice } = target.site;
+    if (slow !== target && choice.isHealthy) return target;
+    const probe = choice.spare(mayLackLeader);
+    if (probe === undefined || probe.view?.nodeId === slow.nodeId) return undefined;
+    this.#spare = targetOf(target.site, probe, [detour, this.#spare]);
+    return this.#spare;
+  }
+
+  onHedgeWon(winner: Target): void {
+    const { target, detour } = this;
+    if (winner !== target && winner !== this.#spare) return;
+    this.detour = winner === target ? undefined : winner;
+    this.#detourLeftMs = DETOUR_MS;
+    this.#hasDetourEnded ||= detour !== undefined && detour !== this.detour;
+    if (detour !== undefined || this.detour === undefined) return;
+    const fields = { address: addressText(winner.address), slow: target && addressText(target.address) };
+    this.#log.log(
+      this.#env.monotonicMs(),
+      "warn",
+      "detour",
+      "a request had no reply, and another node has answered it",
+      fields,
+    );
+  }
+
+  #tickDetour(elapsedMs: number): void {
+    const { detour } = this;
+    if (detour !== undefined) {
+      const { choice } = detour.site;
+      if (choice.isHealthy) this.#detourLeftMs -= elapsedMs;
+      if (this.#detourLeftMs <= 0 || choice.keepSpare(addressText(detour.address)) === undefined)
+        this.detour = undefined;
+    }
+    if (!this.#hasDetourEnded && this.detour === detour) return;
+    this.#hasDetourEnded = false;
+    this.#onChange("graceful");
   }
 
   /** Why the proxy cannot serve, or undefined if it can. */
@@ -79,6 +146,7 @@ export class Sites implements SiteListener {
     for (const site of this.all) site.tick(elapsedMs, pauseMsMax);
     this.#switchingMs = this.#isSwitching ? this.#switchingMs + elapsedMs : 0;
     this.onView();
+    this.#tickDetour(elapsedMs);
     const nowMs = this.#env.monotonicMs();
     const isServing = this.target !== undefined && this.active?.choice.isServing === true;
     this.downSinceMs = isServing ? Number.POSITIVE_INFINITY : Math.min(this.downSinceMs, nowMs);
@@ -105,8 +173,7 @@ export class Sites implements SiteListener {
     if (site !== this.active) this.#hasOtherBeenPassive = false;
     else {
       if (this.hasStandby) this.active = undefined;
-      this.target = undefined;
-      this.#onChange("dataLost");
+      this.#setTarget(undefined, "dataLost");
     }
   }
 
@@ -128,7 +195,14 @@ export class Sites implements SiteListener {
   #retarget(change: Change): void {
     const { active: site } = this;
     const probe = this.#mayServe ? site?.choice.current : undefined;
-    this.target = site && probe?.view && { site, address: probe.address, nodeId: probe.view.nodeId };
+    // If the proxy moves to the node of its detour, the connections that are there stay.
+    this.#setTarget(site && probe && targetOf(site, probe, [this.detour]), change);
+  }
+
+  #setTarget(target: Target | undefined, change: Change): void {
+    this.target = target;
+    this.detour = undefined;
+    this.#spare = undefined;
     this.#onChange(change);
   }
 

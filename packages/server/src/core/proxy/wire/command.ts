@@ -102,11 +102,34 @@ export class Command {
 
   /** All keys that the command uses, or undefined if it may use others than it names. */
   get keys(): readonly Uint8Array[] | undefined {
+    return this.hasUndeclaredKeys ? undefined : this.declaredKeys;
+  }
+
+  get hasUndeclaredKeys(): boolean {
+    return this.spec?.hasUndeclaredKeys === true || this.spec?.derivedKeysIn !== undefined;
+  }
+
+  /** The keys that the command names, or undefined if it is too malformed to tell. */
+  get declaredKeys(): readonly Uint8Array[] | undefined {
     const { spec, args } = this;
-    if (spec === undefined || spec.hasUndeclaredKeys === true || spec.derivedKeysIn !== undefined) return undefined;
+    if (spec === undefined || !arityFits(spec, args.length)) return undefined;
     return spec.keysIn === undefined || isValid(spec, args) ? declaredKeysOf(spec, args) : undefined;
   }
+
+  /** Unlike `mayWrite`, this leaves out administrative and unknown commands. */
+  get changesData(): boolean {
+    return this.kind === "unrepeatable" ? this.spec?.flags.includes("write") === true : this.mayWrite;
+  }
+
+  /** It is sent only to the proxy's node, because it must not be hedged, or because it leaves state that cannot move. */
+  get isPinned(): boolean {
+    const { kind } = this;
+    if (kind === "read" || kind === "setting") return PINNED.has(this.spec?.name);
+    return kind === "unrepeatable" || kind === "publish" || kind === "subscription" || kind === "sync";
+  }
 }
+
+const PINNED: ReadonlySet<string | undefined> = new Set(["watch", "monitor", "client|tracking"]);
 
 const isValid = (spec: CommandSpec, args: readonly Uint8Array[]): boolean =>
   arityFits(spec, args.length) && checkArguments(spec, args, LEVEL_NEWEST) === undefined;

@@ -1,4 +1,4 @@
-import { concatBytes, latin1, utf8, utf8Bytes } from "../../base/index.ts";
+import { concatBytes, INPUT_MEMORY_FULL_TEXT, latin1, utf8, utf8Bytes } from "../../base/index.ts";
 import { type ErrorReply, isRetryableError } from "../../execution/commands/index.ts";
 
 /** One complete RESP value, as a node has encoded it. */
@@ -182,5 +182,13 @@ export function isRetryable(frame: Frame, awaitsPromotion: boolean): boolean {
   if (awaitsPromotion && (kind === "READONLY" || startsWith(frame, "-UNBLOCKED force unblock"))) return true;
   return isRetryableError({ kind });
 }
+
+/** The errors with which a command on keys fails after it has run. The session stores them like any reply. */
+const RESULTS: ReadonlySet<string> = new Set(["ERR", "WRONGTYPE", "BUSYGROUP", "NOGROUP", "BUSYKEY", "INVALIDOBJ"]);
+/** Whether the error is the command's own. A node can give any other without asking the session. */
+export const isOwnError = (error: Frame): boolean =>
+  RESULTS.has(errorKindOf(error) as string) &&
+  !startsWith(error, "-ERR SHERD_") &&
+  !startsWith(error, `-ERR ${INPUT_MEMORY_FULL_TEXT}`);
 
 export const errorFrame = ({ kind, text }: ErrorReply): Frame => utf8Bytes(`-${kind} ${text}\r\n`);

@@ -15,6 +15,7 @@ export {
   type Frame,
   isError,
   isNil,
+  isOwnError,
   isRetryable,
   jsonOf,
   lineOf,

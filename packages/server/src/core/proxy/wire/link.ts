@@ -26,15 +26,18 @@ export class Link implements ConnectionHandler {
   isClosed = false;
   /** The input is passed on as it arrives, instead of in frames. */
   isRaw = false;
-  readonly #handler: LinkHandler;
+  isPaused = false;
+  /** It rises whenever the connection shows that it works. */
+  activity = 0;
+  /** It may be replaced at any time, even between two frames of one read. */
+  handler: LinkHandler;
   readonly #connection: Connection;
   readonly #framer: Framer = new Framer();
   #unsent: Uint8Array[] = [];
   #isFull = false;
-  #isPaused = false;
 
   constructor(network: Pick<Network, "dial">, { host, port }: Address, handler: LinkHandler) {
-    this.#handler = handler;
+    this.handler = handler;
     this.#connection = network.dial(host, port, this);
   }
 
@@ -62,8 +65,8 @@ export class Link implements ConnectionHandler {
   };
 
   setPaused(isPaused: boolean): void {
-    if (isPaused === this.#isPaused || this.isClosed) return;
-    this.#isPaused = isPaused;
+    if (isPaused === this.isPaused || this.isClosed) return;
+    this.isPaused = isPaused;
     if (isPaused) this.#connection.pause();
     else this.#connection.resume();
   }
@@ -82,27 +85,29 @@ export class Link implements ConnectionHandler {
   }
 
   onDrain(): void {
+    this.activity += 1;
     this.#isFull = false;
     this.flush();
   }
 
   onData(bytes: Uint8Array): void {
+    this.activity += 1;
     const chunk = smallCopy(bytes);
-    if (this.isRaw) this.#handler.onFrame(chunk);
+    if (this.isRaw) this.handler.onFrame(chunk);
     else if (!this.#framer.push(chunk, this.#take)) {
       this.close();
-      return this.#handler.onClose("malformed");
+      return this.handler.onClose("malformed");
     }
-    if (!this.isClosed) this.#handler.onFramesEnd?.();
+    if (!this.isClosed) this.handler.onFramesEnd?.();
   }
 
   readonly #take = (frame: Frame): boolean => {
-    this.#handler.onFrame(frame);
+    this.handler.onFrame(frame);
     return !this.isClosed;
   };
 
   onClose(reason: CloseReason): void {
     this.isClosed = true;
-    this.#handler.onClose(reason);
+    this.handler.onClose(reason);
   }
 }

@@ -1,0 +1,41 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { latin1Bytes } from "../../base/index.ts";
+import type { ConnectionState } from "../../execution/commands/index.ts";
+import type { Sites, Target } from "../sites/index.ts";
+import { type Frame, isError, jsonOf } from "../wire/index.ts";
+
+/** What a new connection must know about its client. */
+export interface Identity {
+  readonly token: string;
+  /** The client's SHERD.VIA and AUTH commands. */
+  readonly via: Uint8Array;
+  readonly login: Uint8Array | undefined;
+  readonly state: ConnectionState | undefined;
+  /** The client has sent a write, which a later WAIT must cover. */
+  readonly hasWritten: boolean;
+}
+
+/** The commands of a handshake, which give a new connection its client's state. */
+export class Greeting {
+  readonly commands: Uint8Array[];
+  /** The commands after these may fail, because a node of 0.8.0 does not know them. */
+  readonly #requiredCount: number;
+
+  constructor({ token, via, login, state, hasWritten }: Identity) {
+    const restore = (state?.restore ?? []).map((words) => encodeCommand(words.map(latin1Bytes)));
+    this.commands = [via, ...(login === undefined ? [] : [login]), ...restore];
+    this.#requiredCount = this.commands.length;
+    if (hasWritten) this.commands.push(encodeCommand(["SHERD.VIA", token, "WRITTEN"]));
+  }
+
+  /** Returns the reply to the first SHERD.VIA, unless it is from a node that must not get the client's commands. */
+  stateIn([first]: readonly Frame[], { site }: Target, { hasStandby }: Sites): ConnectionState | undefined {
+    const state = first && jsonOf<ConnectionState>(first);
+    if (state === undefined || state.clusterId !== site.view?.clusterId) return undefined;
+    return state.isDemoted && hasStandby ? undefined : state;
+  }
+
+  errorIn(replies: readonly Frame[]): Frame | undefined {
+    return replies.slice(0, this.#requiredCount).find(isError);
+  }
+}

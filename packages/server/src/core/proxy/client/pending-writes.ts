@@ -1,0 +1,102 @@
+import { coverageProbe } from "../../base/index.ts";
+import { noEffectError } from "../../execution/commands/index.ts";
+import { type Claim, footprintOf } from "../order/index.ts";
+import { errorFrame } from "../wire/index.ts";
+import type { Shared, Task, Waiter } from "./context.ts";
+import type { Input } from "./input.ts";
+import type { Upstream } from "./upstream.ts";
+
+const WAITED_TOO_LONG = errorFrame(
+  noEffectError(
+    "CLUSTERDOWN",
+    "The command had no effect: it has waited too long for an earlier write that may use its keys, and whose shard does not answer",
+  ),
+);
+
+/** Orders one client's unfinished writes with those of other clients. */
+export class PendingWrites {
+  readonly #shared: Shared;
+  readonly #client: Waiter;
+  readonly #input: Input;
+  /** When the client's last input arrived. It had not closed its connection before that. */
+  #inputStamp = 0;
+  #claim: Claim | undefined;
+  /** A failed wait does not reset this, so that a pipeline does not wait the longest time again for each round. */
+  #heldSinceMs: number | undefined;
+
+  constructor(shared: Shared, client: Waiter, input: Input) {
+    this.#shared = shared;
+    this.#client = client;
+    this.#input = input;
+  }
+
+  /** If this is true, the caller must run `awaitTurn` before it sends a new write. */
+  get mayHaveToWait(): boolean {
+    return this.#shared.order.hasClaimsBefore(this.#inputStamp);
+  }
+
+  /** Waits for the earlier claims on the keys of the current job. Returns false after the longest pause. */
+  *awaitTurn({ pause, login }: Upstream): Task<boolean> {
+    const { order, cancellations, env, limits } = this.#shared;
+    const stamp = this.#inputStamp;
+    const footprint = footprintOf(this.#input.taken);
+    if (footprint === undefined) return true;
+    for (let claim = order.conflictOf(footprint, stamp); claim !== undefined || cancellations.isFull; ) {
+      coverageProbe("proxy: write waits for an earlier one");
+      this.#heldSinceMs ??= env.monotonicMs();
+      if (env.monotonicMs() - this.#heldSinceMs >= limits.pauseMsMax) {
+        pause.lastError = WAITED_TOO_LONG;
+        return false;
+      }
+      cancellations.offerLogin(login);
+      claim?.waiters.add(this.#client);
+      try {
+        do yield pause.wakeAtTick();
+        while (this.#client.abandonIfTimedOut());
+      } finally {
+        claim?.waiters.delete(this.#client);
+      }
+      if (claim?.isReleased !== false) claim = order.conflictOf(footprint, stamp);
+    }
+    this.#heldSinceMs = undefined;
+    return true;
+  }
+
+  onInput(): void {
+    this.#inputStamp = this.#shared.order.nextStamp();
+    this.release();
+  }
+
+  /** A write has been sent, or the client has run out of commands. */
+  resetWait(): void {
+    this.#heldSinceMs = undefined;
+  }
+
+  /** The client may close its connection before the proxy can know. Writes that arrive from now on wait. */
+  claimAsOverdue(): void {
+    if (this.#claim === undefined) this.#replaceClaim(this.#shared.order.nextStamp(), false);
+  }
+
+  /** The client has closed its connection, at some time since its last input. */
+  claimAsAbandoned(): void {
+    if (this.#claim?.isAbandoned !== true) this.#replaceClaim(this.#inputStamp, true);
+  }
+
+  /** Computes the claim's keys again. */
+  renew(): void {
+    if (this.#claim !== undefined) this.#replaceClaim(this.#claim.stamp, this.#claim.isAbandoned);
+  }
+
+  release(): void {
+    const claim = this.#claim;
+    this.#claim = undefined;
+    if (claim !== undefined) this.#shared.order.release(claim);
+  }
+
+  #replaceClaim(stamp: number, isAbandoned: boolean): void {
+    const { order } = this.#shared;
+    const previous = this.#claim;
+    this.#claim = order.claim(stamp, isAbandoned, () => this.#input.footprint());
+    if (previous !== undefined) order.release(previous);
+  }
+}

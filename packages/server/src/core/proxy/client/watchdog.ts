@@ -1,0 +1,143 @@
+import { coverageProbe } from "../../base/index.ts";
+import type { ConnectionState } from "../../execution/commands/index.ts";
+import type { Target } from "../sites/index.ts";
+import type { Link } from "../wire/index.ts";
+import type { Shared, Waiter } from "./context.ts";
+import type { Exchange } from "./exchange.ts";
+import { Greeting, type Identity } from "./greeting.ts";
+import { Hedge } from "./hedge.ts";
+import { HEDGE_AFTER_MS } from "./hedge-budget.ts";
+import type { Pause } from "./pause.ts";
+import { Silence, SLOW_MS } from "./silence.ts";
+
+const HANDSHAKE_MS_MAX = 10_000;
+/** A node of 0.8.0 cannot say whether it works on a request. This is longer than its own timeouts, and than WAIT. */
+const UNCONFIRMED_MS_MAX = 75_000;
+/** A larger request is costly to send twice. */
+const SMALL_JOB_BYTES_MAX = 256 * 1024;
+/** A large request is hedged later, by the time that it would take at this rate. */
+const SLOWEST_BYTES_PER_MS = 2_000;
+/** A hedge that is refused is followed by another after this time, which doubles. */
+const REFUSED_DELAY_MS = 40;
+
+/** The connection whose exchange is watched. */
+export interface Watched extends Identity {
+  readonly link: Link | undefined;
+  readonly target: Target | undefined;
+  /** The reply to the SHERD.VIA with which `link` was opened. */
+  readonly greeted: ConnectionState | undefined;
+  readonly pause: Pause;
+  readonly isPinned: boolean;
+  /** The size of the commands that a hedge may have to send. */
+  readonly jobBytes: number;
+  onHedgeWon(hedge: Hedge): void;
+  onDeadline(silentMs: number): void;
+}
+
+/** Gives one exchange its deadline, and hedges it. Only an exchange that is in flight at a tick gets a watchdog. */
+export class Watchdog {
+  hedge: Hedge | undefined;
+  readonly #shared: Shared;
+  readonly #client: Waiter;
+  readonly #upstream: Watched;
+  readonly #exchange: Exchange;
+  readonly #earlierTimeouts: number;
+  #silence: Silence | undefined;
+  #hedges = 0;
+  /** The time until the current hedge may be given up, or the next one may start. */
+  #backOffMs = 0;
+
+  constructor(shared: Shared, client: Waiter, upstream: Watched, exchange: Exchange, earlierTimeouts: number) {
+    this.#shared = shared;
+    this.#client = client;
+    this.#upstream = upstream;
+    this.#exchange = exchange;
+    this.#earlierTimeouts = earlierTimeouts;
+  }
+
+  /** The first attempt has been refused, which says nothing about a hedge that has been sent. */
+  get awaitsHedge(): boolean {
+    const exchange = this.#exchange;
+    return this.hedge?.greeted !== undefined && this.#backOffMs > 0 && !exchange.isResult(exchange.replies);
+  }
+
+  tick(elapsedMs: number): void {
+    const { link, target, greeted } = this.#upstream;
+    const exchange = this.#exchange;
+    const silence = this.#silence;
+    this.#backOffMs -= elapsedMs;
+    if (exchange.isComplete || link === undefined || target === undefined) return this.#client.resume();
+    if (silence?.activity !== link.activity || link.isPaused) {
+      this.#silence = new Silence(link.activity, this.#client.isBlocked, this.#earlierTimeouts);
+      return;
+    }
+    silence.ms += elapsedMs;
+    if (silence.isPastDeadline(exchange.options.isHandshake === true ? HANDSHAKE_MS_MAX : UNCONFIRMED_MS_MAX))
+      return this.#upstream.onDeadline(silence.ms);
+    if (greeted !== undefined && silence.takeCheck()) target.site.choice.current?.check(greeted, silence);
+    if (silence.ms >= SLOW_MS && this.#mayHedge(silence)) this.#hedgeIfDue(silence, target);
+  }
+
+  /** Call this before the first attempt's frame is handled. */
+  onFrame(): void {
+    // A hedge may have read older data than the reply that the client is about to get.
+    if (this.#exchange.options.take !== undefined) this.endHedge();
+  }
+
+  /** Call this when the exchange has ended in any way. */
+  end(): void {
+    const exchange = this.#exchange;
+    const isSlow = (this.#silence?.ms ?? 0) >= SLOW_MS && !this.#client.isBlocked;
+    if (isSlow && exchange.isComplete && exchange.isResult(exchange.replies)) this.#shared.hedges.onSlowReply();
+    this.endHedge();
+  }
+
+  endHedge(): void {
+    if (this.hedge === undefined) return;
+    this.hedge.link.close();
+    this.hedge = undefined;
+    this.#shared.hedges.end(false);
+  }
+
+  #mayHedge({ isNodeWorking }: Silence): boolean {
+    const { sites, hedges } = this.#shared;
+    const { hedging } = this.#exchange.options;
+    if (hedging === undefined || this.#backOffMs > 0 || this.#upstream.isPinned || !hedges.isAvailable) return false;
+    if (hedging === "cheap" && this.#upstream.jobBytes <= SMALL_JOB_BYTES_MAX) return true;
+    return !isNodeWorking || sites.detour !== undefined || sites.active?.choice.isHealthy === false;
+  }
+
+  #hedgeIfDue(silence: Silence, from: Target): void {
+    const { sites, hedges, counts } = this.#shared;
+    // Without a quorum, further attempts would only wait on nodes, where they outlast their client.
+    const mayAwaitLeader = this.#hedges === 0 && !this.#upstream.pause.isActive;
+    // Asking early starts the search for the other node.
+    const target = sites.alternativeTo(from, mayAwaitLeader);
+    const dueMs = HEDGE_AFTER_MS + Math.floor(this.#upstream.jobBytes / SLOWEST_BYTES_PER_MS);
+    if (target === undefined || silence.ms < dueMs || this.#client.abandonIfTimedOut()) return;
+    this.endHedge();
+    hedges.begin();
+    counts.hedges += 1;
+    this.#hedges += 1;
+    this.#backOffMs = dueMs * 2 ** this.#hedges;
+    const greeting = new Greeting(this.#upstream);
+    this.hedge = new Hedge(this.#shared, target, greeting, this.#exchange, (hasWon) => this.#onHedgeEnd(hasWon));
+  }
+
+  #onHedgeEnd(hasWon: boolean): void {
+    if (!hasWon) {
+      this.endHedge();
+      this.#backOffMs = REFUSED_DELAY_MS * 2 ** this.#hedges;
+      return this.#client.resume();
+    }
+    coverageProbe("proxy: hedge won");
+    const { hedges, counts, sites } = this.#shared;
+    const hedge = this.hedge as Hedge;
+    this.hedge = undefined;
+    this.#silence = undefined;
+    hedges.end(true);
+    counts.hedgesWon += 1;
+    sites.onHedgeWon(hedge.target);
+    this.#upstream.onHedgeWon(hedge);
+  }
+}

@@ -1,0 +1,167 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { coverageProbe, type RateLimitedLog, REQUEST_MS_MAX, type Slot } from "../../base/index.ts";
+import type { NodeView } from "../../execution/commands/index.ts";
+import type { ProxyEnv } from "../options.ts";
+import { errorKindOf, type Frame, isError, isRetryable, jsonOf, lineOf } from "../wire/index.ts";
+import type { Session } from "./session-pool.ts";
+import { SideRequest } from "./side-request.ts";
+import type { Sites, Target } from "./sites.ts";
+
+/** With this many writes to cancel, no further write starts. A shard has no more sessions than this. */
+const PENDING_MAX = 50_000;
+const WRITES_PER_REQUEST_MAX = 256;
+/** Each request takes a file descriptor. */
+const REQUESTS_MAX = 8;
+/** The timeout doubles with each request that fails. */
+const TIMEOUT_MS_FIRST = 300;
+const RETRY_MS = 100;
+
+/** A write in doubt that nobody repeats any more. */
+export interface Cancellation {
+  /** Its last sequence number is the write's. */
+  readonly session: Session;
+  readonly slot: Slot;
+  /** The write has run, or never will. */
+  onDone(): void;
+}
+
+/** The cancellations of one shard, which must not wait for a shard without a quorum. */
+interface Queue {
+  /** A write goes on to `close` if the reply to SHERD.CANCELSLOT may be a refusal, as from a node of 0.8.0. */
+  readonly steps: Map<Cancellation, "cancel" | "close">;
+  request: SideRequest | undefined;
+  /** `Sites.route` when the request was sent. */
+  route: Target | undefined;
+  failures: number;
+  dueMs: number;
+}
+
+const isDenial = (reply: Frame): boolean => ["NOAUTH", "NOPERM"].includes(errorKindOf(reply) ?? "");
+const isTransient = (reply: Frame): boolean => isRetryable(reply, false) || errorKindOf(reply) === "INDETERMINATE";
+
+/**
+ * Makes sure that writes in doubt cannot run later. It uses up the write's sequence number, and so waits for an attempt
+ * that the coordinator has prepared, which closing the session would not stop. It tries for as long as the site is used.
+ */
+export class Cancellations {
+  size = 0;
+  readonly #env: ProxyEnv;
+  readonly #log: RateLimitedLog;
+  readonly #sites: Sites;
+  readonly #queues: Map<number, Queue> = new Map();
+  #login: Uint8Array | undefined;
+  /** The number of logins that have been offered since a node has refused `#login`. It is undefined while none has. */
+  #offers: number | undefined;
+
+  constructor(env: ProxyEnv, log: RateLimitedLog, sites: Sites) {
+    this.#env = env;
+    this.#log = log;
+    this.#sites = sites;
+  }
+
+  get isFull(): boolean {
+    return this.size >= PENDING_MAX;
+  }
+
+  /** The cancellation must own its session. `login` is the AUTH command of the write's client. */
+  add(write: Cancellation, login: Uint8Array | undefined): void {
+    const shard = write.session.pool.shardOf(write.slot);
+    const queue = this.#queues.get(shard) ?? {
+      steps: new Map(),
+      request: undefined,
+      route: undefined,
+      failures: 0,
+      dueMs: 0,
+    };
+    this.#queues.set(shard, queue);
+    queue.steps.set(write, "cancel");
+    this.size += 1;
+    this.#login = login;
+  }
+
+  /** The writer's password may have changed, so waiting clients offer theirs. Each has the same chance to be tried. */
+  offerLogin(login: Uint8Array | undefined): void {
+    if (this.#offers === undefined) return;
+    this.#offers += 1;
+    if (this.#env.random32() % this.#offers === 0) this.#login = login;
+  }
+
+  tick(elapsedMs: number): void {
+    if (this.#queues.size === 0) return;
+    const { route } = this.#sites;
+    let requests = 0;
+    for (const [shard, queue] of this.#queues) {
+      queue.request?.tick(elapsedMs);
+      if (queue.route !== route) queue.request?.close();
+      if (queue.request?.isDone === false) requests += 1;
+      else if (queue.steps.size === 0) this.#queues.delete(shard);
+    }
+    if (route === undefined) return;
+    const nowMs = this.#env.monotonicMs();
+    const due = [...this.#queues.values()].filter(({ request, dueMs }) => request?.isDone !== false && dueMs <= nowMs);
+    due.sort((left, right) => left.dueMs - right.dueMs);
+    for (const queue of due.slice(0, REQUESTS_MAX - requests)) this.#send(queue, route);
+  }
+
+  close(): void {
+    for (const { request } of this.#queues.values()) request?.close();
+  }
+
+  #send(queue: Queue, route: Target): void {
+    const { site } = route;
+    const writes = new Map<Cancellation, Uint8Array[]>();
+    for (const [write, step] of queue.steps) {
+      const { session, slot } = write;
+      // A write at a former site cannot overwrite anything here.
+      if (session.pool !== site.sessions) this.#finish(queue, write);
+      else if (step === "close") writes.set(write, session.pool.commandsToCloseCopies(session, slot));
+      else writes.set(write, [encodeCommand(["SHERD.CANCELSLOT", `${slot}`, session.id, `${session.sequence}`])]);
+      if (writes.size === WRITES_PER_REQUEST_MAX) break;
+    }
+    if (writes.size === 0) return;
+    // The proxy's node is the likely cause of the doubt, so the attempts alternate, and begin with another.
+    const avoidsRoute = (queue.failures % 2 === 0) === (route === this.#sites.target);
+    const other = this.#sites.alternativeTo(route, true);
+    const { address } = avoidsRoute ? (other ?? route) : route;
+    const opening = [encodeCommand(["SHERD.VIEW", `${site.knownVersion}`]), ...(this.#login ? [this.#login] : [])];
+    const timeoutMs = Math.min(TIMEOUT_MS_FIRST * 2 ** queue.failures, REQUEST_MS_MAX);
+    queue.route = route;
+    queue.request = new SideRequest(site.network, address, [opening, ...writes.values()].flat(), timeoutMs, (all) => {
+      const view = all[0] && jsonOf<NodeView>(all[0]);
+      const replies = view !== undefined && site.accepts(view) ? all.slice(opening.length) : [];
+      let hasProgress = false;
+      for (const [write, { length }] of writes)
+        if (replies.length >= length && this.#judge(queue, write, replies.splice(0, length))) hasProgress = true;
+        else if (replies.length < length) break;
+      queue.failures = hasProgress ? 0 : queue.failures + 1;
+      queue.dueMs = this.#env.monotonicMs() + (hasProgress ? 0 : RETRY_MS);
+    });
+  }
+
+  /** Returns whether the write has completed a step. */
+  #judge(queue: Queue, write: Cancellation, replies: readonly Frame[]): boolean {
+    const error = replies.find(isError);
+    if (error === undefined) {
+      coverageProbe("proxy: write in doubt cancelled");
+      this.#offers = undefined;
+      this.#finish(queue, write);
+      return true;
+    }
+    if (isTransient(error)) return false;
+    if (isDenial(error)) this.#offers = 0;
+    else if (queue.steps.get(write) === "cancel") {
+      queue.steps.set(write, "close");
+      return true;
+    }
+    const message = "a write in doubt cannot be cancelled yet, so later writes on its keys wait";
+    this.#log.log(this.#env.monotonicMs(), "warn", "cancel", message, { error: lineOf(error) });
+    return false;
+  }
+
+  #finish(queue: Queue, write: Cancellation): void {
+    queue.steps.delete(write);
+    this.size -= 1;
+    write.session.pool.retire(write.session, write);
+    write.onDone();
+  }
+}
