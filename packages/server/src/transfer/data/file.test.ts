@@ -139,6 +139,17 @@ test("likely mistakes in a hand-made file are warnings, because sherd 0.2.0 impo
   );
 });
 
+test("a misspelled field on the line of an index is a warning", async () => {
+  const lines = [
+    '{"format":"sherd-export","version":6}',
+    '{"index":["a","SCHEMA","state","TAG"],"aliases":["old"]}',
+    '{"index":["b","SCHEMA","state","TAG"],"alias":["live"]}',
+    '{"keys":0}',
+  ];
+  writeFileSync(path, lines.join("\n"));
+  expect((await checkExport(path)).warnings).toEqual([`${path}:3: the field "alias" is unknown, and is ignored.`]);
+});
+
 test("a failed export keeps the previous file and leaves no temporary file", async () => {
   await write(path, "old");
   const failing = writeExport(path, async (sink) => {

@@ -39,9 +39,13 @@ export class LineWarnings {
     if (Array.isArray(times) && times.some((ms) => ms !== 0 && isImplausibleTime(ms))) this.#add(EARLY_FIELD, number);
     for (const field of Object.keys(fields)) {
       if (KEY_FIELDS.has(field)) continue;
-      if (field !== "database") this.#add(`the field ${quoted(field)} is unknown, and is ignored.`, number);
+      if (field !== "database") this.noteUnknownField(field, number);
       else if (fields[field] !== database) this.#add(otherDatabase(database), number);
     }
+  }
+
+  noteUnknownField(field: string, number: number): void {
+    this.#add(`the field ${quoted(field)} is unknown, and is ignored.`, number);
   }
 
   noteSuspendedExpiry(number: number): void {

@@ -67,7 +67,7 @@ export type Line =
     }
   | { readonly kind: "left-out"; readonly key: LeftOutKey }
   | { readonly kind: "script" | "function"; readonly text: Uint8Array }
-  | { readonly kind: "index"; readonly index: IndexEntry }
+  | { readonly kind: "index"; readonly index: IndexEntry; readonly unknownFields: readonly string[] }
   | { readonly kind: "user"; readonly text: string }
   | {
       readonly kind: "footer";
@@ -182,13 +182,13 @@ function parseChunk(fields: Fields, decode: Decode): Line {
   };
 }
 
-function parseIndex({ index, aliases = [] }: Fields): Line {
+function parseIndex({ index, aliases = [], ...unknown }: Fields): Line {
   const words: readonly unknown[] = Array.isArray(index) ? index : [];
   const [name, ...rest] = words.map((word) => decodeBytes(word, UNSPLIT_STRING_BYTES_MAX, 'an element of "index"'));
   if (name === undefined) throw new InvalidLine('"index" must be an array with the arguments of FT.CREATE');
   if (!Array.isArray(aliases)) throw new InvalidLine('"aliases" must be an array of names');
   const names = aliases.map((alias: unknown) => decodeBytes(alias, NAME_BYTES_MAX, 'an element of "aliases"'));
-  return { kind: "index", index: { args: [name, ...rest], aliases: names } };
+  return { kind: "index", index: { args: [name, ...rest], aliases: names }, unknownFields: Object.keys(unknown) };
 }
 
 function parseUser({ user }: Fields): Line {

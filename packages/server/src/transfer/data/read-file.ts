@@ -92,6 +92,7 @@ async function readLines(
         last = lines.number;
         parser.accept(line);
         if (line.kind === "key") warnings.check(line, last, parser.database);
+        else if (line.kind === "index") for (const field of line.unknownFields) warnings.noteUnknownField(field, last);
         else if (line.kind === "header" && line.expirySuspended !== undefined) warnings.noteSuspendedExpiry(last);
       } catch (error) {
         if (!(error instanceof InvalidLine)) throw error;
