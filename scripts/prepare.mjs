@@ -21,8 +21,11 @@ function installedIsCurrent() {
 
 export function prepare() {
   const [major, minor] = process.versions.node.split(".").map(Number);
-  if (major < 20 || (major === 20 && minor < 15)) {
-    console.error(`sherd needs Node 20.15 or newer; this is ${process.versions.node}.`);
+  // The bundler needs a newer Node than the built package does.
+  if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
+    console.error(
+      `Building sherd needs Node 22.12 or newer, or Node 20 from 20.19 on. This is ${process.versions.node}.`,
+    );
     process.exit(1);
   }
   if (!installedIsCurrent()) {

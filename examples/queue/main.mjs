@@ -1,6 +1,8 @@
 // Runs jobs through a list with ioredis and its default settings, and halfway kills the node that serves them.
 // Usage, beside `npm start`: node examples/queue/main.mjs [PORT [DATA-DIRECTORY]]
+import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 
@@ -50,6 +52,21 @@ async function withClient(task) {
   redis.disconnect();
 }
 
+/** Without this check, ioredis would keep reconnecting for over a minute. */
+async function requireServer() {
+  const socket = connect(Number(port), "127.0.0.1");
+  try {
+    await once(socket, "connect");
+    socket.destroy();
+  } catch (error) {
+    console.error(`No proxy or node answers on port ${port} (${error.code}). Start them in another terminal:`);
+    console.error("  npm start -- --preset redis --proxy-port 6400");
+    console.error(`If the cluster in ${data} was created without the preset, also pass --resp-port-mode single.`);
+    process.exit(2);
+  }
+}
+
+await requireServer();
 console.log(`${PRODUCERS} producers (LPUSH) and ${WORKERS} workers (BRPOP) on port ${port}`);
 await Promise.all([
   ...Array.from({ length: PRODUCERS }, () => withClient(produce)),
