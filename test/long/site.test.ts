@@ -70,6 +70,7 @@ async function search(page: Page, query: string): Promise<void> {
 test("the first result for a name is its definition", async () => {
   const page = await open(site);
   await checkLayout(page, "site-home");
+  await expectText(page.locator("main"), /0 lost, 0 doubled.+of Valkey.s rate.+Limits/s);
   for (const [query, target] of [
     ["JSON.SET", "use/commands.html#row:json-set"],
     ["ft.search", "use/commands.html#row:ft-search"],
@@ -116,6 +117,7 @@ test.each([
   ["[a](gone.md)", "gone.md, which does not exist"],
   ["[a](../gone.ts)", "gone.ts, which does not exist"],
   ["[a](README.md#gone)", "no such heading"],
+  ["<!-- section: README.md#gone -->", "no such section"],
   ["![a](https://images.invalid/a.png)", "an image from another site"],
 ])("a page with %s fails the build", async (link, message) => {
   const built = await buildWith({ "README.md": "# Manual\n\n## Start\n\n- [A](a.md)\n", "a.md": `# A\n\n${link}\n` });

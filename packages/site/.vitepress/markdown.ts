@@ -4,6 +4,7 @@ import { dirname, resolve } from "node:path";
 import { slug } from "github-slugger";
 import type { MarkdownEnv, MarkdownOptions, MarkdownRenderer } from "vitepress";
 import { addressOf, nameOf, textOf } from "./pages.ts";
+import { withSections } from "./sections.ts";
 
 export type Token = ReturnType<MarkdownRenderer["parse"]>[number];
 
@@ -62,6 +63,10 @@ export const markdown = {
   anchor: { slugify: (title) => slug(title) },
   config(md) {
     md.disable("emoji");
+    md.core.ruler.before("normalize", "sections", (state) => {
+      const { path, realPath: page = path } = state.env as Partial<MarkdownEnv>;
+      if (page !== undefined) state.src = withSections(state.src, page);
+    });
     md.core.ruler.push("manual", (state) => {
       const { path, realPath: page = path } = state.env as Partial<MarkdownEnv>;
       // `anchorsOf` parses without a path, and only needs the headings.
