@@ -47,7 +47,7 @@ export function commandsPage(commands, families) {
     "it is empty for sherd's own commands.",
     "",
     "On the [RESP port](../guide/concepts.md#ports), a command may use any keys. On the cluster port, its keys must be in one",
-    "hash slot, and commands such as `SCAN` and `DBSIZE` cover only [the node's part](../guide/differences.md#commands-on-the-whole-keyspace).",
+    "hash slot, and commands such as `SCAN` and `DBSIZE` cover only [the node's part](command-differences.md#commands-on-the-whole-keyspace).",
     "",
     "With [`respPortMode: single`](clients.md#the-mode-of-the-resp-port), the commands on this node's subscribers and connections cover all nodes.",
     "",
@@ -249,7 +249,7 @@ const CONFIGURATION_INTRODUCTION = [
   "",
   "- The column *commands* says which of the three commands accept a setting. `sherd start` and `sherd machine` pass the",
   "  settings that are the same for every node on to the nodes that they run.",
-  "- The [cluster file](../guide/install.md#the-cluster-file) is not the configuration file.",
+  "- The [cluster file](operations.md#the-cluster-file) is not the configuration file.",
   "- *The previous value* is the one that `sherd start` last used with the same data directory.",
 ];
 

@@ -3,7 +3,7 @@ import { busyDayBlockOf } from "../busy-day/results.ts";
 import { blocksOf } from "../published/tables.ts";
 import { capacityBlocksOf } from "../scale/pages.ts";
 import { ROOT, type Stored, storedIn, write } from "./files.ts";
-import { reportBlocksOf } from "./reports.ts";
+import { proxyShareOf, reportBlocksOf } from "./reports.ts";
 
 const NOT_MEASURED = "The stored results do not have these figures.";
 
@@ -31,7 +31,7 @@ function markdownOf(table: string): string {
 export function pagesOf(stored: Partial<Stored>): Map<string, string> {
   const { published = {}, scale = {}, reports = {}, waits } = stored;
   const blocks = {
-    ...blocksOf(published),
+    ...blocksOf(published, proxyShareOf(reports)),
     ...capacityBlocksOf(scale),
     ...reportBlocksOf(reports),
     "busy-day": busyDayBlockOf(stored["busy-day"] ?? {}),

@@ -38,3 +38,14 @@ function blockOf(report: Report | undefined): string {
 /** The generated blocks of the page, by the names in their markers. */
 export const reportBlocksOf = (reports: Reports): Record<string, string> =>
   Object.fromEntries(REPORT_NAMES.map((name) => [name, blockOf(reports[name])]));
+
+/** The label of the row in the proxy's report from which the README takes its figure. */
+export const PROXY_SHARE_LABEL = "rate, as a share of the direct one";
+
+/** Returns the rate through the proxy divided by the direct rate, if that has been measured. */
+export function proxyShareOf({ proxy }: Reports): number | undefined {
+  if (proxy === undefined) return undefined;
+  const share = Number(proxy.lines.find((line) => line.startsWith(`| ${PROXY_SHARE_LABEL} |`))?.split("|")[2]);
+  if (Number.isNaN(share)) throw new RangeError(`the proxy's report has no number for "${PROXY_SHARE_LABEL}"`);
+  return share;
+}

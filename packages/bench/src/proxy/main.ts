@@ -8,6 +8,7 @@ import { cpuSecondsOf, memoryMib, type ProcessCluster, ProxyProcess } from "@she
 import { median } from "sherd/core/base";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
+import { PROXY_SHARE_LABEL } from "../pages/reports.ts";
 import { APPLICATION_LOADS, type ApplicationLoad, fillSessions } from "../published/application-loads.ts";
 import { factor, figure } from "../published/figures.ts";
 import { untilLevel } from "../published/level.ts";
@@ -91,7 +92,7 @@ await withCluster({ shards: wholeNumber("shards", values.shards, 1), preset: "re
       )}\n\n`,
     );
     const rows = [
-      ["rate, as a share of the direct one", mean("perSecond")],
+      [PROXY_SHARE_LABEL, mean("perSecond")],
       ["nodes' CPU time per operation, as a factor", mean("nodesUs")],
       ["proxy's peak RSS", `${Math.round(memoryMib(proxy.pid, "VmHWM"))} MiB`],
     ];

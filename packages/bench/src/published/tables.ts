@@ -158,7 +158,16 @@ function headlineTable(loads: readonly LoadResult[]): string {
   return shown.length === 0 ? "" : table(["", ...headsOf(systems)], rows);
 }
 
-function headlines(results: Results): string {
+function proxySummary(loads: readonly LoadResult[], proxyShare: number | undefined): string {
+  const direct = meanRatioOf(loads, "oneShard");
+  if (direct === undefined || proxyShare === undefined) return "";
+  return [
+    `**Through the proxy, which we recommend, expect about ${factor(direct * proxyShare)} of Valkey's rate.**`,
+    `In a separate run with one shard, the proxy kept ${factor(proxyShare)} of the direct rate.`,
+  ].join("\n");
+}
+
+function headlines(results: Results, proxyShare: number | undefined): string {
   const parts = [results["applications"], results["failover"]].filter((part) => part !== undefined);
   const distinct = (values: readonly unknown[]): string => [...new Set(values)].join(" and ");
   const applications = loadsIn(results, "applications");
@@ -166,6 +175,7 @@ function headlines(results: Results): string {
   return paragraphs(
     headlineTable(applications),
     applicationsSummary(applications),
+    proxySummary(applications, proxyShare),
     failover === undefined
       ? ""
       : `When a shard's leader is killed, the shard accepts writes again after ${inMs(median(gapsOf(failover)))} (the median of ${failover.kills.length} kills).`,
@@ -174,12 +184,12 @@ function headlines(results: Results): string {
 }
 
 /** The generated blocks of the pages, by the names in their markers. */
-export function blocksOf(results: Results): Record<string, string> {
+export function blocksOf(results: Results, proxyShare: number | undefined): Record<string, string> {
   const partsOf = (...names: readonly string[]): Part[] => names.flatMap((name) => results[name] ?? []);
   return {
     applications: ratesBlock(partsOf("applications")),
     "set-and-get": ratesBlock(partsOf("cluster", "plain")),
     failover: paragraphs(failoverTable(results["failover"]?.failovers ?? []), conditionsOf(partsOf("failover"))),
-    headlines: headlines(results),
+    headlines: headlines(results, proxyShare),
   };
 }

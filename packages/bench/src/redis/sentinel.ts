@@ -10,9 +10,12 @@ import { startServer, stopAll, until } from "./servers.ts";
 
 export const MASTER_NAME = "mymaster";
 
-/** The defaults are 30 s and 3 minutes. They would make each pause last half a minute. */
-const DOWN_AFTER_MS = 1_000;
-const FAILOVER_TIMEOUT_MS = 10_000;
+/**
+ * The defaults, 30 s and 3 minutes, would make each pause last half a minute. With 1 s and 10 s, the sentinels
+ * sometimes promote both replicas, and the writes to one of them are lost.
+ */
+const DOWN_AFTER_MS = 5_000;
+const FAILOVER_TIMEOUT_MS = 60_000;
 const AGREEMENT_MS_MAX = 60_000;
 const POLL_MS = 100;
 

@@ -8,6 +8,7 @@ import { dropFromPageCache } from "../large/files.ts";
 import { firstReplyMs } from "../large/first-reply.ts";
 import { wholeNumber } from "../options.ts";
 import { Output } from "../pages/output.ts";
+import { figure } from "../published/figures.ts";
 import { withCluster } from "../with-cluster.ts";
 import {
   CHECKPOINTS_PER_THREAD,
@@ -45,8 +46,8 @@ const INDEX = "checkpoints";
 const COUNT_ALL = ["FT.SEARCH", INDEX, "*", "LIMIT", "0", "0"];
 
 const report = (what: string, text: string): void => output.print(`| ${what} | ${text} |`);
-const rateOf = ({ perSecond, p99Ms }: LoadResult): string => `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms`;
-const secondsOf = (ms: number): string => `${(ms / 1_000).toFixed(2)} s`;
+const rateOf = ({ perSecond, p99Ms }: LoadResult): string => `${figure(perSecond)}/s, p99 ${figure(p99Ms)} ms`;
+const secondsOf = (ms: number): string => `${figure(ms / 1_000)} s`;
 
 async function connect({
   firstNode: { host, respPort: port },
@@ -89,7 +90,7 @@ async function searchHotKeys(of: Connections): Promise<void> {
   const hot = ["FT.SEARCH", INDEX, "@checkpoint_ts:[-inf (1800000001000]", "LIMIT", "0", "1000"];
   const searching = closedLoop(1, afterSeconds(seconds / 2), () => expectTotal(of(CONNECTIONS - 1), hot, 1_000));
   const [writes, searches] = await Promise.all([writeHot(), searching]);
-  report("the same beside searches that return all 1,000", rateOf(writes));
+  report("those writers, while searches return all their keys", rateOf(writes));
   report("those searches", rateOf(searches));
 }
 
@@ -99,24 +100,24 @@ async function timed(label: string, work: () => Promise<unknown>): Promise<void>
   report(label, secondsOf(performance.now() - sinceMs));
 }
 
-const reportMemory = (cluster: ProcessCluster): void =>
-  report("peak memory up to here", `${Math.ceil(memoryMib(cluster.pids[0] as number, "VmHWM"))} MiB`);
+const reportMemory = (cluster: ProcessCluster, label: string): void =>
+  report(`peak memory, ${label}`, `${Math.ceil(memoryMib(cluster.pids[0] as number, "VmHWM"))} MiB`);
 
 async function measureIndexed(cluster: ProcessCluster): Promise<void> {
   const of = await connect(cluster);
   await must(of(0), createIndex(INDEX));
   await write(of, "indexed");
-  await lookUp(of, "a tag with ten checkpoints, among 1,000 threads", lookupOf, 1_000);
-  await lookUp(of, "the same among all threads", lookupOf, threads);
+  await lookUp(of, "searches for one of 1,000 threads", lookupOf, 1_000);
+  await lookUp(of, "searches for any thread", lookupOf, threads);
   const keysOf: typeof lookupOf = (index, thread) => [...lookupOf(index, thread), "NOCONTENT"];
-  await lookUp(of, "the same with NOCONTENT", keysOf, threads);
-  await lookUp(of, "the documents of a thread, with a second tag and SORTBY", historyOf, threads);
+  await lookUp(of, "searches for any thread, with NOCONTENT", keysOf, threads);
+  await lookUp(of, "searches for any thread, with a second tag and SORTBY", historyOf, threads);
   await timed("counting all checkpoints", () => expectTotal(of(0), COUNT_ALL, count));
   await timed("a range that matches a tenth", () => expectTotal(of(0), ["FT.SEARCH", INDEX, "@step:[3 3]"], threads));
   await searchHotKeys(of);
   let next = count;
   await closedLoop(WRITES_IN_FLIGHT, afterSeconds(2), (client) => must(of(client), writeOf(next++)));
-  reportMemory(cluster);
+  reportMemory(cluster, "with writes and searches");
   await cluster.killAll();
   dropFromPageCache(cluster.directory);
   const sinceMs = performance.now();
@@ -134,7 +135,7 @@ async function measurePlain(cluster: ProcessCluster): Promise<void> {
     await firstReplyMs(cluster.firstNode.respPort, COUNT_ALL, Number.POSITIVE_INFINITY);
   });
   await expectTotal(of(0), COUNT_ALL, count);
-  reportMemory(cluster);
+  reportMemory(cluster, "with that indexing");
 }
 
 report(`${count.toLocaleString("en")} checkpoints, with a budget of ${args[1]} MiB`, "result");

@@ -126,7 +126,7 @@ function stepValues(state: Values, command: Command, answered: boolean): Values 
 /** Applies all commands of a transaction atomically if no watched key has changed, and none otherwise. */
 function stepExec(state: Values, { commands, watched, result }: ExecOperation, answered: boolean): Values | undefined {
   if (answered && result === 0) return state;
-  // A missing key counts as unchanged if it was also missing at WATCH (docs/guide/differences.md), whatever was read in
+  // A missing key counts as unchanged if it was also missing at WATCH (docs/use/command-differences.md), whatever was read in
   // between.
   const unchanged = watched.every(({ key, value }) => !state.has(key) || state.get(key) === value);
   if (!unchanged) return answered ? undefined : state;

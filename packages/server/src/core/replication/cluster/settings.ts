@@ -133,7 +133,7 @@ export const CLUSTER_SETTINGS: { readonly [One in Field]: SettingDeclaration<Clu
     default: false,
     rule: "pagesScans",
     help: "`SCAN` in a script or transaction returns pages in a database of any size.",
-    page: "../guide/differences.md#keys-randomkey-and-dbsize",
+    page: "../use/command-differences.md#keys-randomkey-and-dbsize",
   },
   tableCompression: {
     name: "table-compression",
