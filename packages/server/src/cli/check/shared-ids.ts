@@ -2,7 +2,7 @@ import { ByteReader, LEVEL_1, rulesAt, type Slot } from "../../core/base/index.t
 import { hasLegacyId, idOf, pagesBelow, topPagesOf } from "../../core/storage/btree/index.ts";
 import { RowKind, type StoredDatabase, type StoredPart, type StoredRows } from "../../core/storage/store/index.ts";
 import { describeBytes } from "../../remote/types.ts";
-import { pageName } from "../../transfer/data/page-name.ts";
+import { pageName } from "../../transfer/data/cluster-snapshot/page-name.ts";
 import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 import { type ValueProblem } from "./stored-values.ts";
 

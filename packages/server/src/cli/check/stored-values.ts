@@ -17,9 +17,9 @@ import {
   type StoredPart,
   type StoredRows,
 } from "../../core/storage/store/index.ts";
+import { pageName } from "../../transfer/data/cluster-snapshot/page-name.ts";
 import type { LeafCheck, ValueCheck } from "../../transfer/data/index.ts";
 import { readStringRange, transferTypeOf } from "../../transfer/data/index.ts";
-import { pageName } from "../../transfer/data/page-name.ts";
 import { ownershipOf, type StoredOwnership } from "./stored-ownership.ts";
 
 /** The number of B+tree pages that are read in one batch. */

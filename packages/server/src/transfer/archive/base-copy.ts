@@ -8,7 +8,7 @@ import {
 } from "../../core/archive/index.ts";
 import type { GroupId } from "../../core/base/index.ts";
 import type { ClusterMap } from "../../core/replication/cluster/index.ts";
-import { DEFLATES_IN_FLIGHT_MAX } from "../data/deflate.ts";
+import { DEFLATES_IN_FLIGHT_MAX } from "../data/files/deflate.ts";
 import { encodeFrame, SIGNATURE } from "./frames.ts";
 import type { Tasks } from "./tasks.ts";
 import { newBaseId, type Timeline } from "./timeline.ts";

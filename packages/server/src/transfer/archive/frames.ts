@@ -3,7 +3,7 @@
 import { promisify } from "node:util";
 import { constants, crc32, inflateRaw } from "node:zlib";
 import { SherdError } from "../../core/base/index.ts";
-import { deflateBlock } from "../data/deflate.ts";
+import { deflateBlock } from "../data/files/deflate.ts";
 
 const FORMAT = 1;
 const MAGIC = "SHERDARC";

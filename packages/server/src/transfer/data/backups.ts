@@ -5,12 +5,12 @@ import { SherdError } from "../../core/base/index.ts";
 import { ensureDirectory } from "../../daemon/durable-file.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { isObjectUrl } from "../objects/index.ts";
-import { COMPRESSIONS, type Compression } from "./compression.ts";
-import { keepingOnFailure, namingFile } from "./file-errors.ts";
+import { NewerVersion } from "./export-file/line.ts";
+import { checkExport, clusterOfExport, type ExportSummary } from "./export-file/read-file.ts";
+import { INCOMPLETE } from "./export-file/write-file.ts";
+import { COMPRESSIONS, type Compression } from "./files/compression.ts";
+import { keepingOnFailure, namingFile } from "./files/file-errors.ts";
 import { exists, filesAt } from "./files/index.ts";
-import { NewerVersion } from "./line.ts";
-import { checkExport, clusterOfExport, type ExportSummary } from "./read-file.ts";
-import { INCOMPLETE } from "./write-file.ts";
 
 /*
  * A directory or S3 prefix of backups. Each is an export named by its time, with a checksum file in the format of

@@ -1,16 +1,16 @@
 import { SherdError } from "../../core/base/index.ts";
-import { ClusterSnapshot } from "./cluster-snapshot.ts";
+import { ClusterSnapshot } from "./cluster-snapshot/cluster-snapshot.ts";
 import type { Coverage } from "./coverage.ts";
-import { databasesOf, totalKeys } from "./databases.ts";
-import { describeSuspension, type Extras } from "./extras.ts";
-import { describeFunctions, readFunctions } from "./functions.ts";
-import { readIndexes, type UnreadIndexes } from "./read-indexes.ts";
-import { readStore } from "./read-store.ts";
+import { describeSuspension, type Extras } from "./extras/extras.ts";
+import { describeFunctions, readFunctions } from "./extras/functions.ts";
+import { readScripts } from "./extras/scripts.ts";
+import { readUsers } from "./extras/users.ts";
+import { readIndexes, type UnreadIndexes } from "./indexes/read-indexes.ts";
+import { readStore } from "./reading/read-store.ts";
 import type { Sink } from "./record.ts";
 import { describeScripts, describeUsers } from "./report.ts";
-import { readScripts } from "./scripts.ts";
-import type { Store } from "./store.ts";
-import { readUsers } from "./users.ts";
+import { databasesOf, totalKeys } from "./store/databases.ts";
+import type { Store } from "./store/store.ts";
 
 export interface UnreadExtras {
   readonly indexes?: UnreadIndexes | undefined;

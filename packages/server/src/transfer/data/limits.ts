@@ -100,7 +100,7 @@ export const STEP_WORDS_MAX = 8_000;
 export const SCRIPT_COMMAND_WORDS_MAX = 7_900;
 /** A larger command is sent by itself instead of through a script, which would hold several copies of it. */
 export const SCRIPT_COMMAND_BYTES_MAX: number = 8 * MIB + 1 * KIB;
-/** The TTL of a staging key (see `staging.ts`). Each step renews it, so only the keys of a killed import expire. */
+/** The TTL of a staging key (see `writing/staging.ts`). Each step renews it, so only the keys of a killed import expire. */
 export const STAGING_TTL_MS = 600_000;
 /** Attempts to store a value whose staging key disappears, for example by eviction. */
 export const STAGING_ATTEMPTS_MAX = 3;

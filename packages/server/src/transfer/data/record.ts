@@ -1,5 +1,5 @@
 import { NAMED_KEYS_MAX } from "./limits.ts";
-import type { Value } from "./value.ts";
+import type { Value } from "./values/value.ts";
 
 /** A key with its value and expiry time. */
 export interface DataRecord {

@@ -1,9 +1,9 @@
 import { LOADED_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "../../core/execution/scripting/index.ts";
 import { describeBytes } from "../../remote/types.ts";
 import { countOf, formatNumber } from "../../terminal/output.ts";
+import type { StoredScripts } from "./extras/scripts.ts";
 import type { KeyTally, LeftOut } from "./record.ts";
-import type { StoredScripts } from "./scripts.ts";
-import type { Written } from "./write.ts";
+import type { Written } from "./writing/write.ts";
 
 export const countOfKeys = (keys: number): string => countOf(keys, "key");
 

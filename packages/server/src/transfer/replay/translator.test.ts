@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { latin1Bytes } from "../../core/base/index.ts";
 import { encodeValue, type RdbTarget } from "../../core/rdb/index.ts";
 import { withTrailer } from "../../core/rdb/testing/payloads.ts";
-import { bytesOf, textOf } from "../data/replies.ts";
+import { bytesOf, textOf } from "../data/store/replies.ts";
 import { CommandParser, InvalidCommand } from "../rdb/index.ts";
 import { releasedTime, TtlHolder } from "./held-ttls.ts";
 import type { Scope } from "./scope.ts";

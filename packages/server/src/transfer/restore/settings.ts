@@ -8,7 +8,7 @@ import {
 } from "../../core/replication/cluster/index.ts";
 import { sentence } from "../../remote/types.ts";
 import type { Store } from "../data/index.ts";
-import { fieldsOf, textOf } from "../data/replies.ts";
+import { fieldsOf, textOf } from "../data/store/replies.ts";
 
 export type Setting = readonly [name: string, value: string];
 

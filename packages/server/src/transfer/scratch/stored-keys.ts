@@ -1,8 +1,8 @@
 import type { ReplayedGroup } from "../../core/archive/index.ts";
 import { hasDatabase, isInRange, type Slot, type SlotRange } from "../../core/base/index.ts";
 import type { StoredPart, StoredRows } from "../../core/storage/store/index.ts";
+import { pageName } from "../data/cluster-snapshot/page-name.ts";
 import { PageLoader, type PageRef, readRows, type Sink, type StoredKey } from "../data/index.ts";
-import { pageName } from "../data/page-name.ts";
 
 /** Names something that is missing, and that may have had any number of keys. */
 export const leaveOutUnknown = (sink: Sink, reason: string, database = 0): Promise<void> =>

@@ -2,7 +2,7 @@ import { basename } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { SherdError } from "../../../core/base/index.ts";
 import { openBucket, parseObjectUrl, type S3Store } from "../../objects/index.ts";
-import { keepingOnFailure } from "../file-errors.ts";
+import { keepingOnFailure } from "./file-errors.ts";
 import { temporaryNameOf } from "./temporary-name.ts";
 import type { Files } from "./types.ts";
 

@@ -3,8 +3,8 @@ import { InvalidFilter } from "../../../core/bloom/index.ts";
 import { Summarizer } from "../../../core/json/index.ts";
 import { InvalidRdb, type ValueType } from "../../../core/rdb/index.ts";
 import { blobLengthOf, chunksOf, inlineBlobOf, isChunkedBlob, topPagesOf } from "../../../core/storage/btree/index.ts";
-import { UnreadableKey } from "../source.ts";
-import { ChunkedValue } from "../value.ts";
+import { UnreadableKey } from "../reading/source.ts";
+import { ChunkedValue } from "../values/value.ts";
 import type { ValueCheck } from "./transfer-type.ts";
 
 /* What JSON documents and Bloom filters have in common. */

@@ -9,14 +9,14 @@ import {
   TRAILER_BYTES_MAX,
 } from "../../../core/bloom/index.ts";
 import { decodeValue, InvalidRdb, openPayload, payloadTypeOf, withoutPause } from "../../../core/rdb/index.ts";
-import { digestOfPieces } from "../digest.ts";
-import { isHole } from "../holes.ts";
-import type { IncrementalReader } from "../incremental-reader.ts";
 import { CHUNK_BYTES, UNSPOOLED_BYTES_MAX } from "../limits.ts";
-import { attemptOf, readAtomically } from "../read-whole.ts";
-import { fieldsOf, listOf } from "../replies.ts";
-import type { Attempt, Source } from "../source.ts";
-import { type ChunkedValue, filled, firstPart } from "../value.ts";
+import type { IncrementalReader } from "../reading/incremental-reader.ts";
+import { attemptOf, readAtomically } from "../reading/read-whole.ts";
+import type { Attempt, Source } from "../reading/source.ts";
+import { fieldsOf, listOf } from "../store/replies.ts";
+import { digestOfPieces } from "../values/digest.ts";
+import { isHole } from "../values/holes.ts";
+import { type ChunkedValue, filled, firstPart } from "../values/value.ts";
 import { checkBlob, inlineValueOf, orUnreadable } from "./blob.ts";
 import type { Add, ModuleTraits, TransferType } from "./transfer-type.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type Command, textOf } from "../replies.ts";
-import type { Source } from "../source.ts";
-import type { ChunkedValue } from "../value.ts";
+import type { Source } from "../reading/source.ts";
+import { type Command, textOf } from "../store/replies.ts";
+import type { ChunkedValue } from "../values/value.ts";
 import { hashType } from "./hash.ts";
 
 test("the field TTLs of a hash in the listpack encoding are read", async () => {

@@ -1,12 +1,20 @@
 import { RespError, type RespValue } from "@sherd/client";
 import { stored } from "../../../core/execution/commands/index.ts";
 import { type Element, valuePrefixesOf } from "../../../core/storage/btree/index.ts";
-import { digestOfFacts } from "../digest.ts";
-import { collected, readAtomically } from "../read-whole.ts";
-import { bulksOf, listOf, requireList, textOf } from "../replies.ts";
-import { type Attempt, fieldExpiryCommands, type Source, withExpiries } from "../source.ts";
-import { ChunkedValue, fieldExpiryOf, filled, firstPart, isFieldExpired, itemsOf, withFieldExpiry } from "../value.ts";
-import { inlineElementsOf } from "../value-walk.ts";
+import { inlineElementsOf } from "../cluster-snapshot/value-walk.ts";
+import { collected, readAtomically } from "../reading/read-whole.ts";
+import { type Attempt, fieldExpiryCommands, type Source, withExpiries } from "../reading/source.ts";
+import { bulksOf, listOf, requireList, textOf } from "../store/replies.ts";
+import { digestOfFacts } from "../values/digest.ts";
+import {
+  ChunkedValue,
+  fieldExpiryOf,
+  filled,
+  firstPart,
+  isFieldExpired,
+  itemsOf,
+  withFieldExpiry,
+} from "../values/value.ts";
 import { addCommand, batchesOf, readAll, scanMembers, whyMemberTooLarge } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { LeafCheck, TransferType } from "./transfer-type.ts";

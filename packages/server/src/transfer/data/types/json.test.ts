@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { checkExport } from "../read-file.ts";
-import { ChunkedValue } from "../value.ts";
-import type { ValueWalk } from "../value-walk.ts";
-import { writeExport } from "../write-file.ts";
+import type { ValueWalk } from "../cluster-snapshot/value-walk.ts";
+import { checkExport } from "../export-file/read-file.ts";
+import { writeExport } from "../export-file/write-file.ts";
+import { ChunkedValue } from "../values/value.ts";
 import { jsonType } from "./json.ts";
 
 function newPath(): string {

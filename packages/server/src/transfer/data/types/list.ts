@@ -1,6 +1,6 @@
-import { digestOfFacts } from "../digest.ts";
-import { textOf } from "../replies.ts";
-import { firstPart } from "../value.ts";
+import { textOf } from "../store/replies.ts";
+import { digestOfFacts } from "../values/digest.ts";
+import { firstPart } from "../values/value.ts";
 import { addCommands, byRange, readAll, storedElements, whyMemberTooLarge } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";

@@ -1,12 +1,12 @@
 import type { ValueType } from "../../../core/rdb/index.ts";
 import type { Element } from "../../../core/storage/btree/index.ts";
-import { AttemptAborted, type IncrementalReader } from "../incremental-reader.ts";
+import { inlineElementsOf } from "../cluster-snapshot/value-walk.ts";
 import { READ_MEMBERS_MAX, STEP_MEMBERS_MAX } from "../limits.ts";
-import { collected, readAtomically } from "../read-whole.ts";
-import { bulksOf, type Command, requireInteger, textOf, type Word } from "../replies.ts";
-import type { Attempt, Source } from "../source.ts";
-import { type Chunk, ChunkedValue, filled, type Item, itemsOf } from "../value.ts";
-import { inlineElementsOf } from "../value-walk.ts";
+import { AttemptAborted, type IncrementalReader } from "../reading/incremental-reader.ts";
+import { collected, readAtomically } from "../reading/read-whole.ts";
+import type { Attempt, Source } from "../reading/source.ts";
+import { bulksOf, type Command, requireInteger, textOf, type Word } from "../store/replies.ts";
+import { type Chunk, ChunkedValue, filled, type Item, itemsOf } from "../values/value.ts";
 import { whyTooLarge } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 

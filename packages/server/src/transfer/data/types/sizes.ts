@@ -7,8 +7,8 @@ import {
   STRING_BYTES_MAX,
 } from "../../../core/base/index.ts";
 import { MEMBER_BYTES_ASSUMED } from "../limits.ts";
-import type { Store } from "../store.ts";
-import { bytesOfItem, type Item } from "../value.ts";
+import type { Store } from "../store/store.ts";
+import { bytesOfItem, type Item } from "../values/value.ts";
 import type { TransferType } from "./transfer-type.ts";
 
 /** A script runs by the rules of its shard's format level, and only level 3 accepts this offset. */

@@ -1,8 +1,8 @@
 import { scoreIn, stored } from "../../../core/execution/commands/index.ts";
-import { digestOfFacts } from "../digest.ts";
-import { quoted } from "../json-bytes.ts";
-import { textOf } from "../replies.ts";
-import { firstPart, type Item, scoreText } from "../value.ts";
+import { quoted } from "../export-file/json-bytes.ts";
+import { textOf } from "../store/replies.ts";
+import { digestOfFacts } from "../values/digest.ts";
+import { firstPart, type Item, scoreText } from "../values/value.ts";
 import { addCommands, byRange, readAll, storedElements, whyMemberTooLarge } from "./members.ts";
 import { estimateByCount } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Source } from "../source.ts";
+import type { Source } from "../reading/source.ts";
 import { streamType } from "./stream.ts";
 
 test("a stream is read incrementally if XINFO STREAM FULL says nothing about its groups, as in Kvrocks", async () => {

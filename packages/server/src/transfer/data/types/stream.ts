@@ -7,16 +7,23 @@ import {
   type StreamState,
   streamIdOf,
 } from "../../../core/rdb/index.ts";
-import { digestOfFacts } from "../digest.ts";
+import { readStoredStream } from "../cluster-snapshot/stored-stream.ts";
+import { StreamCheck } from "../export-file/stream-check.ts";
 import { SCRIPT_COMMAND_WORDS_MAX } from "../limits.ts";
-import { readStreamIncrementally } from "../read-stream-incrementally.ts";
-import { attemptOf, readAtomically } from "../read-whole.ts";
-import { bulksOf, fieldsOf, listOf, requireList, textOf } from "../replies.ts";
-import type { Attempt, Source } from "../source.ts";
-import { readStoredStream } from "../stored-stream.ts";
-import { StreamCheck } from "../stream-check.ts";
-import { commandsOfSteps, compareIds, factsOfStep, type Pending, type StreamSource, stepsOf } from "../stream-steps.ts";
-import { type ChunkedValue, filled, type Item } from "../value.ts";
+import { readStreamIncrementally } from "../reading/read-stream-incrementally.ts";
+import { attemptOf, readAtomically } from "../reading/read-whole.ts";
+import type { Attempt, Source } from "../reading/source.ts";
+import { bulksOf, fieldsOf, listOf, requireList, textOf } from "../store/replies.ts";
+import { digestOfFacts } from "../values/digest.ts";
+import {
+  commandsOfSteps,
+  compareIds,
+  factsOfStep,
+  type Pending,
+  type StreamSource,
+  stepsOf,
+} from "../values/stream-steps.ts";
+import { type ChunkedValue, filled, type Item } from "../values/value.ts";
 import { estimateByCount, whyTooLarge } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 

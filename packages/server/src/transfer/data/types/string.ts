@@ -1,11 +1,11 @@
 import { RowKind } from "../../../core/storage/store/index.ts";
-import { digestOfPieces } from "../digest.ts";
-import { extentsOf } from "../holes.ts";
 import { CHUNK_BYTES, UNSPLIT_STRING_BYTES_MAX } from "../limits.ts";
-import { readAtomically } from "../read-whole.ts";
-import { requireInteger } from "../replies.ts";
-import type { Attempt, Source } from "../source.ts";
-import { type ChunkedValue, filled, firstPart } from "../value.ts";
+import { readAtomically } from "../reading/read-whole.ts";
+import type { Attempt, Source } from "../reading/source.ts";
+import { requireInteger } from "../store/replies.ts";
+import { digestOfPieces } from "../values/digest.ts";
+import { extentsOf } from "../values/holes.ts";
+import { type ChunkedValue, filled, firstPart } from "../values/value.ts";
 import { lengthOf, whyTooLarge } from "./sizes.ts";
 import type { TransferType } from "./transfer-type.ts";
 

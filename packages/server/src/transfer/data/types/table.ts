@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { valueTypeOfKind } from "../../../core/execution/commands/index.ts";
 import type { ValueSource, ValueType } from "../../../core/rdb/index.ts";
 import type { RowKind } from "../../../core/storage/store/index.ts";
-import { ChunkedValue, type Value } from "../value.ts";
+import { ChunkedValue, type Value } from "../values/value.ts";
 import { bloomType } from "./bloom.ts";
 import { hashType } from "./hash.ts";
 import { jsonType } from "./json.ts";

@@ -1,13 +1,13 @@
 import type { ValueSource } from "../../../core/rdb/index.ts";
 import type { Row } from "../../../core/storage/store/index.ts";
-import type { IncrementalReader } from "../incremental-reader.ts";
-import type { Command } from "../replies.ts";
-import type { Attempt, Source } from "../source.ts";
-import type { Store } from "../store.ts";
-import type { ChunkedValue, Item, Value } from "../value.ts";
-import type { ValueWalk } from "../value-walk.ts";
+import type { ValueWalk } from "../cluster-snapshot/value-walk.ts";
+import type { IncrementalReader } from "../reading/incremental-reader.ts";
+import type { Attempt, Source } from "../reading/source.ts";
+import type { Command } from "../store/replies.ts";
+import type { Store } from "../store/store.ts";
+import type { ChunkedValue, Item, Value } from "../values/value.ts";
 
-/** What the command line needs to know about a type. `value.ts` describes the items of each. */
+/** What the command line needs to know about a type. `values/value.ts` describes the items of each. */
 export interface TransferType {
   /** The form of "value" in a line of an export: one string, a flat array of items, or an array of a stream's steps. */
   readonly lineForm: "bytes" | "members" | "pairs" | "steps";

@@ -8,7 +8,7 @@ import {
   overflowOf,
   rootsOf,
 } from "../../../core/storage/btree/index.ts";
-import { pagesIn } from "../../data/value-walk.ts";
+import { pagesIn } from "../../data/cluster-snapshot/value-walk.ts";
 
 const NO_OVERFLOW = pagesIn(new Map());
 const NONE_WRITTEN: ReadonlySet<number> = new Set();

@@ -9,7 +9,7 @@ import {
   sortPrefixAt,
   subtreeCountAt,
 } from "../../../core/storage/btree/index.ts";
-import { pagesIn } from "../../data/value-walk.ts";
+import { pagesIn } from "../../data/cluster-snapshot/value-walk.ts";
 import { CACHED_PAGE_BYTES_MAX, type ValuePages } from "./value-pages.ts";
 
 export interface Subtree {

@@ -3,7 +3,7 @@ import { stored } from "../../../core/execution/commands/index.ts";
 import { idOfBytes } from "../../../core/rdb/index.ts";
 import type { Element } from "../../../core/storage/btree/index.ts";
 import { type Command, idText } from "../../data/index.ts";
-import { claim } from "../../data/stream-steps.ts";
+import { claim } from "../../data/values/stream-steps.ts";
 import { type ElementChange, elementChanges } from "./element-changes.ts";
 import type { TreeChange } from "./tree-change.ts";
 import type { Difference } from "./types.ts";

@@ -2,7 +2,7 @@ import { bytesEqual, compareBytes, latin1, latin1Bytes } from "../../../core/bas
 import { stored } from "../../../core/execution/commands/index.ts";
 import { sortPrefixAt } from "../../../core/storage/btree/index.ts";
 import { ChunkedValue, type Command, textOf } from "../../data/index.ts";
-import { bytesOf } from "../../data/replies.ts";
+import { bytesOf } from "../../data/store/replies.ts";
 import { elementChanges } from "./element-changes.ts";
 import { GroupChanges, textOfId } from "./stream-groups.ts";
 import { openTreeChange, type TreeChange } from "./tree-change.ts";

@@ -1,8 +1,8 @@
 import type { Slot } from "../../../core/base/index.ts";
 import { idOf } from "../../../core/storage/btree/index.ts";
+import { CORRUPT_VALUE_REASON } from "../../data/cluster-snapshot/value-walk.ts";
 import type { PageLoader } from "../../data/index.ts";
-import { UnreadableKey } from "../../data/source.ts";
-import { CORRUPT_VALUE_REASON } from "../../data/value-walk.ts";
+import { UnreadableKey } from "../../data/reading/source.ts";
 
 /** The cache takes at most 4 MiB. It has room for all children of two inner pages. */
 const CACHED_PAGES_MAX = 1_024;

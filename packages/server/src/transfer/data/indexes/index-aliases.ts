@@ -1,0 +1,40 @@
+/* Changes the aliases of a target's indexes. Each change can be repeated. */
+
+import { RespError } from "@sherd/client";
+import { textOf } from "../store/replies.ts";
+import { type Ask, indexNameIn, isUnknownIndex, lacksSearch } from "./read-indexes.ts";
+
+export async function deleteAlias(change: Ask, alias: Uint8Array): Promise<RespError | undefined> {
+  const reply = await change(["FT.ALIASDEL", alias]);
+  return reply instanceof RespError && !/does not exist/i.test(reply.message) && !lacksSearch(reply)
+    ? reply
+    : undefined;
+}
+
+/** Adds the alias, or moves it to the index. */
+export async function updateAlias(change: Ask, alias: Uint8Array, index: Uint8Array): Promise<RespError | undefined> {
+  const reply = await change(["FT.ALIASUPDATE", alias, index]);
+  if (!(reply instanceof RespError)) return undefined;
+  return lacksSearch(reply) ? new RespError("ERR the target has no aliases") : reply;
+}
+
+/** Returns the name of the index that an alias or a name stands for, or undefined if there is none. */
+export async function indexBehind(ask: Ask, alias: Uint8Array): Promise<string | RespError | undefined> {
+  const reply = await ask(["FT.INFO", alias]);
+  if (reply instanceof RespError) return isUnknownIndex(reply) ? undefined : reply;
+  return indexNameIn(reply) ?? textOf(alias);
+}
+
+/** Without `replaces`, an alias of another index stays. */
+export async function storeAlias(
+  ask: Ask,
+  alias: Uint8Array,
+  index: Uint8Array,
+  replaces: boolean,
+): Promise<"stored" | "differs" | RespError> {
+  const current = await indexBehind(ask, alias);
+  if (current instanceof RespError) return current;
+  if (current === textOf(index)) return "stored";
+  if (current !== undefined && !replaces) return "differs";
+  return (await updateAlias(ask, alias, index)) ?? "stored";
+}

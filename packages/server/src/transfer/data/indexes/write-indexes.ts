@@ -1,0 +1,194 @@
+import { RespError } from "@sherd/client";
+import { describeBytes, sentence } from "../../../remote/types.ts";
+import { isUnknownCommand, textOf } from "../store/replies.ts";
+import type { Store } from "../store/store.ts";
+import { deleteAlias, indexBehind, storeAlias, updateAlias } from "./index-aliases.ts";
+import {
+  addedFields,
+  coveredKeyOf,
+  type IndexArgs,
+  type IndexEntry,
+  isSameDefinition,
+  whyIndexRefused,
+} from "./index-definition.ts";
+import {
+  type Ask,
+  isUnknownIndex,
+  type LeftOutIndex,
+  lacksSearch,
+  ONLY_DATABASE_0,
+  readIndex,
+  serversOf,
+} from "./read-indexes.ts";
+
+export interface StoredIndexes {
+  /** The names of the indexes that the target now has as given. */
+  readonly names: readonly Uint8Array[];
+  /** The names of those that it has with another schema, and has kept. */
+  readonly differing: readonly Uint8Array[];
+  readonly refused: readonly LeftOutIndex[];
+}
+
+export const NO_STORED_INDEXES: StoredIndexes = { names: [], differing: [], refused: [] };
+
+const indexExists = (reply: unknown): boolean => reply instanceof RespError && /already exists/i.test(reply.message);
+
+/** FT.ALTER has been refused because the index has one of the fields. */
+export const hasField = ({ message }: RespError): boolean => /duplicate field/i.test(message);
+
+export const describeIndexRefusal = (error: RespError): string =>
+  isUnknownCommand(error) ? "the target has no search" : error.message;
+
+/** Keeps the documents. It can be repeated. */
+export async function dropIndex(change: Ask, name: Uint8Array): Promise<RespError | undefined> {
+  const reply = await change(["FT.DROPINDEX", name]);
+  return reply instanceof RespError && !isUnknownIndex(reply) && !lacksSearch(reply) ? reply : undefined;
+}
+
+/**
+ * Creates an index unless the server has it. It can be repeated. Without `replaces`, an index with another schema stays.
+ * `change` sends the commands that write.
+ */
+export async function createIndex(
+  ask: Ask,
+  args: IndexArgs,
+  replaces: boolean,
+  change: Ask = ask,
+): Promise<"stored" | "differs" | RespError> {
+  const [name] = args;
+  // RediSearch 1 lacks this command. It would accept the definition, but index no keys.
+  const listed = await ask(["FT._LIST"]);
+  if (listed instanceof RespError && lacksSearch(listed)) return listed;
+  const reply = await change(["FT.CREATE", ...args]);
+  if (!indexExists(reply)) return reply instanceof RespError ? reply : "stored";
+  const found = await readIndex(ask, name);
+  if (found instanceof RespError)
+    return new RespError(`${sentence(found.message)} An index of this name exists, but FT.INFO does not show it`);
+  const old = typeof found === "object" ? found : undefined;
+  if (old !== undefined && isSameDefinition(old.args, args)) return "stored";
+  if (!replaces) return "differs";
+  // The server reports an existing name before it reads the definition. An index must not be dropped for an invalid one.
+  const refusal = whyIndexRefused(args);
+  if (refusal !== undefined) return new RespError(`ERR ${refusal}`);
+  return replaceIndex(ask, args, old, change);
+}
+
+/** `old` is what the server has under the name, if that is known. Its aliases stay. */
+async function replaceIndex(
+  ask: Ask,
+  args: IndexArgs,
+  old: IndexEntry | undefined,
+  change: Ask,
+): ReturnType<typeof createIndex> {
+  const [name] = args;
+  const owner = old === undefined ? await indexBehind(ask, name) : textOf(old.args[0]);
+  if (owner instanceof RespError) return owner;
+  // A drop would remove the index behind an alias.
+  if (owner !== undefined && owner !== textOf(name))
+    return (await deleteAlias(change, name)) ?? createIndex(ask, args, false, change);
+  const fields = old && addedFields(old.args, args);
+  if (fields !== undefined) {
+    const reply = await change(["FT.ALTER", name, "SCHEMA", "ADD", ...fields]);
+    // valkey-search lacks this command. A repetition after a lost reply finds the fields.
+    if (!(reply instanceof RespError)) return "stored";
+    if (hasField(reply)) return createIndex(ask, args, false, change);
+    if (!isUnknownCommand(reply)) return reply;
+  }
+  return (await dropIndex(change, name)) ?? createWithAliases(ask, { args, aliases: old?.aliases ?? [] }, change);
+}
+
+async function createWithAliases(ask: Ask, { args, aliases }: IndexEntry, change: Ask): ReturnType<typeof createIndex> {
+  const result = await createIndex(ask, args, false, change);
+  if (result !== "stored") return result;
+  for (const alias of aliases) {
+    const refusal = await updateAlias(change, alias, args[0]);
+    if (refusal !== undefined)
+      return new RespError(`${sentence(refusal.message)} The target's alias ${describeBytes(alias)} has been dropped`);
+  }
+  return result;
+}
+
+/** Creates indexes before the keys arrive, so that the target need not read those again. */
+export class IndexWriter {
+  readonly #store: Store;
+  readonly #replaces: boolean;
+  readonly #outcomes: Map<string, { readonly name: Uint8Array; readonly outcome: string }> = new Map();
+  #taken = 0;
+  #done: Promise<void> = Promise.resolve();
+
+  constructor(store: Store, replaces: boolean) {
+    this.#store = store;
+    this.#replaces = replaces;
+  }
+
+  /** Stores the definitions that the list has gained since the last call. Calls may overlap. */
+  catchUp(definitions: readonly IndexEntry[]): Promise<void> {
+    for (const index of definitions.slice(this.#taken)) this.#done = this.#done.then(() => this.#create(index));
+    this.#taken = definitions.length;
+    return this.#done;
+  }
+
+  async #create({ args, aliases }: IndexEntry): Promise<void> {
+    let outcome = this.#store.database === 0 ? "stored" : ONLY_DATABASE_0;
+    for (const ask of serversOf(this.#store)) {
+      if (outcome !== "stored") break;
+      let result = await createIndex(ask, args, false);
+      if (result === "differs" && this.#replaces) result = await this.#replace(ask, args);
+      outcome = result instanceof RespError ? describeIndexRefusal(result) : result;
+    }
+    // Concatenated exports may repeat a name, and a later success must not hide a conflict.
+    const [name] = args;
+    if (outcome !== "stored" || !this.#outcomes.has(textOf(name))) this.#outcomes.set(textOf(name), { name, outcome });
+    if (outcome === "stored") for (const alias of aliases) await this.#addAlias(alias, name);
+  }
+
+  /** An alias that the target lacks afterwards is reported like an index. */
+  async #addAlias(name: Uint8Array, index: Uint8Array): Promise<void> {
+    for (const ask of serversOf(this.#store)) {
+      const result = await storeAlias(ask, name, index, this.#replaces);
+      if (result === "stored") continue;
+      const outcome =
+        result === "differs"
+          ? result
+          : `it is an alias of ${describeBytes(index)}, which the target refuses: ${result.message}`;
+      this.#outcomes.set(textOf(name), { name, outcome });
+    }
+  }
+
+  /** No command replaces an index in one step, so the old one is created again if the server refuses the new one. */
+  async #replace(ask: Ask, args: IndexArgs): ReturnType<typeof createIndex> {
+    const noSpace = await this.#whyFull(args);
+    if (noSpace !== undefined) return noSpace;
+    const [name] = args;
+    const old = await readIndex(ask, name);
+    if (old instanceof RespError) return old;
+    const result = await createIndex(ask, args, true);
+    if (!(result instanceof RespError)) return result;
+    if (typeof old === "object" && (await createWithAliases(ask, old, ask)) === "stored") return result;
+    const isLost = (await readIndex(ask, name)) === undefined;
+    return isLost ? new RespError(`${sentence(result.message)} The target's own index has been dropped`) : result;
+  }
+
+  /**
+   * A full sherd would drop the old index, and then refuse both definitions. This write changes nothing, but gets the
+   * same refusal. A Redis has already given it instead of "Index already exists".
+   */
+  async #whyFull(args: IndexArgs): Promise<RespError | undefined> {
+    const key = coveredKeyOf(args);
+    if (key === undefined || this.#store.topology.kind !== "sherd") return undefined;
+    const reply = await this.#store.call(key, ["SETRANGE", key, "0", ""]);
+    return reply instanceof RespError && ["OOM", "MISCONF"].includes(reply.kind) ? reply : undefined;
+  }
+
+  get stored(): StoredIndexes {
+    const all = [...this.#outcomes.values()];
+    const namesWith = (wanted: string): Uint8Array[] =>
+      all.filter(({ outcome }) => outcome === wanted).map(({ name }) => name);
+    const refused = all.filter(({ outcome }) => outcome !== "stored" && outcome !== "differs");
+    return {
+      names: namesWith("stored"),
+      differing: namesWith("differs"),
+      refused: refused.map(({ name, outcome }) => ({ name, reason: outcome })),
+    };
+  }
+}
