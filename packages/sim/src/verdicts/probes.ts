@@ -20,7 +20,7 @@ const EXEMPT_PROBES: Partial<Record<CoverageProbe, Exemption>> = {
   },
   "client session: reply not kept": {
     reason: "The sessions of a shard would have to hold 64 MiB of unacknowledged replies.",
-    testedIn: "core/execution/state-machine/client-sessions.test.ts",
+    testedIn: "core/execution/state-machine/sessions/client-sessions.test.ts",
   },
   "tracking: too many changes": {
     reason: "One iteration would have to change 8 MiB of key names.",

@@ -1,5 +1,5 @@
 import type { RowToFetch } from "../../storage/store/index.ts";
-import { type KeysToList } from "./listed-slots.ts";
+import { type KeysToList } from "./keyspace/listed-slots.ts";
 
 /** The next command needs data that is not in memory. The caller must provide all of it, and then call again. */
 export interface CacheMiss {

@@ -4,13 +4,13 @@ import type { Keyspace, Store } from "../../storage/store/index.ts";
 import type { AdmissionControl } from "../admission/index.ts";
 import type { CommandSpec, Reply } from "../commands/index.ts";
 import type { AppliedState } from "./applied.ts";
-import type { CommandLimits } from "./command-limits.ts";
 import type { DecodedCommand } from "./entry.ts";
 import type { EvictionServices } from "./eviction/types.ts";
-import type { KeyCounts } from "./key-counts.ts";
+import type { KeyCounts } from "./keyspace/key-counts.ts";
+import type { CommandLimits } from "./limits/command-limits.ts";
 import { type SlotOwnership } from "./moves/ownership.ts";
 import type { ShardOperation } from "./opcodes.ts";
-import type { RowContext } from "./row-context.ts";
+import type { RowContext } from "./rows/row-context.ts";
 import { type ParticipantState } from "./two-phase/participant-state.ts";
 
 /**

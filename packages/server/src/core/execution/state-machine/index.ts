@@ -2,11 +2,13 @@
  * The state machine of a shard. It applies committed Raft entries to the shard's rows, and produces the replies.
  *
  * Where to start
- * - `shard-state-machine.ts` is the apply loop. It passes each client command to `command-runner.ts`, which calls the
- *   command's handler.
- * - The handler reads rows through `row-lookups.ts` and writes them through `row-context.ts`. The pages of a large
- *   value go through `shard-pages.ts`.
- * - `shard-reader.ts` runs read-only commands, which are not logged.
+ * - `shard-state-machine.ts` is the apply loop. It passes each client command to `running/command-runner.ts`, which
+ *   calls the command's handler.
+ * - The handler reads rows through `rows/row-lookups.ts` and writes them through `rows/row-context.ts`. The pages of a
+ *   large value go through `pages/`. `limits/` bounds a command's work, and `cache-misses/` keeps its restarts few.
+ * - `reads/shard-reader.ts` runs read-only commands, which are not logged.
+ * - `keyspace/` counts and lists the keys, and `notifications/` tells the node about their changes.
+ * - `sessions/` recognizes retried writes, and `replies/` encodes replies for sessions and for other nodes.
  * - `features/` holds the replicated features, such as expiry and sessions. A feature has its own log operations
  *   (internal commands in the Raft log), stored state, and background jobs on the leader (`feature.ts`).
  * - `two-phase/` and `moves/` hold a shard's state and messages for cross-shard commits and for moving slots.
@@ -36,17 +38,7 @@
 export type { ShardMessage } from "../scripting/index.ts";
 export { type AppliedPosition, AppliedState, initialSystemRows, joiningSystemRows } from "./applied.ts";
 export { type ApplyResult, type CacheMiss, ENTRY_APPLIED } from "./apply-result.ts";
-export { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
-export {
-  CLIENT_SESSION_LIMITS,
-  type ClientSessionLimits,
-  decodeSessionNumber,
-  encodeSessionNumber,
-  SEQUENCE_AHEAD_MAX,
-} from "./client-sessions.ts";
-export * from "./cluster-snapshot-format.ts";
-export type { CommandGate, LoggedCommand } from "./command-gate.ts";
-export { COMMAND_LIMITS, type CommandLimits } from "./command-limits.ts";
+export type { RestartTracker } from "./cache-misses/restart-tracker.ts";
 export {
   assembledBytesOf,
   type CommandPart,
@@ -54,8 +46,6 @@ export {
   decodeAssembledCommand,
   decodeCommandPart,
 } from "./command-parts.ts";
-export { Databases } from "./databases.ts";
-export { DocumentSource, hasPages, isOfType, type Moment, ttlOf } from "./document-source.ts";
 export {
   type DecodedCommand,
   decodeCommandArgs,
@@ -136,9 +126,6 @@ export {
   USERS,
   VALIDATE,
 } from "./internal-commands.ts";
-export { readKeyEvents, writeKeyEvents } from "./key-event-format.ts";
-export { ShardKeyHistory } from "./key-history.ts";
-export { KeyNotifier } from "./key-notifier.ts";
 export {
   ALL_DATABASES,
   type BlockingKey,
@@ -173,9 +160,10 @@ export {
   WITHOUT_SIZES,
 } from "./key-reads.ts";
 export { KeylessStateMachine } from "./keyless-state-machine.ts";
-export { KeyspaceStatistics } from "./keyspace-statistics.ts";
-export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
-export { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "./listed-keys.ts";
+export { Databases } from "./keyspace/databases.ts";
+export { ShardKeyHistory } from "./keyspace/key-history.ts";
+export { KeyspaceStatistics } from "./keyspace/keyspace-statistics.ts";
+export { LISTED_LONG_KEYS_BYTES_MAX, longKeyBytesOf } from "./keyspace/listed-keys.ts";
 export {
   type KeyList,
   type KeysToList,
@@ -188,7 +176,9 @@ export {
   type SlotsToList,
   type StoredPage,
   slotKeysBytes,
-} from "./listed-slots.ts";
+} from "./keyspace/listed-slots.ts";
+export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export { COMMAND_LIMITS, type CommandLimits } from "./limits/command-limits.ts";
 export * from "./moves/export-format.ts";
 export {
   type OwnedRange,
@@ -205,22 +195,34 @@ export { RANDOM_BASE_MIN, sessionIdOfBase } from "./moves/session-merge.ts";
 export { decodeSlotStats, encodeSlotStats, type SlotStats } from "./moves/slot-stats.ts";
 export type { SlotSource } from "./moves/source.ts";
 export { newShardRows } from "./new-shard.ts";
-export { NodeSessions, SESSION_ERROR, SESSION_LIMITS, type SessionLimits } from "./node-sessions.ts";
+export { type ChangeObserver, NO_WRITER, type WriterId } from "./notifications/change-observer.ts";
+export { readKeyEvents, writeKeyEvents } from "./notifications/key-event-format.ts";
+export { KeyNotifier } from "./notifications/key-notifier.ts";
+export type { ReadyKeyTracker } from "./notifications/ready-keys.ts";
+export { readShardMessage, SHARD_MESSAGES_CODEC, writeShardMessage } from "./notifications/shard-messages.ts";
 export { isClientCommand, isFromCoordinator, isKeyRead, isSlotRead, Opcode } from "./opcodes.ts";
-export { PageGarbage } from "./page-garbage.ts";
-export { fillPageName, PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./page-names.ts";
-export { withoutPlaceholderExpiry } from "./placeholder-expiry.ts";
-export type { ReadyKeyTracker } from "./ready-keys.ts";
-export { decodeReply, encodeReply } from "./reply.ts";
-export { piecesOf, ReplyAssembler } from "./reply-pieces.ts";
-export type { RestartTracker } from "./restart-tracker.ts";
-export { RowContext } from "./row-context.ts";
-export { RowLookups } from "./row-lookups.ts";
-export * from "./search-reads.ts";
-export { readShardMessage, SHARD_MESSAGES_CODEC, writeShardMessage } from "./shard-messages.ts";
-export { type CommandKeyspace, type PageBudget, ShardPages } from "./shard-pages.ts";
+export { PageGarbage } from "./pages/page-garbage.ts";
+export { fillPageName, PAGE_NAME_BYTES, pageNumberOf, valueIdOfPage } from "./pages/page-names.ts";
+export { type CommandKeyspace, type PageBudget, ShardPages } from "./pages/shard-pages.ts";
+export * from "./reads/cluster-snapshot-format.ts";
+export { DocumentSource, hasPages, isOfType, type Moment, ttlOf } from "./reads/document-source.ts";
+export * from "./reads/search-reads.ts";
+export { decodeReply, encodeReply } from "./replies/reply.ts";
+export { piecesOf, ReplyAssembler } from "./replies/reply-pieces.ts";
+export { withoutPlaceholderExpiry } from "./rows/placeholder-expiry.ts";
+export { RowContext } from "./rows/row-context.ts";
+export { RowLookups } from "./rows/row-lookups.ts";
+export type { CommandGate, LoggedCommand } from "./running/command-gate.ts";
+export { SlicedRead, SlicedTransaction } from "./running/sliced-transaction.ts";
+export {
+  CLIENT_SESSION_LIMITS,
+  type ClientSessionLimits,
+  decodeSessionNumber,
+  encodeSessionNumber,
+  SEQUENCE_AHEAD_MAX,
+} from "./sessions/client-sessions.ts";
+export { NodeSessions, SESSION_ERROR, SESSION_LIMITS, type SessionLimits } from "./sessions/node-sessions.ts";
 export { ShardStateMachine } from "./shard-state-machine.ts";
-export { SlicedRead, SlicedTransaction } from "./sliced-transaction.ts";
 export { decodeTerms, encodeTerms, HISTORY_TERMS_MAX, type HistorySummary, type TermRecord } from "./term-records.ts";
 export {
   NO_CHANGES,

@@ -12,8 +12,8 @@ import {
   NO_KEYS,
   ONE_KEY,
 } from "../commands/index.ts";
-import { isSessionNumbers } from "./client-sessions.ts";
 import { FIRST_INTERNAL_OPCODE, Opcode, ShardOpcode, type ShardOperation } from "./opcodes.ts";
+import { isSessionNumbers } from "./sessions/client-sessions.ts";
 
 /** Declares an internal write. `level` is the lowest format level at which it may be logged. */
 function internal(name: string, opcode: number, level: FixedLevel, keys: KeyPositions = NO_KEYS): CommandSpec {

@@ -10,7 +10,7 @@ import {
   encodeKeyScanReply,
   encodeKeyScanRequest,
 } from "./key-reads.ts";
-import { encodeReply } from "./reply.ts";
+import { encodeReply } from "./replies/reply.ts";
 
 const golden = fileURLToPath(new URL("golden/key-reads.hex", import.meta.url));
 const REQUEST = { cursorId: CURSOR_IDS_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };

@@ -26,10 +26,10 @@ import {
   type Reply,
   slotFor,
 } from "../commands/index.ts";
-import { SNAPSHOT_READ_CODEC } from "./cluster-snapshot-format.ts";
 import { TRANSFER_STEP_CODEC } from "./moves/format.ts";
 import { Opcode } from "./opcodes.ts";
-import { INDEX_STATE, INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./search-reads.ts";
+import { SNAPSHOT_READ_CODEC } from "./reads/cluster-snapshot-format.ts";
+import { INDEX_STATE, INDEX_STATUS, SEARCH, SEARCH_REQUEST_CODEC } from "./reads/search-reads.ts";
 import { tryDecode } from "./two-phase/decode-argument.ts";
 import type { DatabaseKeys } from "./types.ts";
 
@@ -67,7 +67,7 @@ export const EXPORT_ROWS: CommandSpec = read("slots.export", Opcode.exportRows);
  */
 export const SLOT_STATS: CommandSpec = { ...read("slots.stats", Opcode.slotStats), level: 3 };
 
-/** Returns pinned rows of a cluster snapshot (`cluster-snapshot-format.ts`). */
+/** Returns pinned rows of a cluster snapshot (`reads/cluster-snapshot-format.ts`). */
 export const SNAPSHOT_READ: CommandSpec = { ...read("snapshot.read", Opcode.snapshotRead), level: 3 };
 /** Replies when the node has flushed its store. */
 export const SNAPSHOT_FLUSH: CommandSpec = { ...read("snapshot.flush", Opcode.snapshotFlush), level: 3 };

@@ -1,7 +1,7 @@
 import { ByteWriter, type Level, type ReplicaId } from "../../base/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { LevelState } from "./level-state.ts";
-import { UNSHARED_IDS_ROW } from "./shard-pages.ts";
+import { UNSHARED_IDS_ROW } from "./pages/shard-pages.ts";
 
 /** The system rows of a first voter of a shard that is added to a running cluster. `level` is 3 or higher. */
 export function newShardRows(voters: readonly ReplicaId[], level: Level): Map<string, Uint8Array> {

@@ -117,7 +117,7 @@ const OtherOpcode = {
   snapshotFlush: 0xff19,
   /** Asks the coordinator for a cluster snapshot. */
   snapshotOpen: 0xff1a,
-  // Reads of a shard's indexes (`search-reads.ts`).
+  // Reads of a shard's indexes (`reads/search-reads.ts`).
   search: 0xff1b,
   indexStatus: 0xff1c,
   indexState: 0xff1d,

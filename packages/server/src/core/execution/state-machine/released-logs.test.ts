@@ -21,9 +21,9 @@ import { INTEGER_SET_MEMBERS_MAX } from "../commands/families/sets/set-order.ts"
 import { allCommands, LOGGED_READ_REPLY_BYTES_MAX, LOGGED_READ_WORK_BYTES_MAX } from "../commands/index.ts";
 import { commandKnownAt } from "../scripting/known-commands.ts";
 import { LUA_OF_LEVEL_3 } from "../scripting/limits.ts";
-import { CLIENT_SESSION_LIMITS } from "./client-sessions.ts";
-import { COMMAND_LIMITS } from "./command-limits.ts";
-import { SESSION_LIMITS } from "./node-sessions.ts";
+import { COMMAND_LIMITS } from "./limits/command-limits.ts";
+import { CLIENT_SESSION_LIMITS } from "./sessions/client-sessions.ts";
+import { SESSION_LIMITS } from "./sessions/node-sessions.ts";
 import { firstDifference, replay } from "./testing/replay.ts";
 import type { ShardLimits } from "./types.ts";
 

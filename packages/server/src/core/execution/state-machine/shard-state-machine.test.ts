@@ -14,7 +14,7 @@ import {
 } from "../commands/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
-import { KeyspaceStatistics } from "./keyspace-statistics.ts";
+import { KeyspaceStatistics } from "./keyspace/keyspace-statistics.ts";
 import { Opcode } from "./opcodes.ts";
 import { ShardStateMachine } from "./shard-state-machine.ts";
 

@@ -6,33 +6,33 @@ import { ABORTED, type CommandSpec, type Reply } from "../commands/index.ts";
 import type { ScriptDependencies } from "../scripting/index.ts";
 import { type AppliedState } from "./applied.ts";
 import { type ApplyResult, ENTRY_APPLIED, SUSPENDED, YIELDED } from "./apply-result.ts";
-import { type ChangeObserver, NO_WRITER, type WriterId } from "./change-observer.ts";
-import type { ClusterSnapshotStep } from "./cluster-snapshot-format.ts";
-import { COMMAND_SKIPPED, type CommandGate, type LoggedCommand } from "./command-gate.ts";
-import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
-import type { CommandState } from "./command-state.ts";
-import { DocumentSource } from "./document-source.ts";
+import { APPLY_AHEAD_COMMANDS } from "./cache-misses/prefetcher.ts";
+import { RestartTracker } from "./cache-misses/restart-tracker.ts";
 import { type DecodedCommand, EntryDecoder } from "./entry.ts";
 import type { CommandGuard, JobReplica, JobServices, LeaderJob, ShardFeature } from "./feature.ts";
 import { type Features, featuresOf } from "./features/all.ts";
 import type { ComparisonFeature } from "./features/comparison.ts";
 import type { Decisions } from "./features/decisions.ts";
-import { KeyspaceStatistics } from "./keyspace-statistics.ts";
-import { ShardKeyspaceView } from "./keyspace-view.ts";
+import { KeyspaceStatistics } from "./keyspace/keyspace-statistics.ts";
+import { ShardKeyspaceView } from "./keyspace/keyspace-view.ts";
+import { type KeyList } from "./keyspace/listed-slots.ts";
 import {
   APPLY_CLOCK_CHECK_BYTES,
   COMMAND_BASE_WORK_BYTES,
   FIRST_BLOCKING_READS_MS,
   LOOK_AHEAD_COMMANDS_MIN,
-} from "./limits.ts";
-import { type KeyList } from "./listed-slots.ts";
+} from "./limits/limits.ts";
 import { loadState } from "./load-state.ts";
 import type { SlotSource } from "./moves/source.ts";
+import { type ChangeObserver, NO_WRITER, type WriterId } from "./notifications/change-observer.ts";
+import type { ReadyKeyTracker } from "./notifications/ready-keys.ts";
 import { Opcode } from "./opcodes.ts";
-import { APPLY_AHEAD_COMMANDS } from "./prefetcher.ts";
-import type { ReadyKeyTracker } from "./ready-keys.ts";
-import { RestartTracker } from "./restart-tracker.ts";
-import { ShardReader } from "./shard-reader.ts";
+import type { ClusterSnapshotStep } from "./reads/cluster-snapshot-format.ts";
+import { DocumentSource } from "./reads/document-source.ts";
+import { ShardReader } from "./reads/shard-reader.ts";
+import { COMMAND_SKIPPED, type CommandGate, type LoggedCommand } from "./running/command-gate.ts";
+import { CommandRunner, type RunnableSpec } from "./running/command-runner.ts";
+import type { CommandState } from "./running/command-state.ts";
 import type { LockingBatch } from "./two-phase/locking-batch.ts";
 import { type BatchId } from "./two-phase/wire.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";

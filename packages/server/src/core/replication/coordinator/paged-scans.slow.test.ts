@@ -4,7 +4,7 @@ import { restrictedScript } from "../../execution/commands/index.ts";
 import { OverlayChanges } from "../../execution/commands/machinery/runtime/overlay-changes.ts";
 import { shown } from "../../execution/commands/testing/rows.ts";
 import { ListedSlots } from "../../execution/state-machine/index.ts";
-import { RowLookups } from "../../execution/state-machine/row-lookups.ts";
+import { RowLookups } from "../../execution/state-machine/rows/row-lookups.ts";
 import { KeyScanner } from "../../storage/store/key-scanner.ts";
 import { type Parsed, parse, TestCluster } from "./testing/cluster.ts";
 

@@ -1,7 +1,7 @@
 import { DATABASES, databaseOf, latin1Bytes } from "../../../base/index.ts";
 import type { RowKey, RowMetadata, RowToFetch } from "../../../storage/store/index.ts";
-import type { CommandState } from "../command-state.ts";
-import { isTtl } from "../placeholder-expiry.ts";
+import { isTtl } from "../rows/placeholder-expiry.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { lfuScoreOf } from "./access-table.ts";
 import { SCORE_MAX } from "./plan.ts";
 import { type Candidate, type EvictionPolicy, type EvictionServices, isVolatile } from "./types.ts";

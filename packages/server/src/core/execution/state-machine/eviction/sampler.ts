@@ -1,5 +1,5 @@
 import { DATABASES } from "../../../base/index.ts";
-import type { KeyCounts } from "../key-counts.ts";
+import type { KeyCounts } from "../keyspace/key-counts.ts";
 import { BUCKETS, bucketOf } from "./plan.ts";
 import { withSparseSizes } from "./sparse-sizes.ts";
 import { expiryIndexSweep, rowSweep, type Sweep, type SweepSource } from "./sweeps.ts";

@@ -2,8 +2,8 @@ import { latin1Bytes, SMALL_VALUE_BYTES_MAX } from "../../../base/index.ts";
 import { blobLengthOf, entryCountOf, idOf, mappedPages, overflowOf, rootsOf } from "../../../storage/btree/index.ts";
 import { logicalBytesOf, RowKind, type RowMetadata, type RowToFetch } from "../../../storage/store/index.ts";
 import { abortCommand, OK, runHandler, storedTypeOf } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
-import { PAGE_NAME_BYTES } from "../page-names.ts";
+import { PAGE_NAME_BYTES } from "../pages/page-names.ts";
+import type { CommandState } from "../running/command-state.ts";
 import type { Candidate } from "./types.ts";
 
 /** The assumed size of an element of a tree whose leaves have not been read. */

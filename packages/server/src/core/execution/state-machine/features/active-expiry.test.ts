@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { groupId, latin1, type Slot, slot } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind, FetchPriority, Keyspace, Pins, RowToFetch } from "../../../storage/store/index.ts";
 import { AdmissionControl, FOREGROUND_REQUESTS_MIN } from "../../admission/index.ts";
-import type { ChangeObserver } from "../change-observer.ts";
 import type { InternalRequest, JobServices } from "../feature.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
+import type { ChangeObserver } from "../notifications/change-observer.ts";
 import {
   ActiveExpiry,
   EXPIRY_BATCH_FIELDS,

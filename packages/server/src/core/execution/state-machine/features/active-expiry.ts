@@ -4,8 +4,8 @@ import type { ScheduledWork } from "../../admission/index.ts";
 import type { Reply } from "../../commands/index.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
-import type { KeyCounts } from "../key-counts.ts";
-import type { KeyNotifier } from "../key-notifier.ts";
+import type { KeyCounts } from "../keyspace/key-counts.ts";
+import type { KeyNotifier } from "../notifications/key-notifier.ts";
 
 /** A shard's leader looks this often for expired keys that still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;

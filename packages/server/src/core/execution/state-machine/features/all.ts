@@ -1,8 +1,8 @@
 /** The list of a shard's features (see `ShardFeature`). */
 
-import type { CommandState } from "../command-state.ts";
 import type { OperationHandler, ShardFeature } from "../feature.ts";
 import { byOpcode } from "../internal-commands.ts";
+import type { CommandState } from "../running/command-state.ts";
 import type { ShardLimits } from "../types.ts";
 import { ClusterSnapshotFeature } from "./cluster-snapshots.ts";
 import { ComparisonFeature } from "./comparison.ts";

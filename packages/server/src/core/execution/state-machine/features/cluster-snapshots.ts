@@ -1,13 +1,13 @@
 import { DATABASES } from "../../../base/index.ts";
 import { bulk, OK, type Reply } from "../../commands/index.ts";
+import type { ShardFeature } from "../feature.ts";
 import {
   type ClusterSnapshotStep,
   SHARD_SNAPSHOT_CODEC,
   SNAPSHOT_STEP_CODEC,
   SnapshotAction,
-} from "../cluster-snapshot-format.ts";
-import type { CommandState } from "../command-state.ts";
-import type { ShardFeature } from "../feature.ts";
+} from "../reads/cluster-snapshot-format.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { LOCK_CODEC, type Lock } from "../two-phase/operations.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";

@@ -1,7 +1,7 @@
 import { databaseOf, hasMultiSlotFlag, rulesAt } from "../../../base/index.ts";
 import { NEEDS_COORDINATOR, OK, ONE } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
+import type { CommandState } from "../running/command-state.ts";
 
 /** Deletes the keys of one physical database, or of all. Sessions survive, so that a retry finds its reply. */
 export function clearDatabase(

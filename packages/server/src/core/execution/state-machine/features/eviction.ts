@@ -1,14 +1,14 @@
 import { coverageProbe, rulesAt, type Slot } from "../../../base/index.ts";
 import type { RowMetadata } from "../../../storage/store/index.ts";
 import { abortCommand, EVICTS, integer, type Reply } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
 import { Candidates } from "../eviction/candidates.ts";
 import { decodeEvictionCondition, type EvictionCondition } from "../eviction/format.ts";
 import { KeyEvictor } from "../eviction/key-evictor.ts";
 import { EVICTION_SAMPLE_KEYS, Sampler } from "../eviction/sampler.ts";
 import { WriteTimes } from "../eviction/write-times.ts";
 import type { JobReplica, JobServices, LeaderJob, ShardFeature } from "../feature.ts";
-import { isTtl } from "../placeholder-expiry.ts";
+import { isTtl } from "../rows/placeholder-expiry.ts";
+import type { CommandState } from "../running/command-state.ts";
 
 const [KEPT, DELETED] = [integer(0), integer(1)];
 

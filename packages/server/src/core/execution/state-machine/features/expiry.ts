@@ -10,8 +10,8 @@ import {
   prefetchExpiredFields,
   runHandler,
 } from "../../commands/index.ts";
-import { type CommandState } from "../command-state.ts";
 import type { JobReplica, JobServices, LeaderJob, ShardFeature } from "../feature.ts";
+import { type CommandState } from "../running/command-state.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { latin1Bytes, rulesAt } from "../../../base/index.ts";
 import type { Expiry, ExpiryKind } from "../../../storage/store/index.ts";
-import type { CommandState } from "../command-state.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { LOWER_TIME } from "../internal-commands.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { EXPIRY_BATCH_KEYS } from "./active-expiry.ts";
 import { expiryJobs, fieldExpiryOf } from "./expiry.ts";
 import { LOWERING_CODEC } from "./log-time-format.ts";

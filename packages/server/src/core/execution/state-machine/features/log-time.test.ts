@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { LEVEL_NEWEST, SESSION_IDLE_MS, SESSION_STEP_MS_MAX } from "../../../base/index.ts";
-import { ClientSessions } from "../client-sessions.ts";
 import { sessionIdOfBase } from "../moves/session-merge.ts";
-import { NodeSessions } from "../node-sessions.ts";
+import { ClientSessions } from "../sessions/client-sessions.ts";
+import { NodeSessions } from "../sessions/node-sessions.ts";
 import { Entries, Replica, SLOT } from "../testing/replica.ts";
 
 const NOW_MS = 1_000_000;

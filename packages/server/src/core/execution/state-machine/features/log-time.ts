@@ -1,7 +1,7 @@
 import { coverageProbe } from "../../../base/index.ts";
 import { OK } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
 import type { JobReplica, JobServices, LeaderJob, ShardFeature, SystemRowWriter } from "../feature.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { COUNT_CODEC, LOWERING_CODEC, type Lowering } from "./log-time-format.ts";
 import { LogTimeRepair } from "./log-time-repair.ts";

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter } from "../../../base/index.ts";
 import { OK, type Reply } from "../../commands/index.ts";
 import type { ScriptDependencies, ShardMessage } from "../../scripting/index.ts";
 import type { ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
-import { SHARD_MESSAGES_CODEC } from "../shard-messages.ts";
+import { SHARD_MESSAGES_CODEC } from "../notifications/shard-messages.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 
 const ROW = "messages";

@@ -1,11 +1,11 @@
 import { coverageProbe } from "../../../base/index.ts";
 import type { Keyspace } from "../../../storage/store/index.ts";
 import { abortCommand, OK } from "../../commands/index.ts";
-import { NO_LIMITS } from "../command-limits.ts";
-import type { CommandState } from "../command-state.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob, type ShardFeature } from "../feature.ts";
 import { COLLECT_PAGES } from "../internal-commands.ts";
-import type { PageGarbage } from "../page-garbage.ts";
+import { NO_LIMITS } from "../limits/command-limits.ts";
+import type { PageGarbage } from "../pages/page-garbage.ts";
+import type { CommandState } from "../running/command-state.ts";
 
 /** No step is proposed while the store still has to read the sizes of this many deleted pages. */
 const PENDING_ROWS_MAX = 1_024;

@@ -2,9 +2,9 @@ import { coverageProbe, DATABASES, handlingWorkOf, slot as toSlot, twoPhaseCommi
 import type { ScannedKey } from "../../../storage/store/index.ts";
 import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
-import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { LockingBatch } from "../two-phase/locking-batch.ts";

@@ -1,7 +1,6 @@
 import { coverageProbe, databaseOf, isInRange } from "../../../base/index.ts";
 import { abortCommand, bulk, errorReply, OK, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
-import type { CommandState } from "../command-state.ts";
 import type { ShardFeature } from "../feature.ts";
 import {
   REASSIGNMENT_CODEC,
@@ -10,6 +9,7 @@ import {
   type ShardDescription,
 } from "../moves/recovery-format.ts";
 import type { Seal } from "../moves/seal.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { highestCoordinatorId } from "../two-phase/coordinator-ids.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";
 import { compareBatchIds } from "../two-phase/wire.ts";

@@ -17,20 +17,20 @@ import {
   type Reply,
   replyBytes,
 } from "../../commands/index.ts";
+import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts";
+import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
+import type { LevelState } from "../level-state.ts";
+import { isElsewhere } from "../moves/is-elsewhere.ts";
+import { isClientCommand } from "../opcodes.ts";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
   ClientSessions,
   decodeSessionNumber,
   REPLY_NOT_KEPT,
-} from "../client-sessions.ts";
-import { type DecodedCommand, NO_SESSION, type SessionHeader } from "../entry.ts";
-import type { CommandGuard, ShardFeature, ShardState, SystemRowWriter } from "../feature.ts";
-import { KeptReplies } from "../kept-replies.ts";
-import type { LevelState } from "../level-state.ts";
-import { isElsewhere } from "../moves/is-elsewhere.ts";
-import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../node-sessions.ts";
-import { isClientCommand } from "../opcodes.ts";
+} from "../sessions/client-sessions.ts";
+import { KeptReplies } from "../sessions/kept-replies.ts";
+import { NodeSessions, SESSION_ERROR, type SessionLimits } from "../sessions/node-sessions.ts";
 import { type SessionReply } from "../two-phase/changes.ts";
 
 type Operation = "sessionOpen" | "sessionClose" | "refuse" | "takeReply" | "releaseReply";

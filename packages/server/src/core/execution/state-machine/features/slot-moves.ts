@@ -10,7 +10,6 @@ import {
 import type { RowToFetch } from "../../../storage/store/index.ts";
 import { abortCommand, bulk, errorReply, NEEDS_COORDINATOR, OK, type Reply } from "../../commands/index.ts";
 import { libraryUpdateTo } from "../../scripting/index.ts";
-import type { CommandState } from "../command-state.ts";
 import type { DecodedCommand } from "../entry.ts";
 import type { CommandGuard, ShardFeature, SystemRowWriter } from "../feature.ts";
 import { CHANGES_CODEC, type Handover } from "../moves/export-format.ts";
@@ -20,6 +19,7 @@ import type { Import, SlotOwnership } from "../moves/ownership.ts";
 import { SEAL_CODEC, Seal } from "../moves/seal.ts";
 import { type SlotSource } from "../moves/source.ts";
 import { isClientCommand } from "../opcodes.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { applyChanges } from "../two-phase/apply-changes.ts";
 import { NO_CHANGES, ScriptAction, type ShardChanges } from "../two-phase/changes.ts";
 import { withDecoded } from "../two-phase/decode-argument.ts";

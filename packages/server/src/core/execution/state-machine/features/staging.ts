@@ -1,6 +1,5 @@
 import { ByteReader, ByteWriter, bytesEqual, coverageProbe, handlingWorkOf } from "../../../base/index.ts";
 import { errorReply, OK, type Reply } from "../../commands/index.ts";
-import { NO_LIMITS } from "../command-limits.ts";
 import { CommandAssembler, type CommandPart, decodeCommandPart } from "../command-parts.ts";
 import type { DecodedCommand } from "../entry.ts";
 import {
@@ -12,6 +11,7 @@ import {
   type ShardState,
 } from "../feature.ts";
 import { DROP_STAGED } from "../internal-commands.ts";
+import { NO_LIMITS } from "../limits/command-limits.ts";
 
 type Operation = "stagePart" | "runStaged" | "dropStaged";
 

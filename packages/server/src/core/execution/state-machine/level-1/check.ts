@@ -1,11 +1,11 @@
 import type { Slot } from "../../../base/index.ts";
 import { type CommandSpec, keysOf, lastKeyIndex, level1 } from "../../commands/index.ts";
-import { NO_LIMITS } from "../command-limits.ts";
 import { EntryDecoder } from "../entry.ts";
 import { operationTraits } from "../internal-commands.ts";
 import { decodeLevel } from "../level-state.ts";
+import { NO_LIMITS } from "../limits/command-limits.ts";
 import { Opcode } from "../opcodes.ts";
-import type { RowContext } from "../row-context.ts";
+import type { RowContext } from "../rows/row-context.ts";
 
 /** Checks an entry of level 1 before its first command runs. */
 export class Level1Check {

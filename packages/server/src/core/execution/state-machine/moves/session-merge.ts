@@ -7,7 +7,7 @@
  */
 
 import { SLOT_COUNT, type SlotRange } from "../../../base/index.ts";
-import { type ClientSession, keptReplies } from "../client-session-row.ts";
+import { type ClientSession, keptReplies } from "../sessions/client-session-row.ts";
 
 /** A lower base may have been chosen by several clients, so it does not identify a session. */
 export const RANDOM_BASE_MIN: number = 2 ** 32;

@@ -9,11 +9,11 @@ import { World } from "../../../storage/store/testing/world.ts";
 import { type CommandSpec, commandByOpcode, type Reply } from "../../commands/index.ts";
 import { testLua } from "../../scripting/testing/lua.ts";
 import { initialSystemRows } from "../applied.ts";
-import type { CommandBudget } from "../command-budget.ts";
 import { EntryDecoder } from "../entry.ts";
-import { type KeyList } from "../listed-slots.ts";
+import { type KeyList } from "../keyspace/listed-slots.ts";
+import type { CommandBudget } from "../limits/command-budget.ts";
 import { isClientCommand } from "../opcodes.ts";
-import { encodeReply } from "../reply.ts";
+import { encodeReply } from "../replies/reply.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 

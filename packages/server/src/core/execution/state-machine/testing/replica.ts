@@ -20,13 +20,13 @@ import {
 import { shown } from "../../commands/testing/rows.ts";
 import type { ScriptDependencies } from "../../scripting/index.ts";
 import { initialSystemRows } from "../applied.ts";
+import type { RestartTracker } from "../cache-misses/restart-tracker.ts";
 import { EntryEncoder } from "../entry.ts";
 import { LOWERING_CODEC } from "../features/log-time-format.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
+import { type KeyList, type KeysToList } from "../keyspace/listed-slots.ts";
 import { encodeLevel } from "../level-state.ts";
-import { type KeyList, type KeysToList } from "../listed-slots.ts";
 import { Opcode } from "../opcodes.ts";
-import type { RestartTracker } from "../restart-tracker.ts";
 import { ShardStateMachine } from "../shard-state-machine.ts";
 import type { ShardLimits } from "../types.ts";
 

@@ -2,8 +2,8 @@ import { rulesAt } from "../../../base/index.ts";
 import { newRow } from "../../../storage/store/index.ts";
 import type { RowChange } from "../../commands/index.ts";
 import type { ScriptTexts } from "../../scripting/index.ts";
-import type { CommandState } from "../command-state.ts";
 import { clearDatabase, swapDatabases } from "../features/databases.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { ScriptAction, type ScriptChange, type ShardChanges } from "./changes.ts";
 import { recordCoordinatorIds } from "./coordinator-ids.ts";
 

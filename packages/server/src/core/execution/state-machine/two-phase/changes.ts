@@ -21,9 +21,7 @@ import {
   type WriteFence,
 } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
-import { NO_WRITER, type WriterId } from "../change-observer.ts";
 import type { SessionHeader } from "../entry.ts";
-import { readKeyEvents, writeKeyEvents } from "../key-event-format.ts";
 import {
   type Acquisition,
   type Release,
@@ -32,8 +30,10 @@ import {
   writeAcquisition,
   writeRelease,
 } from "../moves/format.ts";
-import { decodeReply, encodeReply } from "../reply.ts";
-import { piecesOf, ReplyAssembler } from "../reply-pieces.ts";
+import { NO_WRITER, type WriterId } from "../notifications/change-observer.ts";
+import { readKeyEvents, writeKeyEvents } from "../notifications/key-event-format.ts";
+import { decodeReply, encodeReply } from "../replies/reply.ts";
+import { piecesOf, ReplyAssembler } from "../replies/reply-pieces.ts";
 import {
   type NumberedPage,
   readDatabase,

@@ -2,8 +2,8 @@ import { EMPTY_BYTES, type Slot, SMALL_VALUE_BYTES_MAX } from "../../../base/ind
 import { idOf } from "../../../storage/btree/index.ts";
 import { newRow } from "../../../storage/store/index.ts";
 import { ABORTED, bulk, type Reply, versionOf } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
-import { isSelfContained } from "../self-contained.ts";
+import { isSelfContained } from "../rows/self-contained.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { FETCH_REPLY_CODEC, type Fetch, type FetchedKey, type KeyQuery } from "./fetch-format.ts";
 import type { NumberedPage } from "./wire.ts";
 

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, isInRange, mapKeyOf, type Slot, type SlotRange } from "../../../base/index.ts";
-import type { Databases } from "../databases.ts";
 import type { SessionHeader } from "../entry.ts";
+import type { Databases } from "../keyspace/databases.ts";
 import { LOCK_CODEC, type Lock, PREPARE_CODEC, type Prepare } from "./operations.ts";
 import type { BatchId, SlotKey } from "./wire.ts";
 

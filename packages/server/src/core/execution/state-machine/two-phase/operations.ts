@@ -17,9 +17,9 @@ import {
 import type { ScannedKey } from "../../../storage/store/index.ts";
 import { encodeFence, type Reply, readFence, type WriteFence } from "../../commands/index.ts";
 import { type LibraryUpdate, readLibraryUpdate, writeLibraryUpdate } from "../../scripting/index.ts";
-import { type SlotListing, type SlotsToList } from "../listed-slots.ts";
+import { type SlotListing, type SlotsToList } from "../keyspace/listed-slots.ts";
 import { readRange, readSlotReport, type SlotReport, writeRange, writeSlotReport } from "../moves/format.ts";
-import { decodeReply, encodeReply } from "../reply.ts";
+import { decodeReply, encodeReply } from "../replies/reply.ts";
 import {
   readChanges,
   readSessionReply,

@@ -1,5 +1,5 @@
 import { versionOf } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { type KeyVersion, UNREPORTED_VERSION } from "./operations.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** The fields with which a `lock` lists the keys of some slots (docs/formats/cross-shard.md). */
 
 import { type ByteReader, type ByteWriter, latin1, latin1Bytes, ShortInput, SLOT_COUNT } from "../../../base/index.ts";
-import { NO_SLOT_KEYS, type SlotKeys, type SlotListing, type SlotsToList } from "../listed-slots.ts";
+import { NO_SLOT_KEYS, type SlotKeys, type SlotListing, type SlotsToList } from "../keyspace/listed-slots.ts";
 import { readDatabase, readList, readOptional, writeList, writeOptional } from "./wire.ts";
 
 export function writeSlotsToList(out: ByteWriter, { database, from, end }: SlotsToList): void {

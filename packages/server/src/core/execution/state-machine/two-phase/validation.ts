@@ -1,7 +1,7 @@
 import { twoPhaseCommitWorkOf } from "../../../base/index.ts";
 import { ABORTED, bulk, type Reply } from "../../commands/index.ts";
-import type { CommandState } from "../command-state.ts";
-import type { ShardKeyHistory } from "../key-history.ts";
+import type { ShardKeyHistory } from "../keyspace/key-history.ts";
+import type { CommandState } from "../running/command-state.ts";
 import { haveVersions } from "./read-set.ts";
 import { VALIDATION_REPLY_CODEC, type Validation } from "./validation-format.ts";
 import { compareBatchIds } from "./wire.ts";

@@ -1,0 +1,89 @@
+import { coverageProbe } from "../../../base/index.ts";
+import type { Env } from "../../../env/index.ts";
+import type { BlockingReadPolicy } from "../../../storage/store/index.ts";
+import type { RowContext } from "../rows/row-context.ts";
+
+const KIB = 1024;
+
+/**
+ * A command switches to blocking reads once its aborted runs have done this much work. A command on one element of a
+ * collection stays below this. Its rows are thus fetched together with those of other commands, without blocking the
+ * event loop.
+ */
+const BLOCKING_READS_FROM_WORK_BYTES: number = 256 * KIB;
+/** The work of a restart itself, which is mainly an iteration of the event loop. */
+const RESTART_WORK_BYTES = 16 * KIB;
+const SLICE_MS_MIN = 1;
+/** Converts the work of an aborted run into a time slice that is about twice as long as that run took. */
+const SLICE_WORK_BYTES_PER_MS = 512 * KIB;
+/** A blocking read counts as at least this long, so that a time slice also ends on a coarse or simulated clock. */
+const READ_MS_MIN = 0.01;
+
+/**
+ * Keeps the cost of a command linear in the number of rows that it misses.
+ *
+ * A cache miss normally aborts a command, which restarts from the beginning when the row has been fetched. If each row
+ * gives the name of the next, as in a script that follows a chain of keys, the command restarts once per row, and its
+ * cost is quadratic. So after some restarts the command may use blocking reads, which read a missing row from the
+ * engine at once and stall the event loop meanwhile.
+ *
+ * A run may use blocking reads for one time slice, which at least doubles with each restart. All aborted runs together
+ * therefore cost no more than a constant times the last one, even if none of their rows stays in memory.
+ *
+ * Create an instance at a command's first cache miss, and keep it until the command is done.
+ */
+export class RestartTracker implements BlockingReadPolicy {
+  readonly #clock: Pick<Env, "monotonicMs">;
+  readonly #blockingReadsFromWorkBytes: number;
+  #context: RowContext | undefined;
+  #abortedWorkBytes = 0;
+  /** The length of the next run's time slice. While it is 0, the command uses no blocking reads. */
+  #sliceMs: number;
+  /** The end of the time slice, which starts with the run's first blocking read. */
+  #untilMs: number | undefined;
+
+  /** With a `firstSliceMs` above 0, runs may use blocking reads before any restart. */
+  constructor(
+    clock: Pick<Env, "monotonicMs">,
+    blockingReadsFromWorkBytes: number = BLOCKING_READS_FROM_WORK_BYTES,
+    firstSliceMs = 0,
+  ) {
+    this.#clock = clock;
+    this.#sliceMs = firstSliceMs;
+    this.#blockingReadsFromWorkBytes = blockingReadsFromWorkBytes;
+  }
+
+  /** Call when a run has ended with missing rows. */
+  recordAbort({ usedWorkBytes }: RowContext): void {
+    this.#abortedWorkBytes += RESTART_WORK_BYTES + usedWorkBytes;
+    if (this.#abortedWorkBytes < this.#blockingReadsFromWorkBytes) return;
+    this.#sliceMs = Math.max(SLICE_MS_MIN, 2 * this.#sliceMs, usedWorkBytes / SLICE_WORK_BYTES_PER_MS);
+  }
+
+  /** Call when a run starts, but not when a suspended transaction continues. */
+  beginRun(): void {
+    this.#untilMs = undefined;
+  }
+
+  /** Whether the run has used a blocking read. */
+  get hasBlocked(): boolean {
+    return this.#untilMs !== undefined;
+  }
+
+  /** Returns the argument for `Keyspace.allowBlockingReads` during a run in this context. */
+  policyFor(context: RowContext): BlockingReadPolicy | undefined {
+    this.#context = context;
+    return this.#sliceMs === 0 ? undefined : this;
+  }
+
+  mayBlock(): boolean {
+    const context = this.#context as RowContext;
+    // A run that is going to abort anyway only collects its misses, which the store then fetches together.
+    if (context.missingRows.length > 0 || !context.isWithinLimits) return false;
+    coverageProbe("state machine: command uses a blocking read");
+    context.meter.step();
+    const nowMs = this.#clock.monotonicMs();
+    this.#untilMs = (this.#untilMs ?? nowMs + this.#sliceMs) - READ_MS_MIN;
+    return nowMs < this.#untilMs;
+  }
+}
