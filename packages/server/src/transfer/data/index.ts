@@ -81,6 +81,7 @@ export {
   namesOfIndexes,
   warningsOfIndexes,
 } from "./indexes/index-report.ts";
+export type { IndexResult } from "./indexes/index-result.ts";
 export {
   type Ask,
   type FoundIndexes,

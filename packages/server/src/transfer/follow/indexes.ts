@@ -4,10 +4,11 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { ClientError, RespError } from "@sherd/client";
+import { ClientError } from "@sherd/client";
 import {
   type FoundIndexes,
   type IndexEntry,
+  type IndexResult,
   IndexWriter,
   indexBehind,
   isSameDefinition,
@@ -55,21 +56,27 @@ export interface ComparedIndexes {
 }
 
 /** Only sherd lists its aliases, so another target is asked for each, and another source may have more. */
-async function hasSameAliases(
+async function compareIndex(
   source: Store,
   target: Store,
   wanted: IndexEntry,
-  found: IndexEntry,
-): Promise<boolean | RespError> {
-  if (source.topology.kind !== "sherd") return true;
-  if (target.topology.kind === "sherd") return isDeepStrictEqual(wanted.aliases.map(textOf), found.aliases.map(textOf));
+  found: IndexEntry | undefined,
+): Promise<IndexResult> {
+  if (found === undefined || !isSameDefinition(wanted.args, found.args)) return { kind: "differs" };
+  return source.topology.kind === "sherd" ? compareAliases(target, wanted, found) : { kind: "same" };
+}
+
+async function compareAliases(target: Store, wanted: IndexEntry, found: IndexEntry): Promise<IndexResult> {
+  if (target.topology.kind === "sherd")
+    return { kind: isDeepStrictEqual(wanted.aliases.map(textOf), found.aliases.map(textOf)) ? "same" : "differs" };
   for (const ask of serversOf(target)) {
     for (const alias of wanted.aliases) {
-      const name = await indexBehind(ask, alias);
-      if (name !== textOf(nameOfIndex(wanted))) return name instanceof RespError && name;
+      const owner = await indexBehind(ask, alias);
+      if (owner.kind === "refused") return owner;
+      if (owner.kind === "missing" || owner.value !== textOf(nameOfIndex(wanted))) return { kind: "differs" };
     }
   }
-  return true;
+  return { kind: "same" };
 }
 
 const namesIn = ({ definitions, leftOut }: FoundIndexes): Uint8Array[] => [
@@ -93,14 +100,10 @@ export async function compareIndexes(source: Store, target: Store): Promise<Comp
   const [differing, uncompared]: [Uint8Array[], LeftOutIndex[]] = [[], [...leftOut]];
   for (const index of definitions) {
     const name = nameOfIndex(index);
-    const other = byName.get(textOf(name));
-    const isSame =
-      other !== undefined &&
-      isSameDefinition(index.args, other.args) &&
-      (await hasSameAliases(source, target, index, other));
-    const reason = isSame instanceof RespError ? isSame.message : (whyUnlisted ?? unread.get(textOf(name)));
+    const result = await compareIndex(source, target, index, byName.get(textOf(name)));
+    const reason = result.kind === "refused" ? result.error.message : (whyUnlisted ?? unread.get(textOf(name)));
     if (reason !== undefined) uncompared.push({ name, reason });
-    else if (isSame === false) differing.push(name);
+    else if (result.kind === "differs") differing.push(name);
   }
   return { differing, onlyInTarget, uncompared, refusal };
 }

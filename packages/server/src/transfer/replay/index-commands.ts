@@ -80,8 +80,8 @@ export async function changeIndex(ask: Ask, change: IndexChange): Promise<RespEr
   switch (change.verb) {
     case "create": {
       const result = await createIndex(ask, change.definition, true);
-      if (result === "differs") return new RespError("the target shows another schema for the index");
-      return result === "stored" ? undefined : result;
+      if (result.kind === "differs") return new RespError("the target shows another schema for the index");
+      return result.kind === "same" ? undefined : result.error;
     }
     case "alter": {
       const reply = await ask(["FT.ALTER", name, "SCHEMA", "ADD", ...change.fields]);

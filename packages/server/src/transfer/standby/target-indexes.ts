@@ -9,6 +9,7 @@ import {
   dropIndex,
   type IndexArgs,
   type IndexEntry,
+  type IndexResult,
   isSameDefinition,
   listIndexes,
   nameOfIndex,
@@ -73,9 +74,9 @@ export class TargetIndexes {
     const refusals: Refusal[] = [];
     for (const name of listed.filter((one) => !this.#stored.has(textOf(one)))) {
       const found = await readIndex(this.#ask, name);
-      if (found instanceof RespError) refusals.push([name, found]);
-      else if (typeof found === "object")
-        for (const alias of found.aliases) this.#aliases.set(textOf(alias), textOf(name));
+      if (found.kind === "refused") refusals.push([name, found.error]);
+      else if (found.kind === "found")
+        for (const alias of found.value.aliases) this.#aliases.set(textOf(alias), textOf(name));
     }
     return refusals;
   }
@@ -98,9 +99,9 @@ export class TargetIndexes {
       const [name] = args;
       const stored = this.#stored.get(textOf(name));
       const isCurrent = stored !== undefined && isSameDefinition(stored, args);
-      const result = isCurrent ? "stored" : await createIndex(this.#ask, args, true, this.#change);
-      if (result !== "stored") {
-        refusals.push([name, result === "differs" ? new RespError("ERR it shows another schema") : result]);
+      const result: IndexResult = isCurrent ? { kind: "same" } : await createIndex(this.#ask, args, true, this.#change);
+      if (result.kind !== "same") {
+        refusals.push([name, result.kind === "differs" ? new RespError("ERR it shows another schema") : result.error]);
         continue;
       }
       this.#stored.set(textOf(name), args);

@@ -2,6 +2,7 @@
 
 import { RespError } from "@sherd/client";
 import { textOf } from "../store/replies.ts";
+import { type IndexResult, type Lookup, refused } from "./index-result.ts";
 import { type Ask, indexNameIn, isUnknownIndex, lacksSearch } from "./read-indexes.ts";
 
 export async function deleteAlias(change: Ask, alias: Uint8Array): Promise<RespError | undefined> {
@@ -18,11 +19,11 @@ export async function updateAlias(change: Ask, alias: Uint8Array, index: Uint8Ar
   return lacksSearch(reply) ? new RespError("ERR the target has no aliases") : reply;
 }
 
-/** Returns the name of the index that an alias or a name stands for, or undefined if there is none. */
-export async function indexBehind(ask: Ask, alias: Uint8Array): Promise<string | RespError | undefined> {
+/** Returns the name of the index that an alias or a name stands for. */
+export async function indexBehind(ask: Ask, alias: Uint8Array): Promise<Lookup<string>> {
   const reply = await ask(["FT.INFO", alias]);
-  if (reply instanceof RespError) return isUnknownIndex(reply) ? undefined : reply;
-  return indexNameIn(reply) ?? textOf(alias);
+  if (reply instanceof RespError) return isUnknownIndex(reply) ? { kind: "missing" } : refused(reply);
+  return { kind: "found", value: indexNameIn(reply) ?? textOf(alias) };
 }
 
 /** Without `replaces`, an alias of another index stays. */
@@ -31,10 +32,11 @@ export async function storeAlias(
   alias: Uint8Array,
   index: Uint8Array,
   replaces: boolean,
-): Promise<"stored" | "differs" | RespError> {
+): Promise<IndexResult> {
   const current = await indexBehind(ask, alias);
-  if (current instanceof RespError) return current;
-  if (current === textOf(index)) return "stored";
-  if (current !== undefined && !replaces) return "differs";
-  return (await updateAlias(ask, alias, index)) ?? "stored";
+  if (current.kind === "refused") return current;
+  if (current.kind === "found" && current.value === textOf(index)) return { kind: "same" };
+  if (current.kind === "found" && !replaces) return { kind: "differs" };
+  const refusal = await updateAlias(ask, alias, index);
+  return refusal === undefined ? { kind: "same" } : refused(refusal);
 }

@@ -86,7 +86,7 @@ test("an index that FT.INFO fails to show is not replaced", async () => {
       sent.push(textOf(name));
       return name === "FT.INFO" ? info : name === "FT.CREATE" ? new RespError("Index already exists") : [];
     };
-    expect(await createIndex(ask, argsOf("i SCHEMA t TAG"), true)).toBeInstanceOf(RespError);
+    expect(await createIndex(ask, argsOf("i SCHEMA t TAG"), true)).toMatchObject({ kind: "refused" });
     expect(sent).toEqual(["FT._LIST", "FT.CREATE", "FT.INFO"]);
   }
 });

@@ -4,6 +4,7 @@ import { bulksOf, type Command, confirmingRefusal, fieldsOf, isUnknownCommand, t
 import { keyOfEachServer } from "../store/slot-keys.ts";
 import type { Store } from "../store/store.ts";
 import { definitionFromInfo, type IndexEntry, UNKNOWN_FORM, withBulkStrings } from "./index-definition.ts";
+import { type Lookup, type Refused, refused } from "./index-result.ts";
 
 /** Sends a command to one server. */
 export type Ask = (command: Command) => Promise<RespValue>;
@@ -59,16 +60,27 @@ export function indexNameIn(reply: RespValue): string | undefined {
   return textOf(withBulkStrings(name));
 }
 
-/**
- * Returns undefined if there is no such index, the reason if its definition is unsupported, and an error if the server
- * does not show it. For an alias, the result has the name of the index.
- */
-export async function readIndex(ask: Ask, name: Uint8Array): Promise<IndexEntry | string | RespError | undefined> {
+/** The index exists, but sherd could not create it. */
+interface Unsupported {
+  readonly kind: "unsupported";
+  readonly reason: string;
+}
+
+/** For an alias, the result has the name of the index. */
+export async function readIndex(ask: Ask, name: Uint8Array): Promise<Lookup<IndexEntry> | Unsupported> {
   const reply = await ask(["FT.INFO", name]);
-  if (reply instanceof RespError) return isUnknownIndex(reply) ? undefined : reply;
+  if (reply instanceof RespError) return isUnknownIndex(reply) ? { kind: "missing" } : refused(reply);
   const args = definitionFromInfo(Buffer.from(indexNameIn(reply) ?? textOf(name), "latin1"), reply);
-  if (typeof args === "string") return args === UNKNOWN_FORM ? new RespError(args) : args;
-  return { args, aliases: bulksOf(fieldsOf(reply).get("aliases") ?? []) };
+  if (args === UNKNOWN_FORM) return refused(new RespError(args));
+  if (typeof args === "string") return { kind: "unsupported", reason: args };
+  return { kind: "found", value: { args, aliases: bulksOf(fieldsOf(reply).get("aliases") ?? []) } };
+}
+
+const IN_OTHER_DATABASE: Unsupported = { kind: "unsupported", reason: ONLY_DATABASE_0 };
+
+function leftOutIndex(name: Uint8Array, index: { readonly kind: "missing" } | Refused | Unsupported): LeftOutIndex {
+  if (index.kind === "refused") return { name, reason: index.error.message, isUnread: true };
+  return { name, reason: index.kind === "missing" ? NOT_FOUND : index.reason };
 }
 
 /**
@@ -86,10 +98,9 @@ export async function readIndexes(store: Store, servers: readonly Ask[] = server
       return lacksSearch(names) ? { ...NO_INDEXES, lacksSearch: true } : { ...NO_INDEXES, refusal: names.message };
     for (const name of names.filter((one) => !seen.has(textOf(one)))) {
       seen.add(textOf(name));
-      const found = store.database === 0 ? ((await readIndex(ask, name)) ?? NOT_FOUND) : ONLY_DATABASE_0;
-      if (found instanceof RespError) leftOut.push({ name, reason: found.message, isUnread: true });
-      else if (typeof found === "string") leftOut.push({ name, reason: found });
-      else definitions.push(found);
+      const index = store.database === 0 ? await readIndex(ask, name) : IN_OTHER_DATABASE;
+      if (index.kind === "found") definitions.push(index.value);
+      else leftOut.push(leftOutIndex(name, index));
     }
   }
   if (isValkey && store.address.database === undefined) leftOut.push(...(await indexesOfOtherDatabases(store)));

@@ -11,6 +11,7 @@ import {
   isSameDefinition,
   whyIndexRefused,
 } from "./index-definition.ts";
+import { type IndexResult, type Lookup, refused } from "./index-result.ts";
 import {
   type Ask,
   isUnknownIndex,
@@ -39,6 +40,9 @@ export const hasField = ({ message }: RespError): boolean => /duplicate field/i.
 export const describeIndexRefusal = (error: RespError): string =>
   isUnknownCommand(error) ? "the target has no search" : error.message;
 
+const refusedWith = ({ message }: RespError, consequence: string): IndexResult =>
+  refused(new RespError(`${sentence(message)} ${consequence}`));
+
 /** Keeps the documents. It can be repeated. */
 export async function dropIndex(change: Ask, name: Uint8Array): Promise<RespError | undefined> {
   const reply = await change(["FT.DROPINDEX", name]);
@@ -54,56 +58,56 @@ export async function createIndex(
   args: IndexArgs,
   replaces: boolean,
   change: Ask = ask,
-): Promise<"stored" | "differs" | RespError> {
+): Promise<IndexResult> {
   const [name] = args;
   // RediSearch 1 lacks this command. It would accept the definition, but index no keys.
   const listed = await ask(["FT._LIST"]);
-  if (listed instanceof RespError && lacksSearch(listed)) return listed;
+  if (listed instanceof RespError && lacksSearch(listed)) return refused(listed);
   const reply = await change(["FT.CREATE", ...args]);
-  if (!indexExists(reply)) return reply instanceof RespError ? reply : "stored";
+  if (!indexExists(reply)) return reply instanceof RespError ? refused(reply) : { kind: "same" };
   const found = await readIndex(ask, name);
-  if (found instanceof RespError)
-    return new RespError(`${sentence(found.message)} An index of this name exists, but FT.INFO does not show it`);
-  const old = typeof found === "object" ? found : undefined;
-  if (old !== undefined && isSameDefinition(old.args, args)) return "stored";
-  if (!replaces) return "differs";
+  if (found.kind === "refused")
+    return refusedWith(found.error, "An index of this name exists, but FT.INFO does not show it");
+  const old = found.kind === "found" ? found.value : undefined;
+  if (old !== undefined && isSameDefinition(old.args, args)) return { kind: "same" };
+  if (!replaces) return { kind: "differs" };
   // The server reports an existing name before it reads the definition. An index must not be dropped for an invalid one.
   const refusal = whyIndexRefused(args);
-  if (refusal !== undefined) return new RespError(`ERR ${refusal}`);
+  if (refusal !== undefined) return refused(new RespError(`ERR ${refusal}`));
   return replaceIndex(ask, args, old, change);
 }
 
 /** `old` is what the server has under the name, if that is known. Its aliases stay. */
-async function replaceIndex(
-  ask: Ask,
-  args: IndexArgs,
-  old: IndexEntry | undefined,
-  change: Ask,
-): ReturnType<typeof createIndex> {
+async function replaceIndex(ask: Ask, args: IndexArgs, old: IndexEntry | undefined, change: Ask): Promise<IndexResult> {
   const [name] = args;
-  const owner = old === undefined ? await indexBehind(ask, name) : textOf(old.args[0]);
-  if (owner instanceof RespError) return owner;
+  const owner: Lookup<string> =
+    old === undefined ? await indexBehind(ask, name) : { kind: "found", value: textOf(old.args[0]) };
+  if (owner.kind === "refused") return owner;
   // A drop would remove the index behind an alias.
-  if (owner !== undefined && owner !== textOf(name))
-    return (await deleteAlias(change, name)) ?? createIndex(ask, args, false, change);
+  if (owner.kind === "found" && owner.value !== textOf(name)) {
+    const refusal = await deleteAlias(change, name);
+    return refusal === undefined ? createIndex(ask, args, false, change) : refused(refusal);
+  }
   const fields = old && addedFields(old.args, args);
   if (fields !== undefined) {
     const reply = await change(["FT.ALTER", name, "SCHEMA", "ADD", ...fields]);
     // valkey-search lacks this command. A repetition after a lost reply finds the fields.
-    if (!(reply instanceof RespError)) return "stored";
+    if (!(reply instanceof RespError)) return { kind: "same" };
     if (hasField(reply)) return createIndex(ask, args, false, change);
-    if (!isUnknownCommand(reply)) return reply;
+    if (!isUnknownCommand(reply)) return refused(reply);
   }
-  return (await dropIndex(change, name)) ?? createWithAliases(ask, { args, aliases: old?.aliases ?? [] }, change);
+  const refusal = await dropIndex(change, name);
+  if (refusal !== undefined) return refused(refusal);
+  return createWithAliases(ask, { args, aliases: old?.aliases ?? [] }, change);
 }
 
-async function createWithAliases(ask: Ask, { args, aliases }: IndexEntry, change: Ask): ReturnType<typeof createIndex> {
+async function createWithAliases(ask: Ask, { args, aliases }: IndexEntry, change: Ask): Promise<IndexResult> {
   const result = await createIndex(ask, args, false, change);
-  if (result !== "stored") return result;
+  if (result.kind !== "same") return result;
   for (const alias of aliases) {
     const refusal = await updateAlias(change, alias, args[0]);
     if (refusal !== undefined)
-      return new RespError(`${sentence(refusal.message)} The target's alias ${describeBytes(alias)} has been dropped`);
+      return refusedWith(refusal, `The target's alias ${describeBytes(alias)} has been dropped`);
   }
   return result;
 }
@@ -112,7 +116,7 @@ async function createWithAliases(ask: Ask, { args, aliases }: IndexEntry, change
 export class IndexWriter {
   readonly #store: Store;
   readonly #replaces: boolean;
-  readonly #outcomes: Map<string, { readonly name: Uint8Array; readonly outcome: string }> = new Map();
+  readonly #outcomes: Map<string, { readonly name: Uint8Array; readonly result: IndexResult }> = new Map();
   #taken = 0;
   #done: Promise<void> = Promise.resolve();
 
@@ -129,44 +133,48 @@ export class IndexWriter {
   }
 
   async #create({ args, aliases }: IndexEntry): Promise<void> {
-    let outcome = this.#store.database === 0 ? "stored" : ONLY_DATABASE_0;
-    for (const ask of serversOf(this.#store)) {
-      if (outcome !== "stored") break;
-      let result = await createIndex(ask, args, false);
-      if (result === "differs" && this.#replaces) result = await this.#replace(ask, args);
-      outcome = result instanceof RespError ? describeIndexRefusal(result) : result;
-    }
+    const result = await this.#createOnEachServer(args);
     // Concatenated exports may repeat a name, and a later success must not hide a conflict.
     const [name] = args;
-    if (outcome !== "stored" || !this.#outcomes.has(textOf(name))) this.#outcomes.set(textOf(name), { name, outcome });
-    if (outcome === "stored") for (const alias of aliases) await this.#addAlias(alias, name);
+    if (result.kind !== "same" || !this.#outcomes.has(textOf(name))) this.#outcomes.set(textOf(name), { name, result });
+    if (result.kind === "same") for (const alias of aliases) await this.#addAlias(alias, name);
+  }
+
+  async #createOnEachServer(args: IndexArgs): Promise<IndexResult> {
+    if (this.#store.database !== 0) return refused(new RespError(ONLY_DATABASE_0));
+    for (const ask of serversOf(this.#store)) {
+      let result = await createIndex(ask, args, false);
+      if (result.kind === "differs" && this.#replaces) result = await this.#replace(ask, args);
+      if (result.kind === "differs") return result;
+      if (result.kind === "refused") return refused(new RespError(describeIndexRefusal(result.error)));
+    }
+    return { kind: "same" };
   }
 
   /** An alias that the target lacks afterwards is reported like an index. */
   async #addAlias(name: Uint8Array, index: Uint8Array): Promise<void> {
     for (const ask of serversOf(this.#store)) {
-      const result = await storeAlias(ask, name, index, this.#replaces);
-      if (result === "stored") continue;
-      const outcome =
-        result === "differs"
-          ? result
-          : `it is an alias of ${describeBytes(index)}, which the target refuses: ${result.message}`;
-      this.#outcomes.set(textOf(name), { name, outcome });
+      let result = await storeAlias(ask, name, index, this.#replaces);
+      if (result.kind === "refused") {
+        const reason = `it is an alias of ${describeBytes(index)}, which the target refuses: ${result.error.message}`;
+        result = refused(new RespError(reason));
+      }
+      if (result.kind !== "same") this.#outcomes.set(textOf(name), { name, result });
     }
   }
 
   /** No command replaces an index in one step, so the old one is created again if the server refuses the new one. */
-  async #replace(ask: Ask, args: IndexArgs): ReturnType<typeof createIndex> {
+  async #replace(ask: Ask, args: IndexArgs): Promise<IndexResult> {
     const noSpace = await this.#whyFull(args);
-    if (noSpace !== undefined) return noSpace;
+    if (noSpace !== undefined) return refused(noSpace);
     const [name] = args;
     const old = await readIndex(ask, name);
-    if (old instanceof RespError) return old;
+    if (old.kind === "refused") return old;
     const result = await createIndex(ask, args, true);
-    if (!(result instanceof RespError)) return result;
-    if (typeof old === "object" && (await createWithAliases(ask, old, ask)) === "stored") return result;
-    const isLost = (await readIndex(ask, name)) === undefined;
-    return isLost ? new RespError(`${sentence(result.message)} The target's own index has been dropped`) : result;
+    if (result.kind !== "refused") return result;
+    if (old.kind === "found" && (await createWithAliases(ask, old.value, ask)).kind === "same") return result;
+    const isLost = (await readIndex(ask, name)).kind === "missing";
+    return isLost ? refusedWith(result.error, "The target's own index has been dropped") : result;
   }
 
   /**
@@ -182,13 +190,14 @@ export class IndexWriter {
 
   get stored(): StoredIndexes {
     const all = [...this.#outcomes.values()];
-    const namesWith = (wanted: string): Uint8Array[] =>
-      all.filter(({ outcome }) => outcome === wanted).map(({ name }) => name);
-    const refused = all.filter(({ outcome }) => outcome !== "stored" && outcome !== "differs");
+    const namesWith = (kind: IndexResult["kind"]): Uint8Array[] =>
+      all.filter(({ result }) => result.kind === kind).map(({ name }) => name);
     return {
-      names: namesWith("stored"),
+      names: namesWith("same"),
       differing: namesWith("differs"),
-      refused: refused.map(({ name, outcome }) => ({ name, reason: outcome })),
+      refused: all.flatMap(({ name, result }) =>
+        result.kind === "refused" ? { name, reason: result.error.message } : [],
+      ),
     };
   }
 }
