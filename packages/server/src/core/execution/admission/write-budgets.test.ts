@@ -140,3 +140,12 @@ test("the budget of a removed shard is forgotten once its writes have ended", ()
   write.end();
   expect(isSame()).toEqual([true, false]);
 });
+
+test("a write that ends twice cannot take the place of another", () => {
+  const { budget } = new World(10);
+  const write = budget.count(1);
+  budget.count(1);
+  write.end();
+  expect(() => write.end()).toThrow("an admitted write ends once");
+  expect(budget.isIdle).toBe(false);
+});

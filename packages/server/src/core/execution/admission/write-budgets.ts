@@ -1,4 +1,4 @@
-import { coverageProbe, type GroupId } from "../../base/index.ts";
+import { assert, coverageProbe, type GroupId } from "../../base/index.ts";
 import type { ScheduledWork } from "./fair-queue.ts";
 
 /**
@@ -28,7 +28,7 @@ export interface AdmittedWrite {
  * about others, so each kind also has a window. As in TCP's slow start, a window that is used doubles with each round
  * trip. The leader has then measured the kind before many of its writes are in the log.
  */
-class Kind implements AdmittedWrite {
+class Kind {
   window: number = WINDOW_WRITES_MIN;
   inFlight = 0;
   /** The clients that wait, in the order of their turns. */
@@ -39,11 +39,26 @@ class Kind implements AdmittedWrite {
     this.#onEnd = onEnd;
   }
 
-  end(): void {
+  onWriteEnded(): void {
     // The writes of a full window end together, so the clients that wait for it show that it was used.
     if (this.waiting.size > 0 || 2 * this.inFlight > this.window) this.window += 1;
     this.inFlight -= 1;
     this.#onEnd();
+  }
+}
+
+class Write implements AdmittedWrite {
+  #kind: Kind | undefined;
+
+  constructor(kind: Kind) {
+    this.#kind = kind;
+  }
+
+  end(): void {
+    const kind = this.#kind;
+    assert(kind !== undefined, "an admitted write ends once");
+    this.#kind = undefined;
+    kind.onWriteEnded();
   }
 }
 
@@ -98,12 +113,12 @@ export class WriteBudget {
     return kind;
   }
 
-  #begin(kind: Kind): Kind {
+  #begin(kind: Kind): AdmittedWrite {
     kind.inFlight += 1;
     this.#inFlight += 1;
     this.#turnWritesLeft -= 1;
     this.#isUsed = true;
-    return kind;
+    return new Write(kind);
   }
 
   readonly #onEnd = (): void => {
