@@ -1,3 +1,4 @@
+import { assert } from "../base/index.ts";
 import { SearchError } from "../search/index.ts";
 import { ROW_WORK_MAX } from "./limits.ts";
 
@@ -69,6 +70,8 @@ export class Budget {
   }
 
   release(bytes: number = this.#bytes): void {
+    assert(bytes >= 0 && bytes <= this.#bytes, "an aggregation releases only memory that it has reserved");
+    assert(this.#bytes <= this.#pool.bytes, "the pool counts the memory of each aggregation");
     this.#bytes -= bytes;
     this.#pool.bytes -= bytes;
   }

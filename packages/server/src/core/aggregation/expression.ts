@@ -100,9 +100,8 @@ class Parser {
     do terms.push(isOr ? this.#logical("&&") : this.#chain(0));
     while (this.#take(symbol));
     if (terms.length === 1) return terms[0] as Term;
-    return {
-      evaluate: (row, budget) => Number(terms.some(({ evaluate }) => isTrue(evaluate(row, budget)) === isOr) === isOr),
-    };
+    if (isOr) return { evaluate: (row, budget) => Number(terms.some(({ evaluate }) => isTrue(evaluate(row, budget)))) };
+    return { evaluate: (row, budget) => Number(terms.every(({ evaluate }) => isTrue(evaluate(row, budget)))) };
   }
 
   #chain(level: number): Term {

@@ -1,6 +1,6 @@
 /** Decides where the properties of a document's row come from, and builds such rows. */
 
-import { latin1 } from "../base/index.ts";
+import { assert, latin1 } from "../base/index.ts";
 import { type Field, type Hit, hasFlag, parseNumber, type Schema, TERM_BYTES_MAX } from "../search/index.ts";
 import type { Row, Value } from "./values.ts";
 
@@ -75,6 +75,7 @@ export class Source {
     this.#hashPosition = inputs.find(({ origin }) => origin.kind === "hash")?.position;
     const returned: string[] = [];
     for (const { position, origin } of inputs) {
+      assert(position < width, "an input lies within a document's row");
       if (origin.kind === "key") this.#keyPositions.push(position);
       else if (origin.kind === "score") {
         this.options.push("WITHSCORES");

@@ -1,6 +1,6 @@
 /** The steps of a pipeline as streams. Each passes on the pauses of its input. */
 
-import { type SeededRandom, type Steps, sortedInSteps } from "../base/index.ts";
+import { assert, type SeededRandom, type Steps, sortedInSteps } from "../base/index.ts";
 import { checkLimit, RESULTS_MAX } from "../search/index.ts";
 import type { Budget } from "./budget.ts";
 import type { Evaluate } from "./expression.ts";
@@ -54,18 +54,27 @@ export const limitStage =
   (offset: number, count: number): Stage =>
   (input, run) => {
     let seen = 0;
-    return eachRow(0, () => ++seen > offset && seen <= offset + count)(input, run);
+    return eachRow(0, () => {
+      seen += 1;
+      return seen > offset && seen <= offset + count;
+    })(input, run);
   };
 
 export const totalStage: Stage = (input, run) => {
   run.total = 0;
-  return eachRow(0, () => ++run.total > 0)(input, run);
+  return eachRow(0, () => {
+    run.total += 1;
+    return true;
+  })(input, run);
 };
 
 /** Stands for a GROUPBY that only counts all documents, and so needs no hits. */
 export const countStage = (width: number): Stage =>
   function* (input, { matches }) {
-    yield* input;
+    for (const row of input) {
+      assert(row === undefined, "a search that only counts has no hits");
+      yield;
+    }
     if (matches > 0) yield Array.from({ length: width }, () => matches);
   };
 
@@ -102,7 +111,8 @@ export const sortStage = (columns: readonly SortColumn[], keep: number): Stage =
         const bytes = bytesOf(row);
         budget.addWork(bytes);
         budget.reserve(bytes);
-        if (rows.push(row) >= 2 * keep + 64) yield* trim();
+        rows.push(row);
+        if (rows.length >= 2 * keep + 64) yield* trim();
       }
       if (row === undefined || budget.mustPause) yield;
     }
@@ -172,7 +182,8 @@ class Groups {
     context.budget.addRowWork(bytes);
     context.budget.reserve(bytes);
     const group = { values: values.slice(), reducers: this.#reducers.map(({ create }) => create(context)) };
-    checkLimit(this.byKey.set(key, group).size, RESULTS_MAX, "groups");
+    this.byKey.set(key, group);
+    checkLimit(this.byKey.size, RESULTS_MAX, "groups");
     return group;
   }
 

@@ -1,4 +1,4 @@
-import { putU32BigEndian } from "../base/index.ts";
+import { assert, putU32BigEndian } from "../base/index.ts";
 import type { DocumentSink, VectorSpec } from "../search/index.ts";
 import { BytesTable, hashOf } from "./bytes-table.ts";
 import { NumberColumnWriter, RecordColumnWriter } from "./column.ts";
@@ -151,7 +151,7 @@ export class SegmentBuilder implements DocumentSink {
 
   /** Writes the latest document of each key. The builder must not change meanwhile. */
   *build(sink: BlockSink): Work<SegmentHeader> {
-    const writer = new SegmentWriter(sink, this.#options);
+    assert(this.size < DOCUMENTS_END, "a hash and the number of a document fit into a double");
     const numbers = new Int32Array(this.size).fill(DROPPED);
     const kept = new IntegerList();
     for (let document = 0; document < this.size; document += 1) {
@@ -159,7 +159,8 @@ export class SegmentBuilder implements DocumentSink {
       numbers[document] = kept.length;
       kept.push(document);
     }
-    if (kept.length === 0) return writer.header(0);
+    const writer = new SegmentWriter(sink, this.#options, kept.length);
+    if (kept.length === 0) return writer.header();
     yield* this.#writeDocuments(writer, kept);
     yield* this.#writeKeys(writer, kept);
     yield* writeNumbers(writer, Section.slots, this.#slots, kept);
@@ -170,7 +171,8 @@ export class SegmentBuilder implements DocumentSink {
     if (this.#stems !== undefined) yield* this.#stems.write(writer, Section.stems, numbers);
     for (const [field, values] of this.#fields) yield* values.write(writer, field, numbers);
     for (const [field, values] of this.#vectors) yield* values.write(writer, field, numbers);
-    return writer.header(kept.length);
+    assert(this.size === numbers.length, "a builder gets no key while it writes its segment");
+    return writer.header();
   }
 
   *#writeDocuments(writer: SegmentWriter, kept: IntegerList): Work {

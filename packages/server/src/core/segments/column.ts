@@ -7,6 +7,7 @@
  * pairs of the document's offset in the block and the number. Any other column has record blocks.
  */
 
+import { assert } from "../base/index.ts";
 import { DoubleList, lowerBound, RecordList } from "./lists.ts";
 import { bytesOf, doublesIn, READ_BLOCKS_MAX, type Segment, type SegmentWriter } from "./segment.ts";
 import { STEP_COST, type Work } from "./work.ts";
@@ -183,6 +184,7 @@ class ColumnWriter {
 
   /** A section whose values have all been merged away is left out, so that it does not outlive them. */
   protected endSection(section: number): void {
+    assert(this.#documents === this.writer.documents, "a column has an item for each document");
     if (!this.hasValues) return;
     const entries = this.#directory.copy();
     const pageLength =

@@ -11,7 +11,7 @@
  * first block, and the u32 count of its blocks.
  */
 
-import { ByteWriter, EMPTY_BYTES, u16At } from "../base/index.ts";
+import { assert, ByteWriter, EMPTY_BYTES, u16At } from "../base/index.ts";
 import { hashOf } from "./bytes-table.ts";
 import { writeFilter } from "./filter.ts";
 import { IntegerList, RecordList } from "./lists.ts";
@@ -34,7 +34,7 @@ export class DictionaryWriter {
   readonly #postings: ByteWriter = new ByteWriter(64);
   readonly #postingBlocks: IntegerList = new IntegerList();
   #count = 0;
-  /** The first and the last document in `#postings`. */
+  /** The first document in `#postings`, and the current term's last one. */
   #firstDocument = 0;
   #lastDocument = 0;
   /** The last term of the previous block. */
@@ -48,7 +48,7 @@ export class DictionaryWriter {
   add(document: number): void {
     if (this.#postings.length === 0) this.#firstDocument = document;
     this.#postings.u32(document);
-    this.#endPosting();
+    this.#endPosting(document);
   }
 
   /** The same for a word, with its encoded occurrences. */
@@ -56,11 +56,18 @@ export class DictionaryWriter {
     const isFirst = this.#postings.length === 0;
     if (isFirst) this.#firstDocument = document;
     writePosting(this.#postings, isFirst ? document : document - this.#lastDocument, bytes, from, to);
-    this.#lastDocument = document;
-    this.#endPosting();
+    this.#endPosting(document);
   }
 
-  #endPosting(): void {
+  /** Whether the document may be the current term's next posting. */
+  isInOrder(document: number): boolean {
+    return this.#count === 0 || document > this.#lastDocument;
+  }
+
+  #endPosting(document: number): void {
+    assert(this.isInOrder(document), "the postings of a term are ascending");
+    assert(document >= 0 && document < this.#writer.documents, "a posting names a document of its segment");
+    this.#lastDocument = document;
     this.#count += 1;
     if (this.#postings.length >= this.#writer.options.blockBytes) this.#endPostingBlock();
   }

@@ -1,3 +1,4 @@
+import { assert } from "../base/index.ts";
 import { BytesTable } from "./bytes-table.ts";
 import { NumberColumnWriter, RecordColumnWriter, TEXT_MARKER } from "./column.ts";
 import { DictionaryWriter } from "./dictionary-writer.ts";
@@ -93,6 +94,7 @@ export class FieldValues {
       if (hasText) column.records.append(texts.out.raw, texts.startOf(next - 1), texts.endOf(next - 1));
       column.endRecord();
     });
+    assert(next === documents.length, "a document has at most one sort text in a field");
     column.finish(section);
   }
 

@@ -7,6 +7,7 @@ import { DROPPED, inSteps } from "./field-values.ts";
 import { recordStart } from "./lists.ts";
 import {
   type BlockSink,
+  CorruptSegment,
   doublesIn,
   layoutOf,
   READ_BLOCKS_MAX,
@@ -32,7 +33,6 @@ interface Input extends SegmentState {
 
 /** Writes one segment with the live documents of the inputs, in their order. It has no blocks if there are none. */
 export function* merge(states: readonly SegmentState[], sink: BlockSink, options: SegmentOptions): Work<Merged> {
-  const writer = new SegmentWriter(sink, options);
   const inputs: Input[] = [];
   let count = 0;
   for (const { segment, dead } of states) {
@@ -42,6 +42,7 @@ export function* merge(states: readonly SegmentState[], sink: BlockSink, options
     });
     inputs.push({ segment: segment.withoutCaching(), dead, numbers });
   }
+  const writer = new SegmentWriter(sink, options, count);
   for (const section of new Set(states.flatMap(({ segment }) => [...segment.header.directories.keys()]))) {
     const layout = layoutOf(section);
     if (layout === "terms") yield* mergeDictionaries(inputs, section, writer, renumberDocuments);
@@ -49,7 +50,7 @@ export function* merge(states: readonly SegmentState[], sink: BlockSink, options
     else if (layout === "numbers") yield* mergeNumbers(inputs, section, writer);
     else yield* mergeRecords(inputs, section, writer, layout);
   }
-  return { header: writer.header(count), numbers: inputs.map(({ numbers }) => numbers) };
+  return { header: writer.header(), numbers: inputs.map(({ numbers }) => numbers) };
 }
 
 /** Visits the live documents of a column in all inputs. `skip` stands in for those of an input without the column. */
@@ -138,17 +139,23 @@ class CursorQueue {
 /** Adds the live ones of some encoded postings to a dictionary, with their new numbers. */
 type Renumber = (bytes: Uint8Array, from: number, to: number, numbers: Int32Array, out: DictionaryWriter) => void;
 
+/** The postings come from disk, so a wrong order is corruption, and must not reach the writer's assertion. */
+function inOrder(document: number, out: DictionaryWriter): number {
+  if (!out.isInOrder(document)) throw new CorruptSegment("the postings of a term are not ascending");
+  return document;
+}
+
 const renumberDocuments: Renumber = (bytes, from, to, numbers, out) => {
   for (let at = from; at + 4 <= to; at += 4) {
     const number = numbers[u32At(bytes, at)] as number;
-    if (number >= 0) out.add(number);
+    if (number >= 0) out.add(inOrder(number, out));
   }
 };
 
 const renumberOccurrences: Renumber = (bytes, from, to, numbers, out) => {
   for (const reader = new PostingReader(bytes, from, to); reader.next(); ) {
     const number = numbers[reader.document] as number;
-    if (number >= 0) out.addOccurrences(number, bytes, reader.from, reader.to);
+    if (number >= 0) out.addOccurrences(inOrder(number, out), bytes, reader.from, reader.to);
   }
 };
 

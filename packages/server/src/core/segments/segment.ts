@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from "../base/index.ts";
+import { assert, type ByteReader, type ByteWriter } from "../base/index.ts";
 import type { DeadSet } from "./dead-set.ts";
 import type { VectorKernel } from "./vectors/kernel.ts";
 import type { Work } from "./work.ts";
@@ -177,14 +177,16 @@ export interface SegmentOptions {
 /** Numbers the blocks of a new segment, and collects its header. */
 export class SegmentWriter {
   readonly options: SegmentOptions;
+  readonly documents: number;
   readonly #sink: BlockSink;
   readonly #directories: Map<number, number> = new Map();
   #blocks = 0;
   #bytes = 0;
 
-  constructor(sink: BlockSink, options: SegmentOptions) {
+  constructor(sink: BlockSink, options: SegmentOptions, documents: number) {
     this.#sink = sink;
     this.options = options;
+    this.documents = documents;
   }
 
   /** Returns the block's number. */
@@ -195,11 +197,12 @@ export class SegmentWriter {
   }
 
   endSection(section: number, directory: Uint8Array): void {
+    assert(!this.#directories.has(section), "a section is written once");
     this.#directories.set(section, this.append(directory));
   }
 
-  header(documents: number): SegmentHeader {
-    return { documents, bytes: this.#bytes, directories: this.#directories };
+  header(): SegmentHeader {
+    return { documents: this.documents, bytes: this.#bytes, directories: this.#directories };
   }
 }
 

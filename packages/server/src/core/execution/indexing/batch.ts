@@ -1,4 +1,4 @@
-import { coverageProbe, type Slot, smallCopy } from "../../base/index.ts";
+import { assert, coverageProbe, type Slot, smallCopy } from "../../base/index.ts";
 import { type Document, Extractor, type Schema, type Stemmers } from "../../search/index.ts";
 import { type DocumentRow, SegmentBuilder, type SegmentOptions, type Work } from "../../segments/index.ts";
 import type { Row } from "../../storage/store/index.ts";
@@ -45,6 +45,7 @@ export class Batch {
   }
 
   take(): SegmentBuilder {
+    assert(!this.isUnfinished, "a batch is committed between documents");
     const { builder } = this;
     this.builder = new SegmentBuilder(this.#options);
     return builder;
@@ -55,6 +56,7 @@ export class Batch {
    * than the current one. Expired keys and fields are indexed too, so that an index does not depend on the time.
    */
   add(slot: Slot, key: Uint8Array, hash: number, mayBeIndexed: boolean, scanned?: Row): number {
+    assert(!this.isUnfinished, "a document is finished before the next begins");
     const source = this.#source;
     const row = scanned ?? source.rowOfType(slot, key, this.#schema.keyType, false);
     if (row === undefined) return MISSED;

@@ -1,5 +1,6 @@
 import {
   ALL_SLOTS,
+  assert,
   coverageProbe,
   latin1,
   latin1Bytes,
@@ -354,6 +355,7 @@ export class LocalIndex {
     this.#isTailOld = false;
     this.#segments.store(() => {
       coverageProbe("index: tail written");
+      assert(covers(coverage, this.#stored), "tails reach the disk in order");
       this.#stored = coverage;
       this.#marks.forgetBefore(coverage);
       this.#slots.forgetSteps(coverage.steps);
@@ -440,6 +442,7 @@ export class LocalIndex {
   }
 
   *#commitForSearches(): Work {
+    assert(this.#cut.length === 0, "the searches of one cut have their view before the next cut");
     this.#cut = [...this.#requests];
     this.#requests.clear();
     for (const request of this.#cut) request.onCut();
@@ -461,6 +464,7 @@ export class LocalIndex {
       const states = yield* withoutKeys(this.#segments.all, builder.replacedKeys, this.options.seed);
       this.#segments.replace(states, header.documents === 0 ? undefined : new Segment(header, blocks));
     }
+    assert(coverage === this.#read, "no key is read during a commit");
     this.#committed = coverage;
     this.#onSegmentsChanged();
   }

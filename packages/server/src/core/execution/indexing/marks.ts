@@ -97,6 +97,7 @@ export class Marks {
 
   /** The caller must read each key later, and then call `endRound`. */
   beginRound(): MarkedKeys {
+    assert(this.#taken === undefined, "an index runs one round at a time");
     this.#taken = this.open;
     this.open = new MarkedKeys();
     return this.#taken;
@@ -109,6 +110,7 @@ export class Marks {
   /** Segments on disk have all keys that were marked before this position. */
   forgetBefore({ bytes }: JournalPosition): void {
     if (bytes <= this.#unstoredFrom) return;
+    assert(bytes <= this.end.bytes, "segments cover only keys that have been marked");
     const rest = this.#unstored.view(bytes - this.#unstoredFrom);
     this.#unstored = new ByteWriter(rest.length);
     this.#unstored.bytes(rest);

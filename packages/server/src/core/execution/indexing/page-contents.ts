@@ -1,4 +1,4 @@
-import { latin1, REPLY_OBJECT_BYTES } from "../../base/index.ts";
+import { assert, latin1, REPLY_OBJECT_BYTES } from "../../base/index.ts";
 import type { Hit } from "../../search/index.ts";
 import type { Work } from "../../segments/index.ts";
 import { array, bulk, type Reply } from "../commands/index.ts";
@@ -44,7 +44,10 @@ export class PageContents {
     for (const [at, hit] of this.#hits.entries()) {
       const old = known.get(idOf(hit));
       if (old !== undefined) this.#put(at, earlier.replies[old] as Reply, earlier.#sizes[old] as number, true);
-      else positions[unread.push(hit) - 1] = at;
+      else {
+        unread.push(hit);
+        positions.push(at);
+      }
       if (at % STEP_HITS === 0) yield STEP_HITS * HIT_COST;
     }
     this.unread = unread;
@@ -53,6 +56,7 @@ export class PageContents {
 
   /** Sets the fields of an unread hit, and returns their memory. `isLasting` is false if they depend on the time. */
   set(unreadAt: number, items: readonly Uint8Array[], isLasting: boolean): number {
+    assert(unreadAt < this.unread.length, "only an unread hit gets its fields");
     const bytes = items.reduce((sum, { length }) => sum + length + REPLY_OBJECT_BYTES, 0);
     this.#put(this.#positions?.[unreadAt] ?? unreadAt, array(items.map(bulk)), bytes, isLasting);
     return bytes;

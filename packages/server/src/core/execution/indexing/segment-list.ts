@@ -1,4 +1,4 @@
-import { coverageProbe } from "../../base/index.ts";
+import { assert, coverageProbe } from "../../base/index.ts";
 import {
   DeadSet,
   liveCountOf,
@@ -94,6 +94,10 @@ export class SegmentList {
 
   /** `states` has the segments of `all` in their order, with their new dead sets. */
   replace(states: readonly SegmentState[], added: Segment | undefined): void {
+    assert(
+      states.length === this.all.length && this.all.every(({ segment }, at) => segment === states[at]?.segment),
+      "the segments do not change during a commit or a purge",
+    );
     const next = this.all.map((listed, at) => ({ ...listed, dead: (states[at] as SegmentState).dead }));
     if (added !== undefined) next.push({ segment: added, dead: DeadSet.EMPTY, file: undefined });
     this.#setAll(next);
@@ -112,6 +116,7 @@ export class SegmentList {
 
   /** Writes the segments in memory to disk, and calls `done` when `all` has the result. */
   store(done: () => void): void {
+    assert(this.#tailJob === undefined, "the tail has one job at a time");
     const inputs = this.inMemory;
     if (inputs.length === 0) return done();
     this.#tailJob = this.#start(inputs, (job) => this.#mergeToDisk(job), done);
@@ -134,6 +139,7 @@ export class SegmentList {
   }
 
   #start(inputs: readonly ListedSegment[], run: (job: Job) => Work, onInstalled?: () => void): Job {
+    assert(!inputs.some((input) => this.#isMerging(input)), "a segment is in one merge at a time");
     const task = new Task(
       this.#node,
       this.#run(() => run(job)),
@@ -180,11 +186,19 @@ export class SegmentList {
     for (const job of this.#jobs) {
       const { inputs, result, file } = job;
       if (result === undefined) continue;
-      const current = inputs.map((input) => this.all.find(({ segment }) => segment === input.segment) as ListedSegment);
+      const current = inputs.map((input) => this.all.find(({ segment }) => segment === input.segment));
+      assert(
+        current.every((listed) => listed !== undefined),
+        "the inputs of a merge stay listed until it is installed",
+      );
       const died = current.flatMap(({ dead }, at) =>
         dead
           .addedSince((inputs[at] as ListedSegment).dead)
           .map((document) => result.numbers[at]?.[document] ?? document),
+      );
+      assert(
+        died.every((document) => document >= 0),
+        "a merge keeps the documents that were live at its start",
       );
       if (died.length > 0) coverageProbe("index: documents die during a merge");
       const merged = { segment: result.segment, dead: DeadSet.EMPTY.with(died), file };
