@@ -89,6 +89,7 @@ export default defineConfig({
       source("scripts/sources/register.mjs"),
       source("scripts/seed-properties.ts"),
       source("scripts/equal-bytes.ts"),
+      source("scripts/measure-cpu.ts"),
     ],
     // The default of one second is too short on a busy host.
     expect: { poll: { timeout: 60_000 } },

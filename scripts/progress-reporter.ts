@@ -1,10 +1,14 @@
-import type { UserConsoleLog } from "vitest";
-import { DefaultReporter, type TestCase, type TestModule, type TestSpecification } from "vitest/node";
+import { appendFileSync } from "node:fs";
+import { DefaultReporter, type TestCase, type TestModule, type TestSpecification, type Vitest } from "vitest/node";
+import { isQuiet, SETUP_RETRIED } from "./closing-line-reporter.ts";
+import { HeldOutput } from "./held-output.ts";
 
 /** The interval at which the progress line on a terminal is refreshed. */
 const TERMINAL_MS = 1_000;
 /** A log gets a line for each finished file. If no file finishes for this long, a line lists the running files. */
 const LOG_MS = 20_000;
+/** The log of a quiet run gets this many lines of progress instead. */
+const QUIET_LINES = 10;
 const SLOWEST_COUNT = 10;
 /** The progress line shows this many characters of a running test's name. */
 const NAME_CHARACTERS = 50;
@@ -12,15 +16,34 @@ const CLEAR = "\r\u001b[K";
 
 type Summary = Parameters<DefaultReporter["reportSummary"]>;
 
+interface RunningFile {
+  readonly path: string;
+  /** The position of the held output when the file began. */
+  readonly outputFrom: number;
+  /** The most recently started test, and its start time. */
+  test: string;
+  sinceMs: number;
+}
+
 const seconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_000 ? 1 : 0)} s`;
+
+/** Returns a line for each file. Those with the most CPU time come first. */
+const timesOf = (files: Summary[0]): string[] =>
+  files
+    .map(({ name, meta, result }) => ({ name, cpuMs: meta.cpuMs ?? 0, ms: result?.duration ?? 0 }))
+    .sort((one, other) => other.cpuMs - one.cpuMs)
+    .map(({ name, cpuMs, ms }) => `${seconds(cpuMs).padStart(7)} of CPU in ${seconds(ms).padStart(5)}  ${name}\n`);
 
 /**
  * Reports progress: on a terminal in one line that is overwritten, and in a log line by line. A failure is printed with
  * its reason immediately, and again at the end, before the list of the slowest files.
+ *
+ * A quiet run shows output only for a failure. If `SHERD_TEST_TIMES` names a file, the times of all files are added to it.
  */
 export default class ProgressReporter extends DefaultReporter {
-  /** The running files, each with its most recently started test and that test's start time. */
-  readonly #running = new Map<string, { readonly path: string; test: string; sinceMs: number }>();
+  readonly #running = new Map<string, RunningFile>();
+  /** Only a quiet run has it. */
+  #held: HeldOutput | undefined;
   #files = 0;
   #ended = 0;
   #failed = 0;
@@ -28,6 +51,11 @@ export default class ProgressReporter extends DefaultReporter {
 
   constructor() {
     super({ summary: false });
+  }
+
+  override onInit(vitest: Vitest): void {
+    super.onInit(vitest);
+    if (isQuiet(vitest)) this.#held = new HeldOutput(vitest.logger);
   }
 
   override onTestRunStart(specifications: readonly TestSpecification[]): void {
@@ -41,7 +69,12 @@ export default class ProgressReporter extends DefaultReporter {
   }
 
   override onTestModuleQueued(module: TestModule): void {
-    this.#running.set(module.id, { path: this.relative(module.moduleId), test: "", sinceMs: performance.now() });
+    this.#running.set(module.id, {
+      path: this.relative(module.moduleId),
+      outputFrom: this.#held?.position ?? 0,
+      test: "",
+      sinceMs: performance.now(),
+    });
     if (this.isTTY) this.#show();
   }
 
@@ -58,17 +91,21 @@ export default class ProgressReporter extends DefaultReporter {
   }
 
   override onTestModuleEnd(module: TestModule): void {
+    const outputFrom = this.#running.get(module.id)?.outputFrom ?? 0;
     this.#running.delete(module.id);
     this.#ended += 1;
     // The file could not be loaded, or one of its shared hooks failed.
     if (module.errors().length > 0) this.#printFailure(module, "", module.errors());
     super.onTestModuleEnd(module);
+    // The last output may still be in the worker's pipe.
+    if (!module.ok()) setImmediate(() => this.#printHeld(`while ${this.relative(module.moduleId)} ran`, outputFrom));
     if (this.isTTY) this.#show();
     else this.#timer?.refresh();
   }
 
   protected override printTestModule(module: TestModule): void {
     if (this.isTTY && module.ok()) return;
+    if (this.#held !== undefined && module.ok()) return this.#printQuietProgress();
     const { duration } = module.diagnostic();
     const tests = `${[...module.children.allTests()].length} tests`;
     this.log(
@@ -76,17 +113,24 @@ export default class ProgressReporter extends DefaultReporter {
     );
   }
 
-  override onUserConsoleLog(log: UserConsoleLog): void {
-    this.#clear();
-    super.onUserConsoleLog(log);
+  override onUserConsoleLog(...[log, state]: Parameters<DefaultReporter["onUserConsoleLog"]>): void {
+    // The test may pass, but the logs of its failed setup are the only evidence of the cause.
+    if (log.content.startsWith(SETUP_RETRIED)) return this.error(log.content);
+    if (this.#held === undefined) this.#clear();
+    super.onUserConsoleLog(log, state);
   }
 
   override reportSummary(...[files, errors]: Summary): void {
     clearInterval(this.#timer);
-    super.reportSummary(files, errors);
-    const timed = files.map(({ name, result }) => ({ name, ms: result?.duration ?? 0 }));
-    const slowest = timed.toSorted((left, right) => right.ms - left.ms).slice(0, SLOWEST_COUNT);
-    this.log(`The slowest files:\n${slowest.map(({ name, ms }) => `${seconds(ms).padStart(8)} ${name}`).join("\n")}`);
+    this.#clear();
+    // A worker that has crashed reports no end of its file.
+    if (errors.length > 0) this.#printHeld("in this run", 0);
+    const hasFailed = errors.length > 0 || files.some(({ result }) => result?.state === "fail");
+    if (this.#held === undefined || hasFailed) super.reportSummary(files, errors);
+    const times = timesOf(files);
+    const path = process.env["SHERD_TEST_TIMES"];
+    if (path !== undefined) appendFileSync(path, times.join(""));
+    else if (this.#held === undefined) this.log(`The slowest files:\n${times.slice(0, SLOWEST_COUNT).join("")}`);
   }
 
   override log(...messages: unknown[]): void {
@@ -97,6 +141,16 @@ export default class ProgressReporter extends DefaultReporter {
   override error(...messages: unknown[]): void {
     this.#clear();
     super.error(...messages);
+  }
+
+  #printHeld(when: string, from: number): void {
+    const output = this.#held?.since(from) ?? "";
+    if (output !== "") this.error(`\nThe output of all workers ${when}:\n${output}`);
+  }
+
+  #printQuietProgress(): void {
+    if (this.#ended % Math.ceil(this.#files / QUIET_LINES) === 0 || this.#ended === this.#files)
+      this.log(`${this.#progress()} ${seconds(performance.now() - this.start)}`);
   }
 
   #printFailure(module: TestModule, test: string, errors: readonly unknown[]): void {
