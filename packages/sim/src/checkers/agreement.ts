@@ -15,6 +15,7 @@ import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "s
 import { allShardsOf, type ClusterMap } from "sherd/core/replication/cluster";
 import { decodeMessage, MessageTag } from "sherd/core/replication/messages";
 import type { Log } from "sherd/core/storage/wal";
+import { withoutHistory } from "../network/index.ts";
 import {
   ESCALATED,
   entryIndexOf,
@@ -30,6 +31,7 @@ import { Durability } from "./durability.ts";
 import { Handovers } from "./handovers.ts";
 import { LeaderConduct } from "./leaders.ts";
 import { SlotOwnership } from "./ownership.ts";
+import { termOf } from "./raft-messages.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { RebuiltState } from "./rebuilt-state.ts";
 import { RequestIds } from "./request-ids.ts";
@@ -77,9 +79,12 @@ export class Agreement {
     return new Watcher(name, mayHaveLostData, this.#world, this);
   }
 
-  leads(group: GroupId, term: Term, by: string): void {
+  elected(group: GroupId): void {
     this.elections.push(this.#world.lastMoment);
     if (!this.firstElectionMs.has(group)) this.firstElectionMs.set(group, this.#world.nowMs);
+  }
+
+  leads(group: GroupId, term: Term, by: string): void {
     this.#agree(this.#leaders, "at most one leader per term", `group ${group}, term ${term}`, { by, what: by });
   }
 
@@ -132,6 +137,11 @@ class Watcher implements NodeWatcher {
   readonly #rebuilt: RebuiltState;
   readonly #conduct: LeaderConduct;
   #boots = 1;
+  /**
+   * A sole voter elects itself before its term is durable, so after a crash it may win the same term again. Its election
+   * waits here until the term is durable, or appears in a message or a committed entry.
+   */
+  readonly #tentative: Map<GroupId, { readonly term: Term; readonly by: string }> = new Map();
   /** The cluster map that was checked last. */
   #map: ClusterMap | undefined;
   /** The slots of each replica that were checked last. */
@@ -155,7 +165,7 @@ class Watcher implements NodeWatcher {
   constructor(name: string, mayHaveLostData: () => boolean, world: World, agreement: Agreement) {
     this.#name = name;
     this.#mayHaveLostData = mayHaveLostData;
-    this.#durability = new Durability(name);
+    this.#durability = new Durability(name, (group, term) => this.#confirmElection(group, term));
     this.#requestIds = new RequestIds(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
     this.#rebuilt = new RebuiltState(world.coverage);
@@ -184,12 +194,24 @@ class Watcher implements NodeWatcher {
     this.#conduct.roleChanged(group, term, role === Role.leader, this.#world.nowMs);
     if (role !== Role.leader) return;
     this.#world.coverage.count("leader elected");
-    this.#agreement.leads(group, term, `${this.#name} boot ${this.#boots}`);
+    this.#agreement.elected(group);
+    const by = `${this.#name} boot ${this.#boots}`;
+    const isTentative = this.#configurations.isSoleVoter(group, leader) && this.#durability.termOf(group) < term;
+    if (isTentative) this.#tentative.set(group, { term, by });
+    else this.#agreement.leads(group, term, by);
+  }
+
+  #confirmElection(group: GroupId, term: number): void {
+    const election = this.#tentative.get(group);
+    if (election === undefined || term < election.term) return;
+    this.#tentative.delete(group);
+    this.#agreement.leads(group, election.term, election.by);
   }
 
   onCommitted(group: GroupId, entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#world.trace.mix(entry.index);
+      this.#confirmElection(group, entry.term);
       this.#agreement.committed(group, entry, this.#name);
       this.#configurations.committed(group, entry);
       this.#rebuilt.committed(group, this.#agreement.sessions.retriesIn(group, entry.index));
@@ -228,6 +250,8 @@ class Watcher implements NodeWatcher {
 
   onSent(message: Uint8Array, request: bigint | undefined): void {
     this.#durability.sent(message);
+    const stated = this.#tentative.size > 0 ? termOf(withoutHistory(message)) : undefined;
+    if (stated !== undefined) this.#confirmElection(stated.group, stated.term);
     if (request !== undefined) this.#requestIds.given("request", request, this.#boots);
     const sent = message[0] === MessageTag.forward ? decodeMessage(message) : undefined;
     if (sent?.tag !== MessageTag.forward || sent.forward.confirmation === undefined) return;
@@ -295,7 +319,10 @@ class Watcher implements NodeWatcher {
 
   watchLog(log: Log): Log {
     if (this.#mayHaveLostData()) this.#durability.forget();
-    return this.#durability.watch(log);
+    const watched = this.#durability.watch(log);
+    // The remaining terms have not survived the crash.
+    this.#tentative.clear();
+    return watched;
   }
 
   #finish(): void {

@@ -1,4 +1,4 @@
-import type { GroupId, Index } from "sherd/core/base";
+import type { GroupId, Index, ReplicaId } from "sherd/core/base";
 import { type ConfState, type Entry, EntryKind } from "sherd/core/raft";
 import { type Coverage, Violation } from "../world/index.ts";
 
@@ -117,6 +117,11 @@ export class NodeConfigurations {
     if (core.committedChange > core.index) this.#coverage.count("snapshot accepted while a membership entry is queued");
     core.index = index;
     core.confState = confState;
+  }
+
+  isSoleVoter(group: GroupId, replica: ReplicaId): boolean {
+    const { voters, votersOutgoing } = this.#coreOf(group).confState;
+    return voters.length === 1 && [...voters, ...votersOutgoing].every((voter) => voter === replica);
   }
 
   /** Called after each event-loop iteration. */

@@ -27,14 +27,21 @@ interface Group {
 export class Durability {
   readonly #name: string;
   readonly #groups: Map<GroupId, Group> = new Map();
+  readonly #onTerm: (group: GroupId, term: number) => void;
 
-  constructor(name: string) {
+  /** `onTerm` gets the durable term of a group after each append and after a recovery. */
+  constructor(name: string, onTerm: (group: GroupId, term: number) => void = () => {}) {
+    this.#onTerm = onTerm;
     this.#name = name;
   }
 
   /** Drops all expectations, because the disk has lost durable data. */
   forget(): void {
     this.#groups.clear();
+  }
+
+  termOf(group: GroupId): number {
+    return this.#groups.get(group)?.term ?? 0;
   }
 
   /** Checks a newly opened WAL, and returns a wrapper that records its completed writes. */
@@ -48,6 +55,7 @@ export class Durability {
         begin(state, first ?? Number.POSITIVE_INFINITY);
         log.append(group, hardState, entries, () => {
           appended(state, hardState, entries);
+          this.#onTerm(group, state.term);
           done();
         });
       },
@@ -90,6 +98,7 @@ export class Durability {
     const state = this.#group(group);
     state.last = last;
     keep(state, hardState);
+    this.#onTerm(group, state.term);
   }
 
   #group(group: GroupId): Group {

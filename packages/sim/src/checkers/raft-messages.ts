@@ -18,6 +18,15 @@ const CLAIMS: Readonly<Record<number, Claim["kind"]>> = { 4: "appended", 6: "vot
 const FIELD = { type: 1, to: 2, term: 4, index: 6, reject: 10 } as const;
 const BYTES = 2;
 
+const groupOf = (message: Uint8Array): GroupId =>
+  new DataView(message.buffer, message.byteOffset).getUint32(1, true) as GroupId;
+
+/** Returns undefined unless this is a Raft message. */
+export function termOf(message: Uint8Array): Pick<Claim, "group" | "term"> | undefined {
+  if (message[0] !== RAFT) return undefined;
+  return { group: groupOf(message), term: numbersOf(message.subarray(MESSAGE_AT))[FIELD.term] ?? 0 };
+}
+
 /** Returns undefined if the message neither acknowledges entries nor grants a vote. */
 export function claimOf(message: Uint8Array): Claim | undefined {
   if (message[0] !== RAFT) return undefined;
@@ -25,8 +34,7 @@ export function claimOf(message: Uint8Array): Claim | undefined {
   const field = (name: keyof typeof FIELD): number => fields[FIELD[name]] ?? 0;
   const kind = CLAIMS[field("type")];
   if (kind === undefined || field("reject") !== 0) return undefined;
-  const group = new DataView(message.buffer, message.byteOffset).getUint32(1, true) as GroupId;
-  return { group, kind, to: field("to"), term: field("term"), index: field("index") };
+  return { group: groupOf(message), kind, to: field("to"), term: field("term"), index: field("index") };
 }
 
 /** Decodes the varint fields of a protobuf message, indexed by field number. */
